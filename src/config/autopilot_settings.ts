@@ -52,7 +52,7 @@ const OTHER_WAYS = [
 export function readAutopilot(settings: Settings): AutopilotSettings | undefined {
   const entries = settings.list("cluster-peers").map((entry) => entry.trim()).filter(Boolean);
   if (entries.length === 0) {
-    // An unset shell variable must not start a cluster of one.
+    // Refuse an empty value, such as from an unset shell variable. It would otherwise start a cluster of one.
     if (settings.isSet("cluster-peers")) throw new Error("--cluster-peers is empty: list the hosts of the members");
     const alone = COMPANIONS.find((name) => settings.isSet(name));
     if (alone !== undefined) throw new Error(`--${alone} requires --cluster-peers`);
@@ -103,7 +103,7 @@ export function parseClusterSize(text: string, source: string): number {
 
 function readRestoreFrom(settings: Settings): string {
   const [source, own] = (["restore-from", "backup-to"] as const).map((flag) => readBackupUrl(settings, flag));
-  // An unset shell variable must not start an empty cluster.
+  // Refuse an empty value, such as from an unset shell variable. It would otherwise start an empty cluster.
   if (source === "" && settings.isSet("restore-from")) throw new Error("--restore-from is empty: give a backup's URL");
   if (source === "" || source.replace(/(?<!\/)\/+$/, "") !== own.replace(/(?<!\/)\/+$/, "")) return source;
   throw new Error(
@@ -123,7 +123,7 @@ function readSize(settings: Settings, peerCount: number): number | string {
   if (!settings.isSet("cluster-size")) {
     if (file !== "") return file;
     if (peerCount > 1) return parseClusterSize(String(peerCount), "the number of --cluster-peers");
-    // With a default of 1, the first member to find itself in DNS would found a cluster alone.
+    // The size has no default. If it were 1, the first member to find itself in DNS would found a cluster alone.
     throw new Error("--cluster-peers with a single name requires --cluster-size or --cluster-size-file");
   }
   if (file !== "") throw new Error("--cluster-size and --cluster-size-file cannot be used together");

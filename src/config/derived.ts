@@ -118,8 +118,9 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
 }
 
 /**
- * A listener on 0.0.0.0 serves IPv6 too, and a second one for an IPv6 address would find its port in use. Such a URL is
- * left out: configurations written for earlier releases list both families.
+ * Returns a flag's listen URLs, without IPv6 URLs whose scheme and port are also listed for 0.0.0.0. A listener on
+ * 0.0.0.0 serves IPv6 too, so a second listener would find its port in use. Configurations written for earlier releases
+ * list both.
  */
 function listenUrls(settings: Settings, name: string): MemberUrl[] {
   const urls = urlsOf(settings, name);

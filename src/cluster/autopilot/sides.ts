@@ -1,4 +1,4 @@
-/** The disks that a member sees, sorted by how their data relates to its own. */
+/** Groups the peers' data directories ("disks") by how their data relates to this member's. */
 
 import {
   areForked,

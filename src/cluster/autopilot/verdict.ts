@@ -154,8 +154,9 @@ function replaced(sides: Sides): Decision | undefined {
 }
 
 /**
- * Holds a log that has forked from a serving quorum. Example: db1 and db2 were reverted, saw no witness, and serve.
- * Then db3 returns with the writes that they have lost. If it joined them, Raft or self-repair would overwrite those.
+ * Holds a log that has forked from a serving quorum. Example: db1 and db2 were reverted, reached no peer or backup that
+ * could reveal it, and serve. Then db3 returns with the writes that they have lost. If it joined them, Raft or
+ * self-repair would overwrite those.
  */
 function forkedFromServing(sides: Sides): Decision | undefined {
   const forks = servingForksOf(sides);
@@ -218,7 +219,7 @@ function lostAcknowledged(sides: Sides): Decision | undefined {
 /**
  * Waits while a competing cluster serves or could serve. Example: all volumes fail to mount, so the members found an
  * empty cluster, and then one volume returns. Or the disks of two restores start at the same time. Nothing proves which
- * data is wanted, so nothing is recorded, but two clusters must not begin to serve.
+ * data is wanted, so no lasting hold is recorded. The member waits so that two clusters do not begin to serve.
  */
 function contested(sides: Sides): Decision | undefined {
   const { own, otherSide, isServing } = sides;
@@ -234,11 +235,12 @@ function contested(sides: Sides): Decision | undefined {
 }
 
 /**
- * Returns the disks whose incarnation was made from this disk's. While this disk's side serves, a successor counts only
- * if `recover` has made it, and it has already served.
+ * Returns the disks of clusters that a restore or `recover` has made from this disk's data. While this disk's own
+ * cluster serves, it returns only those that were made by `recover` and have already elected a leader.
  */
 function successorsOf({ own, otherSide, isServing }: Sides): DataDisk[] {
-  // Nothing was made from data that has never served, even if a snapshot has the same member IDs.
+  // Restored data that has never served has no successors, even if another cluster was restored from a snapshot with
+  // the same member IDs.
   if (isFreshRestore(own)) return [];
   return otherSide.filter((other) => {
     const ancestor = descentOf(other, own);
@@ -261,7 +263,10 @@ function isQuorum(disks: readonly DataDisk[], member: DataDisk): boolean {
   return voters.filter((id) => disks.some(({ memberId }) => memberId === id)).length >= quorumOf(voters.length);
 }
 
-/** Positive if `a` keeps the member ID. Both disks come to the same result. */
+/**
+ * Compares two disks with the same member ID. The result is positive if `a` keeps the ID. Both members pick the same
+ * disk.
+ */
 function compareClaims(a: DataDisk, b: DataDisk): number {
   const rank = ({ state }: DataDisk) => ["held", "running", "serving"].indexOf(state);
   const isRecorded = ({ members, memberId, peerUrl }: DataDisk) =>

@@ -18,8 +18,9 @@
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { isForcedChange } from "./forced_change.ts";
 
-/** A member keeps up to RANGES_MAX ranges. The backup and the record of an ancestor keep up to RECENT_RANGES_MAX. */
+/** The maximum number of term ranges in a member's failover log. */
 const RANGES_MAX = 256;
+/** The maximum number of term ranges stored in the backup, and in the record of an earlier incarnation. */
 const RECENT_RANGES_MAX = 32;
 
 /** The term of the entries that begin a new or restored cluster's log. Every leader has a later one. */
@@ -89,9 +90,9 @@ function contradicts(log: FailoverLog, { ranges, commit }: FailoverLog): boolean
 }
 
 /**
- * Adjusts a peer's log for comparison by a member that is in `term`. A leader of that term or a later one holds all
- * that the member has committed. So if the log ends with such a leader's entries, they must agree with the member's as
- * if they were committed.
+ * Prepares a peer's log for the fork check of a member that is in `term`. If the log's last term is `term` or later,
+ * all its entries are treated as committed. The leader of such a term has every entry that the member has committed, so
+ * a difference from those entries proves a fork.
  */
 export function asSeenInTerm(log: FailoverLog, term: number): FailoverLog {
   return lastTermOf(log) < term ? log : { ...log, commit: endOf(log.ranges) };
@@ -169,7 +170,8 @@ export function endRangesAt(ranges: readonly TermRange[], { term, index }: LogPo
   const kept = ranges.filter((range) => range.term <= term && range.first <= index);
   const last = kept.at(-1);
   if (last?.term === term) {
-    // The first entry with data may be among those that were not seen.
+    // If the range grows over unseen entries, an empty digest becomes unknown: one of them may be the term's first
+    // entry with data.
     return kept.with(-1, { ...last, last: index, digest: index > last.last ? last.digest || undefined : last.digest });
   }
   return [...kept.filter((range) => range.last < index), { term, first: index, last: index }];

@@ -27,7 +27,7 @@ const ENTRIES_BEHIND_MAX = 5000;
 const RESPONSE_MS_MAX = 250;
 /** A peer is reported as slow if its p99 round trip exceeds this, which is a tenth of the default election timeout. */
 const ROUND_TRIP_MS_MAX = 100;
-/** The limit allows for HTTP's Date header, which has a resolution of one second. */
+/** A larger clock offset is reported. The limit allows for the one-second resolution of HTTP's Date header. */
 const CLOCK_OFFSET_MS_MAX = 2000;
 
 type Found = readonly (Condition | false | undefined)[];

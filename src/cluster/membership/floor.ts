@@ -19,7 +19,10 @@ export interface Witness {
   readonly log: FailoverLog;
 }
 
-/** A witness that could not be reached at the start, and may come within reach together with the peers. */
+/**
+ * A backup that could not be read at startup. It may become reachable when the peers do, so elections wait for another
+ * attempt to read it.
+ */
 export interface LateWitness {
   /** While this is true, the member takes part in no election. */
   readonly isAwaited: boolean;

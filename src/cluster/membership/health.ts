@@ -44,7 +44,7 @@ export interface Measurements {
       readonly count: number;
       readonly ignoredCount: number;
       readonly committedRatio?: number;
-      /** The member's release does not know all limits that a namespace definition has, or may have. */
+      /** The member's release is too old to enforce some kinds of namespace limits. */
       readonly lacksLimits?: boolean;
     }
     | "unsupported";
@@ -146,8 +146,8 @@ function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth)
 }
 
 /**
- * Returns the verdict when no endpoint can list the members. A spare, a proxy, or a member that is out of service by
- * itself, says nothing about the leader of the others.
+ * Returns the verdict when no endpoint can list the members. If an endpoint is a spare, a proxy, or a quarantined or
+ * lagging member, the cluster may still have a leader, so "no_leader" is not reported.
  */
 function unlisted(strays: readonly Stray[]): Verdict {
   const all = strays.flatMap(({ conditions }) => conditions),

@@ -41,7 +41,10 @@ export interface Ancestor extends IncarnationId, LogPosition {
   readonly ranges?: readonly TermRange[] | undefined;
   /** True if `recover` took the data, which means that an operator has declared the ancestor's quorum lost. */
   readonly isRecovery?: boolean | undefined;
-  /** The time at which the ancestor's backup then ended, by its archivers' clocks. Set only if the backup was read. */
+  /**
+   * The end time of the ancestor's backup when the new incarnation was made, by the clocks of the processes that wrote
+   * the backup. Set only if the backup was read.
+   */
   readonly backupEndMs?: number | undefined;
   /** The index of the last entry that `recover` knew to be committed. Set only if it ran without --archive. */
   readonly commitWithoutArchive?: number | undefined;

@@ -19,7 +19,10 @@ export type Link = "up" | "cut" | "unknown";
 /** After a start, peers may still be dialing a member that has already connected to them. */
 const SETTLING_MS = 10_000;
 
-/** A link is cut also if only one end can open connections, since the two may then fail to elect a leader. */
+/**
+ * Returns the state of the link between two members. It counts as cut even if one of them can still connect to the
+ * other, since the two may then fail to elect a leader.
+ */
 export function linkBetween(a: LinkEnd, b: LinkEnd): Link {
   const claims = [reaches(a, b), reaches(b, a)];
   if (!claims.includes(false)) return claims.includes(true) ? "up" : "unknown";

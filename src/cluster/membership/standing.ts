@@ -8,7 +8,10 @@ export interface IncarnationRecord {
   readonly history: Incarnation;
   /** Preserved unchanged for release 0.2.0, which records the starts of a single voter here. */
   readonly starts: readonly string[];
-  /** The reason for the hold as text, set while this data is held. Releases up to 0.3.0 know only this, not `hold`. */
+  /**
+   * Why this data is held (kept out of Raft and of service), as text; undefined if it is not. Releases up to 0.3.0 read
+   * only this field, not `hold`.
+   */
   readonly supersededBy?: string | undefined;
   readonly hold?: Hold | undefined;
 }

@@ -22,7 +22,7 @@ export interface PeerContext {
   readonly compression: BackgroundCompression | undefined;
   readonly handler: HandlerGate;
   readonly identity: Identity;
-  /** The identity as header fields, which go with every request. */
+  /** The header fields that identify this member and its cluster in every request. */
   readonly fields: readonly HttpField[];
   readonly statistics: PeerStatistics;
   /** The one buffer in which messages are encoded: see `emptyWriter`. */

@@ -1,11 +1,10 @@
 /**
- * How fenced proposals (see raft/proposal.ts) travel. etcd panics if it has to forward one. Releases up to 0.6.0 may
- * pass one on to the next leader, and it would then be applied twice.
+ * The transport of fenced proposals, which may be appended in one term only (see raft/proposal.ts). etcd panics if it
+ * has to forward one. Releases up to 0.6.0 may pass one on to the next leader, and it would then be applied twice.
  *
- * A peer may restart as such a program while a message waits for it. So what is known of the peer only decides whether
- * a
- * proposal gets a fence. The message then takes a route that no other program reads: a stream whose request had the
- * field below, or a post to a path that other programs refuse.
+ * A peer that announced support for fences may restart as etcd or an old release while a proposal is queued for it. So
+ * a fenced proposal is sent only by routes that those programs never read: a stream that the peer requested with
+ * FENCE_FIELD, or a POST to FENCED_PROPOSAL_PATH, which they refuse.
  */
 
 import type { HttpField } from "../../io/net.ts";

@@ -34,7 +34,7 @@ export class PeerMetrics {
   readonly roundTripSeconds = new Histogram(ROUND_TRIP_SECONDS);
 }
 
-/** etcd's buckets. */
+/** The histograms use the same bucket bounds as etcd's. */
 const SNAPSHOT_SECONDS = exponentialBounds(0.1, 2, 10);
 const ROUND_TRIP_SECONDS = exponentialBounds(0.0001, 2, 16);
 

@@ -17,8 +17,8 @@ export class PeerStatus {
   #version: string | undefined;
   #streamCount = 0;
   /**
-   * Whether the peer supports fenced proposals (see fence.ts). The value is kept while the peer is unreachable, because
-   * proposals for a leader that has just died need their fence most.
+   * Whether the peer supports fenced proposals, which are valid in one term only (see fence.ts). The value is kept
+   * while the peer is unreachable, because proposals for a leader that has just died need their fence most.
    */
   honorsFences: boolean | undefined;
 

@@ -13,7 +13,7 @@ export const PEER_PIPELINE_QUEUE_MAX = 64;
 export const PEER_PIPELINE_POSTS_MAX = 4;
 
 /**
- * Sends messages by requests while the peer has no stream open. Messages may arrive in another order; none is sent
+ * Sends messages as POST requests while the peer has no stream open. They may arrive out of order, but none is sent
  * twice.
  */
 export class Pipeline {
@@ -40,7 +40,7 @@ export class Pipeline {
     this.#picker = picker;
   }
 
-  /** Returns false if there is no space for the message. */
+  /** Posts or queues the message. Returns false if the queue is full. */
   send(message: Message): boolean {
     if (this.#postCount < PEER_PIPELINE_POSTS_MAX) {
       void this.#post(message);

@@ -192,7 +192,7 @@ export class StreamReader implements HttpCallListener {
             ...this.#logFields(),
             "remote-peer-cluster-id": this.#refusingClusterId,
             "local-member-cluster-id": idText(identity.clusterId),
-            // Start scripts wait for this exact field.
+            // Startup scripts search the server log for this exact field, so it must not change.
             "error": text,
           });
         } else if (text === "incompatible version") {

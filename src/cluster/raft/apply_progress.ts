@@ -36,7 +36,7 @@ export class ApplyProgress {
     const entries = log.sliceUpToSize(this.#handedOut, limit, room);
     for (let i = 0; i < entries.length; i++) this.#size += entrySize(entries[i]);
     this.#handedOut += entries.length;
-    // The page is full, or its next entry did not fit. That entry would not fit into the remaining space, either.
+    // Pause until more entries are applied if the size limit is reached, or if the next entry would exceed it.
     this.#isPaused = this.#size >= this.#sizeMax || this.#handedOut < limit;
     return entries;
   }
@@ -45,7 +45,7 @@ export class ApplyProgress {
   advance(log: RaftLog, index: number): number {
     assert(index <= this.#handedOut, "what is applied was handed out");
     let dataSize = 0;
-    // Entries that a snapshot has replaced meanwhile no longer count.
+    // Skip entries that a snapshot has replaced meanwhile. `forgetPages` has already taken them out of `#size`.
     for (let i = Math.max(this.applied, log.offset) + 1; i <= index; i++) {
       const entry = log.entry(i);
       this.#size -= entrySize(entry);

@@ -31,7 +31,7 @@ const onSnapshotAsCandidate = yieldTo(onSnapshot);
 
 const COLUMNS: Readonly<Record<Role, number>> = { follower: 0, "pre-candidate": 1, candidate: 2, leader: 3 };
 
-/** Types without a row never travel between members. The driver calls functions instead. */
+/** The handlers by message type and role. Types without a row are local: Raft's caller uses methods for them. */
 // deno-fmt-ignore
 const ROWS: readonly (readonly [type: MessageType, handlers: readonly Handler[]])[] = [
   //                                        follower               pre-candidate           candidate               leader

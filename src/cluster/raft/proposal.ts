@@ -84,12 +84,12 @@ export function proposeLeaveJoint(state: State): void {
 }
 
 function mayAppend(state: State, size: number): boolean {
-  // A leader that was removed continues only until the entries that it has are replicated.
+  // A leader that was removed takes no new proposals. It only replicates the entries that it already has.
   if (state.tracker.slotOf(state.id) < 0) return false;
   // The member that takes over first has to get the whole log, which must not grow meanwhile.
   if (state.transferee !== NO_MEMBER) return false;
-  // At least one proposal is always taken, and so are entries without data: a leader's first entry, and the one that
-  // leaves a joint configuration.
+  // The limit on uncommitted bytes does not apply while there are none, nor to entries without data: a leader's first
+  // entry, and the one that leaves a joint configuration.
   const { uncommittedSize, settings } = state;
   return uncommittedSize === 0 || size === 0 || uncommittedSize + size <= settings.uncommittedSizeMax;
 }
@@ -101,7 +101,10 @@ function appendProposed(state: State, data: Uint8Array, type: EntryType): void {
   state.pendingConfIndex = state.log.lastIndex;
 }
 
-/** A refused change becomes an empty entry, by which its proposer sees that the change was not applied. */
+/**
+ * Whether the leader refuses a membership change. It then appends an empty entry instead, which shows the proposer that
+ * the change was not applied.
+ */
 function isConfChangeRefused(state: State, entry: Pick<Entry, "data" | "type">): boolean {
   if (!state.settings.checksConfChanges) return false;
   const change = decodeConfChange(entry);

@@ -72,8 +72,8 @@ function respond(state: State, request: Message, index: number): void {
 }
 
 /**
- * Encodes a position in the read queue as 8 little-endian bytes (frozen: other members echo them, and those of etcd 3.7
- * read them when they come to lead).
+ * Encodes a position in the read queue as a heartbeat context of 8 little-endian bytes. The format is frozen: followers
+ * echo the context, and an etcd 3.7 member decodes it once it is the leader.
  */
 function encodePosition(position: number): Uint8Array {
   const context = new Uint8Array(8);

@@ -74,7 +74,7 @@ export class Outbox {
     const responses = this.#state.appendResponses;
     if (!isAppending && snapshot === undefined && responses.length === 0) return NO_MESSAGES;
     this.#state.appendResponses = [];
-    // This append may also be the one that makes entries of earlier Readys count as durable.
+    // The storage response covers all entries that are not known to be durable yet, including those of earlier Readys.
     const response = storageAppendResponse(this.#state, snapshot);
     if (response !== undefined) responses.push(response);
     return responses;

@@ -60,9 +60,9 @@ export function onSnapshotStatus(state: State, id: bigint, hasArrived: boolean):
 }
 
 /**
- * A rejection carries the last position at which the member's log may agree with the append that it refused. Up to that
- * position, the member's log holds only entries of at most the term that it names. So the search skips all of our
- * entries with later terms at once.
+ * Handles a rejected append by retrying from an earlier index. `rejectHint` is the last index at which the member's log
+ * may match, and its entries up to there have terms of at most `logTerm`. So the leader skips all of its own entries
+ * with later terms at once.
  */
 function onAppendRejected(state: State, progress: Progress, message: Message): void {
   const { index, rejectHint, logTerm } = message;
@@ -72,7 +72,7 @@ function onAppendRejected(state: State, progress: Progress, message: Message): v
   sendAppend(state, progress);
 }
 
-/** As `RaftLog.lastIndexWithTermUpTo`, but the search continues in the older log. */
+/** Like `RaftLog.lastIndexWithTermUpTo`, but also searches the entries that are only on disk (`OlderLog`). */
 function lastIndexWithTermUpTo({ log, olderLog }: State, from: number, term: number): number {
   let index = log.lastIndexWithTermUpTo(from, term);
   if (olderLog === undefined) return index;
@@ -100,6 +100,7 @@ function onAppendAccepted(state: State, progress: Progress, index: number): void
 function advanceProgress(state: State, progress: Progress, index: number): void {
   if (progress.state === ProgressState.PROBE) progress.becomeReplicate();
   else if (progress.state === ProgressState.REPLICATE) progress.inflights.freeThrough(index);
-  // The member now lacks only entries that our log still has, whether or not the snapshot brought it there.
+  // In state SNAPSHOT, resume replication once the in-memory log has all entries that the member lacks. It does not
+  // matter whether the member caught up through the snapshot.
   else if (progress.match >= state.log.offset) progress.becomeReplicate();
 }

@@ -7,8 +7,9 @@ import { type Progress, ProgressState } from "./tracker/mod.ts";
 import { type Entry, isMember, MessageType, newMessage, NO_ENTRIES } from "./types.ts";
 
 /**
- * Bytes of entries from the older log that may be in flight to one member. There may be gigabytes of them, and the
- * usual limit on messages would overflow the transport's queue and the member's inbox.
+ * The maximum bytes in flight to one member of entries that are read back from the disk (`OlderLog`). There may be
+ * gigabytes of them. With only the usual limit on the number of messages, they would overflow the transport's queue and
+ * the member's inbox.
  */
 const OLDER_INFLIGHT_SIZE_MAX = 8 * 1024 * 1024;
 

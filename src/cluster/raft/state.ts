@@ -66,7 +66,7 @@ export class State {
   /** Messages that must wait until everything before them is durable here, such as votes and acknowledgements. */
   appendResponses: Message[] = [];
   readStates: ReadState[] = [];
-  /** The last forwarded proposal. It takes further entries while it is the last of `messages`. */
+  /** The last PROPOSAL message for the leader. Further proposals may join it while it is the last of `messages`. */
   openProposal: { readonly message: Message; readonly entries: Entry[] } | undefined = undefined;
 
   constructor(settings: Settings) {

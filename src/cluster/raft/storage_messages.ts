@@ -16,8 +16,8 @@ export function storageAppendResponse(state: State, snapshot: Snapshot | undefin
   const message = newMessage(MessageType.STORAGE_APPEND_RESPONSE, state.id);
   message.from = APPEND_THREAD;
   message.term = state.term;
-  // The position is included even if an earlier Ready carried the entries: after a change of the term, the earlier
-  // response no longer counts.
+  // Acknowledge the log's last entry even if an earlier Ready carried it. That Ready's response is ignored if the term
+  // has changed since.
   if (isWaiting) {
     message.index = log.lastIndex;
     message.logTerm = log.lastTerm;

@@ -40,9 +40,9 @@ function respondToEarlierTerm(state: State, { type, from }: Message): void {
     response.reject = true;
     state.sendWhenDurable(response);
   } else if ((type === MessageType.HEARTBEAT || type === MessageType.APPEND) && (checkQuorum || preVote)) {
-    // A leader with an older term than ours would otherwise never learn of our term: with pre-votes we send it no real
-    // vote, and with quorum checks it ignores votes. This response makes it step down, and the next election includes
-    // this member.
+    // Tell a leader of an older term about our term, so that it steps down and the next election includes this member.
+    // It would never learn the term otherwise: with `preVote` we send it no real vote request, and with `checkQuorum`
+    // it ignores vote requests.
     state.sendWhenDurable(newMessage(MessageType.APPEND_RESPONSE, from));
   }
 }

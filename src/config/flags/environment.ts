@@ -18,9 +18,9 @@ const OWN_PREFIX = "KEELSON_";
 export const HIDDEN = "(hidden)";
 
 /**
- * Keelson's flags that require another flag. If they are set as variables without it, they are ignored with a warning.
- * The --join-* variables are not listed, and so stay an error: with KEELSON_JOIN forgotten, the member would start a
- * cluster of its own.
+ * Pairs of a pattern of Keelson's flags and the flag that they require. A matching environment variable is ignored with
+ * a warning if the required flag is not set. The --join-* flags are left out so that they remain an error: with
+ * KEELSON_JOIN forgotten, the member would start a cluster of its own.
  */
 const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
   [/^backup-/, "backup-to"],
@@ -31,7 +31,10 @@ const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
 /** Variables of Bitnami's image that are no flags; server/authentication reads them. */
 const ROOT_PASSWORD_VARIABLES: readonly string[] = ["ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"];
 
-/** Matches variables that are not settings: the image's, and those that Kubernetes sets for a Service "keelson*". */
+/**
+ * Matches variables that are not settings: the container image's own, and those that Kubernetes sets for a Service
+ * "keelson*".
+ */
 const OF_THE_PLATFORM = /^KEELSON_(?:IMAGE_ARGS$|IMAGE_VOLUME$|(?:\w+_)?(?:SERVICE_(?:HOST$|PORT)|PORT(?:$|_\d+_\w)))/;
 
 /** Keelson's own flags that also have an `ETCD_` variable, since they were released with it. Frozen. */
@@ -146,7 +149,8 @@ function checkUnknown(environment: Environment, settings: Settings): Note[] {
   const notes: Note[] = [];
   for (const [name, text] of Object.entries(environment)) {
     if (!text || known.includes(name) || OF_THE_PLATFORM.test(name)) continue;
-    // Kubernetes sets several variables for each Service, and comparing each with every setting would slow the start.
+    // Skip names whose prefix resembles neither ETCD_ nor KEELSON_. Kubernetes sets several variables for each Service,
+    // and comparing each with every setting would slow the start.
     if (!beginsNear(name, PREFIX) && !beginsNear(name, OWN_PREFIX)) continue;
     const spellings = [
       name,

@@ -56,7 +56,7 @@ function readDocument(text: string, settings: Settings): Note[] {
 interface Reading {
   readonly settings: Settings;
   readonly unknown: string[];
-  /** Unknown keys that resemble a security setting, with the flags that this would set. */
+  /** Unknown keys that resemble a security setting. `flagNames` are the security flags that the key `meant` sets. */
   readonly nearMisses: { written: string; meant: string; flagNames: readonly string[] }[];
   readonly notes: Note[];
 }
@@ -140,7 +140,7 @@ function setFromFile(flag: Flag, key: string, value: YamlValue, settings: Settin
   }
 }
 
-/** The value as a flag would have it, except that an integer as a duration counts nanoseconds. */
+/** Converts a YAML value to the flag's command-line syntax. A duration without a unit stays in nanoseconds. */
 function textOf(flag: Flag, key: string, value: YamlValue): string {
   const { kind, unit, choices } = flag;
   if (value.text !== undefined && choices?.includes(value.text)) return value.text;

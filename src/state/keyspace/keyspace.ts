@@ -23,7 +23,10 @@ export interface KeyspaceOptions {
   readonly slabSize?: number;
 }
 
-/** `replaceBy` replaces the fields that are not readonly. Callers must not keep them from one turn to the next. */
+/**
+ * A member's complete etcd state. `replaceBy` replaces the fields that are not readonly, so callers must not keep their
+ * values across event-loop iterations.
+ */
 export class Keyspace {
   store: Store;
   lessor: Lessor;

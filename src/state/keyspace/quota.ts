@@ -73,14 +73,14 @@ export class Quota {
   /**
    * Does one step of adding up the rows that a running compaction keeps, and returns true once the sizes are exact. The
    * quota does not wait for the other rows to be removed, because that may take minutes: a compaction is paced, waits
-   * for a rewrite or a slow reader, and is repeated at every load of a database.
+   * for a rewrite of the database file or a slow reader, and is repeated at every load of a database.
    */
   measure(): boolean {
     const store = this.#store;
     const { compactRevision, endRow } = store;
     if (!store.isCompacting) return true;
-    // A newer compaction restarts an unfinished measurement only once the measured compaction has finished. Otherwise
-    // frequent compactions would keep the quota from being enforced.
+    // Keep an unfinished measurement while the compaction that it measures is running, even if a newer one is
+    // scheduled. If each new compaction restarted it, frequent compactions would keep the quota from being enforced.
     const isOutdated = this.#kept.isComplete || this.#kept.revision <= store.finishedCompactRevision;
     if (isOutdated && this.#kept.revision !== compactRevision) {
       this.#kept = { revision: compactRevision, row: 0, size: 0, chargedSize: 0, isComplete: false };

@@ -12,8 +12,9 @@ const ENTRIES_MIN = 64;
 
 export class Attachments {
   readonly keys: KeySet;
-  /** For each key's entry, these hold the slot of its lease and its position in that lease's `entries`. */
+  /** The slot of each key's lease in the lease table, indexed by the key's entry number in `keys`. */
   #slots = new Int32Array(ENTRIES_MIN);
+  /** The position of each key in its lease's `entries`, indexed in the same way. */
   #positions = new Int32Array(ENTRIES_MIN);
 
   constructor(seed: number) {

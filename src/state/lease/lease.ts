@@ -4,14 +4,14 @@ export const NO_LEASE = 0n;
 /** A time to live beyond this many seconds (about 285 years, etcd's limit) is refused. */
 export const LEASE_TTL_MAX = 9_000_000_000;
 
-/** A set of keys that never changes. */
+/** The keys that a user is permitted to access. The set never changes. */
 export interface CoveringKeys {
   has(key: Uint8Array): boolean;
 }
 
 /**
- * A cached permission check for a lease. `keys` contains every key that was attached since the check began. Once
- * `isComplete` is set, it is known to contain all of the lease's keys.
+ * A cached check that a user may access all keys of a lease. `keys` are the user's permitted keys, and attaching any
+ * other key discards this object. `isComplete` is set once the keys that were already attached have been checked too.
  */
 export interface Cover {
   readonly keys: CoveringKeys;

@@ -132,9 +132,9 @@ export class Lessor {
   }
 
   /**
-   * Returns the cached check that all keys of a lease are in `keys`. If it is not complete, the caller checks the
-   * attached keys and then sets `isComplete`. Attaching a key outside `keys` discards the cached check. Returns
-   * undefined if the lease has too few keys, or does not exist.
+   * Returns the cached check that all keys of a lease are in `keys`, a user's permitted keys. If it is not complete,
+   * the caller checks the attached keys and then sets `isComplete`. Attaching a key outside `keys` discards the cached
+   * check. Returns undefined if the lease has too few keys, or does not exist.
    */
   beginCover(id: bigint, keys: CoveringKeys): Cover | undefined {
     const lease = this.#leases.find(id);

@@ -25,7 +25,7 @@ export interface LeaseSnapshot {
 }
 
 export class LeaseTable {
-  /** The ids; an id's entry is its lease's slot. */
+  /** The set of lease IDs. An ID's entry number in this set serves as its lease's slot. */
   readonly #ids: KeySet;
   readonly #id = new Uint8Array(8);
   readonly #idView = new DataView(this.#id.buffer);

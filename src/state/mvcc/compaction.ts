@@ -5,7 +5,7 @@
  *
  *     sweep:  every row up to C is hashed in order, and removed unless it stays
  *     move:   the live records of partly dead slabs are copied together, so that those slabs can be freed
- *     prune:  the locations of removed rows are dropped, if they are many
+ *     prune:  the file offsets ("locations") kept for removed rows are dropped, if they are many
  *
  * Compactions run one after another in the order they were scheduled, and wait for pins below their revision.
  */
@@ -25,7 +25,7 @@ const MOVE = 1;
 const PRUNE = 2;
 const DONE = 3;
 
-/** A value file's locations are pruned once they outnumber the store's rows by this factor. */
+/** The list of value offsets in a database file is pruned once it outnumbers the store's rows by this factor. */
 const LOCATIONS_PER_ROW_MAX = 1.5;
 
 export class CompactionJob {
@@ -106,8 +106,8 @@ export class CompactionJob {
    */
   #sweep(budget: number, removalsMax: number): number {
     const history = this.#state.history;
-    // A replaced store's hash is never requested. With a damaged value, a hash from stored checksums would hide the
-    // damage. Both cases skip the hash.
+    // Skip the hash if a snapshot has replaced this store, since it will never be requested. Also skip it if a value on
+    // disk is damaged, since a hash computed from stored checksums would hide the damage.
     if (history.files.isClosed || history.files.damaged.size > 0) this.#hash = undefined;
     const removedMax = this.removedCount + removalsMax;
     let left = budget;

@@ -27,7 +27,7 @@ export class HashJob {
   readonly #pin: Pin;
   #result: KeyValueHash | undefined;
   #row = 1;
-  /** Holds the values on disk of the rows from `#row` to before `#windowEnd`. */
+  /** Loads the values of the rows [#row, #windowEnd) from the disk, and keeps them in memory for hashing. */
   readonly #window: ValueWindow;
   #windowEnd = 0;
   // Whether any key is alive at the revision. If none is, etcd hashes other rows (see #isHashed).
@@ -178,8 +178,9 @@ export class HashJob {
     const compactRevision = this.#compactRevision;
     if (main > compactRevision) return true;
     if (this.#kind === "hashWritten") return survivesCompaction(compactRevision, main, ends, flags);
-    // Of the rows up to the compaction, etcd hashes those that are current at the revision. Where no key is alive
-    // there, it hashes all rows that the compaction keeps except tombstones, which older versions did not keep.
+    // This row is at or before the compact revision. etcd hashes it if it is live at the requested revision. If no key
+    // at all is live then, etcd hashes every row that the compaction keeps, except tombstones, which its older versions
+    // did not keep.
     if (this.#hasLiveKeys) return this.#isLive(ends, flags);
     return ends > compactRevision && (flags & TOMBSTONE) === 0;
   }

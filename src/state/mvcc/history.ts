@@ -176,7 +176,7 @@ export class History {
       if (chunk.mainAt(position) <= revision) return row;
       row = chunk.previousAt(position);
       this.steps++;
-      // Most keys have no other row nearby: then there is nothing to skip.
+      // If the key's previous row is in an earlier chunk, as for most keys, there is nothing to skip in this one.
       if (row < chunk.firstRow) continue;
       row = this.#skip(chunk.firstInChunkAt(position), revision) ??
         this.#skip(chunk.firstInBlockAt(position), revision) ?? row;
@@ -185,8 +185,8 @@ export class History {
   }
 
   /**
-   * The row before `first`, if `first` is later than `revision`. Undefined if not, or if compaction has removed
-   * `first`.
+   * Returns the key's row before `first`, if `first` was written after `revision`. Returns undefined otherwise, or if a
+   * compaction has removed `first`.
    */
   #skip(first: number, revision: number): number | undefined {
     const position = this.find(first);
@@ -227,7 +227,7 @@ export class History {
     return this.keyBytes.slice(this.keyStart, this.keyStart + this.keySize);
   }
 
-  /** Reads a row's record. That blocks if it is not resident. */
+  /** Reads a row's record. This blocks the thread if the value is only on disk. */
   readRecord(row: number, view: RecordView): void {
     const position = this.get(row);
     this.readRecordAt(this.chunk, position, view);
@@ -290,7 +290,8 @@ export class History {
       loads.locate(chunk, position);
       return copyBytes(loads.bytes, loads.offset + start, loads.offset + end, target, offset);
     }
-    // Checkpoints skip the record's frame (`start` > 0), and their copies do not count as cache hits.
+    // Count a cache hit only for a copy from the record's first byte. That excludes writes to the database file, which
+    // skip the record's tag and length.
     if (start === 0 && (chunk.flagsAt(position) & EVICTABLE) !== 0) loads.countHit(chunk.rowAt(position));
     const first = chunk.valueOffsetAt(position);
     copyBytes(this.slabs.buffers[chunk.valueSlabAt(position)], first + start, first + end, target, offset);

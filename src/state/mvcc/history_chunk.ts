@@ -13,7 +13,7 @@ export const HAS_LEASE = 2;
 /** The put that created the key: version 1. */
 export const CREATE = 4;
 export const REMOVED = 8;
-/** The record in the slab is a stub: see stub.ts. */
+/** The record in the slab is a stub, which lacks the value. The value is in the database file: see stub.ts. */
 export const STUB = 16;
 /** The value has at least EVICTABLE_SIZE_MIN bytes. value_cache.ts explains this and the next two. */
 export const EVICTABLE: number = 1 << 26;

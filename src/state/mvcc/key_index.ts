@@ -181,9 +181,9 @@ export class KeyIndex {
   }
 
   /**
-   * Like `nextLeaf`, but skips in logarithmic time the leaves that hold only tombstones, which are common under a
-   * queue. It also returns false if the skip passes `rangeEnd` (as in a RangeRequest). The current leaf must precede
-   * the leaf that contains `rangeEnd`.
+   * Like `nextLeaf`, but skips in logarithmic time the leaves that hold only tombstones, which are common where keys
+   * are used as a queue. It also returns false if the skip passes `rangeEnd` (as in a RangeRequest). The current leaf
+   * must precede the leaf that contains `rangeEnd`.
    */
   nextLiveLeaf(rangeEnd: Uint8Array): boolean {
     if (this.leaf.next?.live !== 0) return this.nextLeaf();
@@ -338,7 +338,8 @@ export class KeyIndex {
 
   #searchLeaf(leaf: Leaf, bytes: Uint8Array, start: number, size: number): void {
     if (leaf.prefixSize < 0) {
-      // A key that is not found may be inserted next, which needs the heads.
+      // The leaf's prefix and heads are not computed yet, so search by whole keys. Compute them once the leaf was
+      // searched often enough, or if the key is missing: it may be inserted next, which needs the heads.
       if (++leaf.prefixSize < 0 && this.#searchKeys(leaf, 0, leaf.count, bytes, start, size)) return;
       this.#lengthenLeafPrefix(leaf);
     }
@@ -353,9 +354,9 @@ export class KeyIndex {
       if (heads[middle] < head) low = middle + 1;
       else high = middle;
     }
-    // Among equal heads the keys themselves decide; there is rarely more than one. Comparing whole keys also compares
-    // the prefix; only where no head is equal, the loop below does that. So a hit does not touch the prefix (a lookup
-    // in a million keys took 1.8 us with it and takes 1.35 us without).
+    // Compare whole keys among the entries whose head matches; there is rarely more than one. That also compares the
+    // prefix, so only a miss has to read `leaf.prefix`, in the loop below. This cuts a lookup in a million keys from
+    // 1.8 us to 1.35 us.
     if (low < count && heads[low] === head) {
       high = low + 1;
       while (high < count && heads[high] === head) high++;
@@ -450,8 +451,8 @@ export class KeyIndex {
     const left = this.leaf;
     const right = new Leaf();
     this.#leafCount++;
-    // Keys that arrive in order split the leaf at the place of the new key. So they fill their leaves, at the end of
-    // all keys and also before the keys of another prefix. Other keys split it in the middle.
+    // If keys are being inserted in order, split at the new key's position, and otherwise in the middle. Sequential
+    // inserts then leave full leaves behind, both at the end of the index and in front of other keys.
     let from = left.count >> 1;
     if (this.slot === left.lastInserted + 1 || this.slot === left.lastInserted) {
       from = Math.min(Math.max(this.slot, 1), left.count - 1);

@@ -14,10 +14,14 @@ export class Pin {
   readonly #pins: Pins;
   /** The pin's index in `Pins`, or -1 once it is released or invalidated. */
   position: number;
-  /** A client may never finish reading, so a compaction may invalidate such a pin: see `Pins.breakIdle`. */
+  /**
+   * Whether a waiting compaction may invalidate the pin (see `Pins.breakIdle`). It is set for reads that run at a
+   * client's pace, since the client may never finish.
+   */
   mayLapse = false;
-  /** The number of reads under this pin, and that number at a waiting compaction's last check. */
+  /** The number of reads under this pin. */
   useCount = 0;
+  /** The value of `useCount` when a waiting compaction last checked the pin. */
   seenUseCount = -1;
   /** The number of times that a waiting compaction has checked this pin. */
   lookCount = 0;

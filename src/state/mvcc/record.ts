@@ -180,7 +180,7 @@ export class RecordView {
   createRevision = 0;
   modRevision = 0;
   version = 0;
-  /** Where the fields before value and lease end. */
+  /** The offset after the key, revision and version fields, where the value and lease fields begin. */
   headEnd = 0;
   valueStart = 0;
   valueEnd = 0;

@@ -14,7 +14,7 @@ import type { StoreState } from "./state.ts";
 
 /** Bytes of the header that a bbolt page has for each row. */
 const ELEMENT_SIZE = 16;
-/** Windows of values that `prepare` reads ahead, so that the disk works while the caller copies. */
+/** How many batches of values (`ValueWindow`s) `prepare` reads ahead, so the disk works while the caller copies. */
 export const READ_AHEAD_WINDOWS = 8;
 
 export class RevisionCursor {
@@ -25,8 +25,11 @@ export class RevisionCursor {
   #chunk: HistoryChunk | undefined;
   #position = -1;
   #isEvictable = false;
-  /** The windows of loaded values, each with its range of `passedSize`. `#scout` is a cursor at the last loaded row. */
+  /**
+   * The batches of values that were read ahead. Each serves the cursor while `passedSize` goes from `start` to `end`.
+   */
   readonly #windows: { readonly start: number; readonly end: number; readonly values: ValueWindow }[] = [];
+  /** A second cursor that runs ahead of this one, and is at the last row of the last batch. */
   #scout: RevisionCursor | undefined;
   keySize = 0;
   /** Bytes of the KeyValue. */
@@ -52,7 +55,7 @@ export class RevisionCursor {
     const { history } = this.#state;
     let from = this.#row + 1;
     for (let chunk = history.chunkFrom(from); chunk !== undefined; chunk = history.chunkFrom(from)) {
-      // Packing replaces a chunk: the position is valid only in the same one.
+      // Reuse the saved position only in the same chunk object. A compaction may replace a chunk by a denser copy.
       let position = chunk === this.#chunk && from === this.#row + 1
         ? this.#position + 1
         : chunk.seek(Math.max(0, from - chunk.firstRow));
@@ -100,7 +103,7 @@ export class RevisionCursor {
     for (const { values } of this.#windows.splice(0)) values.close();
   }
 
-  /** Returns false at the end of the rows. */
+  /** Starts loading the next batch of values. Returns false if no rows are left. */
   #loadWindow(): boolean {
     const rows: number[] = [];
     if (this.#windows.length === 0) {
@@ -150,7 +153,7 @@ export class RevisionCursor {
   #survives(chunk: HistoryChunk, position: number): boolean {
     const main = chunk.mainAt(position);
     const revision = this.#compactRevision;
-    // A row that was overwritten since the cursor was opened still survives, because it ends after that revision.
+    // A row that was overwritten since the cursor was opened still survives: that write is after the compact revision.
     return main > revision || survivesCompaction(revision, main, chunk.endsAt(position), chunk.flagsAt(position));
   }
 }

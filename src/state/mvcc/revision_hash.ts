@@ -12,7 +12,7 @@ import { TOMBSTONE_KEY_SIZE, writeRevisionKey } from "./revision_key.ts";
 
 const BUCKET_NAME_CRC = updateCrc32c(0, utf8("key"));
 
-/** Combining a checksum costs about as much as hashing this many bytes. */
+/** Merging a row's stored checksum into the hash costs about as much as hashing this many bytes. */
 const COMBINE_COST = 256;
 
 export class RevisionHash {
@@ -26,7 +26,7 @@ export class RevisionHash {
     this.#history = history;
   }
 
-  /** Adds a row and returns its cost, in bytes. The read blocks if the row is not resident. */
+  /** Hashes a row and returns the cost, in hashed bytes. This blocks the thread if the value is only on disk. */
   add(chunk: HistoryChunk, position: number): number {
     const view = this.#view;
     this.#history.readRecordAt(chunk, position, view);
@@ -34,7 +34,10 @@ export class RevisionHash {
     return view.size;
   }
 
-  /** As `add`, but a stub is represented by its checksum: the result is the same, and the file is not checked. */
+  /**
+   * Like `add`, but uses the stored checksum of a value that was evicted from memory. The hash is the same, but damage
+   * in the database file goes unnoticed.
+   */
   addWithoutReading(chunk: HistoryChunk, position: number): number {
     return chunk.isStub(position) ? this.addAsWritten(chunk, position) : this.add(chunk, position);
   }

@@ -101,8 +101,8 @@ export class RowWalk {
 }
 
 /**
- * The live rows of [key, rangeEnd) in the index, at once. It stops at `rowsMax` rows,
- * or after `entriesMax` keys including deleted ones.
+ * Returns the live rows of [key, rangeEnd) in a single step. It stops at `rowsMax` rows, or after `entriesMax` keys
+ * including deleted ones.
  */
 export function liveRows(
   { index }: StoreState,

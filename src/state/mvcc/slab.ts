@@ -20,9 +20,9 @@ export const SLAB_SIZE = 4 * 1024 * 1024;
 /** A larger record gets a buffer of its own, so that at most an eighth of a slab stays unused at its end. */
 export const LARGE_RECORD_SIZE = SLAB_SIZE / 8;
 /**
- * The largest share of unevictable memory that removed rows may still occupy after a compaction. They count against the
- * memory budget. With a larger share, random updates would exhaust the budget although the live keys fit, and no
- * compaction would help.
+ * The largest fraction of a slab or history chunk that removed rows may still occupy after a compaction. (The value
+ * cache's slabs have their own limit.) This waste counts against the member's memory budget. With a larger fraction,
+ * random updates would exhaust the budget although the live keys fit, and no compaction would help.
  */
 export const WASTE_SHARE_MAX = 1 / 8;
 /** The number of empty slabs that are kept for reuse. Further slabs are returned to the system at once. */

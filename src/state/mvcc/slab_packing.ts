@@ -4,7 +4,10 @@ import { recordSizeAt } from "./record.ts";
 import { MOVED, WASTE_SHARE_MAX } from "./slab.ts";
 import type { StoreState } from "./state.ts";
 
-/** Value slabs may have more waste: values are costly to copy, and the cache's limit includes their dead bytes. */
+/**
+ * The fraction of a value cache slab that may be dead or unused. It is higher than for other slabs, because values are
+ * costly to copy, and the cache's limit includes their dead bytes.
+ */
 const VALUE_WASTE_SHARE_MAX = 1 / 2;
 
 /** Copies the live records of partly dead slabs together, so that those slabs can be freed. */

@@ -42,20 +42,23 @@ import { WriteTransaction } from "./write_transaction.ts";
 
 export interface CompactOptions {
   /**
-   * Whether to compute and remember the hash for HashKV. False while the WAL is replayed: etcd forgets them. Default
-   * true.
+   * Whether to compute and remember the hash for HashKV. False while the WAL is replayed: etcd does not keep these
+   * hashes across a restart. Default true.
    */
   readonly cacheHash?: boolean;
 }
 
 /**
  * A row in etcd's database costs 17 bytes of key (a tombstone's: 18) and 16 of element header besides its KeyValue. Two
- * bytes are subtracted, because a record's size already includes a frame of at least that size.
+ * bytes are subtracted, because a record's size already includes at least two bytes of tag and length.
  */
 const DATABASE_ROW_OVERHEAD = 17 + 16 - 2;
 
 export class Store {
-  /** For each state of an index file that this store has written or was restored from: the rows in the file. */
+  /**
+   * The rows that an index file contains, keyed by the object that describes the file's state. An entry is added when
+   * this store is written to an index file or restored from one.
+   */
   readonly indexedRows: WeakMap<object, RowNumbers> = new WeakMap();
   readonly #state: StoreState;
   readonly #write: WriteTransaction;
@@ -95,7 +98,7 @@ export class Store {
     return this.#compactions.length > 0;
   }
 
-  /** Ranges that are not closed yet. */
+  /** The number of `RangeJob`s that are not closed yet. */
   get openRangeCount(): number {
     return this.#state.openRangeCount;
   }
@@ -116,7 +119,10 @@ export class Store {
     return this.storedSize - size - count * DATABASE_ROW_OVERHEAD;
   }
 
-  /** Bytes of memory outside the value cache: stubs, records that are not evictable, rows, locations and the index. */
+  /**
+   * Bytes of memory outside the value cache: records without their evicted values, records too small to evict, the
+   * history's rows, the file offsets of values, and the key index.
+   */
   get unevictableSize(): number {
     const { slabs, history, index } = this.#state;
     const { cache, files } = history;
@@ -381,8 +387,9 @@ export class Store {
     if (revision <= state.compactRevision) return "compacted";
     if (revision > state.revision) return "future";
     const previousRevision = state.compactRevision;
-    // Like etcd, keep no hash while an earlier compaction is running. One that still waits for a checkpoint does not
-    // count: members wait at different times, and would have no hash in common to compare.
+    // Like etcd, keep no hash if an earlier compaction is still running. An earlier compaction that has not begun,
+    // because it waits for a database checkpoint, does not prevent the hash. Members wait at different times, so they
+    // would otherwise have no hash in common to compare.
     const isHashed = (options?.cacheHash ?? true) && this.#compactions[0]?.hasBegun !== true;
     state.compactRevision = revision;
     const job = new CompactionJob(state, this.#compactions, revision, previousRevision, isHashed);
@@ -391,8 +398,8 @@ export class Store {
   }
 
   /**
-   * The hash of every revision up to `revision` (0: the head). A revision that is remembered from a compaction is
-   * served without checks, as in etcd.
+   * The hash of every revision up to `revision` (0: the head). As in etcd, a hash that a compaction has cached is
+   * returned even if its revision can no longer be read.
    */
   hashKv(revision: number): HashJob | RevisionError {
     const state = this.#state;
@@ -462,7 +469,10 @@ export class Store {
     return this.#state.hasStubs;
   }
 
-  /** Whether a row can be copied without a load, until a job is stepped. True of a row that does not exist. */
+  /**
+   * Whether a row's value is in memory without the help of `load`. The result is valid until the next step of a
+   * compaction or eviction. It is true for a row that does not exist.
+   */
   isInMemory(row: number): boolean {
     return this.#state.isInMemory(row);
   }
@@ -473,17 +483,17 @@ export class Store {
   }
 
   /**
-   * Whether a row can be copied without I/O, until a job is stepped or a load released. True of a row that does not
-   * exist.
+   * Like `isInMemory`, but also true if a `load` call has read the value and keeps it in memory. Releasing that load
+   * invalidates the result.
    */
   isResident(row: number): boolean {
     return this.#state.history.loads.isResident(row);
   }
 
   /**
-   * Makes the rows resident until the load is released; see loads.ts. Rows that are not evictable or do not exist are
-   * ignored. `onDone` is called only if the load is not done on return, and not after its release. A load pins no
-   * revision.
+   * Reads the rows' values from the disk if needed, and keeps them in memory until the returned load is released; see
+   * loads.ts. Rows that are not evictable or do not exist are ignored. `onDone` is called only if the load is not done
+   * on return, and not after its release. A load pins no revision.
    */
   load(rows: ArrayLike<number>, kind: LoadKind, onDone: () => void): Load {
     return this.#state.load(rows, kind, onDone);
@@ -508,8 +518,8 @@ export class Store {
   }
 
   /**
-   * The evictable rows of the newest file, in file order. Compaction may have removed some from the store: see
-   * `hasRow`.
+   * The offsets and checksums of the evictable rows in the newest database file, in file order. A compaction may have
+   * removed some of these rows from the store: see `hasRow`.
    */
   get locations(): ValueLocations | undefined {
     return this.#state.history.files.newest?.locations;
@@ -585,7 +595,7 @@ export class Store {
     return cache.size > 0 && (cache.isFull || cache.hasManyOutdated);
   }
 
-  /** The job that lets evictable values leave memory. See EvictionJob for the revision. */
+  /** Returns a job that evicts values from memory. Watchers have had all events up to `deliveredRevision`. */
   evict(deliveredRevision: number): EvictionJob {
     return new EvictionJob(this.#state.history, deliveredRevision);
   }

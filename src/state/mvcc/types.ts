@@ -74,7 +74,7 @@ export interface ValueCounts {
   hits: number;
   /** Values that were read from the database file. */
   misses: number;
-  /** The misses that no load preceded, and that blocked the thread. */
+  /** The misses that blocked the thread, because `Store.load` had not read the value in advance. */
   blockingReads: number;
 }
 

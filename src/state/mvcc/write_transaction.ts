@@ -127,8 +127,8 @@ export class WriteTransaction {
     this.#operationCount++;
     this.#state.operations.ranges++;
     const read = query.revision <= 0 ? revision : query.revision;
-    // Pin the previous revision at most. The transaction may still delete or overwrite rows of the result, and a
-    // compaction at its own revision would remove those.
+    // Pin a revision before this transaction's own. The transaction may still delete or overwrite rows of the result,
+    // and a compaction at its own revision would remove those.
     return new RangeJob(this.#state, query, read, revision, true, Math.min(read, this.#main - 1));
   }
 
@@ -151,7 +151,7 @@ export class DeleteJob {
   deleted = 0;
   /** How many of the deleted records had a lease. */
   leasedCount = 0;
-  /** The tombstones written are [firstRow, endRow); the deleted record is the row before each. */
+  /** The tombstones written are the rows [firstRow, endRow). Each one's `Store.previousRow` is the deleted record. */
   readonly firstRow: number;
   endRow: number;
 

@@ -44,10 +44,10 @@ export const WATCH_EVENT_BUFFER_SIZE = 1 << 20;
 const WATCH_BUFFERED_EVENT_SIZE_MIN = 1000;
 
 /**
- * Events of the revision being published, each encoded once even where several interests share it: a key and the ranges
- * around it. Clients mostly take an event in the turn that publishes it, so large ones are cut from one buffer that is
- * reused; arrays of their own were the largest part of an update's garbage. While a slow client keeps that buffer full,
- * events get their own arrays.
+ * Caches the encoded events of the revision being published, so that each is encoded once even if it matches several
+ * watched keys and ranges. Most events are sent in the event-loop iteration that publishes them, so large ones are
+ * allocated from one reused buffer. Separate arrays would be most of the garbage that an update creates. While a slow
+ * client keeps that buffer full, events get their own arrays.
  */
 export class EventCache {
   readonly #events = new Map<number, Uint8Array>();
@@ -152,15 +152,15 @@ export class BatchPosition {
 }
 
 /**
- * The rows found for one interest, whole revisions in order, and the responses they become. Rows are numbers until they
- * are encoded, so a batch is small however large the values are.
+ * The rows found for one watched key or range, as whole revisions in order, and the responses encoded from them. Rows
+ * are numbers until they are encoded, so a batch is small however large the values are.
  */
 export class Batch extends EventSums {
   firstMain = 0;
   lastMain = 0;
   /** Whether the sizes of prev_kv are counted, so that the events can be sent with them. */
   readonly countsPrevious: boolean;
-  /** The CPU cost of this batch so far, in encoded bytes. Copying counts as the bytes that take as long to encode. */
+  /** The CPU time spent on this batch so far, expressed as the number of bytes that could be encoded in that time. */
   encodedSize = 0;
   readonly #compactRevision: number;
   /** See row_runs.ts. */
@@ -168,7 +168,8 @@ export class Batch extends EventSums {
   #lastRow = NO_ROW;
   #revisionCount = 0;
   #block: Block | undefined = undefined;
-  // The blocks for selections other than 0. Selection 0 is by far the most frequent, and uses `#block`.
+  // The encoded events for each selection (a combination of filters and prev_kv, see selection.ts). Selection 0, with
+  // no options, is by far the most frequent, and uses `#block` instead.
   #otherBlocks: (Block | undefined)[] | undefined = undefined;
   // The start of each revision but the first. The list is built when a watcher first needs it.
   #marks: BatchPosition[] | undefined = undefined;

@@ -15,8 +15,8 @@ export class CatchUp {
   /** Clients whose outboxes have space again. Their parked watchers go back to a sweep. */
   readonly #resuming: Client[];
   /**
-   * The level of the first sweep. A level is the number by which a watcher refers to its sweep, so these sweeps use
-   * other levels than those of the CatchUp that this one replaced.
+   * The level of the first sweep. A watcher identifies its sweep by a number, the level. After a restore, the old and
+   * the new CatchUp both have watchers for a while, so they use different levels.
    */
   readonly #firstLevel: number;
 

@@ -51,7 +51,7 @@ export function eventSpans(history: WatchedStore, row: number, previous: number)
     size: history.recordSize(of, RECORD_FULL) - skipped,
     copy: (start, end, target, offset) => history.copyRecordPart(of, skipped + start, skipped + end, target, offset),
   });
-  // The record of a deletion is not stored as it is sent, and has no value.
+  // A DELETE event differs from the stored tombstone, so it is encoded into `head` at once. It has no value to copy.
   const isDeletion = history.isTombstone(row);
   const records = isDeletion ? [] : [recordSpan(row, 0)];
   if (previous !== NO_ROW) records.push(spanOf(Uint8Array.of(EventTag.prevKv)), recordSpan(previous, 1));

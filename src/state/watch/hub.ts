@@ -107,7 +107,7 @@ export class WatchHub {
 
   /**
    * Lets the owners of streams with queued responses take them. To be called after `publish`, `step` and `tick`.
-   * Returns whether some of them are left for another turn.
+   * Returns whether some of them are left for a later event-loop iteration.
    */
   flush(): boolean {
     return this.#output.flush();
@@ -116,7 +116,8 @@ export class WatchHub {
   /** Queues the automatic progress notifications that are due. To be called about every 100 ms. */
   tick(now: number): void {
     this.#tickMs = now;
-    // Some synced watchers have had events that others still wait for, so no revision is right for all of them.
+    // Send none while a revision is being published. Only some watchers have its events, so no revision is right for
+    // all.
     if (this.progressRevision === undefined) return;
     for (const client of this.#notified) {
       if (client.progressDueMs > now) continue;
@@ -233,7 +234,10 @@ export class WatchHub {
     return watcher.client.outbox.controlMessage(watcher.id, 0, { canceled: true, compactRevision });
   }
 
-  /** As in etcd, the intervals count from the start of the stream. */
+  /**
+   * Counts one more watcher that wants progress notifications. As in etcd, their intervals count from the start of the
+   * stream.
+   */
   #addProgress(client: Client): void {
     client.progressCount++;
     if (this.#notified.has(client)) return;

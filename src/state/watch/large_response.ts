@@ -165,7 +165,7 @@ export class LargeResponse {
     // `spans` is the unsent part of the head, or of an event that did not fit. `spanStart` is an offset in `spans[0]`.
     let spans: Span[] = [spanOf(head)], spanStart = 0;
     const window = new ValueWindow(history, "scan");
-    // The window has the values of the event in `spans`, and of this many of the next ones.
+    // The number of upcoming events whose values `window` keeps in memory, not counting the event in `spans`.
     let loadedCount = 0;
     return {
       size,

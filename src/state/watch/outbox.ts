@@ -16,19 +16,25 @@ export const WATCH_OUTBOX_SIZE_MAX = 1 << 20;
 /** The most bytes in all outboxes together. Above it, every stream is given one response at a time. */
 export const WATCH_QUEUED_SIZE_MAX = 64 << 20;
 /**
- * The larger limit for an outbox whose client has fallen behind but is reading, while all outboxes hold little. Each
- * refill takes a few turns and a read from the disk, so with the usual size large events would be sent more slowly than
- * written.
+ * The larger limit for an outbox whose client has fallen behind but is reading. It applies while all outboxes together
+ * hold less than WATCH_WIDE_QUEUED_SIZE_MAX. Refilling an outbox takes a disk read and a few event-loop iterations, so
+ * with the usual limit, large events would be sent more slowly than they are written.
  */
 export const WATCH_WIDE_OUTBOX_SIZE_MAX = 4 << 20;
 const WATCH_WIDE_QUEUED_SIZE_MAX = WATCH_QUEUED_SIZE_MAX / 4;
-/** Views of the assembly buffer are cached for each message size below this. A larger message gets a new view. */
+/**
+ * Views of the buffer in which messages are assembled are cached for each message size below this. A larger message
+ * gets a new view.
+ */
 const WATCH_VIEWS_MAX = 4096;
-/** A flush stops once this many bytes have been taken from outboxes. The other streams follow in the next turn. */
+/**
+ * A flush stops once this many bytes have been taken from outboxes. The other streams follow in the next event-loop
+ * iteration.
+ */
 const WATCH_FLUSH_SIZE = 512 << 10;
 /**
- * The most streams that are served in one turn. Each may need a system call of 15 us, and other clients' writes wait
- * meanwhile.
+ * The most streams that are served in one event-loop iteration. Each may need a system call of 15 us, and other
+ * clients' writes wait meanwhile.
  */
 const WATCH_FLUSH_STREAMS_MAX = 256;
 
@@ -146,7 +152,7 @@ export class Output {
   /** Puts a watcher's message together in the buffer that the transport reads. */
   assemble(header: Uint8Array, id: number | bigint, events: Uint8Array): Uint8Array {
     const size = header.length + watchIdSize(id) + events.length;
-    // Watchers of one key follow each other, and their messages differ only in the id.
+    // Consecutive messages for watchers of one key differ only in the watch ID, so the rest need not be copied again.
     const isSame = events === this.#events && header === this.#header && size === this.#size;
     if (size > this.#scratch.length) {
       this.#scratch = new Uint8Array(Math.max(size, this.#scratch.length * 2));
@@ -185,7 +191,10 @@ export class Outbox<R extends Recipient> {
   #isLoading = false;
   /** Set once the client has drained half of a full outbox. WATCH_WIDE_OUTBOX_SIZE_MAX may then apply. */
   #isWide = false;
-  /** The number of queued items that predate the last drop of events. Progress notifications among them are wrong. */
+  /**
+   * The number of items that were already queued when events were last dropped. Progress notifications among them must
+   * not be sent, since they may claim that the dropped events were delivered.
+   */
   #staleCount = 0;
 
   constructor(output: Output, options: OutboxOptions, events: OutboxEvents<R>) {

@@ -8,10 +8,10 @@ import type { Registry } from "./registry.ts";
 import type { Interest, Watcher } from "./watcher.ts";
 
 /**
- * Gives each revision to the synced watchers, one after another: first its rows are gathered by interest, then the
- * interests' watchers are served. Mostly that is done in the turn in which the revision is committed. A transaction of
- * very many rows, or a key with very many watchers, takes several steps; revisions committed meanwhile are published
- * afterwards.
+ * Gives each revision to the synced watchers, one after another: first its rows are gathered by interest (a watched key
+ * or range), then the interests' watchers are served. Mostly that is done in the event-loop iteration in which the
+ * revision is committed. A transaction of very many rows, or a key with very many watchers, takes several steps;
+ * revisions committed meanwhile are published afterwards.
  */
 export class Publication {
   /** The revision up to which all events are queued for the synced watchers. */
@@ -32,7 +32,7 @@ export class Publication {
   #isServing = false;
   #nextTouched = 0;
   #nextWatcher: Watcher | undefined = undefined;
-  /** Keeps compactions from removing rows that are not published yet, once the work takes more than a turn. */
+  /** Keeps compactions from removing rows that are not published yet, once the work takes more than one step. */
   #pin: HistoryPin | undefined = undefined;
 
   // A scratch view that is reused for every row.
@@ -122,7 +122,7 @@ export class Publication {
       left -= 1 + found.length;
       this.#after = found.length < WATCH_FOUND_MAX ? undefined : found[found.length - 1];
       if (this.#after !== undefined) continue;
-      // Ids are consecutive: the pin has kept all rows committed since.
+      // Unpublished rows have consecutive IDs, because `#pin` keeps compactions from removing any of them.
       row++;
       if (row === this.#endRow || history.rowMain(row) !== main) {
         this.#isServing = true;

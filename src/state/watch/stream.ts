@@ -20,7 +20,7 @@ export type { WatchCreateRequest };
 export interface WatchStreamOptions extends OutboxOptions {
   /** The interval between automatic progress notifications, including the stream's jitter of up to 10%. */
   readonly progressIntervalMs: number;
-  /** Monotonic milliseconds. */
+  /** The time at which the stream starts, in monotonic milliseconds. */
   readonly now: number;
 }
 
@@ -168,8 +168,8 @@ export class WatchStream {
     client.suspended!.delete(watcher);
     watcher.isSuspended = false;
     if (missedFrom === undefined) return;
-    // A new watcher with the same ID starts at the first missed revision. The keys belong to the index, so they are
-    // copied before the old watcher is dropped.
+    // Replace the watcher by one with the same ID that starts at the first missed revision. `key` and `rangeEnd` point
+    // into the hub's index of watched keys, so they are copied before the old watcher is dropped.
     const { id, selection, wantsFragments, wantsProgress } = watcher;
     const start = key.slice(), range = hubRange(rangeEnd.slice());
     watcher.isAborted = true;

@@ -9,9 +9,10 @@ export const WATCH_GATHERED_ROWS_MAX = 1 << 17;
 
 /**
  * One walk through the history for many watchers that are behind, from the earliest revision that one wants to the
- * head. Rows are gathered by interest and given to its watchers some hundred at a time. A watcher that falls behind
- * during a sweep joins it if the sweep has not passed its revision yet, and waits for the next sweep otherwise. At the
- * head a watcher gets the last gathered rows and is synced in the same moment, so it misses no revision.
+ * head. Rows are gathered in a batch for each interest (a watched key or range), and delivered to its watchers some
+ * hundred at a time. A watcher that falls behind during a sweep joins it if the sweep has not passed its revision yet,
+ * and waits for the next sweep otherwise. At the head a watcher gets the last gathered rows and is synced in the same
+ * moment, so it misses no revision.
  *
  * All of it is done in steps. Between two steps revisions may be added, and the sweep simply continues through them;
  * after a compaction, watchers that still needed removed rows are cancelled and told so.
@@ -27,7 +28,7 @@ export class Sweep {
   #lateMinRevision = Infinity;
 
   #isRunning = false;
-  /** Watchers of this sweep that are not among its interests yet. The sweep visits rows once the list is empty. */
+  /** Watchers that have yet to be added to an item of `#interests`. The sweep visits no rows until this is empty. */
   readonly #joining = new WatcherList();
   readonly #interests: SweptInterest[] = [];
   /** All revisions below `#position` have been visited. If `#floor` is greater, the visit of `#position` has begun. */
@@ -46,8 +47,9 @@ export class Sweep {
 
   /** The sum of `heldCount` over all batches. */
   #heldCount = 0;
-  /** Before the next revision is visited, batches are delivered for `#full` and for the first `#flushEnd` interests. */
+  /** The interests whose batches must be delivered before the next revision is visited. */
   readonly #full: SweptInterest[] = [];
+  /** The batches of this many leading items of `#interests` must be delivered too, to free memory. */
   #flushEnd = 0;
   /** The interest that is being flushed, and its watcher that is next. */
   #flushed: SweptInterest | undefined = undefined;
@@ -208,7 +210,7 @@ export class Sweep {
     const { history } = this.#registry;
     const isHead = this.#row >= history.endRow;
     const main = isHead ? this.#floor : history.rowMain(this.#row);
-    // At this point, no batch holds half a revision.
+    // Deliver batches only between two revisions, so that no response has just a part of a revision.
     if (main >= this.#floor) {
       const next = this.#nextToFlush();
       if (next !== undefined) {
@@ -225,7 +227,7 @@ export class Sweep {
   #nextToFlush(): SweptInterest | undefined {
     // Do not restart a flush that is in progress. It would begin at the last interest each time, and starve the others.
     if (this.#heldCount >= WATCH_GATHERED_ROWS_MAX && this.#flushEnd === 0) this.#flushEnd = Infinity;
-    // When an interest leaves, the last one of the list takes its place.
+    // Limit the count to the list's length. The list may have shrunk: its last item replaces one that is removed.
     this.#flushEnd = Math.min(this.#flushEnd, this.#interests.length);
     if (this.#flushEnd > 0) return this.#interests[--this.#flushEnd];
     return this.#full.pop();

@@ -35,5 +35,5 @@ export interface WatchedStore extends ValueSource {
   pin(revision: number): HistoryPin;
 }
 
-/** The history itself, or a DeferredCopy. */
+/** Copies records into a response: either the store itself, or a DeferredCopy if values must be read from disk. */
 export type Copier = Pick<WatchedStore, "copyRecord">;

@@ -6,8 +6,8 @@ import type { Outbox } from "./outbox.ts";
 import { WatcherIds } from "./watcher_ids.ts";
 
 /**
- * Bytes that a watcher, without its keys, is charged against its client's share of the buffered bytes. A watcher that
- * does not fit is refused.
+ * The bytes that a watcher, without its keys, is charged against its client's memory budget. A watcher that would
+ * exceed the budget is refused.
  */
 export const WATCHER_COST = 512;
 
@@ -27,14 +27,14 @@ export const WatcherState = {
 } as const;
 export type WatcherState = typeof WatcherState[keyof typeof WatcherState];
 
-/** The bits of a watcher: five flags, then its state, its level and its selection, a byte each. */
+/** The layout of `Watcher.bits`: five flag bits, then 8 bits each for `state`, `level` and `selection`. */
 const WANTS_FRAGMENTS = 1, WANTS_PROGRESS = 2, IS_PROGRESS_DUE = 4, IS_ABORTED = 8, IS_SUSPENDED = 16;
 const STATE_SHIFT = 5, LEVEL_SHIFT = 13, SELECTION_SHIFT = 21;
 
 /**
- * One watcher. There may be very many: nothing here is per event, and no field is an object of its own. It takes 80
- * bytes instead of 160 because its small fields share a number, and because all are only declared: JavaScriptCore makes
- * space inside an object for what the constructor assigns, and puts class fields beyond the sixth into a second
+ * One watcher. There may be very many, so it keeps nothing per event and allocates no further objects. Two things
+ * reduce it from 160 to 80 bytes. Its small fields are packed into `bits`, and all fields use `declare`: JavaScriptCore
+ * stores properties that the constructor assigns inline, but puts class fields beyond the sixth into a second
  * allocation.
  */
 export class Watcher {
@@ -45,8 +45,8 @@ export class Watcher {
   /** The approximate bytes of memory that the watcher takes, including its key. */
   declare readonly cost: number;
   /**
-   * The watcher has had, or does not want, all events below this revision. The publication or sweep that serves it
-   * knows how much further it has come.
+   * The watcher has had, or does not want, all events below this revision. This is only a lower bound: the
+   * `Publication` or `Sweep` that serves the watcher tracks its exact progress.
    */
   declare minRevision: number;
   // Neighbours in the one list it is in.
@@ -258,7 +258,7 @@ export class Interest {
   }
 }
 
-/** An interest in one sweep. */
+/** The state of one watched key or range in one sweep (a pass over the history for unsynced watchers). */
 export class SweptInterest {
   readonly interest: Interest;
   /** The level of the sweep (see CatchUp). */

@@ -169,7 +169,7 @@ class NextEntriesReader {
   #integersLeft = -1;
   /** The number of bytes of the current entry that are still to be read. */
   #entryLeft = 0;
-  /** Size of the form after its first byte, as far as it is known. */
+  /** The size of the item without its first byte, as far as it is known yet. */
   #size = 0;
   /**
    * The complete item: `| count: 8 | { size: 8 | Entry } * count | commit: 8 |`. The caller may keep the buffer, but

@@ -1,4 +1,4 @@
-/** Another member sent bytes that break the protocol, or more than any member sends. The text is for the log. */
+/** Thrown if a peer's bytes violate the protocol or exceed a size limit. The message is for the server log. */
 export class CodecError extends Error {
   constructor(message: string, cause?: unknown) {
     super(message, { cause });

@@ -42,7 +42,7 @@ export class BodySender {
       this.#output.give(block.subarray(0, count));
       if (isChunked) this.#output.text("\r\n");
       const ownSize = isChunked ? count + CHUNK_TAIL_SIZE : count;
-      // The other block is free once only this one is pending.
+      // Wait until the previous block has been sent, because the next read reuses its buffer.
       if (this.#output.pendingSize > ownSize) await this.#drain(ownSize);
       if (this.#isStopped) return false;
     }

@@ -19,7 +19,7 @@ export const SNAPSHOT_ENCODING = "zstd";
 
 /** Bytes of the database in one frame, at most. No frame can make its receiver allocate more. */
 export const SNAPSHOT_FRAME_BLOCK_SIZE = 1024 * 1024;
-/** zstd enlarges incompressible data by less than 1/256. */
+/** The maximum size of a compressed block. zstd enlarges incompressible data by less than 1/256. */
 const FRAME_DATA_SIZE_MAX = SNAPSHOT_FRAME_BLOCK_SIZE + SNAPSHOT_FRAME_BLOCK_SIZE / 128;
 const FRAME_HEAD_SIZE = 8;
 /**

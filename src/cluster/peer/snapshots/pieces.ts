@@ -1,7 +1,8 @@
 import type { HttpExchange } from "../../../io/net.ts";
 
-/** Reading pauses once HIGH bytes of a received snapshot wait for the disk, and resumes when only LOW bytes do. */
+/** Reading a snapshot from the network pauses once this many received bytes wait for the disk. */
 export const PEER_SNAPSHOT_HELD_HIGH = 4 * 1024 * 1024;
+/** Reading resumes once no more than this many bytes wait. */
 const PEER_SNAPSHOT_HELD_LOW = 1024 * 1024;
 
 /** The database in a request's body as an iterable of pieces. It reads no faster than they are taken. Iterate once. */

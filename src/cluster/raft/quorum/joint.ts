@@ -1,6 +1,9 @@
 import { majorityCommittedIndex, majorityVoteResult, type Vote, VoteResult } from "./majority.ts";
 
-/** Slots of the voters on either side of a configuration change; `outgoing` is empty outside of one. */
+/**
+ * The voters of the new and the old configuration, as indexes into the caller's per-member arrays. `outgoing` is empty
+ * unless the configuration is joint.
+ */
 export interface JointQuorum {
   readonly incoming: readonly number[];
   readonly outgoing: readonly number[];

@@ -163,7 +163,7 @@ export class ProgressTracker {
       isLearner,
       new Inflights(inflightsMax, inflightBytesMax),
     );
-    // Otherwise a quorum check could depose the leader before the new member had time to respond.
+    // A new member starts as active, or a quorum check could depose the leader before the member has responded.
     progress.isRecentlyActive = true;
     return progress;
   }

@@ -32,7 +32,7 @@ export class RangeJob {
   tag: number = RangeResponseTag.kvs;
   /** The total bytes of the framed records, once the job is done. */
   size = 0;
-  /** The budget units that the last step used, once the job is done. */
+  /** The units of work (see `step`) that the last step used. It is valid once the job is done. */
   spent = 0;
   /** Grants memory for reading ahead. If it is absent or refuses, `read` holds at most `largestSize` bytes. */
   allowance: Allowance | undefined = undefined;
@@ -43,7 +43,7 @@ export class RangeJob {
   readonly #pin: Pin;
   #measured = 0;
   #largestSize = 0;
-  // Reading: the next record and how much of it has been read.
+  // The index in the result of the record that `read` copies next, and the bytes of it that are already copied.
   #readPosition = 0;
   #readOffset = 0;
   #window: ValueWindow | undefined = undefined;
@@ -51,7 +51,7 @@ export class RangeJob {
   #grantedSize = 0;
   #isClosed = false;
 
-  /** Rows that are live at `pinnedRevision` or written later stay until the job is closed. */
+  /** Until the job is closed, compactions keep the rows that are live at `pinnedRevision` or written later. */
   constructor(
     state: StoreState,
     query: RangeQuery,
@@ -207,7 +207,7 @@ export class RangeJob {
     return this.#state.hasStubs && this.form === RECORD_FULL;
   }
 
-  /** Moves the window to the record that is read next. Returns whether that can be copied. */
+  /** Starts loading the next records from the disk, if needed. Returns whether the next one can be copied now. */
   #tryToLoad(): boolean {
     const window = this.#window ??= new ValueWindow(this.#state, this.#loadKind);
     if (this.#readPosition >= window.end) {

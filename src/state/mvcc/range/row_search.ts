@@ -45,11 +45,9 @@ export class RowSearch {
   /** When done: the result is the first `rowCount` of these. */
   rows: Float64Array = NO_ROWS;
   rowCount = 0;
-  /**
-   * Once done, these are the number of keys in the range, ignoring limit and filters, and whether the limit truncated
-   * the result.
-   */
+  /** The number of keys in the range, ignoring limit and filters. It is valid once the search is done. */
   count = 0;
+  /** Whether the limit truncated the result. It is valid once the search is done. */
   more = false;
 
   readonly #state: StoreState;
@@ -67,7 +65,7 @@ export class RowSearch {
   /** The key after which an interrupted walk continues. */
   #after: Uint8Array | undefined = undefined;
   #isCountKnown = false;
-  /** Counting in the history: the next row and the end of the rows to visit. */
+  /** The rows [#countRow, #countEnd) remain to be visited by `#countInHistory`. */
   #countRow = 0;
   #countEnd = 0;
   #sort: RowSort | ValueSort | undefined = undefined;
@@ -113,7 +111,7 @@ export class RowSearch {
       else if (this.#phase === COUNT_HISTORY) left = this.#countInHistory(left);
       else left = this.#sortRows(left);
     }
-    // The query's bytes belong to the request, whose buffer is used again after this turn.
+    // Copy the range's bounds, because the request's buffer is reused after this event-loop iteration.
     if (this.#phase !== DONE && this.#key === this.#query.key) {
       this.#key = this.#key.slice();
       this.#rangeEnd = this.#rangeEnd.slice();

@@ -24,7 +24,7 @@ export class ValueSort {
   readonly #right = new RecordView();
   readonly #windowsSize: number;
   #rows: Float64Array;
-  /** Units left of the step. */
+  /** The units of work that remain for the current step. */
   #budget = 0;
 
   /** `rows` is overwritten. */
@@ -75,7 +75,10 @@ export class ValueSort {
     }
   }
 
-  /** Both windows only move forward during a pass. They reach beyond their runs, so short runs share their reads. */
+  /**
+   * Merges the sorted runs [start, middle) and [middle, end) into `target`. Each side loads a window of values from the
+   * disk, which only moves forward during a pass. A window may extend past its run, so one read serves many short runs.
+   */
   *#merge(target: Float64Array, start: number, middle: number, end: number): Steps<void> {
     const rows = this.#rows;
     let left = start, right = middle, place = start;

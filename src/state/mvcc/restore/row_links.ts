@@ -1,11 +1,13 @@
 /**
  * Builds the key index of a bulk restore from the links of its rows (row_batch.ts), without reading a key. A key is
- * named by its first row. Each new key goes directly before its successor, as it once did in the writer's index. So the
- * keys form a tree, in which a key's parent is that successor, and their order is the tree's postorder.
+ * named by its first row. Each new key goes directly before its successor, as it once did in the index of the store
+ * that wrote the file. So the keys form a tree, in which a key's parent is that successor, and their order is the
+ * tree's postorder.
  *
- * The writer's index has also lost keys, to compactions, and the file does not say so: the tree keeps them, in
- * positions that later keys disregard. Each ends with a tombstone from before the database's compaction, so `finish`
- * drops all such keys. The remaining ones were in the writer's index together, and are in order.
+ * The index file does not record that a compaction removed a key from the writer's index. Such a key stays in the tree,
+ * and may be out of order with keys that were added later. Its newest row is a tombstone from before the database's
+ * compact revision, by which `finish` recognizes and drops it. The remaining keys were all in the writer's index at the
+ * same time, so they are in order.
  */
 
 import { assert } from "../../../base/assert.ts";
@@ -22,7 +24,7 @@ const ENTRY = 1;
 const SIZE = 2;
 const FIELDS = 3;
 
-/** The root, which follows all keys. */
+/** The tree's root, a sentinel that sorts after all keys. */
 const END = 0;
 
 export class RowLinks {
@@ -98,7 +100,8 @@ export class RowLinks {
     const fields = this.#fields, edges = this.#edges, end = this.#edgesEnd;
     const entries = new Int32Array(end / 2);
     for (let at = end - 2; at >= 0; at -= 2) fields[edges[at + 1] + SIZE] += fields[edges[at] + SIZE];
-    // Once a key has its position, SIZE is where the subtree of its next child begins.
+    // The second pass reuses SIZE: once a key is placed, it holds the index in `entries` at which the subtree of the
+    // key's next child begins.
     fields[END + SIZE] = 0;
     for (let at = 0; at < end; at += 2) {
       const key = edges[at], parent = edges[at + 1];

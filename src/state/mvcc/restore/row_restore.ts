@@ -104,7 +104,7 @@ export class RowRestore {
     for (let descriptor = recordsSize, at = 0; descriptor < end; descriptor += DESCRIPTOR_SIZE) {
       at += this.#addCopied(batch, words, descriptor, at, slab, offset + at);
     }
-    // Each link misses the CPU's cache. In a short loop of their own, the misses overlap.
+    // Linking a row to an earlier one causes a CPU cache miss. A separate, short loop lets the CPU overlap the misses.
     for (let row = firstRow, at = recordsSize; row < history.nextRow; row++, at += DESCRIPTOR_SIZE) {
       this.#link(links, words, at, row);
     }
@@ -160,7 +160,7 @@ export class RowRestore {
     files.size += savedSize;
   }
 
-  /** Adds the record that was reserved last to history and index. */
+  /** Adds a row to the history and the key index, for the record at the address of the last `slabs.reserve`. */
   #append(main: number, sub: number, flags: number): number {
     const { history, index, slabs } = this.#state;
     const { bytes, keyStart, keyEnd } = this.#view;

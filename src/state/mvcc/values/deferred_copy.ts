@@ -68,7 +68,7 @@ export class DeferredCopy {
     return offset + source.recordSize(row, form);
   }
 
-  /** To be called after the last `copyRecord`, in the same turn. */
+  /** Starts the disk reads. Call it after the last `copyRecord`, in the same event-loop iteration. */
   start(kind: LoadKind): this {
     if (this.#rows.length === 0) return this;
     this.#load = this.#source.load(this.#rows, kind, () => this.#fill());

@@ -9,7 +9,10 @@ import type { ValueSegment } from "./value_segment.ts";
 export class EvictionJob {
   readonly #history: History;
   readonly #deliveredRevision: number;
-  /** Segments from this sequence number on were filled by this job, and are not swept again for outdated values. */
+  /**
+   * Segments (the record lists of value slabs) from this sequence number on were filled after the job began. It does
+   * not sweep them for outdated values.
+   */
   readonly #sequenceEnd: number;
   /** Bytes swept since the job began, or last evicted a value. */
   #idleSize = 0;
@@ -39,7 +42,8 @@ export class EvictionJob {
       const segment = this.#segment;
       if (segment !== undefined && segment.swept < this.#end && (this.#keepsCurrent || cache.isFull)) {
         left -= this.#sweepNext(segment);
-        // The first pass over the cache clears the HOT flags. Values that survive two passes cannot be evicted.
+        // Give up after two passes over the cache without an eviction. The first pass clears the HOT (recently used)
+        // flags, so values that survive the second cannot be evicted.
         if (this.#idleSize > 2 * cache.size) return true;
       } else if (this.#choose()) {
         left -= this.#history.slabs.count / 16;

@@ -1,12 +1,12 @@
-/** The parts of a load (loads.ts): the records that it holds, their memory, and the reads that fill it. */
+/** The parts of a load, which reads evicted values back from the disk (loads.ts): its rows, buffers and file reads. */
 
 import { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import { EMPTY_BYTES, freeBuffer } from "../../../base/bytes.ts";
 import type { SourceFile } from "./value_files.ts";
 
-/** Space before a KeyValue for its record's frame, which the file does not have. */
+/** Bytes left free before a KeyValue for its protobuf tag and length, which the database file does not store. */
 export const FRAME_SIZE_MAX = 6;
-/** Neighbours in a file are read together up to this size. */
+/** Rows that are close together in the file are fetched by one read of up to this many bytes. */
 const FILE_READ_SIZE_MAX = 1024 * 1024;
 /**
  * A buffer of at least this size is freed at once unless the pool keeps it. Left to the garbage collector, the buffers
@@ -35,7 +35,10 @@ export class LoadBuffer {
   }
 }
 
-/** An evictable row that loads hold. Without `buffer`, `read` and `error`, its record is in the cache. */
+/**
+ * An evictable row whose value at least one load keeps in memory. If `buffer`, `read` and `error` are all undefined,
+ * its record is in the value cache.
+ */
 export class HeldRow {
   /** The row's id. */
   readonly id: number;
@@ -44,7 +47,7 @@ export class HeldRow {
   userCount = 0;
   position = 0;
   checksum = 0;
-  /** A point load has requested the row, so its value may enter the cache. */
+  /** The row was requested by key rather than by a scan, so its value may enter the cache. */
   isPoint = false;
   /** The read that is queued or in flight. */
   read: FileRead | undefined = undefined;

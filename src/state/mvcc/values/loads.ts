@@ -22,7 +22,10 @@ import type { SourceFile } from "./value_files.ts";
 import { CompactedError, type ValueCounts } from "../types.ts";
 import type { ValueCache } from "./value_cache.ts";
 
-/** Reads in flight for one store. Each kind has its own limit, so that neither queues behind the other. */
+/**
+ * The maximum numbers of concurrent disk reads of one store. Reads by key and scans have separate limits, so that
+ * neither queues behind the other.
+ */
 const POINT_READS_MAX = 32;
 const SCAN_READS_MAX = 8;
 
@@ -212,7 +215,7 @@ export class Loads {
     while (queue.flightCount < queue.flightsMax) {
       const read = queue.shift();
       if (read === undefined) return;
-      // A scan's read that a point load has joined is in both queues.
+      // The other queue may have started this read: a scan's read is in both if a "point" load needs one of its rows.
       if (read.isStarted) continue;
       read.isStarted = true;
       if (read.rows.some(({ userCount }) => userCount > 0)) this.#start(read, queue);
@@ -296,7 +299,7 @@ export class Loads {
   }
 }
 
-/** First in, first out. The consumers' windows limit its length. */
+/** A FIFO queue of disk reads. It needs no length limit, because each consumer loads a limited batch at a time. */
 class ReadQueue {
   readonly flightsMax: number;
   flightCount = 0;

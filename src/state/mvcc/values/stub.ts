@@ -18,7 +18,7 @@ export const STUB_VALUE_SIZE_OFFSET = 4;
 export const STUB_CHECKSUM_OFFSET = 8;
 /**
  * A value of at least this size is *evictable*: it may leave memory once the database has it. A smaller one would save
- * nothing: its stub takes 12 bytes, its location 20, and the entry for a cached copy 8.
+ * nothing: its stub takes 12 bytes, the record of its location in the file 20, and the entry for a cached copy 8.
  */
 export const EVICTABLE_SIZE_MIN = 41;
 
@@ -44,17 +44,17 @@ export function writeStub(target: Uint8Array, offset: number, head: RecordView, 
   writeWithValue(target, offset, head, value);
 }
 
-/** Returns the position of the words of the stub at `offset`. Unlike a RecordView, it does not decode the other fields. */
+/** Returns the offset of the three words in the stub at `offset`. Unlike a RecordView, it decodes no other field. */
 export function stubWordsAt(bytes: Uint8Array, offset: number): number {
   let at = offset + 1;
   while (bytes[at++] >= 0x80);
-  // The key's field is framed like a record.
+  // Skip the key. Like a record, it is a tag, a length and bytes, so `recordSizeAt` gives its size.
   if (bytes[at] === KeyValueTag.key) at += recordSizeAt(bytes, at);
   while (bytes[at++] < KeyValueTag.value) while (bytes[at++] >= 0x80);
   return at + 1;
 }
 
-/** Reads the word of a stub that begins at this position. */
+/** Reads the 32-bit little-endian word at offset `at`. */
 export function stubWord(bytes: Uint8Array, at: number): number {
   return (bytes[at] | bytes[at + 1] << 8 | bytes[at + 2] << 16 | bytes[at + 3] << 24) >>> 0;
 }

@@ -44,18 +44,18 @@ export class ValueCache {
   unwrittenSize = 0;
   /** Bytes of the records that were read back from the disk and cached (the COPIED rows). */
   copiedSize = 0;
-  /** Bytes appended to the value slabs that exist, swept ones included. */
+  /** Bytes appended to the existing value slabs, including records that have since been evicted or moved. */
   usedSize = 0;
   sizeMax = Infinity;
   readonly #history: HistoryRows;
   readonly #onEvicting: EvictionListener;
-  /** The segments, indexed by slab number. */
+  /** The segment (list of records) of each value slab, indexed by slab number. */
   readonly #segments: (ValueSegment | undefined)[] = [];
   /** The segments that have records that no database file has yet. */
   #unwritten: ValueSegment[] = [];
   #sequence = 0;
   #entryCount = 0;
-  /** The size of the largest copy for which there was no space since the last eviction. */
+  /** The size of the largest record that `admit` has refused for lack of space since the last eviction. */
   #wantedSize = 0;
   readonly #view = new RecordView();
 
@@ -253,7 +253,7 @@ export class ValueCache {
     const segment = this.#segmentOf(slabs.slab);
     this.#push(segment, chunk.rowAt(position), record.length);
     segment.writtenCount++;
-    // A slab that fills slowly would otherwise be the oldest, and the record would be evicted next.
+    // Mark the slab as the newest. If it fills slowly, it would otherwise be the oldest, and be evicted next.
     segment.sequence = this.#sequence++;
     this.size += record.length;
     if (chunk.endsAt(position) === Infinity) segment.currentSize += record.length;

@@ -20,7 +20,7 @@ export interface ValueDamage {
   readonly size: number;
   /** The read's error, or that the checksum does not match. */
   readonly reason: string;
-  /** The value is still in memory, and stays there until a rewrite has written it again. */
+  /** The value is still in memory, and stays there until the database file has been rewritten. */
   readonly hasCopy: boolean;
 }
 
@@ -32,7 +32,7 @@ export interface ValueFile {
   read(target: Uint8Array, position: number): void;
   /** Fills `target` if that needs no disk I/O, and returns whether it did. It never throws. */
   readCached(target: Uint8Array, position: number): boolean;
-  /** Fills `target` and calls `onEnd` in a later turn. Reads may overlap, and end in any order. */
+  /** Fills `target` and calls `onEnd` in a later event-loop iteration. Reads may overlap, and end in any order. */
   readLater(target: Uint8Array, position: number, onEnd: (error?: Error) => void): void;
   /**
    * Called for every failed read of a row. Returns the error that its readers get; it must not throw or change the

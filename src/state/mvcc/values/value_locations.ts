@@ -1,6 +1,6 @@
 import { assert } from "../../../base/assert.ts";
 
-/** Locations are stored in pages of this many, so that growing never copies more than one page. */
+/** Locations are stored in pages of 2^PAGE_SHIFT, so that growing never copies more than one page. */
 const PAGE_SHIFT = 14;
 const PAGE_LOCATIONS = 1 << PAGE_SHIFT;
 const FIRST_PAGE_LOCATIONS = 16;
@@ -61,8 +61,8 @@ export class ValueLocations {
   seek(row: number): number {
     const { lastRow } = this;
     if (this.#count === 0 || row > lastRow) return this.#count;
-    // Rows are distinct integers, so their distance from both ends limits the index. If all rows are evictable, the
-    // bounds meet and no search is needed.
+    // Row IDs are ascending integers, so the index is at most `row` minus the first ID. The last ID gives a lower bound
+    // in the same way. If all rows are evictable, the IDs have no gaps, and no search is needed.
     let low = Math.max(0, this.#count - 1 - (lastRow - row));
     for (let high = Math.min(this.#count - 1, row - this.rowAt(0)); low < high;) {
       const middle = (low + high) >>> 1;

@@ -1,5 +1,5 @@
 const ENTRIES_MIN = 4;
-/** Bytes of memory for an entry, with the unused part of the lists. */
+/** Bytes of memory that a ValueSegment needs for each record, including the spare capacity of its arrays. */
 export const SEGMENT_ENTRY_SIZE = 18;
 /** Records below this size stay cached while there is space, because rereading costs far more than keeping them. */
 export const SMALL_RECORD_SIZE_MAX = 1024;
@@ -32,7 +32,7 @@ export class ValueSegment {
     return this.sizeOf(0, this.count) >= this.count * SMALL_RECORD_SIZE_MAX;
   }
 
-  /** Bytes of the entries that are not swept yet, and outdated or stale. */
+  /** Bytes of the records that eviction has not visited yet, and that were overwritten, removed or moved. */
   get outdatedSize(): number {
     return this.sizeOf(this.swept, this.count) - this.currentSize;
   }

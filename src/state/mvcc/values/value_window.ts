@@ -9,12 +9,13 @@ import type { ValueSource } from "./value_source.ts";
  * between its records in the file, a window usually fits into a pooled buffer of 512 KiB.
  */
 export const VALUE_WINDOW_SIZE = 448 * 1024;
-/** Rows of a window, so that planning it takes a fraction of a step. */
+/** The maximum number of rows in a window, so that planning its disk reads takes only part of a job's time slice. */
 export const VALUE_WINDOW_ROWS = 1024;
 
 export class ValueWindow {
-  /** `loadFrom` sets these to the position after the window, and to the bytes of its records. */
+  /** The index after the window's last row, in the list that was passed to `loadFrom`. */
   end = 0;
+  /** The bytes of the records that `loadFrom` has put in the window. */
   size = 0;
   readonly #source: ValueSource;
   readonly #kind: LoadKind;
