@@ -117,9 +117,10 @@ export function limitFields<Amount>(
 }
 
 /**
- * Metadata that marks a request as root's repair of a namespace, such as a rollback. Only the quotas of bytes and keys
- * apply to it, and a transaction passes a NOSPACE alarm. Without the root role it has no effect.
+ * Metadata that marks a request as root's repair of a namespace, such as a rollback. Of the namespace's limits, only
+ * those on bytes and keys apply to such a request, and a transaction is accepted even under a NOSPACE alarm. Without
+ * the root role it has no effect.
  */
 export const MAINTENANCE_METADATA = "keelson-maintenance";
-/** Maintenance may fill the cluster's quota up to this fraction. */
+/** Requests with MAINTENANCE_METADATA may raise the cluster's usage up to this multiple of its quota. */
 export const MAINTENANCE_QUOTA_RATIO = 1.1;

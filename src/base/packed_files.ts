@@ -1,5 +1,5 @@
 /**
- * Several files as one, so that the executable has a single one to find:
+ * Packs several files into one, so that the executable has only one embedded file to look up:
  *
  *     u32 size of the list, little-endian | [[name, type, size], ...] as JSON | the contents, one after the other
  */

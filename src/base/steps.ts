@@ -14,8 +14,8 @@ export type Steps<T> = Generator<Promise<void> | undefined, T, undefined>;
 export type ReportingSteps<T> = Iterator<T | Promise<void> | undefined, void>;
 
 /**
- * The state of a job after a step. A job that is "waiting", for a pin for example, is submitted again by its owner; so
- * is one that returns a promise, when that resolves.
+ * The state of a job after a step. A "waiting" job is blocked, such as a compaction whose rows a response still reads,
+ * and its owner submits it again later. A job that returns a promise is submitted again when the promise resolves.
  */
 export type JobState = "running" | "waiting" | "done" | Promise<void>;
 
@@ -36,7 +36,7 @@ export function jobOf<T>(steps: Iterator<Promise<void> | undefined, T>, onDone: 
   };
 }
 
-/** Makes a job's first step in this turn, and gives the rest to `submit`. */
+/** Runs a job's first step synchronously. If work remains, passes the job to `submit`. */
 export function beginJob(job: Job, submit: (job: Job) => void): void {
   const state = job.step();
   if (state instanceof Promise) void state.then(() => submit(job));

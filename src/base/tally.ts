@@ -1,10 +1,11 @@
 /**
- * Sums over the threads of a process, in shared memory and without a lock: a thread that the system has put to sleep
- * must not make the others wait.
+ * Totals to which all threads of a process add. They are in shared memory and have no lock, because a thread that the
+ * system has put to sleep must not make the others wait.
  *
- * Clients come and go, so their sums have no cells of their own. A name is hashed to one cell in each of two rows, and
- * the smaller of the two is its sum (a count-min sketch). That sum is too large only where others count in both cells,
- * and never too small. The seed is secret, so no client can choose an address that shares another client's cells.
+ * Clients come and go, so their sums have no cells of their own. A client's name is hashed to one cell in each of two
+ * rows, and the smaller of the two is its sum (a count-min sketch). That sum is too large only if both cells are shared
+ * with other names, and never too small. The seed is secret, so no client can choose an address that shares another
+ * client's cells.
  */
 
 /** The cells in each of a tally's two rows. Collisions in both rows become likely only with thousands of clients. */
@@ -30,7 +31,7 @@ export function newTally(seed: number): Tally {
   };
 }
 
-/** One sum, as one thread sees it. Without a tally there are no other threads. */
+/** One thread's view of a process-wide sum. If no Tally is given, the sum consists of this thread's part alone. */
 export class Amount {
   /** This thread's part. */
   own = 0;

@@ -38,7 +38,7 @@ export async function buildConsole(): Promise<BuiltConsole> {
   const { outputs } = await Bun.build({
     entrypoints: [PAGE],
     target: "browser",
-    // Bun does not read tsconfig.json where the package is installed, in node_modules.
+    // Set the JSX options here, because Bun ignores tsconfig.json when this package is installed in node_modules.
     jsx: { runtime: "automatic", importSource: "preact", development: false },
     splitting: true,
     minify: true,

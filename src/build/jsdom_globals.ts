@@ -32,7 +32,7 @@ AbortSignal.prototype.throwIfAborted ??= function (this: AbortSignal): void {
 
 /**
  * This `fetch` is visible only to the client, so that the other code under test gains no network access. A test's own
- * global `fetch` comes first.
+ * global `fetch` takes precedence.
  */
 export function fetch(url: string, init: RequestInit): Promise<Response> {
   if (globalThis.fetch !== undefined) return globalThis.fetch(url, init);

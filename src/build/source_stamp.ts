@@ -29,7 +29,7 @@ export function isExecutableCurrent(): boolean {
   return existsSync(EXECUTABLE) && existsSync(STAMP) && readFileSync(STAMP, "utf8") === stampOf(hashSources());
 }
 
-/** The size and time reveal an executable that was copied into place. */
+/** The stamp includes the executable's size and mtime, so that it no longer matches if the file is replaced. */
 function stampOf(sourceHash: string): string {
   const { size, mtimeMs } = statSync(EXECUTABLE);
   return `${sourceHash} ${size} ${mtimeMs}\n`;

@@ -24,10 +24,11 @@ export async function buildTypes(
   const made = await mkdtemp(join(tmpdir(), "keelson-types-"));
   try {
     const modules = new Set(entries);
-    // A module from another folder of src must still be inside the package.
+    // Modules from other folders of src go to shared/, because a path with "../" would lead out of the package.
     const placeOf = (module: string) => module.replace(/^\.\.\//, "shared/");
     for (const module of modules) {
-      // Vue's `ref` maps a type to its public members. With private ones, `ref(client).value` would not be a `Client`.
+      // Remove private members. Vue's `ref` maps a type to its public members, so `ref(client).value` would otherwise
+      // not be a `Client`.
       const text = files.get(posix.join(folder, module))!.replace(
         /^ +(?:#private|(?:\/\*\*.*\n +)?private \w+);\n/gm,
         "",

@@ -12,7 +12,7 @@ interface Phase {
 
 /** Shows a progress bar on a terminal, by counting the bytes read from or written to the files passed to `watch`. */
 export class FileProgress {
-  /** Called with every step of a phase. It throws to end the command. */
+  /** Called after each read or write that advances the progress bar. It may throw to abort the command. */
   readonly check: () => void;
   readonly #console: Console;
   #phase: Phase | undefined;

@@ -6,15 +6,16 @@
  * Invariants
  * 1. A command loads only its own code: tables name commands, and their implementations are imported when they run.
  *
- * Read: run, raw_arguments, process_signals, orphan, tool_root, tools, run_tool; ctl/ (etcdctl's commands, with
+ * Read: limits, run, raw_arguments, process_signals, orphan, tool_root, tools, run_tool; ctl/ (etcdctl's commands, with
  * snapshot_file); utl/, recover/ and backup/ (tools that work on files, with file_progress); rollback/; health/ and
  * overview/ (status, doctor); proxy/; playground/ (dev, demo); trust/ (secret, cert); proto/ (with output_files);
  * console/; pod/; completion/.
  *
  * Differences from etcd:
  * - Unreachable endpoints fail at once where waiting cannot help, such as an unknown host or rejected certificate.
- *   `snapshot save`, `watch` and `status` give up after `--dial-timeout`, or else `--command-timeout`; etcdctl's first
- *   two retry forever. A missing leader is reported after 3 s as `no leader`, instead of `context deadline exceeded`.
+ *   `snapshot save`, `watch` and `status` give up after `--dial-timeout`, or else `--command-timeout`; etcdctl's
+ *   `snapshot save` and `watch` retry forever. A missing leader is reported after 3 s as `no leader`, instead of
+ *   `context deadline exceeded`.
  * - Paths, names and passwords must be UTF-8. Binary keys and values work as arguments only on Linux, and not through
  *   npm.
  */

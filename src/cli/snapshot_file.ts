@@ -8,7 +8,7 @@ const SNAPSHOT_WRITE_SIZE = 1024 * 1024;
 /** Writes in flight; beyond this the stream is not read. */
 const SNAPSHOT_WRITES_MAX = 2;
 
-/** The SHA-256 at the end of a saved snapshot. */
+/** The size in bytes of the SHA-256 at the end of a saved snapshot. */
 export const DIGEST_SIZE = 32;
 
 /**

@@ -124,7 +124,7 @@ const CONFIG: Command = {
   group: "Utility",
   summary: "Prints a member's effective configuration",
   examples: ["config --name m1 > m1.yaml"],
-  // Reached only by an abbreviation, after a client's flag, or under the name etcd.
+  // This runs only if `config` is abbreviated or follows a client flag, or if the program is invoked as etcd.
   run: () => Promise.reject(badArguments('write "keelson config" in full, followed by the flags of a member')),
 };
 

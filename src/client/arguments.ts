@@ -45,7 +45,7 @@ export function isRecord(given: unknown): given is Record<string, unknown> {
     tagOf(given) !== "Date";
 }
 
-/** Also accepts a bigint, and a string of decimal digits such as comes from JSON or the environment. */
+/** Whether `given` is a safe integer, a bigint, or a decimal integer in a string, as from JSON or the environment. */
 export function isInteger(given: unknown): given is number | bigint | string {
   return typeof given === "bigint" || Number.isSafeInteger(given) ||
     (typeof given === "string" && /^-?\d+$/.test(given));

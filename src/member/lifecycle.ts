@@ -74,7 +74,8 @@ export class Lifecycle {
     await lineage.load();
     await quarantine.load();
     await this.#parts.tokens.load();
-    // Measure before accepting any entry, because the leader immediately sends all that this member has missed.
+    // Measure free disk space before accepting any entry, because the leader immediately sends all that this member has
+    // missed.
     await this.#parts.database.space.measure();
     if (bootstrapped.breakage !== undefined) {
       const { replica } = this.#parts.core;
@@ -191,8 +192,8 @@ export class Lifecycle {
     reconfiguration.expire(nowMs, timeoutMs, leadership.whyTimedOut);
     appliedWaits.expire(nowMs, timeoutMs);
     this.#parts.database.eviction.tick(nowMs);
-    // This runs on every tick, unlike the upkeep: a member that waits for a quorum may be idle, and an election may
-    // follow a new connection at once.
+    // The check for peers with diverged logs runs on every tick, whereas `#upkeep` slows down on an idle member. A
+    // member that waits for a quorum may be idle, and an election may follow a new connection at once.
     this.#parts.integrity.forkGuard.tick();
     if (!loop.isIdle || this.#parts.space.capacity.isLimited || nowMs - this.#upkeepMs >= IDLE_UPKEEP_MS) {
       this.#upkeep(nowMs);

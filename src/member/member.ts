@@ -126,7 +126,7 @@ export class Member implements MemberDatabase {
     return this.#parts.bootstrapped.data.file.record.history.marks;
   }
 
-  /** The longest turn of the loop so far, in milliseconds. */
+  /** The longest iteration of the member's loop so far, in milliseconds. */
   get turnLongestMs(): number {
     return this.#parts.loop.turnLongestMs;
   }
@@ -134,7 +134,7 @@ export class Member implements MemberDatabase {
   /** Breaks down the latency of the current request, which arrived at `sinceMs`. See `EntryTimeline.phases`. */
   readonly phases = (sinceMs: number): Phases | undefined => this.#parts.loop.timeline.phases(sinceMs);
 
-  /** How long turns of the loop took. */
+  /** The durations of the iterations of the member's loop. */
   get turnSeconds(): Histogram {
     return this.#parts.loop.turnSeconds;
   }

@@ -21,7 +21,9 @@ const MAX_NANOSECONDS = 2 ** 63;
 /** Go writes at most 25 characters. */
 const DURATION_LENGTH_MAX = 256;
 
-/** Go's `Duration.String`: the largest unit below a second that fits, above it hours, minutes and seconds. */
+/**
+ * Formats as Go's `Duration.String` does: "1.5ms" or another single unit below a second, and "1h2m3s" from there on.
+ */
 export function formatDuration(milliseconds: number): string {
   const sign = milliseconds < 0 ? "-" : "";
   const nanoseconds = Math.round(Math.abs(milliseconds) * 1e6);

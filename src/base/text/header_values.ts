@@ -16,7 +16,10 @@ export function withoutParameters(value = ""): string {
   return value.split(";", 1)[0].trim().toLowerCase();
 }
 
-/** Returns whether an Accept or Accept-Encoding value allows one of `names`. The first name that it lists decides. */
+/**
+ * Returns whether an Accept or Accept-Encoding value allows one of `names`. They are tried in order, and the first one
+ * that appears in the value decides.
+ */
 export function accepts(value: string | null | undefined, ...names: string[]): boolean {
   const list = listOf(value),
     [found] = names.flatMap((name) => list.find((each) => withoutParameters(each) === name) ?? []);

@@ -32,7 +32,7 @@ export function parseInteger(
     : base === 16
     ? `0x${digits}`
     : digits;
-  // BigInt takes quadratic time in the number of significant digits.
+  // Reject long numbers before parsing, because BigInt takes quadratic time in the number of significant digits.
   if (literal.replace(/^0[box]?0*/i, "").length > 64) return "value out of range";
   const value = text[0] === "-" ? -BigInt(literal) : BigInt(literal);
   return BigInt[`as${type}N`](64, value) === value ? value : "value out of range";

@@ -56,7 +56,7 @@ export class DerReader {
     let position = begin + 1;
     let size = bytes[position++];
     if (size >= 0x80) {
-      // No certificate or list has 4 GiB: more than four bytes of length are an attack or an accident.
+      // Refuse a length field of more than four bytes, since no valid certificate or CRL is as large as 4 GiB.
       const sizeOfSize = size & 0x7f;
       if (sizeOfSize === 0 || sizeOfSize > 4) throw new DerError(`bad length at byte ${begin}`);
       size = 0;

@@ -12,8 +12,8 @@ import { DerError, DerReader, Tag } from "./der.ts";
 const OTHER_CERTIFICATES = 0xa0 + 19;
 
 /**
- * The certificates that the peer sent after its own, except those in `reported`. They are copies, since a session has
- * secrets.
+ * The certificates that the peer sent after its own, except those in `reported`. They are copied, so that the result
+ * does not refer to the session's buffer, which contains secrets.
  */
 export function unreportedCertificates(session: Uint8Array | undefined, reported: readonly Uint8Array[]): Uint8Array[] {
   const sent = session === undefined ? [] : otherCertificates(session);

@@ -36,7 +36,7 @@ export function clientPage(files: ReadonlyMap<string, string>): string {
       names.map((name) => byModule.get(module)!.find((each) => each.name === name)!)
     ),
   }));
-  // The messages of raw calls are in the reference of the API.
+  // Omit the protobuf message types, which the API reference describes.
   const types = new Map(
     [...byModule].filter(([module]) => /^(?:client|package)\/(?!messages)/.test(module)).flatMap(([, all]) => all)
       .filter(({ name, text }) => !/^(?:const|function) /.test(text) && !ELSEWHERE.includes(name))

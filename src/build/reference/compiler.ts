@@ -9,8 +9,8 @@ const ROOT = join(import.meta.dirname, "../../..");
 const COMPILER = join(ROOT, "node_modules/typescript/bin/tsc");
 
 /**
- * The declarations of `entries`, modules of src, and of all that they import, by module. `npm run check` checks the
- * types.
+ * Returns the .d.ts text of each module in `entries` (relative to src) and of all that they import, keyed by module.
+ * Type checking is skipped, since `npm run check` does it.
  */
 export async function declarationFiles(entries: readonly string[]): Promise<Map<string, string>> {
   const outDir = await mkdtemp(join(tmpdir(), "keelson-types-"));

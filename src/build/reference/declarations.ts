@@ -27,7 +27,10 @@ export function declarationsOf(file: string): Declaration[] {
   });
 }
 
-/** A part begins with each line that is not indented and closes nothing. A comment belongs to the part below it. */
+/**
+ * Splits a text into declarations, each with the doc comment above it. A declaration begins at a line that is not
+ * indented and does not start with "}".
+ */
 function partsOf(text: string): Declared[] {
   let comment = "";
   return text.split(/\n(?=[^\s}])/).flatMap((part) => {

@@ -43,7 +43,7 @@ interface Layout {
   readonly codeSize: number;
 }
 
-/** Returns `executable` with a signature in the place of the one that it has. */
+/** Returns `executable` with its signature replaced by a new ad hoc signature. */
 export function signForMac(executable: Buffer): Buffer {
   const { signatureCommand, signatureAt, lastSegmentCommand, lastSegmentAt, codeSize } = readLayout(executable);
   const pageCount = Math.ceil(signatureAt / PAGE_SIZE);

@@ -108,9 +108,9 @@ export function isChosenBy(flags: FlagValues, target: Target): boolean {
 }
 
 /**
- * Chooses the state to restore, for commands and for members that restore themselves. `read` replays one of the
- * recordings that it is given. Rejects with BackupError if the newest state is empty although `selected` has data, as
- * after a start on a wiped disk.
+ * Chooses the state to restore, for commands and for members that restore themselves. `read` gets the candidate
+ * recordings (the restorable parts of timelines), and replays one of them. Rejects with BackupError if the newest state
+ * is empty although `selected` has data, as after a start on a wiped disk.
  */
 export async function chooseState<Found extends Pick<Replayed, "state">>(
   { selected, isChosen, ends }: { selected: readonly Recording[]; isChosen: boolean; ends: BackupEnds },

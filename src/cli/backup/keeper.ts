@@ -15,7 +15,7 @@ export interface KeeperOptions {
   readonly archiver: Archiver;
   readonly log: Logger;
   readonly stop: AbortSignal;
-  /** After `stop`, keep storing for up to this long while entries arrive: the member may be draining its clients. */
+  /** After `stop`, keep uploading new entries for up to this long, since the member may be draining its clients. */
   readonly lingerMs: number;
   /** Called about once a second. */
   readonly onProgress: (failureCount: number) => void;
@@ -55,7 +55,7 @@ export async function keepBackup(
       await pause(BACKUP_POLL_MS / 4, stop);
       if (stop.aborted || performance.now() - polledMs < BACKUP_POLL_MS * 1.1) continue;
       polledMs = performance.now();
-      // The next round reports the same error.
+      // Errors are ignored here, because the next `archiver.round` reports the same error.
       await archiver.observe().catch(() => {});
       onProgress(failureCount);
     }

@@ -12,8 +12,8 @@ import { FailoverFile, IncarnationFile } from "../../member/mod.ts";
 import type { WalMetadata } from "../../storage/wal/mod.ts";
 
 /**
- * Reads the member's incarnation. Returns undefined for etcd, or if the file is unreadable. The cluster ID alone then
- * identifies the timeline.
+ * Reads the member's incarnation, which identifies the bootstrap or restore that its data comes from. Returns undefined
+ * for etcd, or if the file is unreadable. The cluster ID alone then identifies the timeline.
  */
 export async function recordedIncarnation(dataDirectory: string, cluster: string): Promise<Incarnation | undefined> {
   const history = await IncarnationFile.open(systemDisk, dataDirectory, cluster).then(

@@ -3,7 +3,8 @@
  * next to any member, and as a child process of a member (`--backup-to`; its other end is server/backup).
  *
  * Invariants
- * 1. A member is only read. The archiver keeps WAL segments and a copy of the database on its disk, within a reserve.
+ * 1. The archiver never changes a member's data. It keeps WAL segments and a copy of the database on the member's disk,
+ *    but only while that leaves a reserve of free space.
  * 2. A restored directory or file appears complete and durable, or not at all.
  *
  * Read: commands; objects, member_source, parent, keeper, lineage, run; patient_objects, clusters, list, restore,

@@ -156,7 +156,7 @@ async function openInspection(invocation: Invocation, key: Uint8Array, instead: 
   const catchUp = (session: Session) =>
     session.checked(
       session.caller.call(KV.range, request, session.deadline()).catch((error: EtcdError) => {
-        // A user who may not read this key may still read some keys that begin with it.
+        // Ignore a denial, since a user who may not read this key may still read some keys that begin with it.
         if (error.status !== "PERMISSION_DENIED") throw error;
       }),
     );

@@ -127,7 +127,7 @@ function errorLines(errors: Measured["errors"]): string[] {
   return ["FAIL: too many errors", ...Array.from(errors, ([text, count]) => `FAIL: ERROR(${text}) -> ${count}`)];
 }
 
-/** Throws a CommandError. */
+/** Returns the workload that --load names. Throws a CommandError for an unknown name. */
 function workloadOf(flags: FlagValues): Workload {
   const name = flags.string("load");
   const known = NAMES[name] ?? name;

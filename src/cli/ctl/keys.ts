@@ -80,7 +80,7 @@ async function rangeStream(session: Session, request: Init<RangeRequest>): Promi
   return { ...last!, kvs };
 }
 
-/** Throws a CommandError. */
+/** Builds the request of `get`. Throws a CommandError for invalid arguments or flags. */
 export function rangeRequest(args: readonly string[], flags: FlagValues): Init<RangeRequest> {
   if (args.length === 0) {
     throw badArguments("get command needs one argument as key and an optional argument as range_end");
@@ -167,7 +167,7 @@ export async function put(invocation: Invocation): Promise<number> {
   return ExitCode.SUCCESS;
 }
 
-/** Throws a CommandError. */
+/** Builds the request of `put`. Throws a CommandError for invalid arguments or flags. */
 export async function putRequest(
   args: readonly string[],
   flags: FlagValues,

@@ -10,7 +10,7 @@ import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
  * reading the whole history for a few changes.
  */
 const WINDOW_FIRST = 1000n, WINDOW_GROWTH = 16n;
-/** A member ignores a request for progress while the watcher is behind, so it is repeated. */
+/** The interval between progress requests. They are repeated because a member ignores them while a watcher lags. */
 const PROGRESS_INTERVAL_MS = 20;
 const EVENT_DELETE = 1;
 

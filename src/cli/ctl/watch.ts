@@ -39,7 +39,7 @@ export async function watch(invocation: Invocation): Promise<number> {
   throw new CommandError(ExitCode.INTERRUPTED, "watch is canceled by the server");
 }
 
-/** Throws a CommandError. */
+/** Reads what to watch from the arguments, flags and environment. Throws a CommandError if they are invalid. */
 function wantedBy(args: readonly string[], flags: FlagValues, console: Console): Wanted {
   const { ETCDCTL_WATCH_KEY: named = "", ETCDCTL_WATCH_RANGE_END: namedEnd = "" } = console.environment;
   const before = args.slice(0, flags.countBeforeDash), command = args.slice(before.length);

@@ -10,8 +10,8 @@ import { type ClientSettings, openCaller } from "../../connection/mod.ts";
 import { shareConditions, type Survey, SURVEY_MS_MAX } from "../overview/mod.ts";
 
 /**
- * Adds the overview and the tenants' conditions to a survey. The survey must include metrics, which tell which members
- * have namespaces.
+ * Adds the response of Inspect.Overview, and any problems of namespace tenants, to a survey of the members. The survey
+ * must include metrics, which tell which members have namespaces.
  */
 export async function complete(seen: Survey, settings: ClientSettings): Promise<Survey> {
   const keelsons = seen.members.filter(({ response }) => response !== undefined && response.keelsonVersion !== null);
@@ -33,7 +33,7 @@ export async function complete(seen: Survey, settings: ClientSettings): Promise<
   return { ...withOverview(seen, overview), tenantConditions: tenants && shareConditions(tenants) };
 }
 
-/** Undefined if none of the members responds. */
+/** Runs `ask` with a client for any of `members`. Returns undefined if there are none, or if the RPC fails. */
 async function askAny<Result>(
   members: Survey["members"],
   settings: ClientSettings,
@@ -55,8 +55,8 @@ async function askAny<Result>(
 }
 
 /**
- * Merges the overview into a survey. The overview requires a login, so it includes the autopilot's full messages. It
- * also covers members behind a proxy.
+ * Merges the response of Inspect.Overview into a survey. Since that RPC requires a login, it can disclose the
+ * autopilot's full messages. It also covers members behind a proxy.
  */
 export function withOverview(seen: Survey, overview: OverviewResponse | undefined): Survey {
   const members = seen.members.map((one) => {

@@ -1,4 +1,7 @@
-/** What a member needs: memory by the formula of docs/sizing.md, front threads, and free disk space for a rewrite. */
+/**
+ * Checks what a member needs: memory by the formula of docs/sizing.md, front threads (worker threads for TLS and HTTP),
+ * and free disk space to rewrite its database.
+ */
 
 import { statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -55,7 +58,8 @@ export function memoryConditions(page: string): Condition[] {
 }
 
 /**
- * Returns the memory needed for `scale` times the present data. A member holds two states while it installs a snapshot.
+ * Returns the memory needed for `scale` times the present data. A member holds two copies of its data while it installs
+ * a snapshot.
  */
 function scaledMemory({ unevictable, cacheMax, data, fronts }: MemoryUse, scale: number): number {
   const cached = Math.min(cacheMax, Math.max(0, data - unevictable) * scale);

@@ -7,7 +7,8 @@
  * 1. A member that does not respond is a finding, not an error.
  * 2. Every warning or problem comes with a remedy.
  *
- * Read in this order: survey, screen, report, shares. `cluster/membership` judges a survey.
+ * Read in this order: survey, screen, report, shares. `cluster/membership` derives the problems from the collected
+ * status.
  */
 
 export { isJson, reportJson } from "./report.ts";

@@ -58,9 +58,9 @@ export interface Survey extends ClusterHealth {
 }
 
 /**
- * Asks one endpoint for the member list, and then every member, at `--endpoints` and at the URLs that members
- * advertise: either may be out of reach from here. Rejects with an EtcdError if the member list is unavailable and no
- * endpoint reports a condition that explains why.
+ * Asks one endpoint for the member list, and then asks every member for its status. Both `--endpoints` and the
+ * advertised client URLs are tried, since either may be unreachable from this machine. Rejects with an EtcdError if the
+ * member list is unavailable and no endpoint reports a condition that explains why.
  */
 export async function survey(settings: ClientSettings): Promise<Survey> {
   const caller = openCaller(settings);

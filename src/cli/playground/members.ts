@@ -52,7 +52,7 @@ export function ownMembers(
   });
 }
 
-/** Resolves to false if the user interrupts first. Throws a CommandError. */
+/** Starts the members. Resolves to false if the user interrupts first, and throws a CommandError if a start fails. */
 export async function startAll(members: readonly LocalMember[], interrupted: Promise<unknown>): Promise<boolean> {
   try {
     const started = Promise.all(members.map((member) => member.start()));

@@ -44,7 +44,10 @@ export async function checkUpgrade(invocation: Invocation): Promise<number> {
   return ExitCode.SUCCESS;
 }
 
-/** The chart of 0.2.0 runs this as its preStop hook, also with a newer image. */
+/**
+ * Waits, for a limited time, until the cluster can spare this member. The Helm chart of 0.2.0 runs this as its preStop
+ * hook, even with a newer image.
+ */
 export async function delayStop({ flags, console }: Invocation): Promise<number> {
   const settings = await readSettings(flags, console);
   const { canSpare, text } = await awaitSpare(settings, async () => {
@@ -93,7 +96,7 @@ async function judgeCluster(settings: ClientSettings): Promise<Verdict> {
   return { canSpare: false, text: counts + cause + problems.sort().join("") };
 }
 
-/** Undefined if the member does not respond, or has not joined. */
+/** Reads a member's peer connections from /metrics. Returns undefined if it does not respond, or has not joined. */
 async function readPeers(settings: ClientSettings, endpoint: string): Promise<PeerView | undefined> {
   const page = await readPage(settings, endpoint, "/metrics");
   return "problem" in page ? undefined : peerViewOf(page);

@@ -24,7 +24,7 @@ export function writeProtoFiles({ flags, console, arguments: [directory] }: Invo
   return ExitCode.SUCCESS;
 }
 
-/** Throws if the file could not be written even with --force. */
+/** Compares the file on disk with `text`. Throws if the file could not be written even with --force. */
 function stateOf({ path, text }: OutputFile): "missing" | "different" | "current" {
   for (let parent = dirname(path); parent !== dirname(parent); parent = dirname(parent)) {
     if (existsSync(parent) && !statSync(parent).isDirectory()) throw new Error(`${parent} is not a directory`);

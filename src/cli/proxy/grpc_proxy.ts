@@ -52,7 +52,7 @@ export interface RunningGrpcProxy extends RunningServer {
   readonly addresses: readonly string[];
 }
 
-/** Rejects with an Error for the operator. */
+/** Starts the proxy. Rejects with an Error whose message is meant for the operator. */
 export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Promise<RunningGrpcProxy> {
   const listenText = flags.string("listen-addr");
   const listenAt = addressOf(listenText);

@@ -65,7 +65,7 @@ export interface MemberSecurity {
   readonly isAsked: boolean;
 }
 
-/** Throws an Error for the operator. */
+/** Returns the TLS settings for connections to members. Throws an Error with a message for the operator. */
 export function memberSecurity(flags: FlagValues, log: ProcessLogger): MemberSecurity {
   const skipsVerification = flags.boolean("insecure-skip-tls-verify");
   const [certificateFile, keyFile, caFile] = ["cert", "key", "cacert"].map((name) => flags.string(name));

@@ -2,7 +2,7 @@
  * Warns if an earlier `recover` left out entries that the backup has. A second run cannot add them, because it reads
  * only the new cluster's timelines.
  *
- * Release 0.2.0 recorded no ancestor, so there is no warning if it made the first run.
+ * Release 0.2.0 did not record the source cluster, so there is no warning if that release ran the earlier `recover`.
  */
 
 import { type Archive, hasForked, readRecordings } from "../../backup/mod.ts";

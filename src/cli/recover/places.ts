@@ -4,7 +4,7 @@
  *
  *   D          <->  D.lost-<time>
  *   D/member   <->  D/lost-<time>/member    where D cannot be renamed (`mustStay`)
- *   W          <->  W.lost-<time>           with --wal-dir, first; where W is inside D, it goes with D
+ *   W          <->  W.lost-<time>           with --wal-dir; swapped before D, or as part of D if it is inside D
  *   W/*.wal    <->  W/lost-<time>/*.wal     where W cannot be renamed (wal_in_place)
  *
  * If the process is killed between the swaps of the WAL and of the data, the new WAL is paired with the old database. A

@@ -24,8 +24,8 @@ const REVISION_BUMP_MAX = 2n ** 52n;
 /** A member with --cluster-peers keeps this file in its data directory. */
 const AUTOPILOT_RECORD_NAME = "autopilot.json";
 /**
- * The advice after a completed run is generic. autopilot.json has moved with the old data, so it is unknown whether the
- * member uses --cluster-peers.
+ * The advice to print if an earlier run has already recovered this member. It is generic, because autopilot.json has
+ * moved with the old data, so it is unknown whether the member uses --cluster-peers.
  */
 const AFTER_EARLIER_RUN = "Start the member, and then let the others join it: see `keelson recover --help`.";
 

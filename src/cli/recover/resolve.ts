@@ -8,7 +8,10 @@ const RESULTS = {
   keep: "The member takes part with this data. It is held again if the other side still serves.",
 } as const;
 
-/** `keelson resolve`: leaves the decision in the data directory, where the member finds it. */
+/**
+ * `keelson resolve` records whether to keep or discard a member's data that conflicts with its cluster's. It writes
+ * that decision to the data directory, where the member finds it.
+ */
 export async function resolve({ flags, console }: Invocation): Promise<number> {
   if (flags.boolean("keep") === flags.boolean("discard")) {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, "pass either --discard or --keep");

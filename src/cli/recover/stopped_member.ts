@@ -58,7 +58,7 @@ export async function readStopped(
     );
   }
   const entries: Entry[] = [];
-  // The database's term cannot be used: after an interrupted `recover`, the database is still the old cluster's.
+  // Take the term from the WAL, because after an interrupted `recover` the database is still the old cluster's.
   let lastTerm = snapshot.term;
   const keep = (entry: Entry) => {
     lastTerm = entry.term;

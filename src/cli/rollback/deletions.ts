@@ -7,7 +7,7 @@ import type { Deletions } from "../../client/rollback/mod.ts";
 
 /** WatchCreateRequest.FilterType (frozen: on the wire). */
 const NO_PUTS = 0;
-/** A server ignores a request for progress while the watcher is behind, so it is repeated. */
+/** The interval between progress requests. They are repeated because a server ignores them while a watcher lags. */
 const PROGRESS_INTERVAL_MS = 100;
 const WATCH_MS_MAX = 60_000;
 

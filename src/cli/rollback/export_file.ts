@@ -26,7 +26,10 @@ const EXPORT: FileKind = {
   advice: "Copy or export it again.",
 };
 
-/** A larger text export is recognized by this many leading bytes, since parsing all of it can take gigabytes. */
+/**
+ * A text export above this size is recognized by this many leading bytes, since parsing all of it can take gigabytes of
+ * memory.
+ */
 const HEAD_SIZE = 64 * 1024;
 
 export interface ExportHead {
@@ -44,7 +47,7 @@ async function isEmpty(disk: Disk, path: string): Promise<boolean> {
   return ((await disk.stat(path))?.size ?? 0) === 0;
 }
 
-/** Rejects with DiskError. */
+/** Whether the file has one of the formats that `export` writes. Rejects with DiskError. */
 export async function isExport(disk: Disk, path: string): Promise<boolean> {
   if (await isEmpty(disk, path)) return false;
   const file = await disk.open(path);
@@ -140,7 +143,7 @@ export async function openExport(file: File): Promise<OpenExport> {
   return { prefix, pages: () => [keys] };
 }
 
-/** Rejects with a CommandError or DiskError. */
+/** Reads the prefix and the revision of a binary export. Rejects with a CommandError or DiskError. */
 export async function readExportHead(file: File): Promise<ExportHead> {
   const frames = new FrameReader(file, EXPORT);
   for await (const payload of frames.payloads()) {

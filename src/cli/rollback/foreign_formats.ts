@@ -68,7 +68,7 @@ function isNull(node: Node): boolean {
   return isScalar(node) && node.type === "PLAIN" && !node.tag && /^(?:~|null|Null|NULL)$/.test(String(node.value));
 }
 
-/** etcdctl omits every field that is zero or empty. */
+/** Parses the output of `etcdctl get -w json`, which omits every field that is zero or empty. */
 function parseEtcdctl(reader: TextReader): Foreign {
   const rule = 'the output of `etcdctl get -w json` has a "header" and a list "kvs", with "key" and "value" in base64';
   const { header, kvs, more, count } = reader.fields(reader.root, ["header", "kvs", "more", "count"], rule);

@@ -87,7 +87,8 @@ function doubtsOf(exported: Uint8Array, prefix: Uint8Array): string[] {
 /** Returns a warning if putting `prefix` before the keys gives names that the user is unlikely to want. */
 function joinDoubts(prefix: Uint8Array, keys: readonly Stored[]): string[] {
   const endsInSlash = prefix.at(-1) === SLASH, endsInWord = /[a-z\d]$/i.test(latin1(prefix));
-  // A key repeats /prod/app/ if it begins with prod/app/ or app/, with or without a leading slash.
+  // Detect keys that already include the end of the prefix. For the prefix /prod/app/, those begin with prod/app/ or
+  // app/, with or without a leading slash.
   const tails = latin1(prefix).split("/").map((_, i, parts) => parts.slice(i).join("/")).filter(Boolean);
   const repeats = (name: string): boolean => tails.some((tail) => name.startsWith(tail) || name.startsWith(`/${tail}`));
   const odd = keys.find(({ key }) => repeats(latin1(key)) || (key[0] === SLASH ? endsInSlash : endsInWord));

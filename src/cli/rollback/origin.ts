@@ -12,7 +12,7 @@ const RESPONSE_SIZE_MAX = 64 * 1024 * 1024;
 /** By default the client has practically no limit on requests, since servers enforce their own. */
 const REQUEST_SIZE_MAX = 2 ** 31 - 1;
 
-/** Throws a CommandError. */
+/** Opens a session whose message size limits default to the values above. Throws a CommandError. */
 export async function openCluster(invocation: Invocation): Promise<Session> {
   const { settings, display, caller } = await openSession(invocation, false);
   caller.close();

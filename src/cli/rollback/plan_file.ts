@@ -1,5 +1,6 @@
 /**
- * The plan file (frozen), in the frames of `frames.ts`. It has all that continuing and undoing need.
+ * The plan file (frozen), in the frames of `frames.ts`. It lists the changes of a rollback or import, with everything
+ * that --continue and --undo need.
  *
  *     "keelson plan 1\n"
  *     first   JSON: PlanHead
@@ -114,7 +115,9 @@ export class PlanFile implements Spool {
     }
   }
 
-  /** Writes the final frame and the initial sent flags. No change can be appended afterwards. */
+  /**
+   * Writes the final frame, and one zero byte per change to mark it as unsent. No change can be appended afterwards.
+   */
   async complete(): Promise<void> {
     await this.#frames!.end();
     this.#sentPosition = this.#frames!.size;

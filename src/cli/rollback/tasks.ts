@@ -34,7 +34,7 @@ export interface Task {
   plan(files: PlanFiles, listeners: ReplanOptions, onTitle: (title: string) => void): Promise<Plan>;
   /** Why the arguments are probably a mistake. Absent for a plan file, whose prefix the user has accepted. */
   doubts?(plan: Plan): readonly string[];
-  /** The command that restores Keelson's own keys too, if the source has them. */
+  /** The command to suggest for restoring the namespace definitions too, if the source has any. */
   readonly reservedWords?: readonly string[];
   /** The command to suggest with --overwrite after a conflict. The default is `rollback --continue`. */
   readonly overwriteWords?: readonly string[];

@@ -14,7 +14,7 @@ export function hasDigest(fileSize: number): boolean {
   return fileSize % SECTOR_SIZE === DIGEST_SIZE;
 }
 
-/** Compares the digest, if there is one. Throws a CommandError with etcdutl's text. */
+/** Verifies the file's trailing SHA-256, if it has one. A mismatch throws a CommandError with etcdutl's text. */
 export async function checkDigest(file: File, progress: FileProgress): Promise<void> {
   const size = await file.size();
   if (!hasDigest(size)) return;

@@ -29,7 +29,7 @@ export interface StateTarget {
   readonly console: Console;
   /** Returns how far to raise the revision, or 0n to keep it. It is called after the state is loaded. */
   readonly bump: () => bigint;
-  /** Returns the incarnation that the state comes from. It is called after the state is loaded. */
+  /** Describes the cluster that the state comes from. It is called after the state is loaded. */
   readonly parent: () => Parent;
 }
 

@@ -142,7 +142,7 @@ function stepsBetween(current: SchemaVersion, target: SchemaVersion): SchemaVers
   }));
 }
 
-/** The version that the entries after the newest snapshot need. */
+/** Returns the oldest etcd version that can read the WAL's entries after the newest snapshot. */
 async function versionOfWal(directory: string): Promise<SchemaVersion | undefined> {
   if (await systemDisk.stat(directory) === undefined) {
     throw new CommandError(

@@ -67,7 +67,7 @@ export interface MemberPlan {
   readonly members: readonly ClusterMember[];
   /** How far the revision is raised; 0n: not at all. */
   readonly bump: bigint;
-  /** The incarnation that the contents come from. Default: unknown, as for a snapshot file. */
+  /** Describes the cluster that the restored data comes from. Default: unknown, as for a snapshot file. */
   readonly parent?: Parent;
 }
 
@@ -112,7 +112,9 @@ export class Interruption {
     });
   }
 
-  /** Abandons `work` at an interrupt, even while it waits for an object store. So it must leave nothing on the disk. */
+  /**
+   * Abandons `work` at an interrupt, even while it waits for an object store. So `work` must leave nothing on the disk.
+   */
   async race<T>(work: Promise<T>): Promise<T> {
     await Promise.race([work, this.#happened.promise]);
     this.check();
@@ -236,7 +238,10 @@ function keepsClusterId(buckets: Buckets, { parent, clusterId, members, token }:
   return hasSameFounders(buckets, members.map(({ id }) => id), token);
 }
 
-/** Call it before `changeBuckets`, which removes the traces of the old cluster. */
+/**
+ * Returns the clusters from which the restored one descends. Call it before `changeBuckets`, which overwrites the old
+ * cluster's members, term and index.
+ */
 async function ancestorsOf(buckets: Buckets, { parent = UNKNOWN_PARENT }: MemberPlan): Promise<Ancestor[]> {
   const metaOf = (name: string): number => {
     const value = buckets.rows(Bucket.META).find(({ key }) => utf8Text(key) === name)?.value;

@@ -19,7 +19,10 @@ import { type IndexFile, indexFilesOf } from "../../storage/index_file.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts";
 
-/** The caller closes the state. Throws a CommandError if the damaged part holds more than values. */
+/**
+ * Loads the state without its damaged values. The caller must close it. Throws a CommandError if the damage affects
+ * anything other than values.
+ */
 export async function salvageState(database: BoltDatabase, options: SourceWalOptions): Promise<OfflineState> {
   try {
     if (database.damage !== undefined) throw database.damage;

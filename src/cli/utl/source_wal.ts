@@ -42,7 +42,7 @@ export interface WalChoice {
   readonly verb: string;
   /** The directory of `--source-wal-dir`. An unusable WAL there is an error. */
   readonly named?: string;
-  /** `--skip-wal` */
+  /** Whether `--skip-wal` was given. */
   readonly skips?: boolean;
   /** Set if the new cluster has other members, which may be restored from copies of the file without this WAL. */
   readonly isOneOfSeveral?: boolean;
@@ -128,7 +128,7 @@ export async function applyWal(
     isRead = true;
     if (entries.length === 0) return problem === undefined ? undefined : await skip(problem);
     state = await load();
-    // The database of a member that has just begun lists no members yet.
+    // Skip this check at index 0, since the database of a new member lists no members yet.
     if (state.index > 0 && !state.members.some(({ id }) => id === memberId)) {
       await state.close();
       return await skip(`the WAL belongs to member ${idText(memberId)}, which the database does not list`);

@@ -56,7 +56,7 @@ export class StagedDirectory {
     await systemDisk.syncDirectory(this.path);
     if (dirname(this.path) !== this.#target) return await this.#move(this.path, this.#target);
     await copyOwner(this.#target, this.path);
-    // "member" comes last: without its WAL it would be taken for the directory of a new member.
+    // Move the folder "member" last. If it appeared before a separate WAL, it would look like that of a new member.
     const names = (await systemDisk.list(this.path)).sort((a, b) => Number(a === "member") - Number(b === "member"));
     for (const name of names) await this.#move(join(this.path, name), join(this.#target, name));
     await systemDisk.removeDirectory(this.path);

@@ -21,7 +21,8 @@ export interface LeadershipSubsystem {
   /** Transfers leadership to the voter that has been reachable longest. A failure is only logged. */
   readonly handOver: () => Promise<void>;
   /**
-   * Transfers leadership to the voter with the most complete log: any other might first need this member's database.
+   * Transfers leadership to the voter with the most complete log, since any other might first need a snapshot of this
+   * member's database.
    */
   readonly handOverToMostCurrent: () => Promise<void>;
 }

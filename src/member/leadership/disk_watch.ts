@@ -85,7 +85,8 @@ export class DiskWatch {
     const { log, raft, statistics, isLeader, isActive, transfer } = this.#parts;
     if (!isLeader() || raft.transferee !== 0n) return;
     const own = raft.progress.progressOf(raft.id);
-    // Hands over only if the others have stored more. Otherwise their disks are no better, or nothing waits for ours.
+    // Transfer leadership only if a quorum has committed entries that this member has not stored. Otherwise the peers'
+    // disks are no faster, or no entry is waiting for this member's disk.
     if (own === undefined || raft.commitIndex <= own.match) return;
     const target = successorOf(raft, isActive);
     if (target === undefined) return;

@@ -28,12 +28,13 @@ export class Leadership {
   readonly #log: ElectionLog;
   readonly #loss: LeaderLoss;
   #leader = NO_MEMBER;
-  /** Monotonic milliseconds at which the present leader was heard of; -Infinity: none yet. */
+  /** The monotonic time at which this member learned of the latest leader; -Infinity if there has been none. */
   #sinceMs = -Infinity;
   /** The last term in which this member, as the leader, applied the term's first entry; 0 if there is none. */
   #ledTerm = 0;
   /**
-   * Where the log ended when this member was left as the only voter: others may have acknowledged entries up to there.
+   * The last log index when this member became the only voter. Former members may have acknowledged writes up to this
+   * index, so `canReadAlone` is false until it is applied.
    */
   #aloneFromIndex = 0;
   /** Monotonic milliseconds of the last tick. */
@@ -107,8 +108,9 @@ export class Leadership {
   }
 
   /**
-   * The time that a new leader adds to every lease: one election timeout, as etcd, plus what an early election has
-   * saved. A predecessor that is etcd acknowledges renewals without a quorum for up to two election timeouts.
+   * The time that a new leader adds to every lease. It is one election timeout, as in etcd, plus the time by which an
+   * early election (see `onGone`) has shortened the failover. The latter is needed because a previous leader that runs
+   * etcd acknowledges lease renewals without a quorum for up to two election timeouts.
    */
   get leaseExtensionMs(): number {
     const savedMs = this.#leaderGoneMs + this.#electionTimeoutMs - this.#parts.clock.monotonicMs();

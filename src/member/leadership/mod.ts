@@ -7,7 +7,7 @@
  * - Followers can elect a successor early, so a leader acknowledges a lease renewal only within half an election
  *   timeout of a confirmation by a quorum (`Leadership.isConfirmed`).
  * - When the leader's address refuses connections, followers shorten the election timeout (`Raft.reportGone`).
- * - A successor is a voter that has space, if there is one.
+ * - When this member chooses a successor, it prefers a voter with enough free disk space and memory.
  * - A stalled disk does not stop heartbeats, so `DiskWatch` transfers the leadership after half an election timeout.
  *
  * Read: leadership (election_log, leader_loss), leader_transfer, successor, disk_watch; assemble.

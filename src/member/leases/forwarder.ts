@@ -20,16 +20,20 @@ export interface ForwarderParts extends Pick<Core, "tasks" | "memberId" | "timeo
 const RETRY_MS = 50;
 /** Leases in one batch. Its body stays below the limit of the peer port. */
 const BATCH_LEASES_MAX = 4096;
-/** Batches of one kind that await a response. All but the last are overdue. */
+/**
+ * The maximum number of batches in flight, for renewals and for TTL queries each. Another batch is sent only if all
+ * those in flight are overdue.
+ */
 const BATCHES_MAX = 4;
 const KINDS: readonly Kind[] = ["renewal", "query"];
 
 /**
- * Carries lease requests to the leader, on a bounded number of connections. Queries never delay renewals.
+ * Carries lease requests to the leader, on a bounded number of connections. TTL queries never delay renewals.
  *
  * Requests travel in batches: all that arrive while one batch is on its way share the next. A batch never waits for one
  * of its leases. What the leader cannot serve at once, such as an expired lease, is sent again singly by etcd's
- * protocol, and so is everything if the leader is etcd or 0.3.0. No request joins one that was sent before it arrived.
+ * protocol, and so is everything if the leader is etcd or 0.3.0. A request never shares the response to a message that
+ * was sent before the request arrived.
  *
  * A request is repeated if the leader changes, or gives no response for an election timeout, since its connection may
  * be dead. The first attempt continues, so a slow leader causes no new TLS handshakes.
@@ -97,8 +101,8 @@ export class LeaseForwarder {
   }
 
   /**
-   * A member without a leader gives up after the request timeout whatever the deadline, so that its client tries
-   * another.
+   * Whether a request has timed out. Without a leader, the request timeout applies even if the call has a later
+   * deadline, so that the client tries another member.
    */
   #hasExpired({ call, sinceMs }: LeaseRequest, nowMs: number): boolean {
     const { raft, timeoutMs, electionTimeoutMs } = this.#parts;

@@ -1,6 +1,6 @@
 import type { MemberError, Patience } from "../core/mod.ts";
 
-/** A renewal, or a query of the remaining TTL. Only the leader can serve it. */
+/** A lease renewal (keep-alive), or a query of the remaining TTL. Only the leader can serve it. */
 export interface LeaseRequest {
   readonly kind: "renewal" | "query";
   readonly id: bigint;

@@ -120,7 +120,10 @@ export class LeaseDuties {
     return times;
   }
 
-  /** Settles once the state holds all that is committed, and a leader is confirmed; or with the reason why not. */
+  /**
+   * Calls `settle` once all committed entries are applied and, if this member leads, a quorum has confirmed its
+   * leadership. If either fails, `settle` gets the reason.
+   */
   readonly whenQueryable = (settle: (obstacle: "not_leader" | "timeout" | undefined) => void): void => {
     const { keyspace, whenCaughtUp } = this.#parts;
     const catchUp = (): void => whenCaughtUp((isCaughtUp) => settle(isCaughtUp ? undefined : "timeout"));

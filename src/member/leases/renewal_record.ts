@@ -1,7 +1,7 @@
 import type { Clock } from "../../io/clock.ts";
 import type { MemberError, Statistics } from "../core/mod.ts";
 
-/** Trouble with renewals is reported until there has been none for this long. */
+/** Failed or late lease renewals are reported until there has been none for this long. */
 const RECENT_MS = 60_000;
 /** Clients renew after this part of the TTL. A renewal that takes longer is late: the next one is already due. */
 const LATE_FRACTION = 1 / 3;

@@ -116,7 +116,7 @@ export class ApplyQueue {
   clear(): void {
     this.#pages.clear();
     this.#position = 0;
-    // Ending the generator releases the entry's pins, which would keep the old database file open.
+    // End the generator, so that it releases the rows that it has pinned. They would keep the old database file open.
     this.#running?.steps.return(undefined as never);
     this.#running = undefined;
     this.#prefetch.clear();
@@ -160,7 +160,7 @@ export class ApplyQueue {
     } else this.#finish(entry, request, startMs, result);
   }
 
-  /** Runs steps of an entry. Returns false if it needs another turn. */
+  /** Runs steps of an entry. Returns false if the entry must continue in a later iteration of the member's loop. */
   #continue(running: Running, isTimeUp: () => boolean): boolean {
     const { entry, request, startMs } = running;
     for (;;) {

@@ -20,7 +20,7 @@ export class LeaderlessQueue {
   #held: Held[] = [];
   #size = 0;
 
-  /** Keeps a proposal, if there is space. */
+  /** Queues a proposal, or drops it if the queue is full. */
   hold(data: Uint8Array, fence: number, nowMs: number): void {
     this.#dropStale(nowMs);
     if (this.#held.length >= FORWARDED_HELD_MAX || this.#size >= FORWARDED_HELD_SIZE_MAX) return;

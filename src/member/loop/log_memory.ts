@@ -12,7 +12,9 @@ export interface LogMemoryParts {
   readonly replica: Replica;
   /** Applied entries that are kept for followers. */
   readonly snapshotCatchUpEntries: number;
-  /** The entries that are needed to continue from a snapshot. */
+  /**
+   * Returns the entries that must stay in memory, because a follower needs them after the snapshot that it receives.
+   */
   readonly logHold: () => LogHold | undefined;
   /** Called just before the entries up to `index` leave memory. */
   readonly onCompacting: (index: number) => void;

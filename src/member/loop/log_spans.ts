@@ -1,7 +1,7 @@
 import { partitionPoint } from "../../base/binary_search.ts";
 import type { RaftLog } from "../../cluster/raft/mod.ts";
 
-/** Bytes of entries after which a new span begins: the precision of `forget`. */
+/** A new span begins after this many bytes of entries. `forget` drops only whole spans. */
 const LOG_SPAN_SIZE = 1024 * 1024;
 /** The approximate bytes that an entry takes in the WAL or in a message besides its data. */
 const ENTRY_OVERHEAD_SIZE = 32;

@@ -30,7 +30,7 @@ interface Append {
   messages: Message[];
 }
 
-/** The position of a checkpoint that waits for its record in the log. */
+/** A database checkpoint whose snapshot record has yet to be written to the WAL. */
 interface PendingRecord {
   readonly snapshot: WalSnapshot;
   readonly resolve: () => void;
@@ -223,7 +223,7 @@ export class LogWriter {
   #noteDurable({ hardState, entries, mustSync }: Append): void {
     if (hardState === undefined || !mustSync) return;
     this.#hasBegun = true;
-    // In the WAL, a commit index does not count for the entries of the same write.
+    // On replay, a commit index does not cover the entries of the same WAL write, so cap it below the first of them.
     this.#durableCommit = Math.min(hardState.commit, entries.length > 0 ? entries[0].index - 1 : Infinity);
   }
 

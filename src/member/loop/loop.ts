@@ -38,7 +38,8 @@ export interface LoopParts
 const IDLE_TICKS = 50;
 
 /**
- * The member's loop: see `#work` for what one turn does. Everything that arrives during a write goes into the next one.
+ * The member's main loop. A turn is one iteration of it (see `#work`). Everything that arrives during a WAL write goes
+ * into the next write.
  */
 export class Loop {
   readonly jobs: Jobs;
@@ -191,7 +192,10 @@ export class Loop {
     return hasUnsyncedWatchers || this.#queue.hasWork || raft.hasReady || !inbox.isEmpty;
   }
 
-  /** While jobs have work, applying entries stops after half of a turn's time limit, so that they run often enough. */
+  /**
+   * While background jobs have work, applying entries stops after half of a turn's time limit, so that the jobs run
+   * often enough.
+   */
   readonly #isApplyTimeUp = (): boolean => this.#turn.isPast(this.jobs.hasWork ? 1 / 2 : 1);
 
   #takeReady(): void {
@@ -214,7 +218,7 @@ export class Loop {
     this.#hasJobStepped = false;
     if (changesState) this.#quietTicks = 0;
     this.#queue.run(this.#isApplyTimeUp);
-    // The entries may have shown that proposals must be repeated, or that queued ones need not wait any longer.
+    // Schedule another turn for queued proposals: applying entries may have unblocked them, or queued them for a retry.
     if (changesState && this.#parts.proposals.hasQueued) this.wake();
     if (this.#queue.isCommitAwaited) this.log.syncCommit();
     this.#memory.compact();

@@ -5,12 +5,12 @@
  *
  * The commit index is written with the next append, or after an idle tick. A membership change is applied only once its
  * commit index is durable. A follower acknowledges the same log index at most once per tick, and heartbeats once per
- * turn (`RaftMessages`).
+ * iteration of the loop (`RaftMessages`).
  *
  * A lagging follower gets entries from the leader's WAL, read in the background (`WalCatchUp`). The leader remembers
  * their terms (`LogSpans`); index and term identify a committed entry, so overwritten ones are skipped. Segments are
- * retained while they are smaller than a snapshot, within a reserve of free space. Databases under 100 MB use
- * snapshots.
+ * retained while they are smaller than a snapshot and the disk keeps a reserve of free space. Databases under 100 MB
+ * use snapshots.
  *
  * Read: requests, proposer (leaderless_queue), log_writer, log_memory, wal_catch_up (log_spans, wal_feed), apply_queue
  * (value_prefetch), raft_messages, loop.

@@ -35,7 +35,7 @@ export class Proposer {
     this.#parts = parts;
   }
 
-  /** Proposes at the next turn if this member leads then; else drops it, since only a leader may decide it. */
+  /** Queues a proposal that only a leader may make. The loop's next iteration drops it unless this member leads. */
   addAsLeader(data: Uint8Array): void {
     this.#ofLeader.push(data);
   }
@@ -53,7 +53,8 @@ export class Proposer {
     if (hasLeader && raft.role !== "leader") return false;
     if (reconfiguration.take(message)) return true;
     if (hasLeader && !capacity.isLimited) {
-      // Proposals that have waited for a transfer that was aborted must not be overtaken.
+      // First propose those that were queued during an aborted leadership transfer, so that this one cannot overtake
+      // them.
       this.#forwarded.release(nowMs, this.#proposeForwarded);
       return false;
     }

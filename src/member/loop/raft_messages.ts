@@ -27,7 +27,7 @@ export class RaftMessages {
     this.#parts = parts;
   }
 
-  /** Hands raft what has arrived, as far as the turn has time for it. */
+  /** Passes received messages to Raft, within the time limit of this iteration of the member's loop. */
   receive(): void {
     const { raft, inbox, capacity, proposer, proposals, turn } = this.#parts;
     if (inbox.isEmpty) return;
@@ -79,8 +79,9 @@ export class RaftMessages {
   }
 
   /**
-   * A follower acknowledges its log again whenever an append brings only the commit index. With one write at a time
-   * that is a quarter of all messages, so repetitions are dropped. One per tick is sent, in case the first was lost.
+   * Queues messages until the WAL write is durable, and drops duplicate acknowledgements. A follower repeats its
+   * acknowledgement whenever an append brings only a commit index, which is a quarter of all messages if clients write
+   * one at a time. One duplicate per tick is still sent, in case the original was lost.
    */
   sendWhenDurable(messages: readonly Message[]): void {
     for (const message of messages) {
@@ -107,8 +108,9 @@ export class RaftMessages {
 }
 
 /**
- * A member that returns from a pause finds many heartbeats, and the leader would send the same large append for each
- * response. The last response also confirms the reads that earlier heartbeats were sent for.
+ * Drops all heartbeat responses but the last. A member that returns from a pause finds many heartbeats, and the leader
+ * would send the same large append for each response. The last response also confirms the reads that earlier heartbeats
+ * were sent for.
  */
 function withOneHeartbeatResponse(messages: readonly Message[]): readonly Message[] {
   if (messages.length === 1) return messages;

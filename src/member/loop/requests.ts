@@ -39,7 +39,7 @@ export interface RequestsParts {
   readonly electionTimeoutMs: number;
   /** See Proposer.addAsLeader. */
   readonly addAsLeader: (data: Uint8Array) => void;
-  /** Asks for a turn. */
+  /** Schedules an iteration of the member's loop. */
   readonly wake: () => void;
 }
 
@@ -50,7 +50,7 @@ export class Requests {
   #expiredMs = Infinity;
   /** After the process was paused, no request times out before this time. */
   #graceEndMs: number | undefined;
-  /** The applied index, and the tick at which it was first seen. */
+  /** The applied index, and the time at which `expire` first saw it. */
   #applied = { index: 0, sinceMs: 0 };
 
   constructor(parts: RequestsParts) {
@@ -65,16 +65,16 @@ export class Requests {
     }
     const refusal = capacity.admitWrite(operation, body);
     if (refusal !== undefined) return settle(undefined, refusal);
-    // A leader's proposals share their bytes with its log once they are appended.
+    // A leader counts only queued proposals against the limit, since appended ones share their memory with its log.
     const keptSize = raft.role === "leader" ? proposals.queuedSize : proposals.pendingSize;
-    // The backlog that a pause of the process has left is no sign of overload.
+    // Ignore unapplied entries just after the process was paused, since they are no sign of overload then.
     const isBehind = raft.commitIndex - replica.appliedIndex > UNAPPLIED_ENTRIES_MAX && this.#graceEndMs === undefined;
     if (isBehind || keptSize > PROPOSALS_SIZE_MAX) return settle(undefined, "too_many_requests");
     proposals.add(operation, body, settle, source, raft.leader === NO_MEMBER ? 0 : raft.term);
     wake();
   };
 
-  /** Proposes only if this member is the leader at the next turn. The proposal is never forwarded. */
+  /** Proposes only if this member is the leader in the loop's next iteration. The proposal is never forwarded. */
   readonly proposeAsLeader = (operation: number, body: Uint8Array): void => {
     const { ids, replica, addAsLeader, wake } = this.#parts;
     addAsLeader(encodeRaftRequest(operation, body, ids.next(), encodeRequester(replica.keyspace.auth.ownRequester)));
@@ -103,10 +103,10 @@ export class Requests {
   };
 
   /**
-   * Ends the waits that have lasted for the request timeout. A call with a later deadline continues only on evidence
-   * that waiting helps: a read while entries are being applied, and a proposal while it may be among those that are not
-   * applied yet. Otherwise this member may be cut off or stalled, or the proposal lost, and the error lets the client
-   * try another member.
+   * Fails the requests that have waited for the request timeout. The error lets the client try another member, since
+   * this one may be partitioned or stalled, or the proposal may be lost. A call with a later deadline keeps waiting
+   * only if that is likely to help: a read while the applied index advances, and a proposal while it may be among the
+   * unapplied entries.
    */
   expire(nowMs: number): void {
     const { raft, replica: { appliedIndex }, proposals, reads, leadership, timeoutMs } = this.#parts;

@@ -1,8 +1,9 @@
 /**
  * Followers whose entries have left the leader's memory get them from its WAL, where that costs less than a snapshot.
  *
- * Raft asks for entries and never waits: a read runs in the background, and the next turn resumes the follower. Only
- * committed entries are read, so a read that ends late, or in another term, returns nothing wrong.
+ * Raft asks for entries and never waits: a read runs in the background, and the next turn (iteration) of the member's
+ * loop resumes sending to the follower. Only committed entries are read, so a read that ends late, or in another term,
+ * returns nothing wrong.
  */
 
 import { formatSize } from "../../base/text/size.ts";
@@ -99,7 +100,7 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     if (feed === undefined || !feed.continues(index)) feed = this.#openFeed(id, index);
     feed.idleTicks = 0;
     const entries = feed.after(index, sizeMax);
-    // Applied entries are committed and durable.
+    // Read only up to the applied index, since those entries are known to be committed and durable.
     if (entries.length === 0) feed.read(this.#parts.raft.appliedIndex, (error) => this.#onRead(id, index, error));
     return entries;
   }
@@ -175,7 +176,7 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     const first = this.#firstServedIndex;
     let index = Infinity;
     for (const { id, match, next } of raft.progress.members) {
-      // Without a match, as after an election, the follower's log may end anywhere.
+      // If a follower's match index is 0, as after an election, it may need any entry that the WAL can serve.
       if (id !== raft.id && (match === 0 || next > first)) index = Math.min(index, Math.max(match, first));
     }
     return index;

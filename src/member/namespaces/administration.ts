@@ -91,7 +91,10 @@ export class NamespaceAdministration {
     return inEffect(this.#parts.gate.directory, name);
   }
 
-  /** The tenants that overlap `prefix` and whose keys the caller may all read, also children that store nothing. */
+  /**
+   * Returns the tenants that overlap `prefix` and whose whole key range the caller may read. They can include children
+   * (subfolders of an `each` namespace) that store nothing.
+   */
   async visibleTo(caller: Caller, prefix: Uint8Array): Promise<Tenant[]> {
     await this.catchUp();
     const { directory, permissions } = this.#parts.gate;

@@ -2,7 +2,10 @@ import { assert } from "../../base/assert.ts";
 import { hasPrefix } from "./prefix_table.ts";
 import type { Tenant } from "./tenant.ts";
 
-/** Maximum children that store nothing but are kept for their request rate. The least recently used is evicted. */
+/**
+ * The maximum number of child tenants that store nothing, but stay in memory so that their request rate is tracked.
+ * Beyond it, the least recently used one is evicted.
+ */
 const IDLE_MAX = 10_000;
 
 /** The children of one namespace, found by the bytes of a key without allocating. */

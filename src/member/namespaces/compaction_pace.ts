@@ -1,4 +1,7 @@
-/** The longest history assumed. Kubernetes compacts every five minutes, up to the time of its previous compaction. */
+/**
+ * The upper limit of `historyMs`. Kubernetes keeps up to ten minutes of history: every five minutes, it compacts up to
+ * the time of its previous compaction.
+ */
 const HISTORY_MS_MAX = 600_000;
 
 /** How much history tenants must expect to hold, judging by the compactions that this member has seen. */

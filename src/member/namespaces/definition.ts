@@ -3,9 +3,9 @@
  *
  *     __keelson/namespaces/NAME   {"prefix":"/acme/","each":false,"bytes":1024,"keys":0,"requests_per_second":0}
  *
- * Further fields are the other limits (NAMESPACE_LIMITS), and with "each" the limits that single children have instead:
- * "children":{"red/":{"bytes":4096}}. The prefix and the children's names are percent-encoded. Absent limits are 0, and
- * unknown fields, such as the limits of a later release, are kept.
+ * Further fields are the other limits (NAMESPACE_LIMITS), and, if "each" is true, overrides for individual children
+ * (subfolders): "children":{"red/":{"bytes":4096}}. The prefix and the children's names are percent-encoded. Absent
+ * limits are 0, and unknown fields, such as the limits of a later release, are kept.
  */
 import { bytesFromLatin1, concatBytes, latin1, prefixEnd, utf8, utf8Text } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";

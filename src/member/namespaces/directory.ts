@@ -19,7 +19,7 @@ import { hasPrefix, PrefixTable } from "./prefix_table.ts";
 import { overlap } from "./ranges.ts";
 import type { Tenant } from "./tenant.ts";
 
-/** Maximum definitions that are read. Each change of a definition rebuilds the whole lookup table in one turn. */
+/** Maximum definitions that are read. Each change of a definition rebuilds the whole lookup table synchronously. */
 export const NAMESPACES_MAX = 4096;
 
 export interface DirectoryParts {
@@ -131,7 +131,8 @@ export class Directory implements RowObserver {
     this.#table = new PrefixTable(namespaces);
     this.#withReadOnly = namespaces.filter(({ hasReadOnly }) => hasReadOnly);
     this.#uncounted = namespaces.filter(({ isCounting }) => isCounting);
-    // Most new namespaces are small, and are counted before their creator gets the response.
+    // Run the first step of counting usage at once. Most new namespaces are small, so their usage is then known before
+    // their creator gets the response.
     if (this.#countStep() === "done" || this.#hasJob) return;
     this.#hasJob = true;
     this.#parts.runJob({

@@ -82,8 +82,8 @@ export function scopesOf(directory: Directory, prefix: Uint8Array): { prefix: Ui
 }
 
 /**
- * Predicts the effect of planned writes on tenants. It is valid only within one turn. In its methods, `compactedSize`
- * is the bytes that automatic compaction frees meanwhile, or undefined without such compaction.
+ * Predicts the effect of planned writes on tenants. It is valid only within one event-loop iteration. In its methods,
+ * `compactedSize` is the bytes that automatic compaction frees meanwhile, or undefined without such compaction.
  */
 export class TenantForecast {
   readonly #directory: Directory;
@@ -145,7 +145,7 @@ export class TenantForecast {
     ).map(([tenant]) => tenantText(tenant));
   }
 
-  /** How many of the tenants that the writes do not touch could write before them, and not afterwards. */
+  /** Returns how many other tenants, which can write now, would be refused as a result of the planned writes. */
   othersRefused(compactedSize: number | undefined): "none" | "some" | "all" {
     const { namespaces } = this.#directory;
     const outlook = this.#outlook(compactedSize, this.#loads);

@@ -101,7 +101,7 @@ export class NamespaceGate {
     this.permissions = new Permissions(this.#keyspace);
   }
 
-  /** The namespaces of the present state. Not to be kept across turns. */
+  /** The namespaces of the current state. Do not keep the result beyond this event-loop iteration. */
   get directory(): Directory {
     const directory = this.#directory;
     return directory?.store === this.#keyspace.store ? directory : this.#open();
@@ -127,7 +127,10 @@ export class NamespaceGate {
     };
   }
 
-  /** Returns the prefixes of the tenants that share leases. Such a tenant may store nothing else. */
+  /**
+   * Returns the prefixes of the tenants that belong to a shared lease account (see lease_owners.ts). Such a tenant may
+   * have no keys.
+   */
   sharingPrefixes(): Uint8Array[] {
     return [...this.#leases.countShared().keys()].map(bytesFromLatin1);
   }
@@ -156,7 +159,8 @@ export class NamespaceGate {
     const namespace = directory.find(key);
     if (namespace === undefined) return assign(call, undefined);
     let tenant = namespace.find(key);
-    // Skip the permission check on the tenant's own connections if it has no rate limit to observe or use up.
+    // The permission check keeps other callers from observing or using up a tenant's rate limit. Skip it if the tenant
+    // has no such limit, and the connection is already assigned to the tenant.
     const isHarmless = tenant.limits.requestsPerSecond === 0 && tenantOf(call) === tenant;
     if (!isHarmless) {
       if (!this.permissions.may(caller, "read", key, rangeEnd)) return undefined;
@@ -312,7 +316,7 @@ export class NamespaceGate {
     this.#directory?.close();
     this.#leases = new LeaseOwners();
     const directory = this.#directory = new Directory(this.#keyspace.store, this.#parts, () => {
-      // In other phases, `refresh` is called when the current entry or snapshot install ends.
+      // While an entry is being applied or a snapshot installed, `refresh` is instead called when that ends.
       if (this.#parts.replica.phase === "whole") this.refresh();
     });
     this.#reload(directory);

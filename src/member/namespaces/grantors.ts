@@ -1,8 +1,8 @@
 /**
  * Decides which tenant a lease is charged to when it is granted, since a grant names no key. That follows from the
- * caller's permissions: a caller with one tenant is charged to it, and one with several to an account of those tenants
- * (`lease_owners.ts`). Users without a tenant have the account of the empty set, or taking a tenant's role away would
- * let its user fill the quota.
+ * caller's permissions: if they cover one tenant, that tenant is charged, and if they cover several, a shared account
+ * for that set of tenants is charged (`lease_owners.ts`). Users without any tenant share one such account too.
+ * Otherwise, taking a tenant's role away would let its user fill the quota.
  */
 import { bytesFromLatin1, latin1 } from "../../base/bytes.ts";
 import type { AuthStore, KeySpan } from "../../state/auth/mod.ts";

@@ -2,9 +2,10 @@
  * Tracks the tenant that each lease is charged to. A lease has no owner in etcd's state, so each member counts those
  * that were granted through it.
  *
- * A grant names no key. So the leases of callers who may write several tenants count for none of them, but for an
- * account of that very set of tenants. Leases that a team leaks then fill the team's account, and not a folder that it
- * shares with others. Moving a lease to the tenant of its first key would undo that for leaked locks and registrations.
+ * A grant names no key. So if a caller may write to several tenants, its leases are charged to a separate account for
+ * exactly that set of tenants. Leases that a team leaks then fill the team's account, and not a tenant that it shares
+ * with other teams. A lease stays in that account when a key is attached, or leaked locks and service registrations
+ * would fill the shared tenant after all.
  */
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";

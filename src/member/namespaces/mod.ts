@@ -10,7 +10,8 @@
  * 3. Once a namespace's walk over the existing rows is done, its usage equals a recount of the store's rows after every
  *    change.
  * 4. A request without permission is neither counted nor refused here.
- * 5. A tenant never raises NOSPACE: a put is refused for its share first (`shares.ts`), and a delete adds no usage.
+ * 5. A tenant never raises NOSPACE: before that, its puts are refused for exceeding its share of the quota
+ *    (`shares.ts`), and a delete adds no usage.
  *
  * Root can still limit or roll back a tenant under NOSPACE: `MaintenanceWrites` clears the alarm and raises it again
  * around one transaction.

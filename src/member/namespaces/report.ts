@@ -37,7 +37,8 @@ type Candidate = Pick<TenantReport, "tenant" | "quotaRatio">;
 export function reportOf({ namespaces, stored }: Directory, quota: Quota): NamespaceReport {
   const order = (a: Candidate, b: Candidate): number =>
     b.quotaRatio - a.quotaRatio || b.tenant.liveSize - a.tenant.liveSize;
-  // A tenant that fills the cluster with history or leases may be far from its quota.
+  // Also report the largest tenants, since one that fills the cluster with history or leases may be far from its own
+  // limits.
   const largest = new Top<Candidate>(LARGEST_COUNT, (a, b) => b.tenant.storedSize - a.tenant.storedSize);
   const nearest = new Top<Candidate>(REPORTED_TENANTS_MAX, order);
   let historyFullCount = 0;

@@ -1,5 +1,5 @@
 /**
- * Each tenant's share of the cluster's quota, which keeps one tenant from raising the alarm that stops all. A tenant's
+ * Each tenant's share of the cluster's quota, which keeps one tenant from raising the NOSPACE alarm for all. A tenant's
  * excess is what it stores beyond its share. The quota's usage decides which tenants are refused:
  *
  *     0        SHARE_RESERVE_RATIO   SHARE_START_RATIO      halfway              SHARE_END_RATIO   1
@@ -9,9 +9,10 @@
  * The shares add up to the space below SHARE_START_RATIO, so at least one tenant has an excess once the cluster is past
  * it.
  *
- * A tenant may use the shares that others leave unused, and only a compaction takes that space back. So the space that
- * the others will need until then is reserved against history and leases:
- * - For a tenant whose history and leases alone exceed its share, that space counts as used.
+ * A tenant may use the shares that others leave unused, and only a compaction takes that space back. So from
+ * SHARE_RESERVE_RATIO on, one tenant's history and leases may not take the space that the others are expected to need
+ * until the next compaction:
+ * - A tenant whose history and leases alone exceed its share is checked as if that reserved space were already used.
  * - If tenants have borrowed so much that not all expected growth fits, the remaining space is divided in proportion to
  *   their shares.
  */
@@ -41,7 +42,8 @@ export class Division {
   /** Bytes that tenants will add within their shares, at their recent rates, until they hold `historyMs` of history. */
   readonly reservedSize: number = 0;
   /**
-   * The part of its share up to which a tenant may add history and leases. Infinity if there is space for all needs.
+   * The fraction of its share that a tenant's history and leases may fill. It is Infinity if the expected growth of all
+   * tenants fits in the quota.
    */
   readonly level: number = Infinity;
   readonly #space: number;
@@ -129,7 +131,8 @@ export class Shares {
   pendingCost = 0;
   readonly #keyspace: Keyspace;
   /**
-   * `--quota-auto-compaction` takes space back when it is needed, so none is reserved, and history counts for no share.
+   * Whether `--quota-auto-compaction` is on. It frees history on demand, so no space is reserved for expected growth,
+   * and history does not count against a tenant's share.
    */
   readonly #compactsForSpace: boolean;
   readonly #accounts: () => Iterable<LeaseAccount>;
@@ -142,7 +145,10 @@ export class Shares {
     this.#keyspace = keyspace;
   }
 
-  /** Whether a write of this cost has to be refused. Under the alarm none is: its client gets etcd's error. */
+  /**
+   * Whether to refuse a tenant's write that takes `cost` bytes of the quota. It is false under a NOSPACE alarm, so that
+   * the client gets etcd's own error.
+   */
   refuses(namespaces: readonly Namespace[], tenant: Tenant, cost: number, nowMs: number, outlook?: Outlook): boolean {
     const { quota, alarms, store } = this.#keyspace;
     if (quota.limit === Infinity) return false;

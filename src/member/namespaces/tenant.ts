@@ -54,7 +54,7 @@ export class Tenant {
   /** The limits that the definition sets for this child alone. */
   ownLimits: Partial<Limits> | undefined = undefined;
 
-  /** Sizes of keys and values. */
+  /** The bytes of the tenant's current keys and values. `historySize` counts those of superseded revisions. */
   liveSize = 0;
   historySize = 0;
   keyCount = 0;

@@ -10,7 +10,10 @@ import type { AccessKind } from "./permissions.ts";
 import { reachesInto } from "./ranges.ts";
 import { type Growth, NO_GROWTH, type Tenant } from "./tenant.ts";
 
-/** A transaction's range deletes offset the size of its puts. At most this many keys and ranges are examined. */
+/**
+ * The bytes that a transaction's range deletes free are subtracted from those that its puts add. At most this many keys
+ * and ranges are examined to find the freed bytes.
+ */
 const CREDIT_ENTRIES_MAX = 4096;
 const CREDIT_RANGES_MAX = 16;
 
@@ -33,7 +36,7 @@ function growthOver(store: Store, row: number, put: PutRequest): Growth {
   const { key, value, ignoreValue } = put;
   if (row !== NO_ROW) store.readHead(row, record);
   const historySize = row === NO_ROW ? 0 : sizeOf(record);
-  // With `ignoreValue` a put keeps its size and stores the old value again, or fails.
+  // A put with `ignoreValue` does not change the live size: it stores the old value again, or fails if there is none.
   const size = ignoreValue ? 0 : key.length + value.length - historySize;
   const cost = putCost(put) + (ignoreValue ? historySize : 0);
   const keyCount = row === NO_ROW && !ignoreValue ? 1 : 0;
@@ -163,7 +166,7 @@ export class TxnPlan {
       if (row === NO_ROW || !this.#credit(row)) continue;
       store.readHead(row, record);
       const deleted = record.bytes.subarray(record.keyStart, record.keyEnd);
-      // The range may reach into other tenants.
+      // Skip the keys of other tenants, which the range may include.
       const other = this.#directory.find(deleted)?.tenantPrefix(deleted);
       if (other === undefined || compareBytes(other, prefix) !== 0) continue;
       touch.size -= sizeOf(record);
@@ -176,7 +179,8 @@ export class TxnPlan {
     const left = this.#creditEntriesLeft;
     const rows = this.#directory.store.liveRows(key, rangeEnd, left, left);
     this.#creditEntriesLeft -= rows.length;
-    // Charge the whole scan limit, not only the rows found, since skipping tombstones takes time too.
+    // Charge this step's work budget for the whole scan limit, not only for the rows found, since skipping tombstones
+    // takes time too.
     this.#pace.spend(left);
     return rows;
   }

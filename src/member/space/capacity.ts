@@ -3,8 +3,9 @@
  * reclaims space, lets writes wait, and then refuses them. Only writes that add data are affected.
  *
  * The table shows what happens to a put, by where it comes from: a client of this member, a follower that forwards it,
- * or the leader's append. core/capacity_model.ts defines "full", "exhausted" and "backlog". The first row applies only
- * with `--quota-auto-compaction`.
+ * or the leader's append. A member is "full" when its disk or memory has reached a first limit, and "exhausted" at a
+ * second one (see core/capacity_model.ts). Its "backlog" is the values that wait for a checkpoint and the entries that
+ * wait to be applied. The first row applies only with `--quota-auto-compaction`.
  *
  *     situation                              from a client            from a follower   from the leader
  *     the quota is full                      waits for a compaction   proceeds          proceeds
@@ -54,7 +55,10 @@ const WAIT_MS = 5000;
  */
 const BACKLOG_PATIENCE_MS = 2000;
 const HAND_OVER_PAUSE_MS_MAX = 60_000;
-/** Between two compactions, this many bytes of writes that enable a compaction are admitted despite any shortage. */
+/**
+ * Some writes are needed before a compaction can happen, such as the put by Kubernetes' compactor. Between two
+ * compactions, this many bytes of them are admitted despite any shortage.
+ */
 const ALLOWANCE_SIZE = 256 * 1024;
 /**
  * An exhausted member may fill this share of its preallocated WAL space with entries that it has missed. The rest is
@@ -121,8 +125,8 @@ export class Capacity {
   /** After a snapshot did not fit, the disk counts as exhausted until `untilMs`, and as needing `neededSize` bytes. */
   #refusedSnapshot = { untilMs: -Infinity, neededSize: 0 };
   /**
-   * Bytes of missed committed entries that an exhausted member may still accept. It is Infinity if none were missed,
-   * which is not known at the start.
+   * Bytes of missed committed entries that an exhausted member may still accept. It is Infinity if none were missed. A
+   * member that has just started assumes that it has missed some.
    */
   #catchUpSize: number;
   #waiters: { readonly call: Call; readonly cost: number; readonly resume: () => void }[] = [];
@@ -185,7 +189,7 @@ export class Capacity {
     const { refusal } = this.#view;
     if (refusal === undefined) return undefined;
     const growth = growthOf(operation, body);
-    // Leases take next to nothing of the disk or the backlog.
+    // Lease grants are admitted despite a full disk or backlog, since they add almost nothing to either.
     const isHarmless = growth === "lease" && (refusal === "disk_full" || refusal === "too_many_requests");
     const isOnWayBack = growth === "way_back" || this.#stuckRevision !== undefined;
     return growth === "none" || isHarmless || (isOnWayBack && this.#takeAllowance(body)) ? undefined : refusal;
@@ -243,7 +247,7 @@ export class Capacity {
   /**
    * Whether an exhausted member accepts an append while no quorum has space. It accepts uncommitted entries, or the
    * deletes after them could never commit. It accepts missed committed entries as far as they fit in the preallocated
-   * WAL, because even among equal disks one is always found full first.
+   * WAL, because even with equal disks, one member always fills up first and misses entries that the others commit.
    */
   #takeCatchUpSpace({ entries, index, commit }: Message): boolean {
     // Raft rejects an append that leaves a gap, so it takes no space and says nothing of what was missed.
@@ -315,7 +319,8 @@ export class Capacity {
     if (compactRevision !== seen.compactRevision || !this.isLimited) this.#allowanceSize = ALLOWANCE_SIZE;
     if (!hasShortage && !this.#hasBacklog && this.#waiters.length === 0) return void (this.#progressMs = Infinity);
     const hasCompacted = compactRevision !== seen.compactRevision || storedSize < seen.storedSize;
-    // A checkpoint empties the backlog, and may be the rewrite or the append that a compaction waits for.
+    // A checkpoint's writes count as progress if a running compaction may be waiting for them or, when space is not
+    // short, if they drain a backlog of values.
     const helps = hasShortage ? store.isCompacting : this.#hasManyValues;
     this.#progressMs = Math.max(hasCompacted ? nowMs : Math.min(this.#progressMs, nowMs), helps ? writtenMs() : 0);
     if (store.isCompacting && this.#waiters.length > 0) this.#parts.onAwaited();
@@ -395,7 +400,8 @@ export class Capacity {
     const { raft, memberId, isLeader, isActive, handOver } = this.#parts;
     this.#manyValuesSinceMs = this.#hasManyValues ? Math.min(this.#manyValuesSinceMs, nowMs) : Infinity;
     const isSlow = nowMs - this.#manyValuesSinceMs >= BACKLOG_PATIENCE_MS;
-    // A slow member's backoff is not reset after a transfer, since its successor may be just as slow.
+    // A member with a lasting backlog keeps its backoff between leadership transfers even after it has stepped down,
+    // since its successor may be just as slow.
     if (!isSlow && !(isShort(this.#view) && isLeader())) return this.#backoff.reset();
     if (!isLeader() || nowMs < this.#handOverAtMs || this.peers.isAsking) return;
     if (!raft.confState.voters.some((id) => id !== memberId && isActive(id) && this.peers.hasSpace(id) !== false)) {

@@ -86,7 +86,8 @@ export class HistorySurvey implements Job {
   }
 
   /**
-   * Offsets one tombstone against a new key. Otherwise short-lived keys, such as locks, would raise the peak forever.
+   * Subtracts one average tombstone from `tombstones` when a key is created. Otherwise short-lived keys, such as locks,
+   * would keep raising the peak size that `Reclaimer` computes.
    */
   #discountTombstone(): void {
     if (this.#tombstoneCount === 0) return;

@@ -21,7 +21,7 @@ export interface CompactionPacing {
 export function pacedCompaction(job: CompactionJob, pacing: CompactionPacing): Job {
   const { clock, batchLimit, sleepMs, wake, onStep } = pacing;
   let resumeMs = 0;
-  // When to check again for idle responses whose pins block the compaction.
+  // When to check again for stalled responses that block the compaction because they still need its rows.
   let nextLookMs = 0;
   const step = (): JobState => {
     const startMs = clock.monotonicMs();

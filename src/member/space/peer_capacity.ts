@@ -1,6 +1,6 @@
 /**
- * Tracks which members have space. A full member reports to its peers, which respond with their own state. Members with
- * space send no reports of their own.
+ * Tracks which members have enough free disk space and memory. A full member reports to its peers, which respond with
+ * their own state. Members with space send no reports of their own.
  */
 
 import { utf8, utf8Text } from "../../base/bytes.ts";

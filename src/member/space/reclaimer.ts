@@ -45,7 +45,8 @@ export class Reclaimer {
   #dueSinceMs = Infinity;
   #survey: HistorySurvey | undefined;
   /**
-   * The peak of the live keys at the last survey, with the tombstones of their deletion. Only a compaction lowers it.
+   * For each resource, the peak size of the live keys within the retained history, plus the tombstones of deleted keys,
+   * as the last HistorySurvey measured it. Only a compaction lowers it.
    */
   #peakSizes: Partial<Record<Resource, number>> = {};
 

@@ -17,7 +17,7 @@ export interface SpaceMonitorParts
 
 const CHECK_INTERVAL_MS = 1000;
 
-/** Parts of the quota at which the log warns, once per crossing: again only after the use has fallen by MARGIN. */
+/** The fractions of the quota at which a warning is logged. It is repeated only after usage has fallen by MARGIN. */
 const WARNING_RATIOS = [QUOTA_WARNING_RATIO, 0.9];
 
 /** The alarm is cleared once the quota's usage has stayed below CLEAR_RATIO for CLEAR_AFTER_MS. */
@@ -51,8 +51,9 @@ export class SpaceMonitor {
   }
 
   /**
-   * The prefixes that held the most bytes at the last warning; empty when nothing is warned of. Metrics and health show
-   * them to any client, so where keys are private only the log names keys.
+   * The prefixes that held the most bytes at the last warning; empty if no warning is in effect. Metrics and health
+   * show them to any client, so the list is also empty if access to keys is restricted. Only the server log names them
+   * then.
    */
   get largestPrefixes(): readonly PrefixSize[] {
     const { keyspace, options } = this.#parts;

@@ -247,8 +247,8 @@ async function restart(
   try {
     await supersedeUncommitted(opened, snapshot);
     const state = { directory, checkpoint, compaction: replay.compaction };
-    // The database must be empty too: it may hold the first entries' effect while the WAL still lacks their commit
-    // index.
+    // Repeat the first start only if the database is empty too. It may already include the initial entries while the
+    // WAL still lacks their commit index.
     if (checkpoint.index === 0 && isUnbegun(opened)) return await beginAgain(options, state, opened);
     const fault = faultOf(directory, checkpoint.index, opened.lastIndex) ??
       learnersProblem(target.membership.list(), options.learnersMax ?? Infinity);

@@ -43,7 +43,7 @@ const UPKEEP: ReadonlySet<number> = new Set([
 
 interface Summary {
   readonly ranges: readonly TermRange[];
-  /** No later entry in the ranges is a client's write. */
+  /** A log position after which `ranges` contain no client's write. */
   readonly lastWrite: LogPosition;
 }
 
@@ -54,8 +54,8 @@ export class FailoverFile {
   #owner = "";
   #log: RaftLog | undefined;
   /**
-   * The summary of the committed entries. It ends within the log in memory or right before it, unless a snapshot has
-   * just replaced the log.
+   * The summary of the committed entries. The entries that it does not cover yet are all still in the in-memory Raft
+   * log, unless a snapshot has just replaced that log.
    */
   #committed = EMPTY;
   #savedDigest = "";
@@ -103,7 +103,9 @@ export class FailoverFile {
     return { log: { ranges, commit }, lastWrite };
   }
 
-  /** Writes the file once for each term, when its digest is known. */
+  /**
+   * Writes the file once per term, as soon as the term's digest (the checksum of its first entry with data) is known.
+   */
   async saveNewTerm(commit: number): Promise<void> {
     this.#advance(commit);
     const digest = this.#committed.ranges.at(-1)?.digest;

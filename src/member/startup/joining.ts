@@ -77,8 +77,8 @@ const REPLACE =
   "and start it with an empty data directory and --initial-cluster-state=existing";
 
 /**
- * Returns the origin of a new cluster. Rejects with JoiningError if a peer knows that this member has run before:
- * without its WAL, the member has forgotten its votes and the entries that it acknowledged.
+ * Returns the initial members of a new cluster. Rejects with JoiningError if a peer knows that this member has run
+ * before: without its WAL, the member has forgotten its votes and the entries that it acknowledged.
  */
 export async function beginNewCluster(parts: JoiningParts): Promise<ClusterOrigin> {
   const { initial, name, clusterToken, crypto } = parts;

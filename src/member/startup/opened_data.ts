@@ -44,7 +44,8 @@ export async function openData({ disk, entropy, clock }: MemberOptions, parts: O
     const mark = hex(entropy.fill(new Uint8Array(MARK_SIZE)));
     const { revision } = keyspace.store;
     const memberIds = membership.list().map(({ id }) => idText(id));
-    // etcdutl records no ancestor, so one is inferred. A restore with the same command line has these member IDs.
+    // Data that already has revisions was restored. etcdutl does not record the source cluster, so assume that it had
+    // the same member IDs, as it does if the restore used the original command line.
     const unrecorded = revision > 1
       ? [{ clusterId: "", marks: {}, memberIds, term: 0, index: 0, revision: 0, ms: clock.wallMs() }]
       : [];

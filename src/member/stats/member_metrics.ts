@@ -69,7 +69,8 @@ export class MemberMetrics {
       isUp: true,
       isLearner,
       conditions: JSON.stringify(conditions),
-      // Earlier releases read these four fields, and the autopilot's refusal.
+      // These four fields, and the autopilot's `refusal`, repeat what `conditions` says, because earlier releases read
+      // them.
       isDamaged: find(conditions, "DAMAGED") !== undefined,
       diskError: errorsOf("DISK_LOW", "DISK_FULL")[0],
       capacityErrors: statusErrorsOf(

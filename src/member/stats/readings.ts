@@ -23,7 +23,7 @@ const rate = (read: (sources: Sources) => number): Reading => ({ kind: "rate", r
 /** The 99th percentile of a histogram of seconds, reported in milliseconds. */
 const p99 = (read: (sources: Sources) => Histogram | undefined): Reading => ({ kind: "p99", read });
 
-/** Every line of `Inspect.Series`. A missing sample is NaN. */
+/** The metrics that `Inspect.Series` reports, by name. A missing sample is NaN. */
 const READINGS: Readonly<Record<string, Reading>> = {
   calls_per_second: rate(({ host }) => host.callCount),
   failed_calls_per_second: rate(({ host }) => host.failedCallCount),

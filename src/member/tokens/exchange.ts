@@ -2,8 +2,8 @@
  * Members fetch the changes of each other's token tables. The request is a Cursor in JSON, and the response a page
  * (frozen).
  *
- * Rows carry remaining times, which the receiver counts from the start of its request. So the members' wall clocks need
- * not agree, and a row that travels in a circle gains no time.
+ * Each row carries its token's remaining TTL, which the receiver counts from the start of its request. So the members'
+ * wall clocks need not agree, and passing a row from member to member never extends the token's life.
  */
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { parseObject } from "../../base/text/json_text.ts";
@@ -99,7 +99,9 @@ export class TokenExchange {
     );
   }
 
-  /** Fetches the peers' whole tables, whose rows then have their current auth revisions. */
+  /**
+   * Fetches the peers' whole tables. That also updates the auth revision up to which each token is known to be valid.
+   */
   fetchAll(): Promise<void> {
     this.#peers.clear();
     return this.fetchChanges();

@@ -24,7 +24,7 @@ export interface TokenFileParts extends Pick<Core, "options" | "clock" | "log" |
 export class TokenFile {
   readonly #parts: TokenFileParts;
   readonly #path: string;
-  /** The table's position up to which the file is complete, and the file's size. */
+  /** The file has all changes of the token table up to this position (see `TokenTable.read`). */
   #position = 0;
   #size = 0;
   /** The last rewrite. Undefined if the end of the file is not known, as after a start or a failure. */

@@ -1,6 +1,7 @@
 /**
- * Ends simple tokens. A logout is an entry of the log, and returns only when every member either has applied it, or
- * must catch up before it proposes another write for a simple token (see TRUSTED_TOKENS_MS).
+ * Ends simple tokens. A logout is a Raft entry. It returns only when no member can propose another write with the
+ * token: each member has either applied the logout, or must catch up before it trusts any simple token for a write (see
+ * TRUSTED_TOKENS_MS).
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { within } from "../../io/clock.ts";
@@ -37,7 +38,10 @@ export class Logouts {
     this.#exchange = exchange;
   }
 
-  /** A peer is known to run etcd or a release that knows neither logouts nor hashed logins. */
+  /**
+   * Whether a peer is known to run etcd, or a release without logouts and hashed logins (login entries that hold only a
+   * digest of the token's secret).
+   */
   get hasOlderPeer(): boolean {
     return this.#findPeer((knowsLogouts) => knowsLogouts === false) !== undefined;
   }
@@ -49,7 +53,7 @@ export class Logouts {
     const result = await new Promise<Outcome | MemberError>((resolve) =>
       propose(RaftOperation.AUTHENTICATE, body, (outcome, error) => resolve(outcome ?? error!))
     );
-    // A second logout does no harm.
+    // Retry after a leader change, since applying a logout twice does no harm.
     if (result === "leader_changed") return await this.end(key, loginIndex);
     if (typeof result === "string" || result.error !== undefined) return result;
     return await this.#awaitPeers(keyspace.auth.logoutIndex) ?? this.#obstacleTo(key) ?? result;

@@ -9,9 +9,9 @@
  * It knows nothing of passwords, permissions or signed tokens.
  *
  * Invariants
- * 1. A revocation or a logout is never exchanged. Each member derives it from its own log, and accepts a row only if
- *    that was confirmed after the last such entry that the member has skipped. So an old row from a file, or from a
- *    peer that was cut off, cannot revive a token.
+ * 1. Members never exchange revocations or logouts: each learns them from its own Raft log. If a member has skipped
+ *    such entries by loading a database, it accepts only rows that were confirmed valid after the last of them. So an
+ *    old row from a file, or from a peer that was cut off, cannot revive a token.
  * 2. Only a use extends a token's life. Sending, saving or loading a row does not, and neither does applying its login
  *    late. The time of a login that etcd or an earlier release has proposed is unknown, so its token follows etcd's
  *    rules.

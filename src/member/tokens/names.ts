@@ -5,7 +5,7 @@
  *     digest(SECRET).INDEX      if the entry has only the digest of the secret
  *     digest(SECRET.INDEX)      if it has the secret, for etcd and earlier releases
  *
- * Only the first form has a dot, so no stored text leads to a row when it is presented as a token.
+ * Only the first form has a dot, so the two forms never collide, and a stored key or digest cannot be used as a token.
  */
 import { base64, utf8 } from "../../base/bytes.ts";
 import type { Crypto } from "../../io/crypto.ts";

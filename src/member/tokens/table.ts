@@ -7,11 +7,14 @@ import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { MemberOptions } from "../core/mod.ts";
 import { digestOf, hashedKeyOf, isHashedKey } from "./names.ts";
 
-/** etcd's default. */
+/** The default TTL of a simple token (etcd's value). */
 const TOKEN_TTL_MS = 300_000;
 /** Above this count, the least recently used tokens are dropped, and their clients log in again. */
 const TOKENS_MAX = 1_000_000;
-/** How often in one TTL a token in constant use is published. The traffic between peers is proportional to it. */
+/**
+ * How many times per TTL the new expiry of a token in constant use is published to peers and the token file. The
+ * traffic between peers is proportional to it.
+ */
 const PUBLICATIONS_PER_TTL = 10;
 /**
  * The longest interval between publications. Even with a TTL of years, peers must learn which tokens are in use, or
@@ -70,11 +73,14 @@ interface Row {
  */
 export class TokenTable implements TokenListener {
   readonly ttlMs: number;
-  /** A renewal is published once the previous one is this old. */
+  /** Each use renews a token. Its new expiry is published once the last published use is this old. */
   readonly publishIntervalMs: number;
   /** Called after a login was applied, with `hashedKeyOf` its token, and the time that the token has left. */
   onLogin: (hashedKey: string, remainingMs: number) => void = () => {};
-  /** Called after a logout was applied, with its token's key and login. A stream may have outlived the token's row. */
+  /**
+   * Called after a logout was applied, with the token's key and the log index of its login. It is called even if the
+   * token has no row any more, since a stream that uses the token may still be open.
+   */
   onLogout: (key: string, loginIndex: number) => void = () => {};
   readonly #clock: Clock;
   readonly #crypto: Crypto;
@@ -145,7 +151,7 @@ export class TokenTable implements TokenListener {
     return Math.abs(this.#clock.wallMs() - wallMs);
   }
 
-  /** Makes a well-formed token known to `use`. False if it has no row. */
+  /** Finds a well-formed token's row by its digest, and caches it for `use`. Returns false if there is no such row. */
   recognize(token: string): boolean {
     if (this.#byToken.has(token)) return true;
     const row = this.#byKey.get(hashedKeyOf(this.#crypto, token)) ?? this.#byKey.get(digestOf(this.#crypto, token));
@@ -187,7 +193,7 @@ export class TokenTable implements TokenListener {
       const wasValid = this.#isValid(row, nowMs);
       row.authRevision = Math.max(row.authRevision, authRevision);
       row.logoutIndex = Math.max(row.logoutIndex, logoutIndex);
-      // Members date one login or use slightly differently, which is not worth a publication.
+      // Members compute slightly different expiries for the same login or use, so a small increase is not published.
       row.expiresMs = Math.max(row.expiresMs, expiresMs);
       if (expiresMs > row.publishedMs + this.publishIntervalMs / 10) this.#markRenewed(row);
       // Publish a row that has become valid, since readers skipped it while it was invalid.
@@ -229,7 +235,10 @@ export class TokenTable implements TokenListener {
     for (const row of this.#byKey.values()) if (row.isLocal) row.expiresMs = -Infinity;
   }
 
-  /** Drops the least recently published tokens while they expire by `endMs`, or the table exceeds TOKENS_MAX. */
+  /**
+   * Drops tokens, the least recently published first, until the next one expires after `endMs` and at most TOKENS_MAX
+   * remain.
+   */
   dropExpired(endMs: number): void {
     let count = 0;
     for (const row of this.#publications) {

@@ -55,8 +55,8 @@ export class SimpleTokens {
   #waiterCount = 0;
   #isFetchingForWaiters = false;
   /**
-   * When this member last applied a login that seemed too old. Its token may be in use elsewhere, or a clock may be
-   * wrong.
+   * When this member last applied a login whose token had expired, or nearly so, according to its timestamp. That token
+   * may be in use elsewhere, or a clock may be wrong.
    */
   #lateLoginMs = -Infinity;
   /**
@@ -132,7 +132,8 @@ export class SimpleTokens {
     tasks.every(table.publishIntervalMs, () => this.#renewOpenCalls());
     tasks.every(Math.min(INTERVAL_MS, table.publishIntervalMs), () => this.#tick());
     await this.fetchAll();
-    // Expire logins from before an upgrade, which may be of any age. With an etcd peer, some may still be in use.
+    // Expire the tokens whose logins have no timestamp, since they date from before an upgrade and may be of any age.
+    // Keep them if a peer runs etcd or an earlier release, because some may then still be in use.
     if (!this.#exchange.hasOtherProgram) table.expireLocal();
   }
 
@@ -140,7 +141,8 @@ export class SimpleTokens {
   userOf(token: string): string | undefined {
     const username = this.#table.use(token);
     if (username !== undefined) return username;
-    // A row can arrive before its login. Until that is applied, the name may belong to an earlier user.
+    // A peer can send a token's row before its login is applied here. Do not accept the token until then, since its
+    // user name may still belong to an earlier user.
     const isApplied = (loginIndexOf(token) ?? Infinity) <= this.#parts.replica.appliedIndex;
     return isApplied && this.#table.recognize(token) ? this.#table.use(token) : undefined;
   }
@@ -213,7 +215,8 @@ export class SimpleTokens {
       );
       if (error !== undefined) log.warn("cannot revoke a user's tokens; set its password", { user: name, error });
     }
-    // A row may have come from a peer that was ahead, and its auth revision would hide these revocations.
+    // Also empty the table. A row from a peer that was ahead may have so high an auth revision that these revocations
+    // would not affect it.
     table.dropExpired(Infinity);
     await this.#file.remove();
   }

@@ -13,9 +13,9 @@ const FRAME_SIZE = 40;
 export type Retention = Pick<Rotation, "sizeMax" | "backupsMax">;
 
 /**
- * Chooses which lines of one kind are written. A rate of lines would not be enough: 20 a second, each with long keys,
- * rotate the default files away within two hours. So the lines also draw on a credit of bytes, which is derived from
- * the size of the retained files.
+ * Chooses which lines of one kind are written. Limiting the lines per second would not be enough: 20 a second, each
+ * with long keys, rotate the default files away within two hours. So their bytes are rate-limited too, at a rate
+ * derived from the size of the retained files.
  */
 export class Sampler {
   readonly #creditMax: number;

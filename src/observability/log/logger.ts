@@ -33,7 +33,7 @@ export interface LogOptions {
 export interface ProcessLogger extends Logger {
   /** The number of lines dropped since the start, because an output did not accept them. */
   readonly droppedCount: number;
-  /** Says why the process ends; ending it is the caller's part. */
+  /** Logs why the process is about to exit. The caller must end the process itself. */
   fatal(message: string, fields?: LogFields): void;
   /** Changes the minimum level, also for all named loggers. */
   setLevel(level: LogLevel): void;

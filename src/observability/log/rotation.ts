@@ -22,7 +22,10 @@ const DEFAULT_MEGABYTES = 100;
 
 const KINDS = { maxsize: "int", maxage: "int", maxbackups: "int", localtime: "bool", compress: "bool" } as const;
 
-/** Throws an Error that begins as etcd's does. As in Go, names may be in capitals, and unknown ones are passed over. */
+/**
+ * Parses the JSON, or throws an Error whose message begins like etcd's. As in Go, field names are case-insensitive, and
+ * unknown fields are ignored.
+ */
 export function parseRotation(text: string): Rotation {
   let document: unknown;
   try {

@@ -45,7 +45,7 @@ async function backupsOf(path: string, hasLocalTime: boolean): Promise<Backup[]>
   return backups;
 }
 
-/** A crash leaves the file as it was, and perhaps a part of the compressed one, which the next try writes over. */
+/** Replaces a file with a gzipped copy. A crash may leave the original and a partial copy, which a retry overwrites. */
 async function compress(path: string): Promise<void> {
   const part = `${path}.part`;
   await pipeline(createReadStream(path), createGzip(), createWriteStream(part, { mode: 0o600 }));

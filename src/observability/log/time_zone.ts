@@ -4,7 +4,8 @@ import process from "node:process";
 let isSystemInUtc: boolean | undefined;
 
 /**
- * Local time minus UTC. Most servers are in UTC, and are spared the 10 ms in which the runtime loads its time zones.
+ * Returns local time minus UTC. If the system uses UTC, as most servers do, this avoids `getTimezoneOffset`, for which
+ * the runtime takes 10 ms to load its time zone data.
  */
 export function utcOffsetMinutes(date: Date): number {
   return process.env.TZ === undefined && (isSystemInUtc ??= readIsUtc()) ? 0 : -date.getTimezoneOffset();
