@@ -12,7 +12,9 @@ export interface ByteStreamListener {
   onData(bytes: Uint8Array): void;
   /** The peer will send no more; it may still read. */
   onEnd(): void;
-  /** A write that returned false has been taken in full: its buffer is free and the next write may come. */
+  /**
+   * The bytes of a `write` that returned false have all been accepted. Its buffer is free, and writing may continue.
+   */
   onDrain(): void;
   /** Called once, last, when the stream has closed in both directions. `error` is set if the close was not orderly. */
   onClose(error?: Error): void;
@@ -41,7 +43,10 @@ export interface ByteStream {
   keepCopy?(): number | undefined;
   /** Sends the end of the stream after everything written; reading continues. */
   end(): void;
-  /** Drops the stream and everything unsent. After `end`, what was taken is still sent. `onClose` follows. */
+  /**
+   * Closes the stream and drops unsent data. After `end`, bytes that the socket has accepted are still sent. `onClose`
+   * follows.
+   */
   destroy(): void;
   /** Before `destroy`: makes the peer see an error in place of an orderly end, where the stream can do that (TCP). */
   reset?(): void;

@@ -5,7 +5,7 @@
 
 export interface PathSyntax {
   readonly separator: RegExp;
-  /** Matches the part that has no parent, which is empty in a relative path. */
+  /** Matches the root of a path, such as "/". In a relative path the match is empty. */
   readonly root: RegExp;
 }
 

@@ -1,6 +1,9 @@
 /** Signs and verifies tokens that carry a caller's identity, so that no member has to store them. */
 export interface SignedTokens {
-  /** `binding` becomes the claim `keelson`, which etcd ignores. Rejects where this member can only verify. */
+  /**
+   * Signs a token. `binding` ties it to this cluster and the user's password, and is stored in the claim `keelson`,
+   * which etcd ignores. Rejects if this member has no signing key.
+   */
   sign(username: string, authRevision: number, binding?: object): Promise<string>;
   /** Returns the cached claims of a verified token that is still valid. Otherwise the caller has to use `verify`. */
   known(token: string): TokenClaims | undefined;

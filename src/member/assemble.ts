@@ -83,7 +83,8 @@ export function assemble(
     checkpoint,
     recordSnapshot: (snapshot) => loop.recordSnapshot(snapshot),
     beforeCheckpoint: () => tokens.save(),
-    // Fetch the peers' tokens first, or the tokens of open streams would be refused briefly after the install.
+    // Fetch the peers' auth tokens before installing a snapshot. Otherwise the tokens of open streams would be refused
+    // briefly afterwards.
     beforeInstall: () => tokens.fetchAll(),
     onInstalled,
   });
@@ -117,7 +118,7 @@ export function assemble(
     onOutOfService,
     onInstalled: () => {
       onInstalled(undefined);
-      // The only voter keeps leading. Its leases restart their TTLs, as under a new leader.
+      // A sole voter stays the leader while its data is repaired. Its leases restart their TTLs, as under a new leader.
       if (leadership.isLeading) onLeading();
     },
   });
@@ -173,8 +174,8 @@ export function assemble(
     ...core,
     table: tokenTable,
     history,
-    // Fenced proposals (cluster/peer/fence.ts) and logouts came with the same release, so a peer that supports one
-    // supports both.
+    // A peer's support for logouts is inferred from its support for another feature of the same release: fenced
+    // proposals (cluster/peer/fence.ts).
     knowsLogouts: (id) => options.transport?.honorsFences(id),
     replicatesWith: (id) =>
       peers.isActiveSince(id, Infinity) && integrity.firstContact.admits(id) && !integrity.forkGuard.isForked(id),
@@ -222,7 +223,8 @@ export function assemble(
     snapshotCatchUpEntries: options.snapshotCatchUpEntries,
     send: (messages) => peers.send(messages),
     honorsFences: (id) => options.transport!.honorsFences(id) === true,
-    // Keep the whole Raft log during a rebuild, which replays it from wherever the database fetched from a peer ends.
+    // Keep the whole Raft log while the state is rebuilt from a peer's database. The rebuild replays the log from that
+    // database's last index.
     logHold: () =>
       integrity.rebuild.isRunning ? { index: 0, snapshotSize: checkpointer.fileSize } : walCatchUp.memoryHold,
     saveSnapshot: database.saveSnapshot,

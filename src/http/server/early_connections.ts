@@ -1,6 +1,6 @@
 /**
  * Connections that arrive before the member serves. They wait, as with etcd, so that their clients prefer other
- * members: a gRPC client must not even see the server's settings.
+ * members: a gRPC client must not even receive the server's HTTP/2 SETTINGS frame.
  *
  * Some probes must not wait, and a connection has to be parsed to find out whether it carries one. So `StartingApp`
  * serves each connection on trial: its input is recorded, and its output is withheld. If that app responds, the output
@@ -33,10 +33,12 @@ export class EarlyConnections implements Acceptor {
   readonly #budget: Budget;
   readonly #trials = new Map<MemoryBudget, TrialStream>();
   #report: StartReport | undefined;
-  /** The engines are created at the first early connection, since most starts have none. */
+  /**
+   * The HTTP/1.1 and HTTP/2 servers for probes. They are created on demand, since most starts have no early connection.
+   */
   #engines: Engines | undefined;
 
-  /** The recorded input counts in `budget`. */
+  /** The recorded input of waiting connections is charged to the memory budget `budget`. */
   constructor(clock: Clock, budget: Budget = new Budget()) {
     this.#budget = budget;
     this.#clock = clock;
@@ -104,7 +106,7 @@ class TrialStream implements ByteStream, ByteStreamListener {
   readonly security: StreamSecurity | undefined;
   readonly #unread: UnreadInput;
   readonly #onClosed: () => void;
-  /** Undefined once the engine has given up, or the trial is over. */
+  /** The HTTP engine's listener. It is undefined once the engine has called `destroy`, or the trial is over. */
   #engine: ByteStreamListener | undefined;
   #input: Uint8Array = new Uint8Array(0);
   /** The withheld output, or undefined after `commit`. */

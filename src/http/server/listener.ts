@@ -90,11 +90,11 @@ export interface ConnectionCounter {
   disconnect(remoteAddress: string): void;
   /** Connections beyond the limit that a listener may keep for a moment, to tell their clients why. Default: 0. */
   readonly refusedMax?: number;
-  /** A counted connection has completed its handshake, if it has one. */
+  /** Called when an admitted connection is ready for use, which with TLS is after its handshake. */
   onStream?(stream: ByteStream): void;
   /**
-   * Returns the `HandshakeSource` under which the TLS handshake of an admitted connection is queued, or undefined to
-   * refuse the connection. Default: all connections of a listener share one.
+   * Returns the source (such as one client address) to which the handshake queue attributes an admitted connection's
+   * TLS handshake, or undefined to refuse the connection. Default: all connections of a listener share one source.
    */
   handshakesOf?(remoteAddress: string, mayBeBrowser: () => boolean): HandshakeSource | undefined;
 }
@@ -277,8 +277,8 @@ class Sniffer implements ByteStreamListener {
   }
 
   /**
-   * In a burst, the connection waits before it is read. The runtime would otherwise read thousands of uploads in one
-   * iteration, and serve no other client for seconds. With TLS, the `HandshakeQueue` has that effect.
+   * Delays the first read during a burst of new connections. The runtime would otherwise read thousands of uploads in
+   * one iteration, and serve no other client for seconds. TLS connections are paced by the `HandshakeQueue` instead.
    */
   paceFirstRead(): void {
     const { arrivals } = this.#acceptor();
@@ -303,7 +303,7 @@ class Sniffer implements ByteStreamListener {
     this.#wait(arrivals, () => this.#handOver(this.#head, isHttp2));
   }
 
-  /** A connection waits at most once. */
+  /** Pauses the connection until the arrival queue lets it proceed. A connection is queued at most once. */
   #wait(arrivals: ArrivalQueue, proceed: () => void): void {
     clearTimeout(this.#timer);
     this.stream.pause();

@@ -1,6 +1,7 @@
 /**
- * A ClientServer on a front thread. `divide` cuts its options into plain data for the front and methods that stay on
- * the core thread; `frontOptions` puts them together again around a relay.
+ * A ClientServer on a front thread, a worker that handles client connections for the member's own (core) thread.
+ * `divide` cuts its options into plain data for the front and methods that stay on the core thread; `frontOptions` puts
+ * them together again around a relay.
  *
  * `Central` (member pages, idempotency keys, console login and logout) is relayed as four internal methods that no
  * transport exposes. Their calls share the relay channel of the client that causes them, so that client's limits and

@@ -68,7 +68,7 @@ export class AzureObjects implements Objects {
   #request<T>(attempt: (container: AzureContainer) => Promise<T>): Promise<T> {
     return withAddress(this.address, async () => {
       const { AzureContainer } = await import("./azure_container.ts");
-      // Settings that were invalid are read again, so a CA bundle that appears later is picked up.
+      // If the settings are invalid, the next request reads them again, so a CA bundle that appears later is picked up.
       const container = this.#container ??= new AzureContainer(this.#name, this.#environment);
       return await this.#retrier.run(() => attempt(container));
     });

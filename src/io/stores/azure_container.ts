@@ -152,8 +152,8 @@ export class AzureContainer {
       : status === 404 && code === ""
       ? `; ${host} is not an Azure Blob endpoint`
       : "";
-    // Only the first line is kept, since the others hold the request's ID and time. The detail is preferred, because
-    // for an expired token the message wrongly blames a header.
+    // Only the first line is kept, since the others hold the request's ID and time. `AuthenticationErrorDetail` is
+    // preferred to `Message`, which wrongly blames a header when a token has expired.
     const [message] = (textIn(text, "AuthenticationErrorDetail") || textIn(text, "Message")).split("\n");
     const kind = isTransientStatus(status) || code === "Md5Mismatch" ? "away" : "refused";
     return Object.assign(new StatusError(kind, `${status} ${code} ${message}`.trim() + hint), { code });
@@ -171,7 +171,7 @@ function openClient(name: string, env: Environment, options: StoragePipelineOpti
       const client = new ContainerClient(connection.trim() + defaults, name, options);
       if (/^https?:/.test(client.url)) return client;
     } catch {
-      // The library's message may quote the secret.
+      // The library's error is discarded, because its message may quote the secret.
     }
     throw invalid(
       "AZURE_STORAGE_CONNECTION_STRING needs AccountName and AccountKey, or BlobEndpoint and SharedAccessSignature",
@@ -194,7 +194,10 @@ function openClient(name: string, env: Environment, options: StoragePipelineOpti
   return new ContainerClient(url.href, new AnonymousCredential(), options);
 }
 
-/** Runs a call of the library. An error with one of `codes` is a result, and any other becomes an ObjectsError. */
+/**
+ * Runs a call of the library. For an error with one of `codes` it returns the result of `onCode`. Any other error
+ * becomes an ObjectsError.
+ */
 async function attempt<T>(
   action: string,
   codes: readonly string[],

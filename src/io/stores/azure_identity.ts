@@ -23,7 +23,7 @@ export interface AzureToken {
 
 interface Loading {
   readonly transport: Transport;
-  /** Why a request failed. The library wraps such errors beyond recognition. */
+  /** Why a request failed. It is recorded here because the library's own error hides the cause. */
   failure?: ObjectsError;
 }
 

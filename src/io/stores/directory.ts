@@ -32,7 +32,8 @@ export class DirectoryObjects implements Objects {
       const directory = path.slice(0, path.lastIndexOf("/"));
       await this.#makeDirectories(directory);
       const part = `${directory}/${PART_PREFIX}${this.#writer}-${this.#partCount++}`;
-      // Not every mounted file system can refuse to replace a file. Two writers that race here have the same data.
+      // The rename may replace a concurrent writer's file, since not every mounted file system can refuse that. This is
+      // harmless: two writers that race for one name have the same data.
       await writeAtomically(disk, path, part, data);
       return true;
     });

@@ -11,7 +11,9 @@ export interface ListingPage {
   readonly nextToken: string | undefined;
 }
 
-/** Splits `scheme://bucket/folder`. `prefix` precedes each name: "" or a folder with a trailing slash. */
+/**
+ * Splits `scheme://bucket/folder`. `prefix` precedes each object's name, and is "" or a folder with a trailing slash.
+ */
 export function parseAddress(address: string): { bucket: string; prefix: string } {
   const { hostname: bucket, pathname } = new URL(address);
   const folder = pathname.replace(/^\/+|(?<!\/)\/+$/g, "");

@@ -35,7 +35,7 @@ export class Retrier {
     this.#policy = { ...DEFAULT_RETRIES, ...policy };
   }
 
-  /** Repeats `request` while it rejects with an ObjectsError of kind "away". */
+  /** Repeats `request` while it rejects with a transient ObjectsError (kind "away"). */
   async run<T>(request: () => Promise<T>): Promise<T> {
     const { attemptsMax, firstContactAttemptsMax, firstPauseMs, pauseMsMax, durationMsMax } = this.#policy;
     const backoff = new Backoff(firstPauseMs, pauseMsMax);

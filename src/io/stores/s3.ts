@@ -43,7 +43,8 @@ export class S3Objects implements Objects {
       const headers: Record<string, string> = this.#conditionalWrites === "honored" ? { "if-none-match": "*" } : {};
       return await this.#put(name, data, headers, [412]) !== 412;
     } catch (error) {
-      // A store that forbids overwrites refuses the retry of an upload whose response was lost.
+      // An earlier attempt may have stored the object and lost its response. A store that forbids overwrites then
+      // refuses the retry, which is reported as "already exists".
       if (isRefusal(error) && await exists().catch(() => false)) return false;
       throw error;
     }
@@ -95,9 +96,9 @@ export class S3Objects implements Objects {
   }
 
   /**
-   * Whether part of a listing can be requested. rclone orders keys by modification time and takes start-after for a
-   * position in that order, which silently omits keys. The probe detects rclone because it ignores a start-after that
-   * is not a key.
+   * Returns whether the store lists in key order, so that `start-after` is safe to use. rclone orders keys by
+   * modification time and takes start-after for a position in that order, which silently omits keys. The probe detects
+   * rclone because it ignores a start-after that is not a key.
    */
   async #probeKeyOrder(folder: string): Promise<boolean> {
     if (this.#listsInKeyOrder !== undefined) return this.#listsInKeyOrder;
@@ -140,7 +141,7 @@ export class S3Objects implements Objects {
 
   #request<T>(request: S3Request, read: (response: HttpResponse) => T): Promise<T> {
     return withAddress(this.address, async () => {
-      // Settings that were invalid are read again, so a CA bundle that appears later is picked up.
+      // If the settings are invalid, the next request reads them again, so a CA bundle that appears later is picked up.
       this.#bucket ??= await this.#open();
       return await this.#bucket.request(request, read);
     });

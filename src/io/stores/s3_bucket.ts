@@ -57,7 +57,10 @@ export class S3Bucket {
     return new S3Bucket(name, await readS3Settings(environment), environment, retrier);
   }
 
-  /** The result of `read` for the response. An ObjectsError of kind "away", also from `read`, causes a retry. */
+  /**
+   * Sends a request, and returns its response as parsed by `read`. A transient ObjectsError (kind "away") causes a
+   * retry, even if `read` throws it.
+   */
   request<T>(request: S3Request, read: (response: HttpResponse) => T): Promise<T> {
     return this.#retrier.run(async () => read(await this.#attempt(request)));
   }

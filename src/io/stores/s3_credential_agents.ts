@@ -31,7 +31,10 @@ export async function fromContainer(env: Environment, transport: Transport): Pro
   return credentialsIn(textOf(await transport.sendSecret(new URL(full || CONTAINER_AGENT + relative), request)));
 }
 
-/** IMDSv2, or IMDSv1 where the service gives no token, as beyond its hop limit. */
+/**
+ * Loads the EC2 instance role's credentials with IMDSv2. It falls back to IMDSv1 if no session token arrives, as when
+ * the caller is beyond the metadata service's hop limit.
+ */
 export async function fromInstance(env: Environment, profile: Profile, transport: Transport): Promise<S3Credentials> {
   const isOn = (value: string | undefined): boolean => value?.toLowerCase() === "true";
   if ([env, process.env].some((each) => isOn(each.AWS_EC2_METADATA_DISABLED))) {
@@ -73,7 +76,7 @@ function credentialsIn(text: string): S3Credentials {
       return { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey, ...optional };
     }
   } catch {
-    // The parser's message would quote the response.
+    // The JSON parser's error is discarded, because it would quote a response that may hold secrets.
   }
   throw new Error("the response holds no credentials");
 }

@@ -49,8 +49,8 @@ class Sources {
   readonly #settings: S3Settings;
   readonly #transport: Transport;
   /**
-   * Why the library's last request failed, if the failure may be transient. The library wraps such errors beyond
-   * recognition.
+   * Why the library's last request failed, if the failure may be transient. It is recorded here because the library's
+   * own error hides the cause.
    */
   #outage: ObjectsError | undefined;
 
@@ -154,7 +154,7 @@ class Sources {
   /** The configuration of the library's clients. */
   get #client() {
     return {
-      // AWS_ENDPOINT_URL names the object store, which must not receive a token unasked.
+      // Ignore AWS_ENDPOINT_URL. It names the object store, which would otherwise receive tokens meant for STS or SSO.
       ignoreConfiguredEndpointUrls: true,
       useFipsEndpoint: this.#settings.usesFips,
       useDualstackEndpoint: this.#settings.usesDualStack,

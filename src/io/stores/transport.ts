@@ -32,7 +32,10 @@ export class Transport {
   /** The origins that have responded. */
   readonly #reached = new Set<string>();
 
-  /** `environment` may name a proxy, and in `caVariable` a CA bundle, which overrides `caPath`. Throws ObjectsError. */
+  /**
+   * `environment` may configure a proxy. The CA bundle's path is the value of the variable named `caVariable`, or else
+   * `caPath`. Throws ObjectsError.
+   */
   constructor(environment: Environment, caVariable: string, caPath?: string) {
     this.#environment = environment;
     this.#caVariable = caVariable;

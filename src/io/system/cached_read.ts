@@ -14,7 +14,8 @@ export async function openCachedRead(path: string): Promise<CachedRead | undefin
   const number = PREADV2[process.arch];
   if (number === undefined) return undefined;
   const { syscall, __errno_location } = await openLibrary(path, {
-    // The call's number, descriptor, vector, its length, position (low and high word), flags. The count fits 32 bits.
+    // The arguments are the system call's number, the descriptor, the iovec array, its length, the offset (low and high
+    // word) and the flags. The result, a byte count, fits into 32 bits.
     syscall: [["i64", "i64", "ptr", "i64", "i64", "i64", "i64"], "i32"],
     __errno_location: [[], "ptr"],
   });

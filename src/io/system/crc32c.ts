@@ -1,13 +1,13 @@
 /**
  * Installs the CPU's CRC-32C instruction in base/crc32c. Neither runtime exposes it and WebAssembly has none, so the
  * few instructions of crc32c_code.ts are copied into a page and called through FFI. That is done on Linux, on x86-64
- * and ARMv8. Everywhere else, and after any failure, the tables stay in use.
+ * and ARMv8. Everywhere else, and after any failure, the software implementation with lookup tables stays in use.
  */
 import { accelerateCrc32c, type Crc32cAccelerator } from "../../base/crc32c.ts";
 import { codeOf, FEATURES_X64, UPDATE_ARM64, UPDATE_X64 } from "./crc32c_code.ts";
 import { functionAt, type Library, openLibrary, type Signature } from "./library.ts";
 
-/** musl's loader takes this name for its own library. */
+/** The name of glibc. It also works with musl, whose loader resolves it to its own library. */
 const LIBC = "libc.so.6";
 const SYMBOLS = {
   mmap: [["u64", "u64", "i32", "i32", "i32", "i64"], "i64"],
@@ -31,7 +31,7 @@ const CAPABILITIES = 16n;
 const ARM64_FEATURE = 1n << 7n;
 
 const UPDATE: Signature = [["i32", "ptr", "i32", "i32"], "i32"];
-/** Below this size the tables are faster than the call, which Bun compiles inline and Deno interprets. */
+/** Below this size, lookup tables are faster than the FFI call, which Bun compiles inline and Deno interprets. */
 const SIZE_MIN = process.versions["bun"] === undefined ? 4096 : 32;
 
 let installing: Promise<boolean> | undefined;

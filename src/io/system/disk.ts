@@ -124,7 +124,7 @@ class SystemFile implements File {
   }
 
   readNow(target: Uint8Array, position: number): number {
-    // The descriptor's number may belong to another file by now.
+    // A closed descriptor must not be read, since its number may have been reused for another file.
     if (this.#isClosed) throw new DiskError("EBADF", "read", this.path, "file is closed");
     try {
       return fs.readSync(this.#fd, target, 0, target.length, position);
@@ -136,7 +136,7 @@ class SystemFile implements File {
   readCached(target: Uint8Array, position: number): number | undefined {
     if (this.#isClosed || !this.#canReadCached || target.length === 0) return undefined;
     const result = this.#libc?.readCached?.(this.#fd, target, position) ?? -ENOSYS;
-    // Linux 5.9 and 5.10 return 0 for a miss, too.
+    // A result of 0 counts as a cache miss, not as the end of the file: Linux 5.9 and 5.10 return 0 for both.
     if (result > 0) return result;
     if (UNSUPPORTED.includes(-result)) this.#canReadCached = false;
     // The caller's ordinary read reports any other error.
@@ -221,7 +221,10 @@ class SystemFile implements File {
     });
   }
 
-  /** Returns an errno. libc is called here, not on the pool: 64 MB take a fraction of a millisecond on ext4. */
+  /**
+   * Preallocates the file, and returns an errno. libc is called on this thread instead of the thread pool, since 64 MB
+   * take only a fraction of a millisecond on ext4.
+   */
   async #allocate(size: number): Promise<number> {
     if (this.#libc?.reserve === undefined) return this.#libc?.fallocate(this.#fd, size) ?? ENOSYS;
     const missingSize = size - await this.#size();
@@ -266,7 +269,8 @@ class SystemFile implements File {
       }
       const outcome = lockFile(this.#libc, this.#fd), durableFd = this.#durableFd;
       if (typeof outcome === "number") throw errnoError(outcome, "lock", this.path);
-      // An SMB server might enforce the lock beyond its range, and so refuse writes through the second descriptor.
+      // Stop using the O_DSYNC descriptor. An SMB server might enforce the lock beyond its byte range, and so refuse
+      // writes through any descriptor but the one that holds the lock.
       if (outcome === "mandatory" && durableFd !== undefined) {
         this.#durableFd = undefined;
         await closeDescriptor(durableFd, this.path);
@@ -280,7 +284,7 @@ class SystemFile implements File {
   }
 
   discard(): Promise<void> {
-    // After a failure, closing frees the rest.
+    // Errors are ignored, because closing the file frees its remaining blocks anyway.
     return this.#close(() => freeGradually(this.#fd).catch(() => {}));
   }
 
@@ -390,7 +394,10 @@ const plainDisk: Disk = new SystemDisk(() => installCrc32cInstruction().then(loa
 if (IS_WINDOWS) installPathSyntax(WINDOWS_PATHS);
 export const systemDisk: Disk = IS_WINDOWS ? windowsDisk(plainDisk) : plainDisk;
 
-/** Windows renames no directory with an open file below it. Wine does, so its tests cannot show a violation. */
+/**
+ * Windows cannot rename a directory that contains an open file. Wine can, so tests under Wine do not catch code that
+ * tries.
+ */
 export const CAN_RENAME_BUSY_DIRECTORY: boolean = !IS_WINDOWS;
 
 /** Returns a disk that uses the given libc, or none, instead of this system's. */

@@ -168,7 +168,7 @@ async function openFirst<Name extends string>(
     try {
       return await wrap(await openLibrary(path, signatures), await addressReader(), path);
     } catch {
-      // The next name may exist.
+      // Try the library's next name.
     }
   }
   return undefined;
@@ -180,8 +180,8 @@ function linuxLibc(
 ): Libc {
   const errnoAddress = symbols.__errno_location(), error = () => readNumber(errnoAddress);
   const outcome = (result: unknown) => result === 0 ? 0 : error();
-  // At the first call of a function, the runtime allocates and may make system calls of its own, which would overwrite
-  // errno.
+  // Read errno once to warm up this code. At the first call of a function, the runtime allocates and may make system
+  // calls of its own, which would overwrite the errno of a real failure.
   outcome(-1);
   const optionValue = new Int32Array(1), optionBytes = new Uint8Array(optionValue.buffer);
   const setOption = (fd: number, level: number, option: number, value: number): number => {
@@ -217,7 +217,7 @@ function linuxLibc(
     sendToUnixSocket: (path, data) => sendDatagram(path, data, NO_SIGNAL),
     trySendToUnixSocket: (path, data) => sendDatagram(path, data, NO_SIGNAL | NO_WAIT),
     trySend(fd, data) {
-      // The address has length 0, so it is not read.
+      // `data` also serves as a dummy destination address, which is not read because its length is given as 0.
       const sent = Number(symbols.sendto(fd, data, data.length, NO_SIGNAL | NO_WAIT, data, 0));
       return sent < 0 ? -error() : sent;
     },
@@ -254,7 +254,8 @@ export function openMacLibc(path: string): Promise<Libc | undefined> {
 }
 
 /**
- * Windows allocates blocks whenever a file is extended. They are beyond its valid data length, and so read as zeros.
+ * `reserve` does nothing, because Windows allocates blocks whenever a file is extended. The new blocks are beyond the
+ * file's valid data length, and so read as zeros.
  */
 function windowsLibc({ lock, replaceOpen }: WindowsCalls): Libc {
   return { ...MISSING_ELSEWHERE, flock: lock, reserve: () => 0, replaceOpen };

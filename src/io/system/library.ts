@@ -60,7 +60,7 @@ export async function requireExecutableMemory(): Promise<void> {
   if (process.platform !== "linux") return;
   const problem = await openLibrary("libc.so.6", { getpid: [[], "i32"] }).then(() => "", (error) => String(error));
   if (!problem.includes("requires the JIT")) return;
-  // restart.ts sets this variable where reserved memory is limited.
+  // restart.ts sets this variable if the system limits how much virtual memory the process may reserve.
   const shortage = process.env["BUN_JSC_jitMemoryReservationSize"] === undefined
     ? ""
     : "a member reserves about 600 MB at startup, so raise `ulimit -d` and `ulimit -v`, or with " +

@@ -26,7 +26,7 @@ interface Pending {
 /** Matches a bcrypt hash with a cost of 4 to 31. As in Go, any version letter is accepted: all are equal since 2014. */
 const BCRYPT = /^\$2[a-z]?(\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53})/;
 
-/** The number of threads for a process that may use so many cores and bytes. */
+/** Returns the maximum number of hashing threads for a process with the given CPU and memory limits. */
 export function passwordThreadsMax(cpuLimit: number, memoryLimit: number): number {
   return Math.max(1, Math.floor(Math.min(cpuLimit, memoryLimit / MEMORY_PER_THREAD)));
 }

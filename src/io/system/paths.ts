@@ -30,13 +30,13 @@ export async function danglingLinkOn(path: string): Promise<string | undefined> 
 /** `path` relative to `directory`, empty if they are equal; undefined if it is outside. Both are canonical. */
 export function pathWithin(directory: string, path: string): string | undefined {
   const name = relative(directory, path).replaceAll(sep, "/");
-  // It is absolute if it is on another drive.
+  // On Windows, `relative` returns an absolute path if the two are on different drives.
   return name === ".." || name.startsWith("../") || isAbsolute(name) ? undefined : name;
 }
 
 /** Returns a URL for a listener that nothing connects to, and that must not occupy a fixed port. */
 export function privateListenUrl(directory: string): string {
-  // A list of URLs cannot hold every path: not one with a drive letter or a comma, for example.
+  // Fall back to TCP if the path cannot be written in a list of URLs, as with a drive letter or a comma.
   return /^\/[\w./-]+$/.test(directory) ? `unix://${directory}/peer.sock` : "http://127.0.0.1:0";
 }
 

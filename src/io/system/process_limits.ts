@@ -62,7 +62,8 @@ export function shownMemorySize(read: Read): number {
 }
 
 export function cgroupMemoryLimit(read: Read): number {
-  // The kernel throttles a cgroup above memory.high. Version 1 also tells the limit of ancestors that the mount hides.
+  // memory.high counts as a limit, because the kernel throttles a cgroup above it. In cgroup v1, memory.stat also shows
+  // the limit inherited from ancestors that are not visible in the mount.
   const limit = cgroupLimit(read, "memory", (readHere, isV2, isOwn) => {
     if (isV2) return [readHere("memory.max"), readHere("memory.high")].map(Number);
     const inherited = isOwn ? /^hierarchical_memory_limit (\d+)$/m.exec(readHere("memory.stat"))?.[1] : undefined;

@@ -50,7 +50,7 @@ export class LogHolds {
     this.#parts = parts;
   }
 
-  /** The combined hold of all receivers; undefined if there are none. */
+  /** The log entries that any snapshot receiver still needs, or undefined if there is no receiver. */
   get current(): LogHold | undefined {
     if (this.#receivers.size === 0) return undefined;
     let index = Infinity;

@@ -126,8 +126,8 @@ export class PeerClient {
   ): Promise<PromotionResponse | undefined> {
     const request = { method: "POST", path: `${PROMOTE_PATH}${id}`, contentType: "", body: EMPTY_BYTES } as const;
     const response = await this.#ask(to, { ...request, authorization }, timeoutMs);
-    // This member has already authorized the user. If that was by certificate, there is no token to forward. Otherwise
-    // the leader does not know the token, as after a restart of etcd.
+    // This member has already authorized the user, so a 401 has one of two causes. Either the user has a certificate
+    // and no token to forward, or the leader does not know the token, as after a restart of etcd.
     if (response?.status === 401) return authorization === undefined ? "not_leader" : "invalid_auth_token";
     if (response?.status === 404) return "member_not_found";
     if (response?.status === 412) return errorIn(PROMOTION_TEXTS, response);
@@ -195,7 +195,9 @@ export class PeerClient {
     return response?.status === 200 ? response.body : undefined;
   }
 
-  /** Asks a member for the changes of its token table. etcd and releases up to 0.5.0 do not know the request. */
+  /**
+   * Asks a member for the changes to its table of auth tokens. etcd and releases up to 0.5.0 do not know the request.
+   */
   async tokens(to: bigint, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
     const request = { method: "POST", path: TOKENS_PATH, contentType: JSON_TYPE, body } as const;
     const response = await this.#ask(to, request, PEER_STATE_MS_MAX);

@@ -21,7 +21,7 @@ const ERROR_TEXTS: Readonly<Record<KvHashError, string>> = {
 };
 const MISMATCH_TEXT = "cluster ID mismatch";
 
-/** Revisions beyond this do not exist, in any member. */
+/** A request whose revision does not fit into an int64 is invalid. */
 const INT64_MAX = 2 ** 63;
 
 /** Builds a hash request. ROWS_HASH_PATH takes the same body, and can be given as `path`. */

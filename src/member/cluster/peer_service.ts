@@ -98,7 +98,7 @@ export interface PeerServiceParts
   readonly revisionAt: (ms: number) => RevisionAtResponse;
   /** Takes a peer's report of its capacity, and returns this member's. */
   readonly capacity: (report: Uint8Array) => Uint8Array;
-  /** Returns the changes of the token table that a peer asks for. */
+  /** Returns the changes to the table of auth tokens that a peer asks for. */
   readonly tokens: (request: Uint8Array) => Uint8Array;
   readonly changeWatch: Handler;
 }
@@ -159,7 +159,10 @@ export class PeerService {
     return protobufResponse(RevisionAtResponseSchema, this.#parts.revisionAt(Number(request.timeMs)));
   }
 
-  /** In quarantine, the users against which this member checks its tokens may be wrong. */
+  /**
+   * Sends changes to this member's auth tokens. It refuses while the member's data is known to be wrong (quarantine),
+   * because the tokens were validated against user records that may be wrong too.
+   */
   #tokens({ body }: PeerRequest): PeerResponse {
     if (this.#parts.isInQuarantine()) return IN_QUARANTINE;
     return { status: 200, contentType: BYTES_TYPE, body: this.#parts.tokens(body) };

@@ -26,7 +26,7 @@ export interface PeersParts
   readonly origin: () => OriginReport;
   /** A peer told this member that it was removed. */
   readonly onRemoved: () => void;
-  /** See FirstContact.admits. */
+  /** Whether Raft messages may be exchanged with this peer. See `FirstContact.admits`. */
   readonly admits: (id: bigint) => boolean;
   readonly forkGuard: ForkGuard;
   /** A peer's address refuses connections. */
@@ -177,7 +177,8 @@ export class Peers implements TransportHandler {
 
   readonly #receiveCompared = (message: Message): void => {
     if (this.#rejectCommitBeyondLog(message)) return;
-    // This member has lost entries that it acknowledged. Its vote could elect a leader that lacks them.
+    // Ignore vote requests if this member has lost entries that it acknowledged. Its vote could elect a leader that
+    // lacks them.
     if (this.#isBehindHeartbeats && isVoteRequest(message)) return;
     if (message.type !== MessageType.PROPOSAL) return this.#take(message);
     // Validating a large proposal takes several event-loop iterations. Drop the proposal if the sender's history is
@@ -240,7 +241,7 @@ export class Peers implements TransportHandler {
    * process on such a message, as etcd does.
    */
   #rejectCommitBeyondLog({ type, from, term, commit }: Message): boolean {
-    // Raft ignores heartbeats of earlier terms, so they are no reason not to vote.
+    // Skip heartbeats of earlier terms. Raft ignores them, so they must not stop this member from voting.
     if (type !== MessageType.HEARTBEAT || term < this.#parts.term()) return false;
     const lastIndex = this.#parts.lastIndex();
     const isAhead = commit > lastIndex;

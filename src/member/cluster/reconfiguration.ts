@@ -82,7 +82,7 @@ export class Reconfiguration {
   /** Pending changes by request id, the oldest first. */
   readonly #pending = new Map<bigint, Pending>();
   #queue: Queued[] = [];
-  /** The last change that this member has passed on to the leader of that term. */
+  /** The last change that this member forwarded to a leader, and the term in which it did so. */
   #forwarded = { requestId: 0n, term: 0 };
   /** Monotonic milliseconds at which a change was last applied here. */
   #appliedMs = -Infinity;

@@ -44,7 +44,9 @@ export interface ReconfigurationChecksParts extends Pick<Core, "memberId" | "mem
    */
   readonly isActiveSince: (id: bigint, sinceMs: number) => boolean;
   readonly learnerProgress: (id: bigint) => LearnerProgress;
-  /** Asks another member whom it reaches. Undefined if it does not say. Never rejects. */
+  /**
+   * Asks another member which peers it is connected to. Resolves to undefined without a response, and never rejects.
+   */
   readonly askConnections: (id: bigint) => Promise<Connections | undefined>;
 }
 
@@ -63,11 +65,14 @@ export class ReconfigurationChecks {
     this.#parts = parts;
   }
 
-  /** Asks the other voters for their links. Undefined if the verdict on this change does not depend on them. */
+  /**
+   * Asks the other voters which peers they are connected to. Returns undefined if checking this change does not need
+   * that.
+   */
   surveyLinks({ type, id }: MembershipChange): Promise<LinkSurvey> | undefined {
     const { membership, isStrict, memberId, isActiveSince, askConnections } = this.#parts;
     const ids = votersOf(membership.list()).map((voter) => voter.id);
-    // A single remaining voter needs no link.
+    // If only one voter remains, it is a quorum by itself, so connections do not matter.
     if (!isStrict || type !== ChangeType.REMOVE_NODE || !ids.includes(id) || ids.length <= 2) return undefined;
     const reached = ids.filter((other) => other !== memberId && isActiveSince(other, Infinity));
     return Promise.all(reached.map(async (other) => [other, await askConnections(other)] as const))

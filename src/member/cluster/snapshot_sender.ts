@@ -31,7 +31,7 @@ export interface SnapshotSenderParts {
 
 /**
  * Sends the current database file to a member whose log is too far behind. Raft's message only requests a snapshot. The
- * message that is sent carries the file's own position and configuration.
+ * message that is sent carries the file's own log index, term and Raft configuration.
  */
 export class SnapshotSender {
   readonly #parts: SnapshotSenderParts;
@@ -107,8 +107,8 @@ export class SnapshotSender {
       const fields = { "snapshot-index": index, "to": idText(message.to), "bytes": size, "size": formatSize(size) };
       log.info("sending database snapshot", fields);
       const snapshot = { index, term, confState, data: v2Store };
-      // This member's `OriginReport` is read after the file is opened, so that its failover log covers all entries in
-      // the file.
+      // The `OriginReport` lists the log indexes that each term wrote. It is read after the file is opened, so that it
+      // covers all entries in the file.
       const context = isRepair(message) ? message.context : contextOf(origin());
       const progress = new ProgressLog(this.#parts, "still sending database snapshot", {
         "snapshot-index": index,

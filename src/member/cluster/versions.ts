@@ -43,7 +43,7 @@ export class Versions {
   readonly #parts: VersionsParts;
   #isStarted = false;
   #isChanging = false;
-  /** The version that the database file still has to be brought to; empty if none. */
+  /** The cluster version that has yet to be saved to the database file; empty if there is none. */
   #unsaved = "";
   /** The cluster version that `onApplied` saw last, to detect a change. */
   #known = "";

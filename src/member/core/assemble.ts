@@ -32,7 +32,9 @@ export interface OpenedState {
   readonly statistics: Statistics;
 }
 
-/** Calls into the loop and the facade, which are assembled last. No constructor may call them. */
+/**
+ * Callbacks into the member's main loop and its API facade. Those are assembled last, so no constructor may use these.
+ */
 export interface LoopUpcalls extends Pick<PendingProposalsParts, "identifyAgain" | "currentMs"> {
   /** Requests an iteration of the member's main loop. */
   readonly wake: () => void;

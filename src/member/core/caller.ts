@@ -13,7 +13,7 @@ export interface Caller {
   readonly credential: unknown;
   /** Only for OIDC: the names of the person and of its groups, whether or not there are such users. */
   readonly usernames?: readonly string[];
-  /** Set if the caller is unidentified: the error of its requests, by which its client knows to log in. */
+  /** Set if the caller is not authenticated. Its requests fail with this error, which tells the client to log in. */
   readonly refusal?: AuthError;
   /** If true, permissions restrict this caller even while authentication is disabled. */
   readonly isConfined?: boolean;
@@ -47,7 +47,10 @@ export function usersOf(caller: Caller): Requester[] | AuthError {
   return users.length > 0 ? users : [first];
 }
 
-/** Returns a name made of all the caller's users, or "" if it has none. Sharing one group does not make names equal. */
+/**
+ * Returns the joined names of all users that the caller may act as, or "" if there are none. Two callers that share
+ * only some of their groups thus get different names.
+ */
 export function clientNameOf(caller: Caller): string {
   const users = usersOf(caller);
   return typeof users === "string" ? "" : users.map(({ username }) => username).join(", ");

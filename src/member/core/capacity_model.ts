@@ -3,7 +3,9 @@
  * are here, or in base/thresholds.ts if the commands and alerts need them too. Sizes are in bytes.
  *
  * The disk and the memory each have a `Level`. The disk's reserve is free space that should stay unused
- * (storage/free_space.ts). Unevictable data is the part of the state that must stay in memory, such as the keys.
+ * (storage/free_space.ts). Unevictable data is the part of the state that must stay in memory, such as the keys. A
+ * checkpoint saves the state either by adding the changes to the database file (an append), or by writing a new file (a
+ * rewrite).
  *
  * - LOW: the member warns.
  *   - Disk: there is no space for a second copy of the database, which a rewrite needs.
@@ -44,7 +46,7 @@ const UNEVICTABLE_SHARE = 2 / 3;
 const UNEVICTABLE_PEAK_FACTOR = 1.25;
 const CACHE_SHARE_MIN = 1 / 16;
 /**
- * The default of `backlogSizeMax`: twice what a bulk load keeps in memory while checkpoints work, but at most
+ * The default of `backlogSizeMax`: twice what a bulk load keeps in memory as long as checkpoints succeed, but at most
  * BACKLOG_SHARE_MAX of the memory limit.
  */
 const BACKLOG_SIZE = 256 << 20;
@@ -59,14 +61,16 @@ export const MARGIN = 0.05;
 /** The share of a limit that is kept as headroom for writes that arrive before the member has reacted. */
 const SLACK = 0.1;
 /**
- * An automatic compaction frees this share of the space for history, which lies between the size of the live keys and
- * `triggerOf`. Near the limit of the quota or the disk, a rewrite is due only if it frees at least half this share of
- * the bytes that it writes.
+ * Keeps compactions and rewrites from being too small to pay off. An automatic compaction frees this fraction of the
+ * space allowed for history, which is the usage that triggers it (`triggerOf`) minus the size of the live keys. Near
+ * the limit of the quota or the disk, a rewrite must free at least half this fraction of the bytes that it writes.
  */
 const BATCH_SHARE = 1 / 8;
 /** At most this share of a disk is set aside for the WAL's growth, which matters on small disks. */
 const WAL_GROWTH_SHARE_MAX = 1 / 4;
-/** Dead bytes that are not worth a rewrite while no limit is near. */
+/**
+ * This many obsolete bytes in the database file are not worth a rewrite, unless the quota or the disk is nearly full.
+ */
 const DEAD_SIZE_MIN = 1 << 20;
 /** Once this fraction of the quota is used, space is reserved for the tenants' growth (see namespaces/shares.ts). */
 export const SHARE_RESERVE_RATIO = 0.3;
@@ -84,12 +88,12 @@ export interface FileSizes {
   readonly pendingSize: number;
   /** The estimated size of the file after a rewrite. */
   readonly freshSize: number;
-  /** The retained rows and the leases. Unlike the quota, this counts tombstones. */
+  /** The size of all retained revisions and of the leases. Unlike the quota, it includes tombstones. */
   readonly usedSize: number;
   readonly quotaSize: number;
   /** The disk space available to database files: the free space, plus the current files and the index file. */
   readonly capacity: number;
-  /** See storage/free_space.ts. */
+  /** The free disk space that should stay unused. See storage/free_space.ts. */
   readonly reserveSize: number;
   /** Bytes of `capacity` that the WAL may take while a rewrite runs; 0 if it has a disk of its own. */
   readonly walGrowthSize: number;
@@ -186,8 +190,8 @@ export function neededMemory(unevictableSize: number): number {
  * Returns the memory limit of the value cache, if the rest of the state takes `otherSize` bytes.
  *
  * It leaves `tombstonesSize` bytes free, since a single delete of all keys can add that much before the cache shrinks.
- * If the process's memory limit is small, the cache fills the state only up to a third of that limit, because a busy
- * leader then needs more than half of the limit for other things than the state.
+ * Under a small process memory limit, the state including the cache gets only a third of that limit, because a busy
+ * leader then needs more than half of it for other purposes.
  */
 export function cacheSizeMax(options: MemberOptions, otherSize: number, tombstonesSize: number): number {
   const limit = memoryLimitOf(options), sizeMax = Math.max(limit - RESERVE_SIZE, UNEVICTABLE_SHARE * stateSize(limit));
@@ -314,16 +318,17 @@ export function tenantsSpace(quotaSize: number, outsideSize: number): number {
 }
 
 /**
- * Returns the part of the tenants' space that is assigned by their byte limits. The rest is divided equally, so that a
- * small tenant can keep some history too.
+ * Returns the part of the tenants' shared quota, `space`, that is distributed according to their configured byte
+ * limits. The rest is divided equally, so that a small tenant can keep some history too.
  */
 export function claimableSize(space: number): number {
   return (1 - SLACK) * space;
 }
 
 /**
- * Returns how far a tenant may exceed its share before it is refused. The result falls from `excessMax` at
- * SHARE_START_RATIO to zero halfway to SHARE_END_RATIO.
+ * Returns by how many bytes a tenant may exceed its share of the quota before its puts are refused. `usedRatio` is the
+ * used fraction of the whole quota. The result is `excessMax` at SHARE_START_RATIO, and falls linearly to zero at the
+ * midpoint between that ratio and SHARE_END_RATIO.
  */
 export function refusedExcess(excessMax: number, usedRatio: number): number {
   return excessMax * (1 - 2 * (usedRatio - SHARE_START_RATIO) / (SHARE_END_RATIO - SHARE_START_RATIO));
@@ -339,8 +344,9 @@ export interface Use {
 }
 
 /**
- * Returns disk usage in retained bytes. The limit is the most data whose rewrite is sure to fit. Once that is exceeded,
- * a second limit is the most data whose rewrite may still fit.
+ * Returns the disk's usage and limits, measured in bytes of retained data (`usedSize`). Up to the first limit, a
+ * rewrite fits on the disk even if the WAL grows meanwhile. Once that limit is reached, a second one is added, up to
+ * which a rewrite fits if the WAL does not grow.
  */
 export function diskUse(sizes: FileSizes): Use {
   const { freshSize, usedSize, capacity } = sizes;
@@ -364,8 +370,8 @@ export function isTight(use: Use): boolean {
 }
 
 /**
- * Returns the usage that triggers a compaction: 75% of the last limit, or halfway between the live keys and the next
- * limit if that is higher, so that some history is always kept.
+ * Returns the usage that triggers a compaction: 75% of the last limit, or halfway between the size of the live keys and
+ * the next limit if that is higher, so that some history is always kept.
  */
 export function triggerOf({ limits }: Use, liveSize: number): number {
   const last = limits.at(-1)!, limit = limits.find((size) => size > liveSize) ?? last;
@@ -373,9 +379,10 @@ export function triggerOf({ limits }: Use, liveSize: number): number {
 }
 
 /**
- * Returns the bytes that a compaction should free; 0 if none is due, or if even the live keys exceed the resource.
- * Until writes are about to fail, the live keys count with their `peakSize` in the retained history. Otherwise a
- * mistaken delete would trigger the compaction of the history that could undo it.
+ * Returns the bytes that a compaction should free; 0 if none is due, or if even the live keys exceed the resource. The
+ * trigger is normally based on `peakSize`, the largest size that the live keys had within the retained history.
+ * Otherwise a mistaken delete would trigger the compaction of the history that could undo it. The current `liveSize` is
+ * used only once the last limit is reached, or writes are blocked on the resource (`isAwaited`).
  */
 export function sizeToReclaim(use: Use, liveSize: number, peakSize: number, isAwaited: boolean): number {
   assert(peakSize >= liveSize, "the present is part of the retained history");

@@ -1,9 +1,9 @@
 import type { Clock } from "../../io/clock.ts";
 import type { TurnClock } from "./turn_clock.ts";
 
-/** Where the time of a request went, in milliseconds. A read has only the last two. */
+/** The phases of a request's latency, in milliseconds. For a read, `queue` and `disk` are 0. */
 export type Phases = {
-  /** The wait before the WAL write began: for a turn of the loop, for a leader, and for the previous write. */
+  /** The wait before the WAL write began: for the member's main loop, for a leader, and for the previous write. */
   readonly queue: number;
   /** The time to write and sync the WAL. */
   readonly disk: number;
@@ -13,7 +13,7 @@ export type Phases = {
   readonly apply: number;
 };
 
-/** The number of turns whose times are kept, enough for the last second of a busy member. */
+/** The number of main-loop iterations (turns) whose times are kept, enough for the last second of a busy member. */
 const TIMES_MAX = 1024;
 
 /**
@@ -28,7 +28,7 @@ export class EntryTimeline {
   readonly #committed = new IndexTimes();
   /** The entry whose request is being served; 0: none. */
   servedIndex = 0;
-  /** When the state was new enough for the read that is being served; NaN if no read is being served. */
+  /** When this member had caught up enough to execute the current read; NaN if no read is being served. */
   readStartMs = NaN;
 
   /** Events within a turn use the turn's start time, which is exact enough and saves reading the clock. */

@@ -21,9 +21,9 @@ export class BodyReader {
   #extensionSize = 0;
   #trailers: HeadReader | undefined;
   readonly #pieceSizeMax: number;
-  /** Where the piece that the last `read` found begins. */
+  /** The offset in the input at which the body data found by the last `read` begins. */
   dataStart = 0;
-  /** Where that piece ends. */
+  /** The offset at which that data ends. */
   dataEnd = 0;
 
   constructor(framing: Framing, size: number, pieceSizeMax = Infinity) {

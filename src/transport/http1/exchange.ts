@@ -17,7 +17,7 @@ export interface ExchangeConnection {
   beginResponse(framing: Framing): boolean;
   /** The response is a stream, which may last for days. */
   beginStream(): void;
-  /** All further input is the body of this request. */
+  /** Switches protocols (status 101). All further input is then treated as the body of this request. */
   upgrade(): void;
   /** The response is complete. */
   onResponded(): void;
@@ -39,8 +39,8 @@ export class Http1Exchange implements HttpExchange {
   headers: readonly HttpField[];
   readonly isVersion10: boolean;
   /**
-   * Whether `respond` may have the status 101. The request's body is then all further input, and the response all
-   * output.
+   * Whether the handler may respond with 101 Switching Protocols. After that, all input of the connection is the
+   * request body, and all output is the response body.
    */
   readonly mayUpgrade: boolean;
   /** Set by the handler of an upgraded connection while it cannot continue without input. */

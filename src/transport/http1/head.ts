@@ -105,7 +105,7 @@ const INTERNED_FIELDS_MAX = 64;
 const laterFieldLines = new LineCache(parseField);
 const fieldLines = new LineCache((line): HttpField => {
   const [name, value] = parseField(line);
-  // The runtime interns the name of a property, and then compares it with others by address.
+  // Using the name as a property key makes the runtime intern it, so that later comparisons are by address.
   return [Object.keys({ [name]: 0 })[0], value];
 });
 

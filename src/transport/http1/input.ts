@@ -51,7 +51,7 @@ export class Input {
       const end = this.#reader.isReading ? this.#reader.take(bytes, 0) : 0;
       if (end === bytes.length) return;
       this.#rest = new Uint8Array(bytes.subarray(end));
-      // The reader may have resumed meanwhile, when there was nothing to give it yet.
+      // The reader may have stopped and resumed during `take`, before `#rest` was set. It must still get the rest.
       if (this.#reader.isReading) this.resume();
     }
     if (this.#rest.length > UNPAUSED_SIZE_MAX) this.pause();

@@ -1,7 +1,8 @@
 import { Buffer } from "node:buffer";
 
 /**
- * A hash selects two slots. With only one, two of the lines that a browser sends would often keep evicting each other.
+ * Each line can be cached in either of two slots. With only one, a browser's lines would often keep evicting each
+ * other.
  */
 const SLOT_COUNT = 256;
 /** A longer line is parsed every time. */

@@ -47,7 +47,7 @@ export interface OutputListener {
 
 interface Segment {
   readonly bytes: Uint8Array;
-  /** The buffer, if this output may use it again. */
+  /** The pooled buffer that holds `bytes`, if it can be reused once they are sent. */
   buffer: Uint8Array | undefined;
 }
 
@@ -188,8 +188,8 @@ export class Output {
   }
 
   /**
-   * Sends bytes that never change, and that other outputs may get too. For a client that does not read, it keeps no
-   * copy of them. False tells the writer to stop until `onDrained`.
+   * Sends immutable bytes, which other outputs may send too. While the socket is blocked, they are queued by reference
+   * instead of being copied. Returns false if the writer must stop until `onDrained`.
    */
   share(bytes: Uint8Array): boolean {
     if (this.#size + bytes.length > COPIED_SIZE_MAX) this.writeNow();

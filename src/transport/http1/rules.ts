@@ -57,7 +57,7 @@ export const CLIENT_RULES: Http1Rules = {
   bodyMs: Infinity,
   stallMs: 60_000,
   streamStallMs: Infinity,
-  // `nc` closes its half after the request, and still reads.
+  // `nc` half-closes the connection after its request, and still reads the response.
   halfCloseMs: 100,
   discardSizeMax: Infinity,
   lingerMs: HTTP_HEADER_TIMEOUT_MS,

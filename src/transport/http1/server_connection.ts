@@ -69,10 +69,10 @@ export class ServerConnection
   #body: BodyReader | undefined = undefined;
   /** The current exchange, until its response is complete. */
   #exchange: Http1Exchange | undefined = undefined;
-  /** The kind of the current response, once it has begun. A truncated "unary until close" would look complete. */
+  /** The kind of the response, once begun. A "unary until close" is aborted by TCP reset, or it would look complete. */
   #response: "unary" | "unary until close" | "stream" | undefined = undefined;
   #isPaused = false;
-  /** The size of the piece at which the handler has paused the body. The handler keeps that piece meanwhile. */
+  /** The size of the last body data that the handler got before it paused. It still holds that data in memory. */
   #pausedSize = 0;
   #unread: UnreadInput | undefined = undefined;
   #isContinueAwaited = false;
@@ -116,7 +116,7 @@ export class ServerConnection
     if (this.#exchange === undefined) this.#finish();
   }
 
-  /** Drops the connection and aborts its exchange. A stream is flushed first, since its last message may say why. */
+  /** Drops the connection and its exchange. A streaming response is flushed first: its last message may say why. */
   drop(): void {
     if (this.#state === "closed") return;
     if (this.#response === "stream") this.output.writeNow();
@@ -127,7 +127,7 @@ export class ServerConnection
 
   // --- For the server.
 
-  /** Drops the connection if it has timed out, or stalls other calls. `isStuck` comes from `Budget.pollStuck`. */
+  /** Drops a connection that has timed out or stalls others. `isStuck`: calls have been waiting too long for memory. */
   sweep(nowMs: number, isStuck: boolean): void {
     const { share, output } = this;
     if (nowMs >= this.#deadlineMs) return this.drop();
@@ -155,10 +155,10 @@ export class ServerConnection
     return this.#stalls ??= new Stalls(nowMs);
   }
 
-  /** Whether the request needs more input. A stream's client may be silent, even while the stream waits for memory. */
+  /** Whether the request is blocked on input. A streaming call normally is not, since its client may stay silent. */
   get #awaitsInput(): boolean {
     if (this.#state !== "body" || this.#isPaused || !this.#input.isEmpty || this.#exchange === undefined) return false;
-    // An upgraded connection may be idle while it holds no memory that other calls wait for.
+    // The exception is an upgraded connection that needs input while it holds memory that other calls may wait for.
     return this.#response !== "stream" || this.#exchange.awaitsClient && this.share?.isInTransit === true;
   }
 
@@ -312,7 +312,7 @@ export class ServerConnection
       return end;
     }
     if (isEmpty) this.#expectInput(rules.headMs);
-    // A client of another protocol may wait for a response to its first line.
+    // Validate the first line early: a client of another protocol may send no more until it gets a response.
     if (!hasLine && reader.hasLine) checkRequestLine(reader.held);
     return bytes.length;
   }
@@ -456,7 +456,7 @@ export class ServerConnection
     this.#state = "response";
     this.#isPaused = false;
     if (!this.#isReusable || this.share?.isSurplus) return this.#finish();
-    // A client that does not read its responses may not send more requests, and only a write shows whether it reads.
+    // Parse the next request only after the socket has taken this response, to stop a client that never reads.
     if (output.pendingSize > 0) return output.awaitDrain(0);
     output.holdUnsent = this.#body = this.#response = undefined;
     this.#state = "head";

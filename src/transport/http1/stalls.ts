@@ -1,6 +1,6 @@
 import { type BudgetShare, STALL_MS, STALL_PROGRESS_MIN } from "../admission/mod.ts";
 
-/** What a connection is doing, as a sweep sees it. */
+/** What a connection is doing at the time of the server's periodic check for stalls. */
 export interface Transfer {
   /** Output waits for the client to read. */
   readonly isUnread: boolean;
@@ -20,7 +20,10 @@ export class Stalls {
     this.#movedMs = nowMs;
   }
 
-  /** Returns true, and counts a refusal, if the connection must be dropped. `isStuck` comes from `Budget.pollStuck`. */
+  /**
+   * Returns true if the connection must be dropped, and counts that among the memory budget's refusals. `isStuck` says
+   * whether calls have been waiting too long for memory (`Budget.pollStuck`).
+   */
   isInTheWay(share: BudgetShare, transfer: Transfer, nowMs: number, isStuck: boolean): boolean {
     const { isUnread, awaitsInput, readSize, sentSize } = transfer;
     const movedSize = sentSize + (isUnread ? 0 : readSize);

@@ -46,7 +46,8 @@ export class DerivedCa {
   }
 
   static async of(secret: Uint8Array, realm: Realm): Promise<DerivedCa> {
-    // FIPS 186-5, A.2.1: 64 extra bits make the bias of the reduction negligible.
+    // Derive 320 bits for a 256-bit key, so that reducing them modulo the curve's order has negligible bias (FIPS
+    // 186-5, A.2.1).
     const bits = Buffer.from(hkdfSync("sha256", secret, "", `keelson ${realm} CA v1`, 40));
     const scalar = BigInt(`0x${bits.toString("hex")}`) % (P256_ORDER - 1n) + 1n;
     const d = Buffer.from(scalar.toString(16).padStart(64, "0"), "hex");

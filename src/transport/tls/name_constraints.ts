@@ -66,7 +66,7 @@ export function forbiddenName({ permitted, excluded }: NameConstraints, certific
     const denied = excluded.filter((subtree) => subtree.tag === tag);
     for (const name of names(certificate)) {
       const what = `${label} ${JSON.stringify(name)}`;
-      // A trailing dot would hide a name from an exclusion.
+      // Refuse empty labels. With a trailing dot, a name would not match the constraint that excludes it.
       if (tag === NameTag.DNS_NAME && name.split(".").includes("")) return `cannot parse ${what}`;
       if (allowed.length > 0 && !allowed.some(({ base }) => isWithin(name, base))) {
         return `${what} is not permitted by any constraint`;
@@ -79,7 +79,9 @@ export function forbiddenName({ permitted, excluded }: NameConstraints, certific
   return undefined;
 }
 
-/** "example.com" holds itself and its subdomains, ".example.com" only the subdomains, "" everything. */
+/**
+ * The constraint "example.com" matches itself and its subdomains, ".example.com" only subdomains, and "" every name.
+ */
 function isInDomain(name: string, base: Uint8Array): boolean {
   const domain = asciiOf(base).toLowerCase();
   const lower = name.toLowerCase();

@@ -33,7 +33,7 @@ export function watchKeyPair(certificatePath: string, keyPath: string, onBroken:
     try {
       isOfKey = new X509Certificate(first).checkPrivateKey(createPrivateKey(key));
     } catch {
-      // The runtime's own text may quote the key.
+      // The runtime's error is discarded, because its message may quote the key.
       throw new PemError(`tls: failed to parse private key (${keyPath})`);
     }
     if (!isOfKey) throw new PemError(`tls: private key does not match public key (${keyPath}, ${certificatePath})`);

@@ -34,7 +34,8 @@ export function publicNameConditions(
   publicNames: readonly string[],
   derivedNames: readonly string[],
 ): Condition[] {
-  // A wildcard in the list can cover a member's name by accident, just as one in the certificate can.
+  // Only an exact entry of `publicNames` shows intent. A wildcard there can cover a member's name by accident, just as
+  // one in the certificate can.
   const isIntended = (host: string): boolean =>
     publicNames.some((name) => !name.startsWith("*") && matchesName(name, host));
   const covered = certificate.dnsNames.filter((host) => derivedNames.some((name) => matchesName(name, host)));

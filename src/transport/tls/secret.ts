@@ -32,7 +32,7 @@ export function readSecrets(file: Uint8Array): Secrets {
   const text = new TextDecoder(file[0] === 0xff && file[1] === 0xfe ? "utf-16le" : "utf-8").decode(file);
   const secrets = new Set<string>();
   for (const [index, line] of text.split(/\r\n|[\r\n]/).entries()) {
-    // `>>` appends to the same line if the file has no final line end.
+    // A line may hold several secrets, since the shell's `>>` appends to the last line if it has no line break.
     for (const word of line.replace(/(?:^|\s)#.*/, "").split(/\s+|(?=keelson1-)/).filter(Boolean)) {
       const [, digits, checksum] = FORMAT.exec(word) ?? [];
       if (digits !== undefined && checksum === checksumOf(digits)) secrets.add(digits);
@@ -77,7 +77,7 @@ export function exposureOf(path: string): string | undefined {
     const stats = statSync(path);
     if (process.platform === "win32" || !stats.isFile() || (stats.mode & 0o004) === 0) return undefined;
   } catch {
-    // Reading the file reports why it cannot be used.
+    // The error is ignored here, because it is reported when the file is read.
     return undefined;
   }
   return `other users can read the secret file, which gives full control of the cluster: run chmod 600 ${path}`;

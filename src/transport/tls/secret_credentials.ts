@@ -28,7 +28,10 @@ export interface SecretIdentity {
 /** The port that a member serves, or "caller" for a client of the client port. */
 export type SecretRole = Realm | "caller";
 
-/** Only a peer's certificate has both usages: a user's cannot pose as a server, nor a server's as a user. */
+/**
+ * The extended key usages by role. Only a peer's certificate is valid as both server and client, so a user cannot pose
+ * as a server, nor a server as a user.
+ */
 const USAGES = { peer: ["server", "client"], client: ["server"], caller: ["client"] } as const;
 
 export interface Credentials {
@@ -130,7 +133,7 @@ function isSpecialFile(path: string): boolean {
   try {
     return !statSync(path).isFile();
   } catch {
-    // Reading the file reports why it cannot be used.
+    // The error is ignored here, because it is reported when the file is read.
     return false;
   }
 }
@@ -146,7 +149,7 @@ function machineNames(): string[] {
   try {
     return [hostname(), ...Object.values(networkInterfaces()).flatMap((list = []) => list.map((a) => a.address))];
   } catch {
-    // systemd's RestrictAddressFamilies= may forbid the netlink socket.
+    // Listing the interfaces needs a netlink socket, which systemd's RestrictAddressFamilies= may forbid.
     return [hostname()];
   }
 }

@@ -27,9 +27,10 @@ import { WatchedFiles } from "./watched_files.ts";
 /** An empty path means that the file is not configured. */
 export interface SecurityOptions {
   /**
-   * Provides this side's certificate, and adds its CAs to those of `caFile`. A peer must then present a certificate;
-   * a client may. `certificateFile` is then only for the clients that `getsPublicCertificate` selects. Needs
-   * `Security.open`.
+   * The cluster secret, from which this side's certificate is derived. The derived CAs are trusted in addition to
+   * `caFile`. With a secret, peers must present a certificate, and clients may. `certificateFile` is then served only
+   * to the clients that `getsPublicCertificate` selects. This option requires `Security.open` instead of the
+   * constructor.
    */
   readonly secret?: SecretIdentity;
   /** With a secret, only these DNS names get `certificateFile`. If empty or undefined, all names that it covers do. */
@@ -362,7 +363,8 @@ export class Security {
   };
 
   #tellRefusal(remoteAddress: string, serverName: string, reason: TlsError): void {
-    // Port scanners and health checks of load balancers open connections and send nothing.
+    // A reset is logged only at debug level, since port scanners and load balancers' health checks connect and send
+    // nothing.
     const isSilent = reason.code === "ECONNRESET";
     const shown = certificateOf(reason);
     const error = refusalText(reason);

@@ -13,7 +13,9 @@ export class WatchedFiles<T> {
   readonly #onBroken: OnBroken;
   #stamp: string;
   #current: T;
-  /** The stamp and error that were last reported to `onBroken`, so that they are not reported twice. */
+  /**
+   * The files' fingerprint and the error that were last reported to `onBroken`, so that they are not reported twice.
+   */
   #told = "";
 
   /** Throws what `read` throws, and a system error with its path where a file cannot be read. */

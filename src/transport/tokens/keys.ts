@@ -105,7 +105,7 @@ function parse(option: string, read: () => KeyObject): KeyObject {
   try {
     return read();
   } catch (cause) {
-    // The library's message may quote the key.
+    // The library's message is not included in ours, because it may quote the key.
     throw new JwtKeyError(`${option} holds no key in PEM form`, { cause });
   }
 }

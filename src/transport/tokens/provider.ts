@@ -106,7 +106,8 @@ function usernamesOf(claims: JWTPayload, rules: ProviderRules): string[] {
   if (typeof name !== "string" || name === "") {
     throw new Error(`the claim "${usernameClaim}" is missing or is not a name`);
   }
-  // An unverified address may belong to another person. Amazon Cognito and others send the flag as a string.
+  // An unverified email address may belong to another person. Amazon Cognito and others send `email_verified` as a
+  // string.
   const isVerified = claims["email_verified"] ?? true;
   if (usernameClaim === "email" && isVerified !== true && isVerified !== "true") {
     throw new Error("the email address is not verified");

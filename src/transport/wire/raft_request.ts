@@ -217,7 +217,7 @@ function isBareV2Request(operation: number, field: number): boolean {
 }
 
 function requestIdSize(id: RequestId): number {
-  // 48 bits take at most 7 bytes; with the member's 16 bits on top, up to 10.
+  // The ID is one varint. The 48-bit sequence takes at most 7 bytes, and with the member's 16 bits above it, up to 10.
   if (id.member === 0) return varintSize(id.sequence);
   let high = id.member * 64 + Math.floor(id.sequence / (TWO_48 / 64));
   let size = 6;
@@ -230,7 +230,8 @@ function requestIdSize(id: RequestId): number {
 
 function writeRequestId(target: Uint8Array, offset: number, id: RequestId): number {
   if (id.member === 0) return writeVarint(target, offset, id.sequence);
-  // Six groups of seven bits from the sequence; then its top six bits with the member's sixteen above them.
+  // Write the 64-bit varint without a bigint. The sequence's low 42 bits fill six bytes. Its top 6 bits, with the
+  // member's 16 bits above them, follow as an ordinary varint.
   const boundary = TWO_48 / 64;
   const top = Math.floor(id.sequence / boundary);
   let low = id.sequence - top * boundary;

@@ -40,9 +40,7 @@ export interface PartSource {
 
 export type Part = Uint8Array | PartSource;
 
-/**
- * A message made of parts, in order; what they hold belongs to a reservation, which ends when the message is closed.
- */
+/** A message made of consecutive parts. Closing it ends the memory reservation that covers them. */
 export class Parts implements PartSource {
   readonly size: number;
   readonly #parts: readonly Part[];

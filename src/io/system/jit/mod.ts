@@ -8,7 +8,9 @@ import process from "node:process";
 
 /** Code must run this many times as long as usual before it is compiled. */
 const DEFERRED_SCALE = 200;
-/** A start that takes more CPU time is loading much data, for which compiled code pays off. */
+/**
+ * Normal compilation resumes after this much CPU time. Such a slow start is loading much data, so compiling pays off.
+ */
 const DEFERRED_CPU_MS_MAX = 300;
 const CHECK_INTERVAL_MS = 100;
 

@@ -7,7 +7,7 @@ import { systemClock } from "../clock.ts";
 import { formatAddress } from "./address.ts";
 import { setKeepAlive } from "./bun_options.ts";
 
-/** Milliseconds in which the other side must make space for the last TLS record of a stream that is destroyed. */
+/** How long a destroyed stream waits to send its last TLS record to a peer that is not reading. Then it is reset. */
 const TLS_LINGER_MS = 10_000;
 
 /** Receives the events of a socket, as the socket's `data`. */

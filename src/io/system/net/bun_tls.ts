@@ -84,7 +84,7 @@ class ServerHandshake implements SocketOwner {
     this.#acceptor = acceptor;
     this.#tls = tls;
     this.#remoteAddress = remoteAddress;
-    // A client in cleartext may wait before its first request.
+    // If cleartext is allowed, the HTTP timeout applies, since such a client may wait before its first request.
     this.#timer = this.#limit(tls.allowsCleartext ? HTTP_HEADER_TIMEOUT_MS : TLS_HANDSHAKE_TIMEOUT_MS);
   }
 
@@ -110,7 +110,7 @@ class ServerHandshake implements SocketOwner {
    */
   #gather(bytes: Uint8Array): void {
     this.#head = concatBytes([this.#head, bytes]);
-    // An honest client waits for a response to its hello.
+    // Limit the buffered input. A well-behaved client waits for a response after its ClientHello.
     if (this.#head.length > 2 * RECORD_SIZE_MAX) return this.#refuse("", excessiveInput());
     if (this.#isQueued || !hasWholeRecord(this.#head)) return;
     this.#isQueued = true;
@@ -167,7 +167,10 @@ class ServerHandshake implements SocketOwner {
     });
   }
 
-  /** The handlers live as long as the connection, so they must not capture its first record. */
+  /**
+   * Starts TLS on the socket. The handlers created here live as long as the connection, so they must not capture the
+   * client's first record, which would then stay in memory.
+   */
   #begin(): void {
     const { requiresCertificate, acceptsCertificate = false } = this.#tls;
     const protocols = this.#acceptor.protocolsOf?.(this.#remoteAddress) ?? this.#tls.protocols;
@@ -202,7 +205,7 @@ class ServerHandshake implements SocketOwner {
   }
 
   #finish(socket: Socket, settings: TlsSettings, isComplete: boolean, error: Error | null | undefined): void {
-    // The runtime may call this from inside `upgradeTLS`.
+    // Store the socket here too, since the runtime may call this method before `upgradeTLS` has returned.
     this.#secured = socket;
     this.#onRead = undefined;
     const serverName = socket.getServername() ?? "";
@@ -257,7 +260,7 @@ class ServerHandshake implements SocketOwner {
       sendSealedAlert(socket, reason.alert, this.#secret);
     } else {
       if (reason.alert !== undefined && when === "in the handshake") sendRecord(socket, cleartextAlert(reason.alert));
-      // After `end` the data of the refused client would still be delivered.
+      // Use `terminate`, because after `end` the refused client's data would still be delivered.
       socket.terminate();
     }
     this.#tls.refused(this.#remoteAddress, serverName, reason);
@@ -280,7 +283,8 @@ export function dialTls(
   const { promise, resolve, reject } = Promise.withResolvers<ByteStream>();
   const settings = tls.settings();
   let isAlertDue = false;
-  // A client receives its key log only after the handshake callback, so its alert follows the handshake.
+  // Encrypting an alert needs a secret from the TLS key log. A client gets that log only after the handshake callback,
+  // so its alert is sent from here.
   const onKey = (socket: Socket, line: Uint8Array): void => {
     const secret = isAlertDue ? secretIn(line, "CLIENT_TRAFFIC_SECRET_0") : undefined;
     // Go's clients send this one alert for every reason, and operators search the server's log for it.

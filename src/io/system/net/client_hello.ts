@@ -24,7 +24,7 @@ export function readClientHello(bytes: Uint8Array): ClientHello {
   const protocols: string[] = [];
   while (!extensions.isAtEnd) {
     const type = extensions.integer(2), body = extensions.vector(2);
-    // A list of one name, which follows its type (RFC 6066, section 3).
+    // The extension holds a list with one entry: a type byte, then the host name (RFC 6066, section 3).
     if (type === SERVER_NAME) serverName = body.vector(2).skip(1).vector(2).text();
     if (type !== ALPN) continue;
     const names = body.vector(2);
@@ -33,7 +33,7 @@ export function readClientHello(bytes: Uint8Array): ClientHello {
   return { serverName, protocols };
 }
 
-/** Beyond the end, integers are zero and vectors are empty. */
+/** Reads the fields of a TLS message in order. Past the end of the input, it returns zeros and empty vectors. */
 class Cursor {
   readonly #bytes: Uint8Array;
   #offset = 0;

@@ -1,6 +1,6 @@
 import { unreportedCertificates } from "../../../base/tls/session.ts";
 
-/** A certificate as node:tls and Bun describe it, and the one that signed it; a root names itself. */
+/** A certificate as node:tls and Bun describe it, with a link to its issuer. A root is its own issuer. */
 export interface ShownCertificate {
   readonly raw?: Uint8Array;
   readonly issuerCertificate?: ShownCertificate;
@@ -8,7 +8,8 @@ export interface ShownCertificate {
 
 /**
  * Returns the peer's certificates in DER, leaf first. Runtimes append the root even if the peer did not send it, so it
- * is left out unless it is the only one. Bun's `session` adds the certificates that are not on that path.
+ * is left out unless it is the only one. Certificates that the peer sent but the runtime omitted from the chain are
+ * read from `session`, Bun's serialized TLS session, and appended.
  */
 export function shownChain(own: ShownCertificate | null | undefined, session?: Uint8Array): Uint8Array[] {
   const chain: Uint8Array[] = [], reported: Uint8Array[] = [];

@@ -30,7 +30,7 @@ const RENAME_INFO = 22;
 /** FILE_RENAME_REPLACE_IF_EXISTS | FILE_RENAME_POSIX_SEMANTICS */
 const REPLACE_AS_POSIX = 1 | 2;
 
-/** Rejects on a runtime that does not export libuv, whose descriptors only libuv can turn into handles. */
+/** Rejects if the runtime does not export libuv, which is needed to convert file descriptors to Windows handles. */
 export async function openWindowsCalls(): Promise<WindowsCalls> {
   const { uv_get_osfhandle } = await openLibrary(process.execPath, { uv_get_osfhandle: [["i32"], "i64"] });
   const kernel = await openLibrary("kernel32.dll", {
@@ -42,7 +42,7 @@ export async function openWindowsCalls(): Promise<WindowsCalls> {
   });
   return {
     lock(fd) {
-      // OVERLAPPED: two words of the system's, the offset, an event.
+      // struct OVERLAPPED: two words reserved for the system, the file offset, and an event handle.
       const overlapped = new Uint8Array(BigUint64Array.of(0n, 0n, LOCKED_OFFSET, 0n).buffer);
       if (kernel.LockFileEx(uv_get_osfhandle(fd), LOCK_NOW, 0, 1, 0, overlapped) !== 0) return 0;
       return kernel.GetLastError() === ERROR_LOCK_VIOLATION ? constants.errno.EAGAIN : constants.errno.ENOLCK;
@@ -50,8 +50,8 @@ export async function openWindowsCalls(): Promise<WindowsCalls> {
     replaceOpen(from, to) {
       const handle = kernel.CreateFileW(widePath(from), RENAME_ACCESS, SHARE_ALL, 0n, OPEN_EXISTING, 0, 0n);
       if (Number(handle) === INVALID_HANDLE) return false;
-      // FILE_RENAME_INFO has 24 bytes: flags, at 8 a directory, at 16 the size of the name without its zero, at 20 the
-      // name.
+      // FILE_RENAME_INFO has 24 bytes: the flags at offset 0, a directory handle at 8, the name's size without its
+      // terminator at 16, and the name from 20 on.
       const name = widePath(to), info = Buffer.alloc(24 + name.length);
       info.writeUInt32LE(REPLACE_AS_POSIX, 0);
       info.writeUInt32LE(name.length - 2, 16);

@@ -54,7 +54,7 @@ export function windowsDisk(
         : await disk.open(path, { ...options, create: false }).catch(ignoring("ENOENT"));
       return found ?? await settle(disk, path).then(() => disk.open(path, options));
     },
-    // Under Wine, Bun finds no relative path in readdir, rm and writeFile.
+    // Paths are made absolute, because under Wine, Bun's readdir, rm and writeFile fail on relative ones.
     removeDirectory: (path) => disk.removeDirectory(resolve(path)),
     async list(path) {
       for (const name of await disk.list(resolve(path))) {
@@ -66,7 +66,7 @@ export function windowsDisk(
     },
     stat: (path) => stat(disk, path),
     async makeDirectory(path) {
-      // The runtime fails for "." and for the root of a drive.
+      // Skip a directory that exists, because the runtime's mkdir fails for "." and for the root of a drive.
       if (!(await disk.stat(path))?.isDirectory) await disk.makeDirectory(path);
     },
     async rename(from, to) {
@@ -113,7 +113,10 @@ async function retry<T>(operation: () => Promise<T>, code: string, waitMs: numbe
   return await operation();
 }
 
-/** Opens the name again for each attempt: a running member that replaces its database unlocks the old file. */
+/**
+ * Waits up to `waitMs` for the file at `path` to be unlocked. Each attempt opens the path again, because a running
+ * member that replaces its database unlocks the old file.
+ */
 async function untilUnlocked(disk: Disk, path: string, waitMs: number): Promise<void> {
   for (const untilMs = performance.now() + waitMs; performance.now() < untilMs; await sleep(WAIT_MS)) {
     const file = await disk.open(path, { write: true }).catch(ignoring("ENOENT"));
@@ -134,7 +137,7 @@ async function stat(disk: Disk, path: string): Promise<FileStat | undefined> {
 async function replaceInSteps(disk: Disk, from: string, to: string): Promise<void> {
   const old = await disk.open(to, { write: true });
   try {
-    // If this fails, the caller holds the lock, which serves as well.
+    // The result is ignored: a failure means that the caller already holds the lock, which protects the file as well.
     await old.tryLock();
     await disk.rename(to, to + REPLACED);
     try {

@@ -74,11 +74,11 @@ export interface RequestPart {
   /** True if an earlier call of the same request has already passed the client's admission limits. */
   readonly isFollowUp: boolean;
   /**
-   * The request renews a lease, and returns nothing that it reads. Its calls are exempt from limits, as a keep-alive
-   * is.
+   * True if the request only renews a lease, and returns none of the data that it reads. Like a keep-alive, its calls
+   * are exempt from the client's admission limits.
    */
   readonly isRenewal?: boolean;
-  /** The call grants the lease for a put of this key, or follows that grant. */
+  /** The key of a put that grants its own lease. It is set on the LeaseGrant call and on the write that follows it. */
   readonly leaseKey?: Uint8Array;
 }
 
@@ -130,8 +130,8 @@ export interface MessageBody {
    */
   whenReadable?(): Promise<void>;
   /**
-   * Restarts at the first byte, after all were read. It exists only if the body is just a position in the MVCC history.
-   * Such a body holds no memory in transit, so its client may pause while reading it.
+   * Restarts at the first byte, after all were read. Only a body that reads its bytes on demand from the MVCC history
+   * has this method. Such a body holds no memory that other calls wait for, so its client may pause while reading it.
    */
   rewind?(): void;
   /** Called exactly once, when everything was read or the call ended early: releases pins and budgets. */

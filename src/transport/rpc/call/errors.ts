@@ -25,7 +25,7 @@ import { Code, RpcError } from "./call.ts";
 const TYPE_URL_PREFIX = "type.googleapis.com/";
 
 export interface OwnErrorOptions {
-  /** Takes the place of `#` in the text. */
+  /** Replaces the placeholder `#` in the reason's message template. */
   readonly detail?: string | number;
   /** Additional `ErrorInfo` metadata. For example, `applied: "no"` overrides a reason's default of "maybe". */
   readonly metadata?: Readonly<Record<string, string>>;

@@ -26,7 +26,7 @@ import { statusOfFault } from "./faults.ts";
 
 /** When a handler has queued more bytes than this, `send` returns false until the caller has read enough. */
 export const LOCAL_STREAM_HIGH_WATER = 128 * 1024;
-/** The handler is told to continue below this. */
+/** The handler's `onDrain` listener is called once its queued bytes have fallen to this size. */
 const LOCAL_STREAM_LOW_WATER = 32 * 1024;
 /** The bytes counted for each queued message in addition to its size. */
 const LOCAL_MESSAGE_COST = 128;
@@ -39,7 +39,10 @@ export type StreamMethod = Exclude<Method, UnaryMethod>;
 
 /** Takes the responses of a stream as its handler sends them. */
 export interface StreamReceiver {
-  /** Bytes are valid until this returns; the receiver must close a body. Return false to pause until `deliverTo`. */
+  /**
+   * Takes a message. Plain bytes are valid until this returns, and a `MessageBody` must be closed by the receiver.
+   * Returning false pauses delivery until the next call of `deliverTo`.
+   */
   take(message: LocalMessage): boolean;
   /** The call is over, and all its messages were taken or dropped. */
   end(error: RpcError | undefined): void;
@@ -141,7 +144,7 @@ abstract class LocalCall implements Call {
     tellCancelled();
   }
 
-  /** Closes the call. The returned function tells the handler. */
+  /** Closes the call as canceled. Returns a function that runs the handler's `onCancel` listeners. */
   protected closeCancelled(cause: RpcError): () => void {
     const listeners = this.#cancelListeners;
     this.close(cause.code);
@@ -316,7 +319,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
     this.#deliver();
   }
 
-  /** Gives `receiver` what is queued, and then each message at once, until it holds back or the call is over. */
+  /** Passes queued and then new messages to `receiver`, until its `take` returns false or the call ends. */
   deliverTo(receiver: StreamReceiver): void {
     for (let message = this.#responses.shift(); message !== undefined; message = this.#responses.shift()) {
       this.budget.release(costOf(message));
@@ -329,7 +332,10 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
     this.#receiver = receiver;
   }
 
-  /** The next message, undefined after the last; rejects with the RpcError the call ended with. One at a time. */
+  /**
+   * Resolves to the next message, or to undefined after the last. Rejects with the RpcError that ended the call. Only
+   * one `receive` may be pending at a time.
+   */
   receive(): Promise<LocalMessage | undefined> {
     return new Promise((resolve, reject) =>
       this.deliverTo({
@@ -382,7 +388,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
   }
 
   protected override drop(cause: RpcError): void {
-    // A stream that loses responses has not ended well, even if its handler has finished.
+    // If unread responses are dropped, the call fails with `cause` even though its handler has finished successfully.
     if (this.#end === undefined || (this.#end === "ok" && this.#responses.length > 0)) this.#end = cause;
     for (const message of this.#responses) {
       this.budget.release(costOf(message));
@@ -404,7 +410,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
       try {
         this.#messageListener(message);
       } catch (reason) {
-        // The handler is told, because it may keep state for the call, such as watchers in the store.
+        // `abort` notifies the handler, because it may keep state for the call, such as watchers in the store.
         this.abort(statusOfFault(reason));
       }
     }

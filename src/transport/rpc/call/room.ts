@@ -21,8 +21,8 @@ const UNCOUNTED_REPLY_SIZE_MAX = 4 * 1024;
 
 /**
  * Charges a response's `size` bytes to the memory budget for one microtask, until the promise that carries it is
- * delivered. Thousands of reads may complete before any caller can charge its own response, and
- * `MemoryBudget.isCrowded` must reflect the copies made so far.
+ * delivered. Thousands of reads may complete before any caller can charge its own response, and the budget's check for
+ * memory pressure (`MemoryBudget.isCrowded`) must already include their responses.
  */
 export function countUntilReceived(budget: MemoryBudget, size: number): void {
   if (size <= UNCOUNTED_REPLY_SIZE_MAX || !(budget instanceof BudgetShare)) return;

@@ -189,8 +189,9 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
   }
 
   /**
-   * Reserves memory for the next message. Returns false if the stream was paused to wait for it. The size of a
-   * compressed message is known only after it has arrived, so its compressed bytes (`packed`) are kept during the wait.
+   * Reserves memory for the next message. Returns false if the stream was paused to wait for it. The uncompressed size
+   * of a compressed message is known only after it has arrived, so its compressed bytes (`packed`) are kept during the
+   * wait.
    */
   #admit(size: number, packed?: Uint8Array): boolean {
     const room = this.#room ??= new Reservation(this.budget, Use.REQUEST);

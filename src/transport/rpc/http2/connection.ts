@@ -27,7 +27,10 @@ const HTTP2_DRAIN_PING_TIMEOUT_MS = 1000;
  * first.
  */
 const HTTP2_LINGER_MS = 1000;
-/** A connection whose socket takes no output for this long is dropped, unless it has a stream that may stall. */
+/**
+ * A connection whose socket takes no output for this long is dropped, unless it has a stream, such as a watch, whose
+ * client may stop reading (`mayStall`).
+ */
 export const HTTP2_WRITE_STALL_MS = 60_000;
 /**
  * A stream whose queued output makes no progress for this long is reset with CANCEL, unless it is marked `mayStall`.
@@ -258,8 +261,8 @@ export class Http2Connection implements ByteStreamListener {
   }
 
   /**
-   * Checks timeouts. The server calls it once a second unless the connection is idle. `isStuck` is from
-   * `Budget.pollStuck`.
+   * Checks timeouts. The server calls it once a second unless the connection is idle. `isStuck` says whether calls have
+   * been waiting too long for memory (`Budget.pollStuck`).
    */
   tick(nowMs: number, sweepsStalls: boolean, isStuck: boolean): void {
     const inStateMs = nowMs - this.#stateSinceMs;
@@ -283,8 +286,9 @@ export class Http2Connection implements ByteStreamListener {
   #sweepStalls(nowMs: number, isStuck: boolean): void {
     const isSending = this.#turns.sentSize > this.#sweptSize;
     this.#sweptSize = this.#turns.sentSize;
-    // A client is not at fault for a stall if it cannot send. A proxy may be unable to send the rest of a request while
-    // we make another one wait, and no client can send while a front thread has stopped reading its socket.
+    // An incomplete request does not count as stalled if this server may be the cause. That is so while another request
+    // of the connection waits for memory, which can block a proxy, and while this server has stopped reading the
+    // socket.
     const canSend = !this.#budget.awaitsOverdraft && !this.#socket.isHeld;
     let requestMovedMs = -Infinity;
     for (const stream of this.#streams.values()) {
@@ -300,7 +304,7 @@ export class Http2Connection implements ByteStreamListener {
         if (nowMs - stream.movedMs >= STALL_MS) stream.reset(ErrorCode.NO_ERROR);
       } else if (isStuck && nowMs - stream.movedMs >= STALL_MS && this.#isInTheWay(stream)) {
         this.#budget.noteRefusal();
-        // etcd's clients resume their watches after this code.
+        // INTERNAL_ERROR is used because etcd's clients resume their watches after it.
         if (stream.endsAtDrain) stream.reset(ErrorCode.INTERNAL_ERROR);
         stream.evict();
       } else if (isUnread && !stream.mayStall && nowMs - stream.movedMs >= HTTP2_REPLY_STALL_MS) {
@@ -312,7 +316,10 @@ export class Http2Connection implements ByteStreamListener {
     if (requestMovedMs > -Infinity) this.#budget.refuseBlockingRequests(nowMs - requestMovedMs);
   }
 
-  /** Whether ending a stalled stream may release memory that calls wait for. A watch's own queue is not such memory. */
+  /**
+   * Whether ending a stalled stream may free a memory reservation that other calls wait for. The events queued on a
+   * watch hold no such reservation.
+   */
   #isInTheWay(stream: Http2Stream): boolean {
     return this.#budget.isInTransit && (stream.isReceiving || stream.isUnbuffered || stream.hasBody);
   }

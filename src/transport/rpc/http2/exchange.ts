@@ -100,8 +100,9 @@ export class Http2Exchange implements HttpExchange {
   }
 
   /**
-   * Delivers a chunk of the request body. An application that accepts more than one window has reserved memory for the
-   * whole Content-Length, so the window is then widened. Without a Content-Length, it may still pause at any byte.
+   * Delivers a chunk of the request body, and enlarges the receive window once the handler has accepted more than the
+   * initial window. By then the handler has reserved memory for the whole Content-Length. Without a Content-Length the
+   * window stays small, since the handler may still pause at any byte.
    */
   take(chunk: Uint8Array): void {
     const wasSmall = this.#takenSize <= HTTP2_STREAM_WINDOW_SIZE;
@@ -165,7 +166,7 @@ export class Http2Exchange implements HttpExchange {
     if (this.isClosed || chunk.length === 0) return true;
     const isFlowing = this.#stream.write(EMPTY_BYTES, chunk);
     if (isFlowing !== undefined) return isFlowing;
-    // A response must never be silently incomplete.
+    // The memory budget has refused the chunk. Abort, so that the response is not silently incomplete.
     this.abort();
     this.abortListener?.();
     return true;

@@ -27,11 +27,11 @@ export const HTTP2_STREAM_COST = 1024;
 /** The memory counted for each header field that was allocated for one stream alone. Five short fields take 1 KB. */
 export const HTTP2_FIELD_COST = 224;
 /**
- * A DATA frame for a closed stream spends control credit (see HTTP2_CONTROL_CREDIT_MAX) only below this size. A larger
- * frame is more work for its sender than for the server.
+ * A DATA frame for a closed stream spends flood-protection credit (see HTTP2_CONTROL_CREDIT_MAX) only below this size.
+ * A larger frame is more work for its sender than for the server.
  */
 const HTTP2_LATE_DATA_FREE_MIN = 1024;
-/** The control credit that a SETTINGS frame or a stream error costs. Other control frames cost 1. */
+/** The flood-protection credit that a SETTINGS frame or a stream error costs. Other control frames cost 1. */
 const HTTP2_CONTROL_COST_HIGH = 10;
 /**
  * The size and refill rate of the token bucket for streams that the client resets before any response. When it is
@@ -61,7 +61,8 @@ export class FrameHandler {
   #streamWindow = DEFAULT_WINDOW_SIZE;
 
   /**
-   * Frames that serve no call spend `credit`. `onDrainResponse` runs when the client acknowledges the ping of a drain.
+   * `credit` is the flood-protection token bucket, which limits frames that serve no call. `onDrainResponse` runs when
+   * the client acknowledges the ping that follows the first GOAWAY of a graceful shutdown.
    */
   constructor(shared: Shared, streams: StreamTable, pings: Pings, credit: CreditBucket, onDrainResponse: () => void) {
     this.#shared = shared;
@@ -149,7 +150,8 @@ export class FrameHandler {
     const stream = this.#streams.get(id);
     if (stream === undefined) {
       this.#takeForClosed(id, "DATA");
-      // Refund the credit. If hundreds of large requests are refused early, their data in flight is not a flood.
+      // Refund the flood-protection credit. If hundreds of large requests are refused early, their data in flight is
+      // not a flood.
       if (length >= HTTP2_LATE_DATA_FREE_MIN) this.#credit.regain(1);
       return;
     }
@@ -258,7 +260,7 @@ export class FrameHandler {
    */
   #takeForClosed(id: number, frame: string): void {
     if (id > this.#streams.lastId) {
-      // Streams that a drain ignores are never opened here.
+      // After the final GOAWAY, the client's new streams are not opened. Their frames are ignored, and are no error.
       if (this.#streams.isFinal && (id & 1) === 1) return;
       throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, `${frame} on an idle stream`);
     }

@@ -23,7 +23,7 @@ export class FrameReader {
   readonly #unread: UnreadInput;
   #isStopped = false;
 
-  /** `onEvict` has to end the connection: see `BudgetShare.unreadInput`. */
+  /** `onEvict` is called if the memory budget evicts the buffered input. It must end the connection. */
   constructor(handler: FrameHandler, budget: BudgetShare, scheduler: Scheduler, onEvict: () => void) {
     this.#unread = budget.unreadInput(onEvict);
     this.#handler = handler;
@@ -132,7 +132,7 @@ export class FrameReader {
       const type = bytes[position + 3];
       this.#handler.take(bytes, start, length, type, bytes[position + 4], readId(bytes, position + 5));
       position = next;
-      // The clock is read once for the two frames of a request.
+      // Skip the time check between a request's HEADERS and DATA frames, which saves reading the clock.
       if (type === FrameType.HEADERS && position + 3 < end && bytes[position + 3] === FrameType.DATA) continue;
       if (position < end && this.#scheduler.isTimeUp()) {
         this.isDeferred = true;

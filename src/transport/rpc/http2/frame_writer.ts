@@ -224,7 +224,7 @@ export class FrameWriter {
       out = this.#out;
     }
     if (out === undefined) {
-      // A buffer that is certain to be flushed returns to the pool before another connection needs one.
+      // If a flush is certain, take a full-size buffer: it returns to the pool before another connection needs one.
       const isSmall = size <= FIRST_BUFFER_SIZE && !this.isFlushCertain;
       out = this.#buffers.take(isSmall ? FIRST_BUFFER_SIZE : Math.max(size, HTTP2_OUTPUT_BUFFER_SIZE));
       this.#outSize = 0;

@@ -25,8 +25,8 @@ export interface PingOptions {
   /** A connection is dropped if it has no input for this long after a keepalive ping. 0 disables the timeout. */
   readonly keepaliveTimeoutMs: number;
   /**
-   * A ping that follows another sooner than this is a strike. Unlike in etcd, clients without calls get the same
-   * interval.
+   * A ping that follows another sooner than this counts against PING_STRIKES_MAX. Unlike in etcd, the same interval
+   * applies to clients without open calls.
    */
   readonly pingIntervalMinMs: number;
 }

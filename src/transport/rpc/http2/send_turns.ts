@@ -18,7 +18,7 @@ const HTTP2_SLICE_SIZE = 16 * 1024;
 export class SendTurns {
   /** The connection's flow-control window for sending. */
   window = DEFAULT_WINDOW_SIZE;
-  /** Bytes that streams have sent in their turns. */
+  /** The total bytes sent from the streams' queues. */
   sentSize = 0;
   readonly #writer: FrameWriter;
   readonly #credit: CreditBucket;
@@ -67,7 +67,10 @@ export class SendTurns {
     this.#first = this.#last = undefined;
   }
 
-  /** Each stream in turn puts one slice into the output, up to the limit of one step. */
+  /**
+   * Writes one slice of each waiting stream, round robin, until HTTP2_TURN_WRITE_MAX bytes are written or none can
+   * send.
+   */
   take(): void {
     const writer = this.#writer;
     const wasFlushCertain = writer.isFlushCertain;

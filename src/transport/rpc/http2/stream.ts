@@ -507,8 +507,8 @@ export class StreamTable {
    */
   countHeld(size: number): void {
     this.#heldSize += size;
-    // One large upload is limited by its own window. Narrowing could make that window negative, which httpx cannot
-    // handle.
+    // A connection with a single stream is exempt, since that stream's window already limits its input. Narrowing could
+    // make the window negative, which httpx cannot handle.
     if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.isNarrow || this.size === 1) return;
     this.windowSlack = HTTP2_STREAM_WINDOW_SIZE - HTTP2_NARROW_WINDOW_SIZE;
     this.#setInitialWindow(HTTP2_NARROW_WINDOW_SIZE);
@@ -539,7 +539,7 @@ export class StreamTable {
     this.#open.delete(stream.id);
     this.budget.endCall(stream.cost);
     this.rememberClosed(stream.id, isAhead);
-    // The connection ends with its last stream.
+    // After the final GOAWAY, the flush that follows the last stream ends the connection.
     if (this.isFinal && this.#open.size === 0) this.writer.scheduleFlush();
   }
 

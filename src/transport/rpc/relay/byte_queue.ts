@@ -29,7 +29,9 @@ export class ByteQueue {
     return this.end - this.start;
   }
 
-  /** Returns false, and counts a refusal, if the client's share does not allow for `size` more bytes. */
+  /**
+   * Returns false, and counts a refusal, if `size` more bytes do not fit into the client's share of the memory budget.
+   */
   admit(size: number): boolean {
     const growth = this.size + size - this.bytes.length;
     if (growth <= 0) return true;

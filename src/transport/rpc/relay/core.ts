@@ -1,4 +1,8 @@
-/** The relay on the core thread: it calls the methods for the clients of one front. */
+/**
+ * The relay's end on the core thread, which runs the member. It executes the calls that arrive from one front thread, a
+ * worker that handles client connections. Each connection has a lane: an ordered channel of records between the
+ * threads.
+ */
 import { type Budget, type ClientJob, Scheduler } from "../../admission/mod.ts";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
@@ -60,7 +64,9 @@ export class CoreRelay {
     return this.#lanes.size;
   }
 
-  /** Cancels the front's calls, releases what they hold, and takes no more. It needs no help from the front. */
+  /**
+   * Cancels the front thread's calls, frees their resources, and accepts no more. It works even if that thread is dead.
+   */
   close(): void {
     this.link.close();
     for (const lane of this.#lanes.values()) {
@@ -90,7 +96,10 @@ export class CoreRelay {
   };
 }
 
-/** Whether a lane's records are handled as they come, wait for a later turn, or wait until its responses have left. */
+/**
+ * When a lane's incoming records are handled: as they arrive, in the client's next time slice, or once the lane's
+ * queued responses have been sent.
+ */
 type Reading = "at once" | "in turn" | "after responses";
 
 /** The core thread's end of a client connection. It has its own account in that thread's scheduler. */
@@ -206,8 +215,8 @@ class CoreLane extends Lane implements CallLane {
 
   protected take(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     const { clock, methods } = this.#relay.parts;
-    // Report the handled bytes before running the call. Its response ends the request's memory reservation, and the
-    // front would then charge an unreported request to the budget as backlog.
+    // Acknowledge the bytes to the front thread before running the call. The response ends the request's memory
+    // reservation there, and a request that is still unacknowledged would then be charged to the memory budget again.
     this.#takenSize += RECORD_HEAD_SIZE + bytes.length;
     if (this.#takenSize >= RELAY_BACKLOG_SIZE_MIN) {
       this.send(ToFront.TAKEN, 0, this.#takenSize);
@@ -223,7 +232,7 @@ class CoreLane extends Lane implements CallLane {
 
   #call(method: Method, id: number, deadlineMs: number, request: Uint8Array): void {
     this.#relay.callCount++;
-    // Only the metadata is counted here. The front thread counts the memory of the call itself.
+    // Only the metadata is charged to the memory budget here. The front thread charges the call itself.
     const cost = this.#metadataCost;
     if (!this.share.tryBeginCall(cost)) return this.send(ToFront.FAIL, id, ...encodeStatus(NO_BUFFER_SPACE));
     if (method.kind === "unary") new CoreUnaryCall(this, id, method, deadlineMs, cost).start(method, request);
@@ -273,7 +282,8 @@ class CoreLane extends Lane implements CallLane {
         filled += read;
         if (read > 0) continue;
         assert(body.whenReadable !== undefined, "a body must produce what is left of it");
-        // Copy the shared buffer, which other bodies use during the wait. The front has already counted these bytes.
+        // Copy the shared buffer, which other bodies use during the wait. The front thread has already charged these
+        // bytes to the memory budget.
         const own = target.buffer === piece.buffer ? target.slice() : target;
         return void body.whenReadable().then(() => {
           if (this.#bodies.get(id) === entry) this.#sendPiece(id, own, filled);

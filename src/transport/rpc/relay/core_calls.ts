@@ -1,4 +1,7 @@
-/** The calls of a front's clients, as handlers on the core thread see them. */
+/**
+ * Calls that a front thread (a worker that handles client connections) has relayed, as their handlers on the core
+ * thread see them.
+ */
 import type { BudgetShare } from "../../admission/mod.ts";
 import type { IdMap } from "../../../base/id_map.ts";
 import { RELAY_REQUEST_WINDOW_SIZE, RELAY_RESPONSE_WINDOW_SIZE } from "./limits.ts";
@@ -22,10 +25,12 @@ import {
 import type { Lane } from "./lane.ts";
 import { costOf, encodeStatus, REPORTED_FRACTION, ToCore, ToFront } from "./records.ts";
 
-/** A lane, with the peer address, metadata and certificate that apply to its next call. */
+/**
+ * A client connection's channel between the threads, with the peer address, metadata and certificate of its next call.
+ */
 export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certificate"> {
   readonly calls: IdMap<CoreCall>;
-  /** The monotonic clock, as it was read before the present record. */
+  /** The monotonic time just before the current record from the front thread was handled. */
   readonly nowMs: number;
   partOf(callId: number): RequestPart | undefined;
   /** Offers a large response to the front thread. With `isCall`, it counts as an open call until it is closed. */

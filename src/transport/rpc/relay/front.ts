@@ -1,4 +1,7 @@
-/** The relay on a front thread: methods that pass their calls on to the core thread. */
+/**
+ * The relay's end on a front thread, a worker that handles client connections. Its methods forward their calls to the
+ * core thread, which runs the member. Each connection has a lane: an ordered channel of records between the threads.
+ */
 import { assert } from "../../../base/assert.ts";
 import { type BudgetShare, type MemoryBudget, Scheduler } from "../../admission/mod.ts";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../../base/bytes.ts";
@@ -41,7 +44,7 @@ export class FrontRelay {
   readonly lanes = new IdMap<FrontLane>();
   /** How many times the relay has stopped reading from a client. */
   holdCount = 0;
-  /** A call finds its lane by its budget, whichever transport it has come through. */
+  /** The lanes by their connection's share of the memory budget, which the calls of every transport carry. */
   readonly #laneOfShare = new WeakMap<MemoryBudget, FrontLane>();
   #lastId = 0;
 
@@ -98,8 +101,9 @@ export class FrontLane extends Lane {
   #isKnown = false;
   /** Bytes of the records that the core thread has handled. */
   #takenSize = 0;
-  /** The sum of `FrontCall.reservedSize`, and the further bytes that `#countBacklog` has reserved. */
+  /** The bytes that the transport has reserved in the memory budget for the open calls' requests. */
   #reservedSize = 0;
+  /** The additional bytes that `#countBacklog` has charged to the memory budget. */
   #countedSize = 0;
   #isHeld = false;
   #onPong: (() => void) | undefined = undefined;
@@ -137,14 +141,14 @@ export class FrontLane extends Lane {
 
   override send(kind: number, id: number, number?: number, bytes?: Uint8Array): void {
     super.send(kind, id, number, bytes);
-    // For a new call, `#add` counts the backlog, once the call's reservation is known.
+    // For a new call, `#add` calls `#countBacklog` instead, once the call's memory reservation is known.
     if (kind < ToCore.CALL) this.#countBacklog();
   }
 
   override trySend(kind: number, id: number, number: number, bytes: Uint8Array): boolean {
     const { share } = this;
-    // The transport has already admitted the request. So it is refused only if the client is being held back for its
-    // backlog, and the server's whole memory budget is used up.
+    // The transport has already admitted the request, so it is refused only as a last resort: the socket is already
+    // paused because too many requests wait for the core thread, and the server's whole memory budget is used up.
     if (this.#isHeld && !share.canOverrun(bytes.length) && !share.hasRoomFor(bytes.length)) {
       share.noteRefusal();
       return false;

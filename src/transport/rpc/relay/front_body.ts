@@ -5,8 +5,9 @@ import type { Lane } from "./lane.ts";
 import { ToCore } from "./records.ts";
 
 /**
- * A large response that stays on the core thread. Nothing is fetched before the transport reads, so a client that opens
- * no window costs no memory here. From then on the next piece is on its way while the transport sends the present one.
+ * A large response that stays on the core thread, and is fetched in pieces. Nothing is fetched before the transport's
+ * first read, so a client that grants no flow-control window costs no memory here. After that, the next piece is
+ * prefetched while the transport sends the current one.
  */
 export class FrontBody implements MessageBody {
   readonly id: number;

@@ -54,7 +54,10 @@ export class FrontStream implements FrontCall {
   /** The bytes of window to return to the core thread, for responses that the transport has taken. */
   #takenCost = 0;
   #isBlocked = false;
-  /** True if the transport avoids queuing messages, as HTTP streams do. The stream then gets a narrow window. */
+  /**
+   * True if the transport avoids queuing messages, as HTTP streams do. The responses then get a smaller flow-control
+   * window between the threads.
+   */
   readonly #isNarrow: boolean;
 
   constructor(id: number, call: StreamCall, lane: Lane) {

@@ -5,7 +5,10 @@ import { RELAY_BACKLOG_SIZE_MIN } from "./limits.ts";
 import { type Link, NO_ROOM, type Sender } from "./link.ts";
 import { RECORD_HEAD_SIZE } from "./records.ts";
 
-/** One end of a client's connection across threads: records of any size, in order, through rings of any size. */
+/**
+ * One end of a lane, the channel that carries one client connection's records between two threads. Records arrive in
+ * order, and may be larger than the shared ring buffer through which they pass.
+ */
 export abstract class Lane implements Sender {
   readonly id: number;
   readonly share: BudgetShare;

@@ -1,9 +1,12 @@
 /** Limits shared by several files of this folder. */
 
-/** Bytes that one connection puts into a full ring before the next one has its turn. */
+/**
+ * While the ring buffer between two threads is full, connections take turns, and each writes at most this many bytes.
+ */
 export const RELAY_SLICE_SIZE = 16 * 1024;
 /**
- * Bytes of a connection's requests that may wait for the core thread. Beyond them its front stops reading the socket.
+ * Bytes of a connection's requests that may wait for the core thread. Beyond them the front thread stops reading the
+ * socket.
  */
 export const RELAY_REQUESTS_SIZE_MAX = 64 * 1024;
 /**
@@ -16,7 +19,10 @@ export const RELAY_BACKLOG_SIZE_MIN = RELAY_REQUESTS_SIZE_MAX / 4;
 export const RELAY_REQUEST_WINDOW_SIZE = 16 * 1024;
 /** Bytes of a stream's response messages that may be on their way to its client. */
 export const RELAY_RESPONSE_WINDOW_SIZE = 256 * 1024;
-/** The response window and piece size for streams over HTTP. They are small, since thousands of browsers may pause. */
+/**
+ * For streams over HTTP: the flow-control window for responses between the threads, and the bytes of a large response
+ * that are fetched at once. Both are small, since thousands of browsers may stop reading.
+ */
 export const RELAY_NARROW_WINDOW_SIZE = 8 * 1024;
 export const RELAY_NARROW_PIECE_SIZE = 16 * 1024;
 /** Bytes of large responses that a front fetches at once for one connection. Its open responses share them equally. */

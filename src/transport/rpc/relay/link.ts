@@ -1,5 +1,6 @@
 /**
- * One thread's end of two rings, which carry the bytes of many lanes in frames:
+ * One thread's end of two shared ring buffers, one for each direction. They multiplex many lanes (one per client
+ * connection) in frames:
  *
  *     lane id (4)  size (4)  bytes
  *
@@ -122,7 +123,8 @@ export class Link {
   }
 
   /**
-   * Stops reading. The wait for the bell has to end too, since it keeps `onFrame` and all that it refers to in memory.
+   * Stops reading. It also ends the pending wait on `ownBell`, which would keep `onFrame` and all that it refers to in
+   * memory.
    */
   close(): void {
     this.#isClosed = true;

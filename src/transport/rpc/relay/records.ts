@@ -1,5 +1,6 @@
 /**
- * The records that the two ends of a lane exchange. Both run the same program, so the format is not frozen.
+ * The records that a front thread and the core thread exchange for one client connection (a lane). Both run the same
+ * program, so the format is not frozen.
  *
  *     size of the bytes (4)  kind (4)  id of a call or a body (4)  number (8)  bytes
  */
@@ -26,18 +27,18 @@ export const ToCore = {
   HALF_CLOSE: 3,
   /** Cancels a call. The record carries a status (see `encodeStatus`). */
   CANCEL: 4,
-  /** Returns window: the transport has taken messages whose total cost is `number`. */
+  /** Returns `number` bytes of flow-control window, for responses that the transport has taken. */
   CREDIT: 5,
   /** Requests the next `number` bytes of a body. */
   FETCH: 6,
   CLOSE_BODY: 7,
   REWIND_BODY: 8,
   /**
-   * The `RequestPart` of the next call, which must have this ID. `number` has the `PartFlag`s, and `bytes` the lease
-   * key.
+   * The `RequestPart` of the next call, which must have this ID. `number` has the `PartFlag`s, and `bytes` its
+   * `leaseKey`.
    */
   PART: 9,
-  /** The window of a stream's responses, if it is not the usual one. */
+  /** Sets the flow-control window for a stream's responses to `number` bytes, instead of the default. */
   WINDOW: 10,
   /** Asks for a PONG. */
   PING: 11,
@@ -60,7 +61,7 @@ export const ToFront = {
   END: 3,
   /** Fails a call. The record carries a status (see `encodeStatus`). */
   FAIL: 4,
-  /** Returns window: the handler has taken messages whose total cost is `number`. */
+  /** Returns `number` bytes of flow-control window, for requests that the handler has taken. */
   CREDIT: 5,
   /** The response to a FETCH: the bytes, or a status. */
   PIECE: 6,
@@ -76,7 +77,8 @@ export const ToFront = {
 } as const;
 
 /**
- * A receiver returns credit once it has taken this fraction of a window. Credit per message would double the wake-ups.
+ * A receiver sends CREDIT once it has consumed this fraction of the flow-control window. Sending it for each message
+ * would double the thread wake-ups.
  */
 export const REPORTED_FRACTION = 1 / 4;
 
