@@ -14,8 +14,9 @@ import { readFileSync } from "node:fs";
 export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   /**
    * A function runs thirty times as long as by default before FTL, the top JIT tier, compiles it. That compiler takes
-   * about 2 s for the path of a put and saves 9 µs of each, so it pays off after 200,000 puts. Any earlier, it takes a
-   * quarter of the CPU time of a member that has just started, and restarts happen when a cluster is in trouble.
+   * about 2 s for the code that handles a put and saves 9 µs per put, so it pays off after 200,000 puts. If it ran
+   * earlier, it would take a quarter of the CPU time of a member that has just started, and restarts happen when a
+   * cluster is in trouble.
    */
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "2000000",
   /**
@@ -31,8 +32,8 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   BUN_JSC_minEdenToOldGenerationRatio: "0.2",
   /**
    * Despite its name, this makes young objects be collected after this many bytes were allocated. Otherwise garbage
-   * grows with the data, since the collector counts slabs as heap: hostile clients made a member hold 400 MB where its
-   * budget counted 110.
+   * grows with the data, since the collector counts the large buffers that store the data as heap. Hostile clients then
+   * made a member use 400 MB while its memory budget accounted for 110 MB.
    */
   BUN_JSC_gcMaxHeapSize: "8000000",
   /**
@@ -94,7 +95,7 @@ function isProgram(): boolean {
 
 /** Whether the arguments start a long-running server. Short commands gain nothing from `RUNTIME_OPTIONS`. */
 function isServer(args: readonly string[]): boolean {
-  // In the image the program's name may come first (cli/run.ts).
+  // In the container image, the first argument may be the program name "etcd" (cli/run.ts).
   const first = args[/^(?:\/.*\/)?etcd$/.test(args[0] ?? "") ? 1 : 0] ?? "-";
   return (first.startsWith("-") || first === "gateway" || first === "grpc-proxy") &&
     !args.some((arg) => /^--?(version|help|h)$/.test(arg));
@@ -119,12 +120,13 @@ function restart(options: Readonly<Record<string, string>>): void {
   const added = Object.keys(options).filter((name) => process.env[name] === undefined);
   const environment = { ...options, ...process.env, [MARK]: [MARK, ...added].join(",") } as NodeJS.ProcessEnv;
   const program = Bun.isStandaloneExecutable ? [] : [...process.execArgv, Bun.main];
-  // U+FFFD may stand for bytes that are not UTF-8. Passing it on would hide that from cli/raw_arguments.ts.
+  // Do not restart if an argument or setting contains U+FFFD, which may stand for bytes that are not UTF-8. The restart
+  // would lose the original bytes, which cli/raw_arguments.ts needs to see.
   const settings = Object.entries(process.env).filter(([name]) => /^(?:ETCD|KEELSON)_/.test(name)).flat();
   if ([...process.argv.slice(2), ...settings].some((text) => text?.includes("\ufffd"))) return;
   try {
     process.execve?.(process.execPath, [process.argv0, ...program, ...process.argv.slice(2)], environment);
   } catch {
-    // The file was replaced or removed since this process began.
+    // The executable was replaced or removed since this process began.
   }
 }

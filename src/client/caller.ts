@@ -119,8 +119,8 @@ export class Caller {
     try {
       const response = await this.#attempt(need, turn, options, (transport, headers, patienceMs) => {
         if (!isWrite || signal?.aborted) return callUnary(transport, method.path, bytes, headers, signal, patienceMs);
-        // Send even an idempotent write as non-repeatable. Otherwise the transport may report it as unsent without
-        // proof.
+        // Send even an idempotent write as non-repeatable. The transport may report a repeatable call as unsent
+        // although a server has received it.
         return callUnary(transport, method.path, bytes, headers, signal, patienceMs, false).catch(
           (error: EtcdError) => {
             const isUnknown = signal?.aborted || isOutcomeUnknown(error);
@@ -284,9 +284,10 @@ export class Caller {
 }
 
 /**
- * Returns the error for a failed write, which may say "not applied" only with proof. An abort reason, such as a lost
- * lock's, proves nothing about this write. Nor does a refusal, if `doubt` holds the error of an earlier attempt whose
- * outcome is unknown. The exception is "lease not found", since the lease's keys are gone either way.
+ * Returns the error for a failed write, which may say "not applied" only with proof. The reason of an aborted `signal`,
+ * such as a lost lock, is no proof. `doubt` is the error of an earlier attempt that may have been applied. If it is
+ * set, a refusal of the last attempt is no proof either. The exception is "lease not found", since the lease's keys are
+ * gone either way.
  */
 function writeFailure(error: EtcdError, signal: AbortSignal | undefined, doubt: EtcdError | undefined): EtcdError {
   if (error === signal?.reason) return isCancellation(error) ? error : cancellation(error);

@@ -30,7 +30,7 @@ import { View } from "./typed/view.ts";
 import { Watch, type WatchOptions } from "./watch.ts";
 
 export interface ChildrenOptions extends ReadOptions {
-  /** Ends the name of a folder. Default: "/". */
+  /** The separator between the levels of a key's path. Default: "/". */
   readonly delimiter?: string;
 }
 
@@ -148,7 +148,10 @@ export class Client implements Disposable, AsyncDisposable {
    * If `change` returns `SKIP` or `DELETE`, this resolves to what the key then holds: undefined if it does not exist.
    */
   update(key: Bytes, change: OptionalUpdater, options?: WriteOptions): Promise<Entry | undefined>;
-  /** @internal `Parameters` and `ReturnType` see only the last signature, which must stay the released one. */
+  /**
+   * @internal Repeats the first signature, because TypeScript's `Parameters` and `ReturnType` see only the last one,
+   * and their results must stay as in earlier releases.
+   */
   update(key: Bytes, change: Updater, options?: WriteOptions): Promise<Entry>;
   async update(key: Bytes, change: OptionalUpdater, options: WriteOptions = {}): Promise<Entry | undefined> {
     checkPut(OPTIONS.put, options);

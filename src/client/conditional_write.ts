@@ -22,8 +22,9 @@ const MOD_REVISION = 2;
 export interface LeasePolicy {
   /** Applies to a key that has a lease now, and would be deleted or detached from it. */
   readonly held: "skip" | "remove";
-  /** `live` applies to a key that would be attached to an existing lease, and `expired` if that lease is gone. */
+  /** Applies to a key that would be attached to a lease that still exists. */
   readonly live: "skip" | "attach" | "detach";
+  /** Applies to a key that would be attached to a lease that no longer exists. */
   readonly expired: "skip" | "detach";
 }
 

@@ -146,8 +146,9 @@ export function isTransient(error: EtcdError): boolean {
 }
 
 /**
- * Whether a running handle, such as a watch or a lock, should wait and retry. It has been served before, so a 404 comes
- * from a proxy without a backend, and a connection limit may be counting its own lost connections.
+ * Whether a running handle, such as a watch or a lock, should wait and retry. The handle has been served before, so two
+ * more errors count as temporary: a 404, which then comes from a proxy without a backend, and the server's connection
+ * limit, which may still be counting this client's lost connections.
  */
 export function isInterruption(error: EtcdError): boolean {
   return isTransient(error) || isWrongProtocol(error) || error.reason === "CONNECTION_LIMIT_EXCEEDED";

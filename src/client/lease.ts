@@ -124,7 +124,10 @@ export class Lease implements AsyncDisposable {
     this.#ended.abort(reason);
   }
 
-  /** Sets the local expiry to `ttl` after the request. The server starts counting later, so it never expires sooner. */
+  /**
+   * Sets the local expiry to `ttl` seconds after the request was sent. The server starts counting later, so the lease
+   * never expires there before it does here.
+   */
   #lastUntil(askedMs: number, ttl: number): void {
     clearTimeout(this.#timer);
     this.#untilMs = askedMs + ttl * 1000;

@@ -7,7 +7,10 @@ const CLIENT_QUEUE_LENGTH_MAX = 64;
 
 /** Buffers the responses of a streaming call, and applies backpressure to the server if the reader falls behind. */
 export class MessageQueue implements CallListener {
-  /** See `CallListener`. It is cleared by the first response, after which the call cannot be retried. */
+  /**
+   * How long the call waits for a silent member before it fails over. It is cleared by the first response, after which
+   * the call cannot be retried.
+   */
   patienceMs: number | undefined;
   readonly #call: TransportCall;
   readonly #signal: AbortSignal | undefined;

@@ -17,28 +17,30 @@
  * 4. No error message holds a password or a token.
  *
  * Four rules, which `test/simulation/programs` checks
- * 1. Handles are independent: opening or closing one never restarts, delays or resets another (`watchers/watches`).
- * 2. `close` ends everything, in order: it aborts `lost`, revokes, ends loops and calls, and leaves no socket or timer.
+ * 1. Handles (such as watches and locks) are independent: opening or closing one never restarts, delays or resets
+ *    another (`watchers/watches`).
+ * 2. `close` ends everything, in order: it aborts the `lost` signals, revokes leases, ends loops and calls, and leaves
+ *    no socket or timer.
  * 3. An error says that a write was not applied only with proof.
  * 4. A deadline covers the whole call, with its time in a queue, a new login and the program's own callbacks.
  *
  * Known limits
- * - A write that `fetch` resends by itself is refused only by the process that got it first: not by another member, or
- *   after a restart.
- * - A replaced store is recognized by another cluster ID or a lower revision. With the same ID, it goes unnoticed once
- *   it has passed the old revision.
+ * - If `fetch` resends a write by itself, only the server process that got the original refuses the duplicate. Another
+ *   member, or the same one after a restart, does not.
+ * - A cluster whose data was replaced, as by a restore, is recognized by another cluster ID or a lower revision. With
+ *   the same ID, it goes unnoticed once it has passed the old revision.
  * - A browser, a program's own `fetch` or dispatcher, and a Bun without `FetchSession` choose their connections
  *   themselves. Over HTTP/2 they leave a silent member behind a load balancer only when the load balancer closes the
  *   connection.
- * - Behind a pool or an HTTP proxy, only its heartbeats prove that a stream is alive. Pages with one URL, and Connect
- *   clients of members up to 0.4.0, notice missing heartbeats only after 20 s. Over gRPC, etcd and members up to 0.5.0
- *   send none.
+ * - Behind a connection pool or an HTTP proxy, only its heartbeats prove that a stream is alive. Web pages with one
+ *   URL, and Connect clients of members up to 0.4.0, notice missing heartbeats only after 20 s. Over gRPC, etcd and
+ *   members up to 0.5.0 send none.
  * - With `fetch` and a single URL, a read or login that takes over 2 s while probes are fast is sent again, and less
  *   often after that, until one such call has completed.
- * - A revoked permission is noticed after a minute.
- * - Over Connect, a new watch reopens the shared stream at a member without `Watch/Change`. Through the gRPC proxy that
- *   happens once for each expired token, and for most watches if a load balancer spreads a client's requests over
- *   several proxies.
+ * - A running watch reports a revoked permission only after a minute.
+ * - Over Connect, adding a watch reopens the stream that all watches share if the member lacks `Watch/Change`. Through
+ *   the gRPC proxy that happens once for each expired token, and for most watches if a load balancer spreads a client's
+ *   requests over several proxies.
  * - After `close`, Node's `fetch` keeps an unfinished TLS handshake with a silent member, and so the process, for 10 s
  *   more.
  *

@@ -73,7 +73,7 @@ export class Observed<Value = Entry>
   /** Set from when the watch has reconnected until the map has caught up. */
   #catchUp: { goal?: RangeResponse } | undefined;
   #snapshot: Snapshot<Value> | undefined;
-  /** Counts changes. The revision cannot, since a replaced store may repeat one. */
+  /** The number of changes so far. The revision cannot identify a state, since a restored cluster may repeat one. */
   #changeCount = 0;
   #error: EtcdError | undefined;
   /** Loops that wait for a change. */
@@ -122,7 +122,7 @@ export class Observed<Value = Entry>
         if (canceled) throw cancellationOf(cancel_reason);
         if (events.length > 0) await this.#apply(events, events.at(-1)!.kv!.mod_revision);
       }
-      // The history is gone, or the whole store, so everything is read again.
+      // The missed events were compacted, or the cluster's data was replaced, so read all keys again.
       this.#onLink(false);
       await this.#replace(read = await readWithRetries(caller, range, { signal }));
     }
@@ -229,7 +229,8 @@ export class Observed<Value = Entry>
   }
 
   /**
-   * Calls `listener` after each change, also of `isCurrent`. Returns a function that unsubscribes. It needs no `this`.
+   * Calls `listener` whenever the contents or `isCurrent` change. Returns a function that unsubscribes. It needs no
+   * `this`.
    */
   get subscribe(): (listener: () => void) => () => void {
     return this.#subscribe;
@@ -256,9 +257,9 @@ export class Observed<Value = Entry>
   };
 
   /**
-   * Resolves to the first snapshot that `predicate` accepts. It is called at once and then after changes, also of
-   * `isCurrent`, and may miss a state that does not last. Rejects with an EtcdError if the map fails, if it or its
-   * client is closed, or if `signal` is aborted, which ends only this wait.
+   * Resolves to the first snapshot that `predicate` accepts. `predicate` is called at once, and then whenever the
+   * contents or `isCurrent` change. It may miss a state that does not last. Rejects with an EtcdError if the map fails,
+   * if it or its client is closed, or if `signal` is aborted, which ends only this wait.
    */
   async until(
     predicate: (now: Snapshot<Value>) => unknown,

@@ -109,7 +109,7 @@ export class Operations {
   }
 
   #add(request: Init<RequestOp>, rest: readonly unknown[] = []): this {
-    // `keys.forEach(t.delete, t)` also passes an index and the array.
+    // Tolerate the extra arguments of `keys.forEach(t.delete, t)`, which also passes an index and the array.
     if (!Array.isArray(rest[1])) refuseMore(rest, "this operation takes one key or range, and no options");
     if (Object.isFrozen(this.requests)) {
       throw new TypeError("the transaction was already committed: await everything inside `do` and `otherwise`");

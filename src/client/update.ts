@@ -111,7 +111,7 @@ async function update(
       const { compare, success } = writeIfUnchanged([{ key, current, value, lease: value && await leaseId() }]);
       const request = { compare, success: [...success, { request_range: { key } }] };
       const { succeeded, responses } = await caller.call(KV.txn, request, options).catch((error: EtcdError) => {
-        // Revoking the lease would delete the key, if the write was applied after all.
+        // Do not revoke the lease if the write may have been applied, because that would delete the key.
         if (error.applied !== "no") spare = undefined;
         throw error;
       });

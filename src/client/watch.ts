@@ -93,9 +93,9 @@ export function readWithRetries(
 }
 
 /**
- * Returns options with which a watcher detects a replaced store, by reading `key`. `since` is the header of the read
- * from which the watcher continues, if any. With it, the watcher waits out an outage even before a server has created
- * it.
+ * Returns options with which a watcher detects that the cluster's data was replaced, as by a restore. It reads `key` to
+ * learn the current revision. `since` is the header of the read from which the watcher continues, if any. If `since` is
+ * set, the watcher waits out an outage even if no server has confirmed the watch yet.
  */
 export function watcherOptions(
   caller: Caller,
@@ -172,7 +172,7 @@ export function endingOnClose<Item>(
   })();
   const end = loop.return.bind(loop);
   return Object.assign(loop, {
-    // A generator that has not started skips its `finally`.
+    // Set `hasEnded` here too, because `return` on a generator that has not started skips its `finally`.
     return() {
       hasEnded = true;
       return end();

@@ -26,7 +26,8 @@ export function accessOptions(config: Config, log: Logger): AccessOptions {
     providerTokens: config.provider && openProvider(config.provider, log),
     keepsWatches: config.authKeepWatches,
     guestRole: config.authGuestRole || undefined,
-    // Without a secret, the administrator needs open access to add the first user.
+    // With `--secret-file`, guests are limited to their role even while authentication is disabled. Without it they are
+    // not, because the administrator needs open access to add the first user.
     confinesGuests: config.authGuestRole !== "" && config.secretFile !== "",
     certificateUser: config.clientSecurity.requiresCertificate || config.secretFile !== ""
       ? certificateUser(config.authCertUsername)

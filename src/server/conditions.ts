@@ -40,7 +40,7 @@ export interface ProcessState extends QuorumWatchParts {
   readonly expiries: readonly Expiry[];
   readonly isUsersFileFailing: boolean;
   readonly isShortOf?: Budget["isShortOf"];
-  /** The limit at which guests were refused recently. */
+  /** The limit that recently caused unauthenticated clients (guests) to be refused, if any. */
   readonly guestLimit?: GuestLimit;
   readonly frontStall?: Condition;
   readonly backup?: { readonly sharedWith: readonly string[] };

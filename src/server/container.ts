@@ -8,12 +8,13 @@ import { dirname } from "node:path";
 import { type Environment, FLAGS, type Settings } from "../config/mod.ts";
 
 /**
- * A runtime passes the image's default arguments, which open the client port, when the user gives none. They must yield
- * to ETCD_* variables, although a flag and its variable otherwise conflict.
+ * Drops the image's default arguments where variables override them. A container runtime passes these arguments, which
+ * open the client port, when the user gives none. They must yield to ETCD_* variables, although a flag and its variable
+ * otherwise conflict.
  */
 export function withoutOverriddenDefaults(args: readonly string[], environment: Environment): string[] {
   if (args.join(" ") !== environment.KEELSON_IMAGE_ARGS) return [...args];
-  // The default advertised URL fits only the default listener, and a member that finds its peers derives both.
+  // Drop both default URLs: the advertised one fits only the default listener, and `--cluster-peers` derives both.
   if (environment.ETCD_LISTEN_CLIENT_URLS || environment.KEELSON_CLUSTER_PEERS) return [];
   return args.filter((arg) => !(environment.ETCD_ADVERTISE_CLIENT_URLS && arg.startsWith("--advertise-client-urls=")))
     .map((arg) => environment.KEELSON_SECRET_FILE ? arg.replace("=http:", "=https:") : arg);

@@ -7,7 +7,10 @@ import { ConfigError } from "../config/mod.ts";
  * of them is closed.
  */
 const DESCRIPTORS_RESERVED_MIN = 150;
-/** This fraction of the descriptor limit is reserved if that is more, because every WAL segment stays open. */
+/**
+ * The fraction of the descriptor limit that clients may not use, if it exceeds DESCRIPTORS_RESERVED_MIN. A fixed
+ * number is not enough, because every WAL segment stays open.
+ */
 const DESCRIPTORS_RESERVED_FRACTION = 1 / 8;
 /**
  * Peer connections are limited to this number, and to this fraction of all descriptors. Further ones are closed at

@@ -6,17 +6,20 @@ import process from "node:process";
 import { cpuLimit, memoryLimit, reservableSize } from "../io/system/mod.ts";
 import { gauge, type Metric } from "../observability/prometheus/mod.ts";
 
-/** One front thread would make handshakes no faster than the main thread does. */
+/**
+ * The minimum number of front threads, which serve client connections. A single one would make handshakes no faster
+ * than the main thread does.
+ */
 const AUTO_COUNT_MIN = 2;
 /**
- * A new connection costs its front thread eight times as much as the main thread. With more front threads than this,
- * the main thread is the bottleneck.
+ * A new connection costs its front thread eight times as much as it costs the main thread. With more front threads than
+ * this, the main thread is the bottleneck.
  */
 const AUTO_COUNT_MAX = 8;
 /**
- * One front thread is allowed for each such amount of the memory limit. Each takes about 25 MB, or 50 MB under load,
- * which the member's memory reserve does not cover. It reserves up to 70 MB of `ulimit -d` and 140 MB of `ulimit -v`.
- * The value is a little less than 500 MB, because the kernel rounds a limit down to whole pages.
+ * The bytes of the process's memory limit that are required per front thread. A thread takes about 25 MB, or 50 MB
+ * under load, which the member's memory reserve does not cover. A thread also reserves up to 70 MB of `ulimit -d` and
+ * 140 MB of `ulimit -v`. The value is a little less than 500 MB, because the kernel rounds a limit down to whole pages.
  */
 const MEMORY_PER_THREAD = 499e6;
 

@@ -4,7 +4,7 @@ import type { Config } from "../config/mod.ts";
 import { type Member, PeerUrlComparison, type PeerUrlParts } from "../member/mod.ts";
 import { idText } from "../cluster/membership/mod.ts";
 
-/** The URLs are not changed here: a mistyped flag would then cut the member off. Never rejects. */
+/** Only warns. If it updated the recorded URLs, a mistyped flag would cut the member off. Never rejects. */
 export async function warnIfMoved(
   config: Pick<Config, "initialAdvertisePeerUrls" | "advertisesPeerUrls">,
   member: Pick<Member, "id" | "members">,

@@ -42,7 +42,8 @@ export class PeerPort {
     const network = config.socketReusePort ? withSharedPorts(systemNetwork) : systemNetwork;
     const opened: Listener[] = [];
     try {
-      // While a running cluster adopts a secret, one address serves both schemes, so that its members keep their ports.
+      // While a running cluster adopts `--secret-file`, one address serves both http and https, so that its members
+      // keep their ports.
       const hasTwin = ({ host, port }: MemberUrl, scheme: string): boolean =>
         config.secretFile !== "" &&
         config.listenPeerUrls.some((url) => url.scheme === scheme && url.host === host && url.port === port);

@@ -18,7 +18,8 @@ import { type RunningServer, runUntilEnd, tellRemoved } from "./signals.ts";
 
 /**
  * From this database size on, the JIT compiler is enabled while the database loads. With 20,000 revisions in 2 MB, a
- * start takes a third longer without it. With a few large values, the compiler adds less than a tenth.
+ * start takes a third longer without it. With a few large values, the compiler adds less than a tenth to the start
+ * time.
  */
 const JIT_DATABASE_SIZE_MIN = 1 << 20;
 

@@ -79,7 +79,7 @@ const LEASE_CHECKPOINT_INTERVAL_MS = 300_000;
 const HANDOVER_MS = 400;
 /** The time that it then allows for calls in progress to end. */
 const DRAIN_MS = 700;
-/** The time allowed for the whole stop. The last checkpoint gets the time that remains, but always a little. */
+/** The time allowed for the whole stop. The final database checkpoint gets what remains of it, but always a little. */
 const STOP_MS = 1400;
 
 /** Resolves once the server serves clients. If the start fails, it closes everything and rejects. */
@@ -102,8 +102,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
   let backup: BackupSupervisor | undefined;
   let pilot: Pilot | undefined;
   /**
-   * This also runs after a failed start. Calls in progress get `drainMs`, and the member's last checkpoint may last
-   * until `endMs`.
+   * Closes everything, at a stop or after a failed start. Calls in progress get `drainMs`, and the member's final
+   * database checkpoint may last until `endMs`.
    */
   const close = async (drainMs: number, endMs: number): Promise<void> => {
     await Promise.all([front?.stop(drainMs), monitoring?.stop(drainMs)]);
@@ -116,7 +116,8 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
       await peers.close();
       await tracing?.stop();
       await audit?.stop(AUDIT_STOP_MS);
-      // With `--cluster-peers` the process outlives a removed member, and must not keep its state in memory.
+      // Remove the listener, which would keep the member's state in memory. With `--cluster-peers` the process outlives
+      // a removed member.
       process.off("exit", writeAudit);
       security.client?.close();
       security.peer.close();
@@ -344,8 +345,8 @@ function startMember(start: MemberStart): Promise<Member> {
     corruptionChecks: {
       checksAtStart: config.hasInitialCorruptCheck,
       intervalMs: config.corruptCheckTimeMs,
-      // Self-repair works without etcd's CompactHashCheck. A mismatch raises the alarm, which stops the cluster, only
-      // if the operator has enabled that check.
+      // Hashes are compared for self-repair even without etcd's CompactHashCheck. A mismatch raises the CORRUPT alarm,
+      // which stops the cluster, only if the operator has enabled that check.
       compactionIntervalMs: config.compactHashCheckTimeMs,
       alarmsAtCompactions: config.hasCompactHashCheck,
       repairsItself: config.selfRepair,

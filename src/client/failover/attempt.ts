@@ -12,8 +12,8 @@ import type { Turn } from "./write_order.ts";
 /** A call that waits for a shared login, or for an earlier write, checks its own time limit at this interval. */
 const SHARED_WAIT_MS = 1000;
 /**
- * The first attempts of a call wait only briefly for a response. Until a load balancer notices a silent member, it may
- * route several attempts there.
+ * The number of initial attempts of a call that wait only briefly for a response. Until a load balancer notices a
+ * silent member, it may route several attempts there.
  */
 const HASTY_ATTEMPTS = 4;
 /**
@@ -26,8 +26,8 @@ export interface Attempts<Result> {
   /** Logs in if necessary. It runs before an endpoint is chosen, because the login may reveal that one has failed. */
   headers?(timeoutMs: number): Promise<Headers>;
   /**
-   * Makes one attempt. `patienceMs` doubles each time a silent endpoint is abandoned, so that a call that is merely
-   * slow eventually completes.
+   * Makes one attempt. `patienceMs` is how long it waits for a silent member. That time doubles each time a silent
+   * endpoint is abandoned, so that a call that is merely slow eventually completes.
    */
   call(transport: Transport, headers: Headers, patienceMs: number): Promise<Result>;
   /** Decides at which endpoint, if any, to retry a failed call that a server may have received. */
@@ -35,7 +35,7 @@ export interface Attempts<Result> {
   readonly isRepeatable: boolean;
   /** False if a member without a quorum would serve or refuse the call at once. Default: true. */
   readonly needsQuorum?: boolean;
-  /** A write's place in the `WriteOrder`. If the call fails, its caller must call `turn.pass`. */
+  /** The write's slot in the client's write queue. If the call fails, its caller must release it with `turn.pass`. */
   readonly turn?: Turn;
   readonly signal?: AbortSignal;
   /** Servers that cannot be reached are tried until `signal` is aborted, instead of for `connectTimeoutMs`. */

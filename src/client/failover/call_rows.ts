@@ -4,8 +4,8 @@ import { ELECTION_MS, STEP_MS, type WaitingCall } from "./facts.ts";
 import { act, isLate, nextToProbe, type Row, stateOf } from "./row.ts";
 
 /**
- * A read waits behind a write that waits for a probe. If the read overtook it, a program that awaits a read between two
- * writes would have both writes in flight together.
+ * Delays a read while an earlier write waits for a health probe. If the read overtook that write, a program that starts
+ * a write, awaits a read and starts another write would have both writes in flight together.
  */
 export const waitBehindProbe: Row<WaitingCall> = (_, { current, nowMs }) => {
   const isProbing = current.askedMs < Infinity && current.lastProbe.outcome === "serving" && !isLate(current, nowMs);
@@ -14,11 +14,14 @@ export const waitBehindProbe: Row<WaitingCall> = (_, { current, nowMs }) => {
 
 export const sendToCurrent: Row<WaitingCall> = (_, { current }) => act("send", current);
 
-/** Waiting does not help a repeatable call, which can fail over later, or a browser, which cannot pick a connection. */
+/**
+ * Sends at once where waiting for a healthy member does not help: a repeatable call can fail over later, and a browser
+ * cannot pick a connection.
+ */
 export const sendIfWaitingIsUseless: Row<WaitingCall> = ({ need }, { current }) =>
   act("send", (need === "connection" || current.transport.isInPage) && current);
 
-/** Suspects a gRPC connection that has recently had neither a response nor a heartbeat. */
+/** Marks a gRPC connection as possibly failed ("suspected") if it has had no recent response or heartbeat. */
 export const suspectQuietConnection: Row<WaitingCall> = (_, { current }) =>
   act("suspect", !current.suspicion && current.transport.isConnected && !current.isTrusted && current);
 

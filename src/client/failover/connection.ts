@@ -113,9 +113,9 @@ export class Connection implements Transport, Link {
       onEnd: (error) => {
         this.calls.delete(open);
         if (error?.status !== "UNAVAILABLE") this.#hear();
-        // UNAVAILABLE without a reason means that the connection is lost. It is replaced anyway, so no response is due.
-        // With a reason, the error comes from a member over an open connection. A successful response then stays due,
-        // and the connection is suspected if none arrives.
+        // UNAVAILABLE without an error reason means that the connection is lost. It is replaced anyway, so stop
+        // expecting a response on it. With a reason, the error comes from a member over an open connection. Keep
+        // expecting a successful response then, so that failover checks the connection if none arrives.
         else this.owedMs = error.reason === error.status ? Infinity : Math.min(this.owedMs, supervisor.now());
         listener.onEnd(error);
       },
@@ -126,7 +126,8 @@ export class Connection implements Transport, Link {
     const open: OpenCall = { listener, call, path, sinceMs, hedgedMs: sinceMs, uploadMs: 0, hasResponded: false };
     this.calls.add(open);
     this.owedMs = Math.min(this.owedMs, sinceMs);
-    // A watch stream may reopen its call on a closed connection. Retiring it again closes it after that call.
+    // A watch stream may reopen its call on a closed connection. The role "retired" makes the connection close again
+    // once that call has ended.
     if (this.role === "closed") this.role = "retired";
     supervisor.supervise(this);
     return {

@@ -1,4 +1,8 @@
-/** The rows of the decision tables (decide.ts) for a connection. */
+/**
+ * The rows of the decision tables (decide.ts) for a connection. A "suspect" is a connection that may have failed. A
+ * "rival" is another connection that could take over its calls. A "trial" is an extra connection, opened to find a
+ * rival.
+ */
 
 import {
   ELECTION_MS,

@@ -11,7 +11,10 @@ import { decide } from "./decide.ts";
 import { type Need, STEP_MS, type View, type WaitingCall } from "./facts.ts";
 import { type Action, isLate } from "./row.ts";
 
-/** Lower ranks are tried first. A refusing member still serves serializable reads, and a late one may be distant. */
+/**
+ * The order in which endpoints are tried, by the result of their health probe, lowest first. A member that refuses the
+ * probe still serves serializable reads, and one whose response is late may only be far away.
+ */
 const RANKS = { serving: 0, refusing: 1, late: 2, unreachable: 3 } as const;
 
 /**
@@ -154,7 +157,10 @@ export class Endpoints implements Supervisor {
     this.#timer.unref?.();
   }
 
-  /** Executes all due actions. The timer then runs if anything is pending, and keeps the process alive for waiters. */
+  /**
+   * Executes all due actions, and restarts the failover timer if anything is pending. The timer keeps the process alive
+   * only while calls wait to be sent.
+   */
   readonly #advance = (subjects: (Waiter | Connection)[] = [...this.#links, ...this.#waiters]): void => {
     for (const subject of subjects) {
       while (!this.closed.aborted && ("need" in subject ? this.#waiters.has(subject) : this.#links.has(subject))) {
@@ -183,7 +189,8 @@ export class Endpoints implements Supervisor {
   #settle({ kind, link }: Action<Connection>, waiter: Waiter): void {
     if (kind === "send") {
       this.#current = link;
-      // A write releases all waiters in order, so that it neither overtakes earlier writes nor is blocked by them.
+      // When a write may be sent, release all waiting calls in order, so that it neither overtakes earlier writes nor
+      // is blocked by them.
       for (const each of waiter.need === "connection" ? [waiter] : this.#waiters) each.settle();
       return;
     }

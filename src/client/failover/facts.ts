@@ -11,7 +11,7 @@ import type { HedgedCall } from "./hedged_call.ts";
 export const STEP_MS = 150;
 /** A response to a call or a probe is overdue after this time. */
 export const SUSPICION_MS = 400;
-/** An ordinary election is over after this time. Acting sooner would cost every client a handshake. */
+/** An ordinary election is over after this time. Opening new connections sooner would cost every client a handshake. */
 export const ELECTION_MS = 2000;
 /** The next message of a stream is overdue after this time. A member that can serve sends a heartbeat every 2 s. */
 export const IDLE_MS = 2500;
@@ -56,7 +56,7 @@ export interface Probe extends ProbeResult {
   readonly endedMs: number;
   /** The latency of a successful probe, or 0 if the probe failed. */
   readonly latencyMs: number;
-  /** The lower latency of the last two probes. This ignores an election, which delays only one, but shows overload. */
+  /** The lower latency of the last two probes. An election delays only one of them, whereas overload delays both. */
   readonly usualMs: number;
 }
 

@@ -36,14 +36,15 @@ export function expiredCalls(link: Link, { nowMs, endpoints }: View): OpenCall[]
   const longMs = longPatience(link), isBalanced = link.transport.isSpread && endpoints.length === 1;
   return [...link.calls].filter((open) => {
     const { call, sinceMs, uploadMs, listener: { patienceMs = longMs(open), silenceMsMax } } = open;
-    // Keep a stream that still gets heartbeats: it is connected to another member than the pool's silent calls.
+    // Behind a load balancer, a stream that still gets heartbeats is kept. It must be connected to a different member
+    // than the silent calls of the same connection pool.
     return call.isUnsent?.() || nowMs >= sinceMs + uploadMs + (isBalanced && silenceMsMax ? IDLE_MS : patienceMs);
   });
 }
 
 /**
- * Returns the calls on a pool that are still very late although a probe has succeeded. They may have reached a
- * different, silent member.
+ * Returns the calls on a connection pool that are still very late although a probe has succeeded. They may have reached
+ * a different, silent member.
  */
 export function strayCalls(link: Link, { nowMs, endpoints }: View): OpenCall[] {
   const longMs = longPatience(link);
@@ -52,10 +53,11 @@ export function strayCalls(link: Link, { nowMs, endpoints }: View): OpenCall[] {
     const sentMs = Math.max(sinceMs, open.hedgedMs);
     const silentMs = nowMs - sentMs - open.uploadMs - MARGIN * link.lastProbe.latencyMs;
     if (!PROMPT.test(path)) return false;
-    // Count only the silence before the suspicion: after an election, heartbeats resume about when the probe succeeds.
+    // For a stream, count only its silence before the connection came under suspicion. After an election, heartbeats
+    // resume at about the time when the probe succeeds.
     if (open.hasResponded) return silentMs - (nowMs - link.suspicion!.sinceMs) >= silenceMsMax;
-    // With several URLs, each is most likely a single member, so the call is merely slow and gets the long wait. So
-    // does a lease keep-alive, because `Lease` itself sends another one if the response is late.
+    // With several URLs, each is most likely a single member, so the call is merely slow and waits at least its
+    // `longPatience`. So does a lease keep-alive, because `Lease` itself sends another one if the response is late.
     if (endpoints.length > 1 || path.endsWith("KeepAlive")) return silentMs >= Math.max(longMs(open), patienceMs);
     // Each hedged copy waits longer than the previous one.
     return silentMs >= Math.max(ELECTION_MS + (sentMs - sinceMs) / 3, patienceMs, 2 * slowestLatencyMs(link, sentMs));

@@ -17,7 +17,10 @@ const PROBE = utf8("\n\x0clinearizable");
 const ETCD_PROBE = Uint8Array.of(8, 1);
 const ACCESS_REFUSALS: readonly StatusName[] = ["INVALID_ARGUMENT", "UNAUTHENTICATED", "PERMISSION_DENIED"];
 
-/** Sends one probe. Its timeout is extended while `owner.aheadCount` grows. It never reopens a closed connection. */
+/**
+ * Sends one probe, but never reopens a closed connection for it. The timeout is extended while calls that were sent
+ * before the probe make progress, which `owner.aheadCount` counts.
+ */
 export async function ask(transport: Transport, owner = { role: "", aheadCount: 0 }): Promise<ProbeResult> {
   const isNew = transport.isConnected === false, expiry = new AbortController(), { signal } = expiry;
   let timer: ReturnType<typeof setTimeout> | undefined;

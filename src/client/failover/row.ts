@@ -39,8 +39,8 @@ export function isLate({ askedMs, isTrusted }: Link, nowMs: number): boolean {
 }
 
 /**
- * Returns the link whose probe is due. Probes start `headStartMs` apart, or sooner if the previous link has failed. A
- * link that has failed is probed again after `againMs`.
+ * Returns the connection whose probe is due. Probes start `headStartMs` apart, or sooner if the previous connection has
+ * failed. A connection that has failed is probed again after `againMs`.
  */
 export function nextToProbe<Own extends Link>(
   links: readonly Own[],

@@ -24,8 +24,8 @@ import { Http2ClientStream, type StreamEnd, type StreamListener } from "./stream
 import type { Target } from "./target.ts";
 
 /**
- * A read of this many bytes counts as bulk data. It is less than a full TCP segment, and more than the pings and short
- * responses that a stalled member still sends.
+ * A socket read of at least this many bytes counts as progress of a large transfer. The size is less than a full TCP
+ * segment, and more than the pings and short responses that a stalled member still sends.
  */
 const BULK_READ_SIZE = 1000;
 
@@ -72,7 +72,7 @@ export class Http2ClientConnection {
    */
   #streamsMax = 0;
   #nextId = 1;
-  /** The ID of the background stream, which does not count as a call. It is 0 before that opens, and is never reset. */
+  /** The ID of the heartbeat stream, which does not count as a call. It is 0 until that opens, and is never cleared. */
   #backgroundId = 0;
   /** Frames that the next microtask writes with a single system call. */
   #outbox: Uint8Array[] = [];
@@ -140,7 +140,7 @@ export class Http2ClientConnection {
     return this.#isReady ? Promise.resolve(undefined) : new Promise((resolve) => this.#onEstablished.push(resolve));
   }
 
-  /** Begins a POST. `isRepeatable` as in `CallListener`. */
+  /** Begins a POST. With `isRepeatable`, the request is idempotent and may be sent before the server's SETTINGS. */
   open(path: string, headers: Headers, listener: StreamListener, isRepeatable = false): Http2ClientStream {
     const common = this.#commonHeaders(path);
     const block = headers.length === 0 ? common : concatBytes([common, encodeHeaders(headers)]);

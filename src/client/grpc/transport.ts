@@ -105,7 +105,9 @@ export class GrpcTransport implements Transport {
     }
   }
 
-  /** Connections opened so far. Two responses with the same count came from the same run of the server. */
+  /**
+   * The number of connections opened so far. If it is unchanged between two responses, the server has not restarted.
+   */
   get connectionCount(): number {
     return this.#connectionCount;
   }
@@ -198,7 +200,7 @@ class ResponseReader implements StreamListener {
   }
 
   onTaken(): void {
-    // A repeatable call may be hedged, and would then mistake upload progress for the start of the response.
+    // Do not report upload progress for a repeatable call. Request hedging would take it for the start of the response.
     if (!this.#listener.isRepeatable) this.#listener.onProgress?.();
   }
 

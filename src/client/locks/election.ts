@@ -20,7 +20,8 @@ export interface Election {
   observe(options?: CallOptions): AsyncGenerator<Entry, void, undefined>;
 }
 
-// Programs implement `Election`, for example as a mock, so adding a method to it would break them.
+// `ClientElection` is a separate interface because programs implement `Election`, for example as a mock. Adding a
+// method to `Election` would break them.
 
 /** The `Election` that a client returns. */
 export interface ClientElection extends Election {

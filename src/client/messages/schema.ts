@@ -180,7 +180,10 @@ export class Schema<Message> {
     return writer.finish() as Uint8Array<ArrayBuffer>;
   }
 
-  /** Writes the length and the message in place: a buffer for each nested message dominated large transactions. */
+  /**
+   * Writes a message and its length prefix directly into `writer`. Allocating a buffer for each nested message would be
+   * the main cost of encoding a large transaction.
+   */
   writeNested(writer: WireWriter, message: Init<Message>): void {
     const start = writer.position;
     writer.varint(0);

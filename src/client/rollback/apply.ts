@@ -1,6 +1,6 @@
 /**
- * Executes a plan in an order that is safe whatever stops it: creates, then updates, then deletes. Until the updates
- * begin, every key of the present state is intact, and an undo only has to delete keys, which no limit refuses.
+ * Executes a rollback plan in an order that is safe to interrupt: creates, then updates, then deletes. Until the
+ * updates begin, every key of the present state is intact, and an undo only has to delete keys, which no limit refuses.
  *
  * A tenant's quota of bytes or keys may be too small for the present and the restored keys together. Once the server
  * refuses a put for that reason, each of that tenant's transactions also deletes as much as its puts add. A transaction
@@ -34,7 +34,10 @@ interface Failure {
   readonly batch?: readonly Change[];
 }
 
-/** Rejects with RollbackError, EtcdError, and what the spool throws. No request is in flight when it settles. */
+/**
+ * Rejects with RollbackError, EtcdError, or an error of the plan's storage (`Spool`). No request is in flight when it
+ * settles.
+ */
 export async function applyPlan(cluster: Cluster, plan: Plan, options: ApplyOptions = {}): Promise<Outcome> {
   const { prefix, summary } = plan;
   const canExchange = summary.create + summary.update > 0 && summary.update + summary.delete > 0;
@@ -131,7 +134,8 @@ class Execution {
   }
 
   /**
-   * Yields the unsettled changes in batches. Each batch has one tenant, so a refusal shows which one is at its quota.
+   * Yields the changes that have no outcome yet, in batches. Each batch has one tenant, so a refusal shows which one is
+   * at its quota.
    */
   async *#batches(isSelected: Selector): AsyncGenerator<Change[], void> {
     let batch: Change[] = [], size = 0, tenant: string | undefined;
@@ -157,7 +161,7 @@ class Execution {
   }
 }
 
-/** The deletes of one tenant, which are read as its puts need them. */
+/** One tenant's pending deletes. They are read from the plan on demand, to free quota for that tenant's puts. */
 class Reserve {
   readonly #batches: AsyncGenerator<Change[], void>;
   #read: Change[] = [];
@@ -167,9 +171,10 @@ class Reserve {
   }
 
   /**
-   * Builds one transaction from the first `puts`. Each put is preceded by deletes that offset what it adds to `limits`.
-   * The first put is included even if its deletes make the transaction too long. That is safe: the server checks a
-   * tenant's limits before the number of operations, so the writer splits it only if the whole fits the quota.
+   * Builds one transaction from the first `puts`. Each put is preceded by deletes that offset the bytes or keys that it
+   * adds, whichever `limits` names. The first put is included even if its deletes give the transaction too many
+   * operations. That is safe: the server checks a tenant's limits before the number of operations, so the writer splits
+   * the transaction only if all of it fits the quota.
    */
   async balance(puts: readonly Change[], limits: ReadonlySet<TenantLimit>, writer: Writer): Promise<Change[]> {
     this.#read = this.#read.filter((change) => !writer.isSettled(change));

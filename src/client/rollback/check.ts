@@ -1,4 +1,7 @@
-/** Checks, without writing, whether a plan would fail halfway or looks like a mistake. The server judges its totals. */
+/**
+ * Checks, without writing, whether a rollback plan would fail halfway or looks like a mistake. The client sums up the
+ * plan's changes, and the server checks those totals against its limits.
+ */
 
 import { Namespaces } from "../messages/mod.ts";
 import { EtcdError } from "../mod.ts";
@@ -29,8 +32,8 @@ export interface Findings {
 }
 
 /**
- * Other clients keep writing, so a plan without obstacles can still fail. Rejects with EtcdError, and what the spool
- * throws.
+ * Other clients keep writing, so a plan without obstacles can still fail. Rejects with EtcdError, or an error of the
+ * plan's storage (`Spool`).
  */
 export async function checkPlan(
   cluster: Cluster,

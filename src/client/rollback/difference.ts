@@ -10,7 +10,7 @@ export interface Change {
   /** The key's state at the plan's base revision. */
   readonly before: Versioned | undefined;
   readonly after: Stored | undefined;
-  /** The position of the change in its spool. */
+  /** The position of the change in the plan's stored list of changes (`Spool`). */
   readonly index?: number | undefined;
 }
 

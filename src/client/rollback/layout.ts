@@ -9,10 +9,9 @@ import { callPatiently, type Cluster, ifOffered } from "./requests.ts";
 
 export class Layout {
   readonly #prefixSize: number;
-  /**
-   * The namespaces' prefixes as sorted Latin-1 strings, relative to the plan's prefix. `#boundaries` has the same form.
-   */
+  /** The namespaces' prefixes as sorted Latin-1 strings, relative to the plan's prefix. */
   readonly #scopes: readonly string[];
+  /** The keys at which the user's write permission begins or ends, in the same form as `#scopes`. */
   readonly #boundaries: readonly string[];
   readonly #isEach: readonly boolean[];
 

@@ -7,14 +7,15 @@
  *     const { obstacles, doubts } = await checkPlan(client, plan);
  *     const outcome = await applyPlan(client, plan);
  *
- * Knows nothing of files, backups, flags, screens, or the server's limits. Its caller supplies the spool and the clock,
- * and it uses no randomness, so the simulation runs it.
+ * Knows nothing of files, backups, flags, screens, or the server's limits. Its caller supplies the spool (the storage
+ * for a plan's changes) and the clock, and it uses no randomness, so the simulation runs it.
  *
  * Invariants
- * 1. Planning and checking change no key. Planning reads the whole source, and spools both states of every change, so
- *    nothing after it needs the source or the cluster's history.
+ * 1. Planning and checking change no key. Planning reads the whole source, and stores the old and the new state of
+ *    every changed key, so nothing after it needs the source or the cluster's history.
  * 2. A key is written only if it is as it was at the plan's base revision. Every other key of the plan is reported.
- * 3. The spool records a change as sent before it is sent, so continuing never revives a key that was deleted since.
+ * 3. The spool records a change as sent before it is sent, so resuming an interrupted plan never revives a key that was
+ *    deleted since.
  * 4. A key is deleted only after all puts, or with the puts that a tenant's quota would otherwise refuse (`apply.ts`).
  * 5. Every write passes the lease rule (`client/conditional_write.ts`).
  *

@@ -6,7 +6,7 @@ import { Inspect } from "../messages/mod.ts";
 import { RollbackError } from "./error.ts";
 import { callFirst, type Cluster } from "./requests.ts";
 
-/** How far ahead of the member's clock a time may be. */
+/** A requested time that is further ahead of the member's clock than this is refused as being in the future. */
 const CLOCK_SKEW_MS = 2000;
 
 export interface Moment {

@@ -19,10 +19,10 @@ export interface PlanOptions {
   readonly keepsOtherKeys?: boolean;
   /** Keys that changed after this revision are not written. Default: the current revision. */
   readonly baseRevision?: number | undefined;
-  /** An empty spool that receives the plan's changes. Default: a MemorySpool. */
+  /** Empty storage that receives the plan's changes. Default: a MemorySpool. */
   readonly spool?: Spool;
   readonly signal?: AbortSignal;
-  /** Called in key order. The bytes are views of a whole page: copy what is kept. */
+  /** Called in key order. A change's bytes point into a whole page of keys, so copy any that are kept. */
   readonly onChange?: (change: Change) => void;
   /** Called for a key that is left alone because of its lease. */
   readonly onSkipped?: (change: Skipped) => void;
@@ -37,29 +37,27 @@ export interface Summary {
   unchanged: number;
   /** Keys that the source has. */
   sourceCount: number;
-  /** Bytes of keys and values to write, and by how much the live data grows (negative: shrinks). */
+  /** Bytes of keys and values to write. */
   writeSize: number;
+  /** Bytes by which the live data grows. It is negative if the data shrinks. */
   growthSize: number;
   /** Keys that are reattached to their live lease, at the user's request. */
   leaseKept: number;
-  /** Keys skipped because their old lease has expired, and keys skipped because they would rejoin a live lease. */
+  /** Keys skipped because their old lease has expired. */
   leaseSkipped: number;
+  /** Keys skipped because they would be reattached to a live lease. */
   liveLeaseSkipped: number;
   /** Keys that are written without their lease, at the user's request. */
   leaseDetached: number;
-  /**
-   * Both count keys that are on a lease now, such as held locks. `heldSkipped` keys are left alone, and `leaseTaken`
-   * keys are deleted or detached at the user's request.
-   */
+  /** Keys skipped because they currently have a lease, such as held locks. */
   heldSkipped: number;
+  /** Keys that currently have a lease, and are deleted or detached from it at the user's request. */
   leaseTaken: number;
   /** Keelson's own keys that differ, and are left alone. */
   reserved: number;
-  /**
-   * When a plan is continued or undone, these count the keys that are already in the wanted state, and the keys that
-   * are skipped because other clients have changed them.
-   */
+  /** When a plan is continued or undone: keys that are already in the wanted state. */
   alreadyDone: number;
+  /** When a plan is continued or undone: keys skipped because other clients have changed them. */
   conflicts: number;
 }
 
@@ -95,7 +93,10 @@ export function planCreation(cluster: Cluster, keys: readonly Stored[], leases: 
   });
 }
 
-/** Applies the lease rule to the changes that `differences` yields in key order, and counts and spools the rest. */
+/**
+ * Builds a plan from the changes that `differences` yields in key order. Changes that the lease policy forbids are
+ * skipped. The others are counted, and stored in the plan's `Spool`.
+ */
 export async function planOf(
   cluster: Cluster,
   options: PlanOptions & { readonly baseRevision: number },

@@ -64,7 +64,7 @@ export class PrefixCheck {
     return `The prefix ${text} covers ${size} tenants: ${named.join(", ")}${size > NAMED_MAX ? ", ..." : "."}`;
   }
 
-  /** A line for standard error if the prefix could match its siblings, and otherwise empty. */
+  /** A note for standard error if the prefix does not end in "/", and so may match unintended keys. Otherwise "". */
   get note(): string {
     const text = keyText(this.#prefix);
     if (!this.#isOpenEnded) return "";

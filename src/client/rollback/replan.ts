@@ -1,9 +1,10 @@
 /**
- * Continuing and undoing an earlier plan. Both need only its spool and the present state of its keys.
+ * Continuing and undoing an earlier plan. Both need only its stored changes (`Spool`) and the present state of its
+ * keys.
  *
- * An undo reverses the writes of one plan. If a second command has finished an interrupted rollback, its plan must be
- * undone first, or its keys are conflicts. An undo writes the replaced values again, so a tenant's limits can refuse
- * it.
+ * An undo reverses the writes of one plan. If a second command has finished an interrupted rollback, the second plan
+ * must be undone first, or the keys that it wrote count as conflicts. An undo writes the replaced values again, so a
+ * tenant's limits can refuse it.
  *
  * Continuing reads the history to learn whether a key that was in flight was never written, or has been deleted since.
  * After a compaction, or behind etcd's gRPC proxy, it cannot tell, and skips the key.

@@ -24,8 +24,9 @@ const REAL_TIME: Timers = {
 
 /** Deadline of one request. */
 const REQUEST_MS_MAX = 30_000;
-/** How long a request is retried while the cluster is unavailable, and while it is rate limited. */
+/** How long a request is retried while the cluster is unavailable. */
 const UNAVAILABLE_MS_MAX = 20_000;
+/** How long a request is retried while it is rate limited. */
 const THROTTLED_MS_MAX = 300_000;
 /** The bounds of the exponential backoff between attempts. */
 const RETRY_MS_MIN = 20;

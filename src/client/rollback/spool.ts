@@ -9,7 +9,7 @@ export interface Spool {
   append(changes: readonly Change[]): Promise<void> | void;
   /** Yields the changes with their `index`. */
   read(): AsyncIterable<readonly Change[]> | Iterable<readonly Change[]>;
-  /** Whether a run may have written the change. */
+  /** Whether this or an earlier execution of the plan may have written the change. */
   wasSent(change: Change): boolean;
   /** Marks changes as sent or unsent. A spool on disk resolves only once the marks are durable. */
   setSent(changes: readonly Change[], isSent: boolean): Promise<void> | void;

@@ -74,7 +74,7 @@ export class Writer {
   readonly #options: WriterOptions;
   #keysMax = BATCH_KEYS_MAX;
   #sizeMax = BATCH_SIZE_MAX;
-  /** One flag per change, by its index in the spool. */
+  /** Whether each change is included in `settledCount`, by `Change.index`. */
   #isSettled = new Uint8Array(0);
   /** Writes that got no response, and may still be applied. */
   #undecidedCount = 0;
@@ -105,8 +105,9 @@ export class Writer {
       await this.#write(batch, signal);
     } catch (error) {
       if (this.#undecidedCount > undecidedCount) throw error;
-      // Clear the sent marks of the changes that the refusal has left unwritten, or a later run would take their absent
-      // keys for deleted. If this read fails, the marks stay, and that run reports the keys.
+      // Record the changes that the refusal has left unwritten as unsent again. Otherwise a resumed rollback would
+      // assume that their absent keys were written and then deleted. If this read fails, they stay recorded as sent,
+      // and the resumed rollback reports those keys.
       const states = await this.#read(batch, undefined).catch(() => undefined);
       const isUnwritten = (change: Change, at: number): boolean =>
         states !== undefined && !this.isSettled(change) && isUnchanged(change, states[at]);

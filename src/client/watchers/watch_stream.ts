@@ -33,7 +33,7 @@ export interface WatchStream extends WatcherOwner {
 }
 
 export interface WatchStreamListener {
-  /** As in `CallListener`. */
+  /** How long the stream waits for a silent member while another one serves, in milliseconds. */
   patienceMs(): number;
   /** Asks for frequent heartbeats, by which a member says that it can serve. */
   readonly expectsHeartbeats: boolean;
@@ -224,7 +224,7 @@ class ConnectWatchStream implements WatchStream, CallListener {
   async #sendChange(): Promise<void> {
     const change = this.#change = { ended: new AbortController(), sentMs: Infinity }, { signal } = change.ended;
     const cancels = this.#cancels.splice(0, CHANGE_CANCELS_MAX);
-    // The remaining cancellations come first, since they may make room within a limit of watchers.
+    // Send no creates until all cancellations are sent, since those may bring the client below its watcher limit.
     const creates = this.#cancels.length > 0 ? [] : this.#ask(CHANGE_CREATES_SIZE);
     this.#address!.sequence++;
     try {

@@ -26,7 +26,10 @@ export interface WatcherOptions {
   readonly requiresLeader?: boolean;
   /** Waits for unreachable servers from the start, as every watcher does once it has begun. */
   readonly waitsForReady?: boolean;
-  /** If set, the watcher detects that the store was replaced, and then ends as if its history were compacted. */
+  /**
+   * If set, the watcher detects that the cluster's data was replaced, as by a restore, and then ends as if its history
+   * were compacted.
+   */
   readonly premise?: Premise;
   /** Called with true whenever a server has created the watcher, and with false when its stream has failed. */
   readonly onLink?: (isLinked: boolean) => void;
@@ -150,7 +153,7 @@ export class Watcher {
       return;
     }
     let events = response.events;
-    // A stream that takes over from another may repeat what has arrived.
+    // Drop events that have already arrived, since a new stream may repeat those of the previous one.
     if (events[0].kv!.mod_revision < this.next) events = events.filter(({ kv }) => kv!.mod_revision >= this.next);
     if (this.#parts.length > 0) events = this.#parts.splice(0).concat(events);
     if (response.fragment && events.length > 0) {

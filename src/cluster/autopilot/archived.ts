@@ -1,5 +1,7 @@
 /**
- * Draws conclusions from the timelines in the backup, which are the only evidence when every disk is reverted or empty.
+ * Draws conclusions from the timelines in the backup, which are the only evidence when every disk is empty or was
+ * reverted to an older state. A timeline is one continuous Raft log in the backup. An incarnation of a cluster begins
+ * with each founding, restore or `recover`, and is a descendant of the one whose data it started from.
  *
  * Several clusters may write to one backup, and one rule orders them: cluster B `follows` cluster A only if A had ended
  * before B began. A member's disk is held (it keeps its data, but neither takes part in Raft nor serves clients) if a
@@ -8,8 +10,8 @@
  * unless both ran at the same time. Addresses do not select a cluster: some containers get new ones at every start, and
  * a copy may have the same addresses as its original.
  *
- * The backup does not show that a cluster was replaced in these cases, so its disks and the new ones stop each other
- * only when they meet:
+ * The backup does not show that a cluster was replaced in these cases, so the old and the new members detect their
+ * conflict only when they contact each other:
  * - Of two restores of one backup, neither replaces the other, and a newly founded cluster replaces none.
  * - A second `snapshot restore` has the command line of the first, or a restore began before the old cluster had
  *   stopped.
@@ -114,6 +116,6 @@ function follows(timeline: ArchivedTimeline, source: Source, archived: readonly 
   if (isSameIncarnation(timeline.history, source.history) || descentOf(source, timeline) !== undefined) return false;
   const first = archived.find((one) => one.beganMs > 0 && isSameIncarnation(one.history, timeline.history));
   // The source's clock may be ahead of the descendant's. If the source's backup still ends where it did at the restore,
-  // the source has not run since.
+  // the source has not run since, so that counts as ended too.
   return source.endMs <= Math.max(first?.beganMs ?? 0, descentOf(timeline, source)?.backupEndMs ?? 0);
 }

@@ -24,8 +24,8 @@ type Evidence<C extends ConditionCode> = Omit<FactsOf<C>, "name" | "peerUrl" | "
  */
 export function hold<C extends HoldCode>(sides: Sides, code: C, evidence: Evidence<C>): Decision {
   const { own: { revision }, otherSide } = sides;
-  // The other side may itself have been restored or recovered. Its clients have then seen revisions far above this
-  // disk's, and a recovery from this disk must exceed them.
+  // The conflicting members may themselves have been restored or recovered. Their clients have then seen revisions far
+  // above this disk's, and a recovery from this disk must exceed them.
   const lead = Math.max(0, ...otherSide.map((other) => other.revision - revision));
   const bumpRevision = lead > 0 ? lead + RECOVERY_REVISION_BUMP : undefined;
   return keepHold(sides, { code, facts: { ...evidence, ...progressOf(sides.own), bumpRevision } });

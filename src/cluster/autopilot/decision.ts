@@ -1,4 +1,4 @@
-/** The input and the output of every decision. */
+/** The input (`View`) and the output (`Decision`) of the autopilot's decision functions. */
 
 import {
   type Condition,
@@ -28,7 +28,9 @@ export interface View {
   readonly discovered: ReadonlySet<string>;
   /** The timelines of the backup, in the order in which they began. Empty until it has been read. */
   readonly archived: readonly ArchivedTimeline[];
-  /** The committed logs that peers and the backup have shown to this member since it started (see `Floor`). */
+  /**
+   * What peers and the backup have reported as committed in their Raft logs since this member started (see `Floor`).
+   */
   readonly witnesses: readonly Witness[];
   /** The backup's URL, and command lines filled in with this member's settings. Both are only used in messages. */
   readonly backupUrl: string;
@@ -81,7 +83,7 @@ export interface Contact {
 
 /** An action that changes the disk must be durable before the next report shows its result. */
 export type Action =
-  /** Nothing to do, and nothing to say. */
+  /** There is nothing to do or to report. */
   | { readonly kind: "none" }
   /** Something is due, but cannot be done safely yet. */
   | { readonly kind: "wait" }
@@ -97,8 +99,9 @@ export type Action =
   /** Enter the stage "starting" irrevocably, with the disk's ID as member ID. */
   | { readonly kind: "join"; readonly clusterId: string; readonly members: readonly ListedMember[] }
   /**
-   * Take no part in Raft and serve no client: until the next decision, until the process is restarted, or also
-   * across restarts. Operators see only the last kind as a hold, and its condition is recorded as a `Hold`.
+   * Take no part in Raft and serve no client. This lasts until the next decision ("round"), until the process is
+   * restarted ("process"), or across restarts ("disk"). Only "disk" is shown to operators as a hold, and has its reason
+   * recorded as a `Hold`.
    */
   | { readonly kind: "hold"; readonly lasts: "round" | "process" | "disk" }
   /** Stop, set the data aside, and continue as an empty disk. `isUnused`: no client has ever written to that data. */

@@ -1,5 +1,6 @@
 /**
- * Founding, for an empty disk that sees no cluster: a two-phase commit.
+ * Members with empty disks that see no cluster found one by a two-phase commit. They agree on a plan, which lists the
+ * founders. To promise a plan is to vote for it durably.
  *
  * 1. The coordinator sees that all disks are empty, and promises a plan.
  * 2. Each other founder sees the same, and promises that plan. It promises one plan at a time.
@@ -41,7 +42,7 @@ export function decideFounding(view: View): Decision {
   return wait("FOUNDER_AWAITED", { member: coordinator.name });
 }
 
-/** A promise holds until the coordinator can no longer act on it. */
+/** Decides whether to withdraw this member's promise, which binds it until the coordinator can no longer act on it. */
 function keepPromise({ peers, own }: View, plan: Plan): Decision {
   const [coordinator] = plan.founders;
   const seen = peers.find(({ disk }) => disk === coordinator.disk);

@@ -26,7 +26,8 @@ export function decideEmpty(view: View): Decision {
   }
   const ids = clusterIds(reports);
   const homes = clusterIds(reports.filter(({ members }) => members.some(({ name }) => name === own.name)));
-  // Between the removal of its old identity and its addition as a learner, no cluster knows this member's name.
+  // Stay with the cluster that this member has already asked to join. Between the removal of its old identity and its
+  // addition as a learner, no cluster lists its name.
   if (homes.length === 0) homes.push(...ids.filter((id) => id === own.joins));
   if (ids.length > 1 && homes.length !== 1) return wait("JOINING_AMBIGUOUS", { clusterIds: ids });
   const clusterId = homes[0] ?? ids[0];

@@ -11,20 +11,21 @@
  * 2. Only the leader changes the membership, one change at a time, and only if a quorum is up before and after it.
  * 3. An identity belongs to one disk. An empty disk draws a new ID, and starts only under that ID or in a plan that
  *    names it.
- * 4. A member that is only away keeps its place until the size shrinks or a replacement has caught up.
+ * 4. An unreachable member stays in the member list until the configured size shrinks or a replacement has caught up.
  * 5. No action deletes data, and data that is known to hold writes which the cluster lacks is never set aside.
  * 6. Only an operator's `recover` stops a serving quorum.
- * 7. Without a reverted, cloned or restored disk, no member is held.
- * 8. A hold is on disk. Only an operator lifts it, or a serving cluster that has all the writes of that disk.
+ * 7. Without a reverted, cloned or restored disk, no member is held (kept out of the cluster because its data
+ *    conflicts).
+ * 8. A hold survives restarts. Only an operator lifts it, or a serving cluster that has all the writes of that disk.
  * 9. While a disk is held, its condition names the member, both revisions and the commands that resolve the hold.
  *
  * The table in verdict.ts says whether an old disk takes part, is set aside, or is held. A held member keeps its data,
  * but neither takes part in Raft nor serves clients. The facts of a hold are written to the disk, so that the hold does
  * not depend on which peers are visible.
  *
- * The backup is a witness too (archived.ts). It shows that a cluster was replaced only if a descendant began after that
- * cluster had ended; one that ran beside it is a copy. Empty members restore only a cluster that began after all its
- * relatives had ended, and wait if the backup has unrelated clusters.
+ * The backup counts as evidence too (archived.ts). It shows that a cluster was replaced only if a descendant began
+ * after that cluster had ended; one that ran beside it is a copy. Empty members restore only a cluster that began after
+ * all its relatives had ended, and wait if the backup has unrelated clusters.
  *
  * Read: report, decision, founding, joining, verdict (with sides, archived and conflicts), steering (with roster,
  * resizing and ordinals).

@@ -8,9 +8,9 @@ import { isBeyondOrdinals } from "./ordinals.ts";
 import type { Report } from "./report.ts";
 import { canSpare, hasQuorum, labelsOf, parkedUrl, type Roster, type Seat } from "./roster.ts";
 
-/** When the size shrinks, a member counts as gone after this long; a restart takes less. */
+/** When the configured size shrinks, an unreachable member counts as gone after this long. A restart takes less. */
 export const AWAY_REMOVAL_MS = 5000;
-/** After this long, a spare under another name starts to catch up in place of a member that is away. */
+/** Once a member has been unreachable for this long, a spare member with another name may join to replace it. */
 export const AWAY_REPLACEMENT_MS = 15_000;
 /** A learner that never started is removed after this long. A person who added it has that much time to start it. */
 export const UNSTARTED_REMOVAL_MS = 300_000;
@@ -126,8 +126,8 @@ function hasVacancy(roster: Roster): boolean {
 }
 
 /**
- * Whether a voter is meant to leave while a member that should stay has no vote. This happens if the disk of the latter
- * was wiped while the cluster shrank.
+ * Whether a voter is meant to leave while a member that should stay has no vote. This happens if the staying member's
+ * disk was wiped while the cluster shrank.
  */
 function hasSuccessor(roster: Roster): boolean {
   const { voters, learners, applicants } = roster;

@@ -6,7 +6,9 @@ import { counter, gauge, type Metric, type Sample } from "../prometheus/mod.ts";
 
 const REFUSALS = [...NAMESPACE_LIMITS, { name: "share", label: "share" }] as const;
 
-/** `namesTenants`: false where tenants can read the page, and must not learn of each other. */
+/**
+ * `namesTenants` includes per-tenant samples. Pass false if tenants can read /metrics, to hide them from each other.
+ */
 export function namespaceMetrics(report: NamespaceReport, namesTenants: boolean): Metric[] {
   const tenants = namesTenants ? report.tenants : [];
   const samples = (valueOf: (tenant: TenantReport) => number, more: Sample["labels"] = {}): Sample[] =>

@@ -5,7 +5,7 @@ import { type Metric, metricsPieces } from "../prometheus/mod.ts";
 
 /**
  * The page of /metrics, which may have tens of thousands of lines. Scrapes that arrive while it is being written get
- * the same result. So its CPU time is charged to one scheduler account, and not to individual clients.
+ * the same result. So the scheduler charges the CPU time to the page itself, and not to any one client.
  */
 export class MetricsPage {
   readonly #scheduler: Scheduler;

@@ -1,11 +1,12 @@
 /**
  * Enables authentication before the first request is served, and provisions the users and roles of `--auth-users-file`.
  *
- * It reads files and variables, and decides when the member's `Provisioner` runs. It knows nothing of entries.
+ * It reads files and variables, and decides when the member's `Provisioner` runs. It knows nothing of Raft log entries.
  *
  * Invariants
  * 1. A member with a root credential serves no client of a new cluster before authentication is enabled.
- * 2. A cluster that has held a key gets authentication only by adopting a secret, and never after it was disabled.
+ * 2. A cluster that has held a key gets authentication only by adopting `--secret-file`, and never after it was
+ *    disabled.
  * 3. An invalid file changes nothing.
  *
  * Read: text_files, users_format, users_worker, users_file, root_credential, setup, metrics.

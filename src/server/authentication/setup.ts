@@ -24,7 +24,7 @@ export class AuthenticationSetup {
   readonly #file: UsersFile | undefined;
   #lastRead: Declarations | undefined;
   #applied: Declarations | undefined;
-  /** The pass that applies the file. It is aborted when the file changes, or cannot be read. */
+  /** Aborts the current attempt to apply the users file, when the file changes or cannot be read. */
   #pass: AbortController | undefined;
   /** The current error message of each stage, or "" if the stage last succeeded. */
   readonly #errors = { read: "", apply: "" };
@@ -58,7 +58,10 @@ export class AuthenticationSetup {
     );
   }
 
-  /** Resolves when clients may be served. The member must be ready: its state is then at least as new as its start. */
+  /**
+   * Resolves when clients may be served. The member must be ready, so that it has applied all that was committed before
+   * it started.
+   */
   async start(member: Member): Promise<void> {
     const { log, environment } = this.#parts;
     const provisioner = new Provisioner(member);
@@ -66,7 +69,7 @@ export class AuthenticationSetup {
     if (provisioner.isClusterNew && this.#hasRootCredential) {
       await this.#secure(provisioner);
     } else if (!provisioner.wasEverEnabled && this.#hasAdoptedSecret(member)) {
-      // Clients must not be locked out because their users are in a file that cannot be read.
+      // This throws if the users file is unreadable. Enabling authentication without its users would lock clients out.
       this.#lastRead = this.#file?.read();
       await this.#secure(provisioner);
       log.warn(
@@ -89,7 +92,7 @@ export class AuthenticationSetup {
     return this.#file && (this.#errors.read !== "" || this.#errors.apply !== "" || this.#isPartlyApplied);
   }
 
-  /** With a secret, root is identified by a certificate. */
+  /** Whether `--secret-file` is set, in which case root is identified by a certificate. */
   get #hasSecret(): boolean {
     return this.#parts.config.secretFile !== "";
   }
@@ -125,7 +128,7 @@ export class AuthenticationSetup {
       tasks.throwIfStopped();
       try {
         const report = await provisioner.enableOnce(this.#lastRead ?? NOTHING, password);
-        // Problems and extra grants are left to the first poll, which checks the file again.
+        // Do not log problems or undeclared grants yet. The first poll checks the users file again, and logs them.
         this.#report({ ...report, problems: [], extras: [] });
       } catch (error) {
         if (tasks.monotonicMs() >= warningDueMs) {

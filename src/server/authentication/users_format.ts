@@ -96,7 +96,8 @@ export function parseUsers(text: string): UsersDocument {
   if (second !== undefined) throw new Error(`${lineAt(second.range[0])}: the file must have only one YAML document`);
   if (document === undefined) return { roles: [], users: [] };
   keepSpelling(document);
-  // Thousands of users may share one anchor. Aliases are not copied, and the schema follows them only four levels deep.
+  // Allow any number of YAML aliases, since thousands of users may share one anchor. That is safe: aliases are not
+  // copied, and the schema follows them only four levels deep.
   const result = v.safeParse(FileSchema, document.toJS({ maxAliasCount: -1 }), { abortEarly: true });
   if (!result.success) {
     const [{ path = [], message }] = result.issues;

@@ -47,7 +47,7 @@ export class Backups {
     return { backup: this.#foreign.state === "present" ? "present" : "unknown", restoresIfEmpty: true };
   }
 
-  /** A wait that says why the backup in `source` cannot be used, if it cannot. */
+  /** A "wait" decision that says why the backup in `source` cannot be used, or undefined if there is no problem. */
   get problem(): Decision | undefined {
     const { state, problem, address } = this.source;
     if (this.source !== this.own && state === "empty") return wait("BACKUP_MISSING", { backupUrl: address });
@@ -65,8 +65,8 @@ export class Backups {
   }
 
   /**
-   * Ignores the member's own backup from here on, because an operator has lifted a hold. The backup would otherwise
-   * impose the hold again, until this member's archiver has written to it.
+   * Ignores the member's own backup from here on, because an operator has let the member serve despite a data conflict.
+   * The backup would otherwise stop the member again, until this member's archiver has written to it.
    */
   overrule(): void {
     this.own.forget();
@@ -92,7 +92,7 @@ class BackupLookout {
     this.flags = ["--from", address, ...keyFile === "" ? [] : ["--backup-key-file", keyFile]];
   }
 
-  /** Only an explicit empty list lets a new cluster be founded. */
+  /** "empty", which allows founding a new cluster, requires a successful listing. A failed one gives "unknown". */
   get state(): BackupState {
     if (this.address === "") return "none";
     return this.#timelines === undefined ? "unknown" : this.#timelines.length > 0 ? "present" : "empty";
@@ -156,7 +156,7 @@ export async function restoreBackup(config: Config, { token, founders }: Plan, s
   const timeline = chooseTimeline(source.archived, founders.map(({ peerUrl }) => peerUrl));
   if (Array.isArray(timeline)) throw failure(`it holds several clusters (${timeline.join(", ")})`);
   const { dataDir, walDir, isWalDirDedicated } = config;
-  // A restore that outlives a killed member must not write into the next one's directory.
+  // Use a unique directory, because the restore process of a killed member may still be writing to an earlier one.
   const staging = `${dataDir}/restoring/${randomUUID()}`;
   const stagedWal = isWalDirDedicated ? `${cleanPath(walDir)}.restoring` : undefined;
   await disk.removeDirectory(`${dataDir}/restoring`);

@@ -11,8 +11,8 @@ import type { Clock } from "../../io/clock.ts";
 import { DiskError } from "../../io/disk.ts";
 
 /**
- * A member counts as serving for this long after it has lost its leader. Otherwise the other side of a fork would win
- * at every failover.
+ * A member counts as serving for this long after it has lost its leader. Otherwise, if two groups of members have
+ * diverged, every leader election in the serving group would let the other group win.
  */
 const SERVING_GRACE_MS = 10_000;
 

@@ -66,7 +66,7 @@ export class DiskState {
     return this.#lacksWal;
   }
 
-  /** See `Report.wasMember`. */
+  /** Whether the directory has set-aside data of an earlier membership. Data that was never used does not count. */
   get wasMember(): boolean {
     return this.#wasMember;
   }
@@ -82,7 +82,8 @@ export class DiskState {
 
   /**
    * Moves the data out of the way, and continues as an empty disk with a new ID. No member may be running on it.
-   * Unused data must have its WAL in the data directory, so that one rename moves the whole member.
+   * `isUnused` means that no client has ever written to the data. Its WAL must then be in the data directory, so that
+   * one rename moves the whole member.
    */
   async setAside({ isUnused = false }: { isUnused?: boolean } = {}): Promise<void> {
     const { disk, clock, log, config: { dataDir, walDir, isWalDirDedicated } } = this.#parts;
@@ -132,8 +133,8 @@ export class DiskState {
   }
 
   /**
-   * A WAL volume may be mounted again after its member's database has been set aside. Its WAL then does not belong to
-   * the data directory. Returns that member's ID.
+   * Returns the member ID in the WAL if that member's database has already been set aside, and otherwise undefined.
+   * This happens if a WAL volume is mounted again afterwards. Its WAL then does not belong to the data directory.
    */
   async #formerOwnerOfWal(hasDatabase: boolean): Promise<string | undefined> {
     const { disk, config: { walDir, isWalDirDedicated } } = this.#parts;

@@ -3,7 +3,8 @@
  * module what to do, and does it. Only a member with the flag loads its code.
  *
  * Invariants
- * 1. A promise, and the decision to found or to join, is durable before a report shows it and before a WAL exists.
+ * 1. A vote for a founding plan, like the decision to found or to join, is durable before a report shows it and before
+ *    a WAL exists.
  * 2. An identity whose WAL is gone is never used again.
  * 3. Data is moved, never deleted, and never on local evidence alone.
  * 4. The leader changes the membership in its own process, so no client credential is involved.

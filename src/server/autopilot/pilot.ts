@@ -36,7 +36,7 @@ import { MemberControls } from "./member_controls.ts";
 import { Narrator } from "./narrator.ts";
 import { type Polled, ReportPoller } from "./report_poller.ts";
 
-/** The pause between rounds for BUSY_MS after the decision has changed. It is short, since the next step is near. */
+/** The pause between polls during the first BUSY_MS after the decision has changed, when the next step is near. */
 const BUSY_PAUSE_MS = 150;
 const IDLE_PAUSE_MS = 1000;
 const BUSY_MS = 5000;
@@ -78,14 +78,14 @@ export class Pilot {
   readonly #poller: ReportPoller;
   readonly #narrator: Narrator;
   readonly #backups: Backups;
-  /** See `Report.instance`. */
+  /** A random ID of this process, which tells copies of one disk apart. */
   readonly #instance = randomUUID();
   readonly #tasks = new TaskGroup(clock);
   #keeper: DataKeeper | undefined;
   #backupWait: BackupWait | undefined;
   #sizeProblem: Decision | undefined;
   #controls: MemberControls | undefined;
-  /** See `Report.joins`. */
+  /** The ID of the cluster that this member asks to be added to. */
   #joins: string | undefined;
   #last = { decision: combine([]), sinceMs: clock.monotonicMs() };
 
@@ -124,7 +124,10 @@ export class Pilot {
     return this.#narrator.conditions;
   }
 
-  /** Resolves once the disk has a cluster. Until the member is admitted, `onWait` gets the reasons for waiting. */
+  /**
+   * Resolves once the member has data, or has decided to found or join a cluster. `onWait` gets the reasons for
+   * waiting, until the member may take part in Raft.
+   */
   async prepare(onWait: OnWait): Promise<Start> {
     const { config, log } = this.#parts;
     while (this.#state.lacksWal || this.#stage === "empty") {
@@ -147,7 +150,8 @@ export class Pilot {
     this.#backups.forget();
     // The backup is read while the data is opened.
     if (this.#state.hasWal) void this.#backups.own.refresh(0);
-    // Every founder must write the same first entries, even one that was renamed since its promise.
+    // Use the name in the founding plan even if this member was renamed since, because every founder must write the
+    // same first log entries.
     const founder = stage === "decided" ? plan?.founders.find((founder) => founder.disk === disk) : undefined;
     return {
       name: founder?.name ?? config.name,
@@ -159,8 +163,8 @@ export class Pilot {
   }
 
   /**
-   * Runs until `stop`. `onFailure` gets a MemberRemovedError if the data is to be set aside, or a HeldError if it is
-   * held.
+   * Runs until `stop`. `onFailure` gets a MemberRemovedError if the data is to be set aside, or a HeldError if the
+   * member must stop serving and keep its data.
    */
   async steer(member: Member, onFailure: (reason: Error) => void): Promise<void> {
     const { record } = this.#state;
@@ -276,7 +280,10 @@ export class Pilot {
     throw decision.isUnused ? new UnusedDataError() : new MemberRemovedError();
   }
 
-  /** Reports the decision and returns its conditions. Unless it is an action, they include the current problems. */
+  /**
+   * Reports the decision and returns the reasons for waiting. Unless the decision is an action, those include `problem`
+   * and any problem with the cluster size file.
+   */
   #tell(decision: Decision, problem?: Decision): readonly Condition[] {
     const problems = [this.#sizeProblem, problem].flatMap((one) => one ?? []);
     const told = combine([...decision.kind === "none" ? [] : [decision], ...problems]);
@@ -333,7 +340,7 @@ export class Pilot {
       priority: hasStalled ? 0 : settings.priority,
       hasStalled,
       stage: this.#stage,
-      // If the operator has put a WAL on a disk that had promised a plan, that plan was never executed.
+      // If the operator has put a WAL on a disk that had agreed to a founding plan, that plan was never executed.
       plan: hasWal && stage === "empty" ? undefined : plan,
       joins: this.#joins,
       wasMember,
@@ -343,7 +350,7 @@ export class Pilot {
     };
   }
 
-  /** Executes a decision of an empty disk. */
+  /** Executes a decision of a member whose disk is empty. */
   async #record(decision: Decision): Promise<void> {
     const state = this.#state;
     const { disk, stage } = state.record;
@@ -380,7 +387,8 @@ export class Pilot {
         existing: { clusterId: idFromText(joined.clusterId)!, memberId: idFromText(disk)!, members },
       });
     }
-    // A founder may have been stopped after it had begun, but before its WAL showed the first entries as committed.
+    // Bootstrap from the founding plan even if this member has started before. It may have been stopped before its WAL
+    // showed the first entries as committed.
     if (plan !== undefined && stage !== "empty") {
       return Promise.resolve({ initial: plan.founders.map(({ name, peerUrl }) => ({ name, peerUrls: [peerUrl] })) });
     }
@@ -398,7 +406,7 @@ export class Pilot {
   }
 }
 
-/** See `View.commands`. */
+/** Returns the command lines that messages suggest to the operator, filled in with this member's settings. */
 function commandsOf(config: Config, source: string): View["commands"] {
   const { dataDir, backupKeyFile } = config;
   return {

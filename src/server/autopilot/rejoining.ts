@@ -1,6 +1,7 @@
 /**
  * A member that is removed or must stop serving does not exit, which would make its supervisor restart it forever. It
- * starts again in the same process, and waits: as a spare, or with its data held.
+ * starts again in the same process, and waits: either with an empty disk to be added again, or with its data until the
+ * conflict that stopped it is resolved.
  */
 
 import process from "node:process";

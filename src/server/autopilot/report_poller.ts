@@ -9,12 +9,15 @@ import { parseReport } from "./formats.ts";
 
 /** A peer or a DNS server that takes longer counts as silent for this round. */
 const RESPONSE_MS = 1000;
-/** A request continues this long, so that a later round finds its connection open even if DNS is slow. */
+/**
+ * The timeout of a request. It outlasts the round, so that a later round finds the connection open even if DNS is slow.
+ */
 const REQUEST_MS_MAX = 10_000;
 /** The maximum number of addresses of one DNS name. A name with more is assumed not to be a cluster's. */
 const ADDRESSES_MAX = 64;
-/** The intervals between DNS lookups while the autopilot searches for a member, and while nothing changes. */
+/** The interval between DNS lookups while the autopilot searches for a member. */
 const SEARCH_LOOKUP_MS = 1000;
+/** The interval between DNS lookups while nothing changes. */
 const IDLE_LOOKUP_MS = 300_000;
 
 export interface ReportPollerParts {
@@ -48,7 +51,7 @@ export class ReportPoller {
   #triesDirect = new Set<string>();
   /** Requests that have outlasted their round. */
   readonly #requests = new Map<string, Promise<ReportResponse>>();
-  /** See `Listing.name`. */
+  /** The name of the member that last responded at each address. */
   readonly #names = new Map<string, string>();
   #lookup: Promise<void> | undefined;
   #resolved: { readonly urls: readonly string[] | string; readonly atMs: number } | undefined;
@@ -61,7 +64,8 @@ export class ReportPoller {
     const { settings, network, clock, tls, hasSecret } = parts;
     this.#parts = parts;
     this.#direct = new ReportClient({ network, clock, tls });
-    // Every certificate from a secret holds "localhost", and only a holder of the secret has one.
+    // Verify the name "localhost": every certificate derived from `--secret-file` has it, and only a holder of that
+    // secret has such a certificate.
     const serverName = hasSecret ? "localhost" : settings.peers[0].host;
     this.#byName = new ReportClient({ network, clock, tls: { ...tls, serverName } });
   }
@@ -92,7 +96,7 @@ export class ReportPoller {
       const confirmed = await ask(found.peerUrl);
       if (typeof confirmed === "string") return `it advertises ${found.peerUrl}: ${confirmed}`;
       if (processOf(confirmed) !== processOf(found)) {
-        // A copy of a machine may have kept the original's address in its flags.
+        // A cloned machine may still advertise the original's address. Record it under the URL at which it responded.
         if (confirmed.disk === found.disk) reports.set(processOf(found), { ...found, peerUrl: url });
         return `it advertises ${found.peerUrl}, where another member responds`;
       }

@@ -150,7 +150,7 @@ export class BackupSupervisor {
 
   async #status(waitMs: number): Promise<MemberResponse> {
     const { member } = this.#parts;
-    // Without a leader the read would wait, and be logged as slow, every second.
+    // The read is skipped without a leader. Otherwise it would wait, and be logged as slow, every second.
     const read = () => new Promise((resolve) => member.linearizableRead((error) => resolve(error === undefined)));
     const isCurrent = member.raftStatus.leader !== 0n && await within(systemClock, waitMs, read()) === true;
     const { leader, term, appliedIndex } = member.raftStatus;

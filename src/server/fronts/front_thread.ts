@@ -1,4 +1,7 @@
-/** The entry point of a front thread. An uncaught fault ends it, and the core thread then ends the process. */
+/**
+ * The entry point of a front thread, which serves client connections. An uncaught exception ends it, and the core
+ * (main) thread then ends the process.
+ */
 import process from "node:process";
 import { parentPort, workerData } from "node:worker_threads";
 import { serviceDescriptors } from "../../api/mod.ts";

@@ -17,7 +17,7 @@ import { frontMetrics } from "./metrics.ts";
 import { urlsAfterFirst } from "./ports.ts";
 import { FrontSupervisor } from "./supervisor.ts";
 
-/** While the member refuses clients, the core thread checks at this interval whether it serves them again. */
+/** While the member refuses clients, the core (main) thread checks at this interval whether it serves them again. */
 const SERVING_LOOK_MS = 10;
 /** How long after the deadline of a stop a thread may report that it has drained. */
 const DRAIN_GRACE_MS = 300;

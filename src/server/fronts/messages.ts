@@ -1,4 +1,7 @@
-/** The worker messages between the core thread and a front thread. Calls use the relay's rings instead. */
+/**
+ * The worker messages between the core (main) thread and a front thread, which serves client connections. RPCs travel
+ * through shared-memory ring buffers instead (`rpc/relay`).
+ */
 import { type Condition } from "../../base/conditions/condition.ts";
 import type { Tally } from "../../base/tally.ts";
 import type { ClientAddress, ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";

@@ -1,12 +1,12 @@
 /**
- * `--front-threads`: threads that own the client port. Each runs the same ClientServer as a member without them, around
- * the methods of `rpc/relay`. Calls reach the core thread through shared-memory rings. Rare events (start, stop, log
+ * `--front-threads`: threads that own the client port. Each such "front" runs the usual ClientServer, whose methods
+ * (`rpc/relay`) pass calls to the core (main) thread through shared-memory ring buffers. Rare events (start, stop, log
  * lines, statistics) are sent as worker messages.
  *
  * Invariants
  * 1. With `--front-threads 0`, no thread starts.
- * 2. A front that fails or exits takes the process with it: its connections would otherwise hold calls and budget for
- *    ever.
+ * 2. A front that fails or exits takes the process with it: its connections would otherwise keep their calls open and
+ *    their memory reserved forever.
  * 3. Fronts share their ports with each other, but do not join a port that another process listens on.
  * 4. A stalled front fails the member's health checks. A busy one, or a pause of the process, does not.
  * 5. Fronts end with their member, whose stop waits only a limited time for them. If one stays stalled, the

@@ -18,8 +18,8 @@ const JOIN_CONNECT_MS = 10_000;
 const JOIN_CALL_MS_MAX = 10_000;
 
 /**
- * A running cluster, as its clients see it. Calls reject with an EtcdError, and `members` with a CommandError at a
- * proxy.
+ * A running cluster, as its clients see it. Calls reject with an EtcdError. `members` rejects with a CommandError if
+ * the endpoint is a proxy.
  */
 export interface RunningCluster {
   /** The client URLs at which the cluster is called. */

@@ -100,7 +100,7 @@ export class ClusterCheck {
     if (this.#foreign !== undefined) {
       this.#tasks.stop();
       const error = mismatch(member.clusterId, this.#foreign);
-      // Stopping a serving member could cost a working cluster its quorum.
+      // Only log the mismatch if the member already serves and has peers. Stopping it could cost them their quorum.
       if (this.#hasStarted && member.members.length > 1) log.error("--join names another cluster", { error });
       else onFailure(error);
     } else if (!this.#hasStarted) {

@@ -44,8 +44,9 @@ export function checkAccess(keyspace: Keyspace, request: EntryRequest, requester
 }
 
 /**
- * Returns whether an operation passes the first step of its permission check. An OIDC caller may map to several users,
- * and this partial check is enough to choose the one on whose behalf the entry is proposed.
+ * Returns whether an operation passes its permission check. A large transaction or lease is checked only as far as one
+ * step (time slice) goes. An OIDC caller may map to several users, and this partial check is enough to choose the one
+ * on whose behalf the entry is proposed.
  */
 export function mayPropose(keyspace: Keyspace, operation: number, body: Uint8Array, requester: Requester): boolean {
   if (operation === RaftOperation.AUTH_ROLE_GET) {

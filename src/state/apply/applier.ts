@@ -47,7 +47,7 @@ export const TXN_TURN_SIZE_MAX = 16 * 1024;
 export interface ApplyContext {
   /** Index of the entry in the log. */
   readonly index: number;
-  /** Monotonic milliseconds: only expiries depend on it, and they are not replicated. */
+  /** The monotonic time in milliseconds. Only expiry times depend on it, and they are not replicated. */
   readonly nowMs: number;
   /** A caller on this member waits for the response. */
   readonly isWaitedFor: boolean;

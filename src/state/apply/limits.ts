@@ -6,6 +6,7 @@
  */
 export const TXN_STEP_OPERATIONS = 512;
 /**
- * Up to this many bytes of records are copied into a response at once; more stay in the store until they can be sent.
+ * A result of up to this many bytes is copied into its response at once. A larger one stays in the MVCC store until it
+ * can be sent.
  */
 export const RESPONSE_COPY_SIZE_MAX = 64 * 1024;

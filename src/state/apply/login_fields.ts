@@ -30,8 +30,9 @@ export interface LoginFields {
    */
   user?: string;
   secretDigest?: string;
-  /** The entry is a logout. These are the key of the token's row in the token table, and the index of its login. */
+  /** Set if the entry is a logout: the key under which the token table stores the token. */
   endedToken?: string;
+  /** Set if the entry is a logout: the log index of the token's login. */
   loginIndex?: number;
 }
 

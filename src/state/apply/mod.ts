@@ -8,7 +8,8 @@
  * 1. Whether an operation succeeds depends on the state and the operation alone.
  * 2. An operation that fails changes nothing: everything that can fail is checked before the first write. The exception
  *    is "no_space" from the quota: the operation is executed, since members with more space execute it.
- * 3. Long operations run in steps; between two steps of one operation no other operation and no read of the head runs.
+ * 3. Long operations run in steps; between two steps of one operation no other operation and no read of the current
+ *    revision runs.
  * 4. A response is built only when a caller here waits for it, and building it never changes the state.
  *
  * 5. Every entry has an outcome, and a malformed or invalid request changes nothing. So neither a client nor another

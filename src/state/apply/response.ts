@@ -19,7 +19,8 @@ import type { PartSource } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
 import { type BodyPart, StepBudget } from "./outcome.ts";
 
-// A new field must be written, and also counted in the sizes at the end of this file.
+// Compilation fails here if a response gets a new field. That field must be encoded, and also counted in the sizes at
+// the end of this file.
 true satisfies Handles<typeof RangeResponseField, "header" | "kvs" | "more" | "count">;
 true satisfies Handles<typeof PutResponseField, "header" | "prevKv">;
 true satisfies Handles<typeof DeleteRangeResponseField, "header" | "deleted" | "prevKvs">;
@@ -31,8 +32,9 @@ export interface FoundRange extends PartSource {
   /** The store's revision at the time, for the response header. */
   readonly headerRevision: number;
   readonly rowCount: number;
-  /** Whether a limit has cut the result, and how many keys there are without it. */
+  /** Whether a limit has cut the result. */
   readonly more: boolean;
+  /** The number of keys in the range, regardless of the limit. */
   readonly count: number;
   /** A copy of the key at a position of the result. */
   key(position: number): Uint8Array;
@@ -79,7 +81,7 @@ export function rangeResult(job: RangeJob, revision: number): OperationResult {
   return { kind: "range", revision, job, size: headerSize(revision) + rangeBodySize(job) };
 }
 
-/** `prevKv` has found one record, or none. */
+/** `prevKv` is the finished read of the key's previous record, which has found one record or none. */
 export function putResult(revision: number, prevKv: RangeJob | undefined): OperationResult {
   return { kind: "put", revision, prevKv, size: headerSize(revision) + (prevKv?.size ?? 0) };
 }

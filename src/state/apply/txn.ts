@@ -1,6 +1,7 @@
 /**
- * Transactions with etcd's rules: the branches of the whole tree are chosen on the state before it, then the chosen
- * operations are checked, and only when all of them can succeed is anything written.
+ * Executes transactions by etcd's rules. First all comparisons, including those of nested transactions, are evaluated
+ * on the state before the transaction. Then the chosen operations are checked, and only if all can succeed is anything
+ * written.
  */
 import { assert } from "../../base/assert.ts";
 import { compareBytes, EMPTY_BYTES } from "../../base/bytes.ts";
@@ -49,7 +50,7 @@ true satisfies Handles<Record<RequestOp["kind"], unknown>, "range" | "put" | "de
 
 /** The state that a transaction reads: the store at one revision, or the write transaction with its own writes. */
 interface View {
-  /** The revision that comparisons look at; 0: the head, which nothing else changes meanwhile. */
+  /** The revision that comparisons read. 0 means the current state, which nothing else changes meanwhile. */
   readonly revision: number;
   openRange(query: RangeQuery): RangeJob | RevisionError;
 }
@@ -60,7 +61,7 @@ interface View {
  * steps. `reservation` owns its resources, so they are released even if the steps are abandoned.
  */
 export function* readTxn(keyspace: Keyspace, request: TxnRequest, reservation: Reservation): Steps<Outcome> {
-  // A snapshot from the leader may replace the keyspace's store and lessor between two steps.
+  // Keep using this store and lessor, even if a snapshot from the leader replaces the keyspace's between two steps.
   const { store, lessor } = keyspace;
   const { revision } = store;
   const pin = store.pin(revision);
@@ -428,7 +429,7 @@ function* execute(execution: Execution, request: TxnRequest): Steps<TxnResult | 
           const error = yield* withValue(keyspace.store, write.getRow(put.key, 0), () => putIn(keyspace, write, put));
           if (error instanceof Error) throw error;
         } else putIn(keyspace, write, put);
-        // With `ignoreValue` the old value is copied, and it may be far larger than the request.
+        // Yield after a put with `ignoreValue`: it copies the old value, which may be far larger than the request.
         if (put.ignoreValue) pace.spend(JOB_STEP_BUDGET);
         operations.push(putResult(write.revision, prevKv));
         break;

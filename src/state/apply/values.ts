@@ -1,6 +1,7 @@
 /**
- * The values on which an entry's effect depends: those that it compares, and those that a put keeps. They are the only
- * ones for which applying waits. Values for a response or an event are read afterwards (mvcc/values/deferred_copy).
+ * Loads from disk the values on which a log entry's effect depends: those that it compares, and those that a put with
+ * `ignoreValue` keeps. Applying waits only for these. Values for a response or an event are read afterwards
+ * (mvcc/values/deferred_copy).
  */
 import type { Steps } from "../../base/steps.ts";
 import { WireError } from "../../base/varint.ts";
@@ -31,8 +32,8 @@ export function* withValue<T>(store: Store, row: number, use: () => T): Steps<T 
 }
 
 /**
- * The rows whose values a normal entry would wait for if it were applied now, in any of its branches. It is only a
- * hint: earlier entries may replace the rows, and a very long transaction is not looked at.
+ * Returns the MVCC records (rows) whose values a normal log entry would need if it were applied now, in any of its
+ * branches. It is only a hint: earlier entries may replace the rows, and a very long transaction is not looked at.
  */
 export function expectedRows(store: Store, data: Uint8Array): number[] {
   const { operation, body } = readEntry(data);

@@ -17,7 +17,7 @@ export type AccessChange = "gain" | "loss";
 export type AccessChanges = ReadonlyMap<string, AccessChange> | "all";
 
 export class RightsIndex {
-  /** The names of the users that have a role. */
+  /** For each role, the names of the users that have it. */
   readonly #holders = new Map<string, Set<string>>();
   readonly #byUser = new Map<string, Rights>();
   readonly #byRole = new WeakMap<Role, UserRanges>();

@@ -37,7 +37,7 @@ export interface Requester {
   readonly username: string;
   /** The auth revision at which the proposer looked at the user's permissions. */
   readonly authRevision: number;
-  /** A guest has no user, and may read what this role may read. No entry of the WAL carries it. */
+  /** Set for an unauthenticated guest, who may read what this role may read. No WAL entry carries this field. */
   readonly guestRole?: string;
   /** If true, permissions are checked even while authentication is disabled. No WAL entry carries this field. */
   readonly isConfined?: boolean;
@@ -59,8 +59,9 @@ export class AuthStore {
   readonly #roles = new Map<string, Stored<Role>>();
   #rights = new RightsIndex();
   readonly #requesters = new Map<string, Requester>();
-  /** The auth revision that last revoked each user's simple tokens, and the last that may have revoked all tokens. */
+  /** The auth revision that last revoked each user's simple tokens. */
   readonly #revokedRevisions = new Map<string, number>();
+  /** The last auth revision that may have revoked the simple tokens of all users. */
   #allRevokedRevision = 0;
   /** The auth revision at which each user's password last changed, as far as this process knows. */
   readonly #passwordRevisions = new Map<string, number>();
@@ -127,7 +128,7 @@ export class AuthStore {
     const hash = options?.noPassword === true ? NO_PASSWORD : passwordHash(password);
     if (typeof hash === "string") return hash;
     this.#putUser({ name, password: hash, roles: [], options: { noPassword: options?.noPassword ?? false } });
-    // The name may be that of a deleted user, who had another password.
+    // Count this as a loss of access, because a deleted user may have had the same name and another password.
     this.#changed([name], "loss");
     this.#passwordRevisions.set(name, this.#revision);
     this.#revokedRevisions.set(name, this.#revision);
@@ -188,7 +189,7 @@ export class AuthStore {
   /**
    * Whether the user's simple tokens that were valid at `sinceRevision` still are. Setting a password revokes them, and
    * so do deleting the user and disabling authentication. False if that revision precedes `restore`, since the database
-   * does not say.
+   * does not record revocations.
    */
   keepsTokens(name: string, sinceRevision: number): boolean {
     const revokedRevision = Math.max(this.#allRevokedRevision, this.#revokedRevisions.get(name) ?? 0);
@@ -371,7 +372,7 @@ export class AuthStore {
     this.#requesters.clear();
     this.#logoutIndex = 0;
     for (const [key, value] of auth) this.#restoreState(latin1(key), value);
-    // A restored cluster begins a new log, in which the index means nothing.
+    // Discard a logout index from before a cluster restore, which begins a new Raft log.
     if (this.#logoutIndex > appliedIndex) this.#logoutIndex = 0;
     this.#skippedLogoutIndex = this.#logoutIndex;
     this.#revokedRevisions.clear();

@@ -85,7 +85,7 @@ export class ProxyList {
     try {
       await this.#client.put(`${prefix}/${address}`, registrationText({ name: hostName, address }), { lease, signal });
     } catch (error) {
-      // The lease would renew itself until it is revoked, and the next attempt grants a new one.
+      // Revoke the lease, which would otherwise renew itself forever. The next attempt grants a new one.
       await lease.revoke().catch(() => {});
       throw error;
     }

@@ -52,7 +52,10 @@ export interface FeedListener<Feed> {
   progressed(message: WatchMessage): void;
   /** Whether to repeat the progress request. */
   needsProgress(): boolean;
-  /** Whether another stream will end the calls that require a leader, if the member stays without one. */
+  /**
+   * If true, this stream retries after a "no leader" error even if its clients require a leader. Another stream then
+   * ends their calls if the member stays without one.
+   */
   leavesNoLeaderToOther?(): boolean;
 }
 
@@ -99,7 +102,7 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   /** Removes a feed, and closes the call if it was the last one. */
   remove(feed: Feed): void {
     if (!this.#feeds.delete(feed.id)) return;
-    // A member keeps a compacted watcher until it is cancelled, and ignores progress requests meanwhile.
+    // Cancel even a feed that a compaction has ended. The member keeps it until then, and ignores progress requests.
     if (this.#call !== undefined) this.#send({ cancel_request: { watch_id: BigInt(feed.id) } });
     if (this.#feeds.size > 0) return;
     this.#call?.cancel();

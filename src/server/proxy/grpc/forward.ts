@@ -40,7 +40,10 @@ export interface ForwardOptions {
   onOutcome?(response: Uint8Array | undefined): void;
 }
 
-/** Forwards one unary call. `request` is kept until the call ends, and the transport counts it in the budget. */
+/**
+ * Forwards one unary call. `request` is kept until the call ends, and the transport charges it to the client's memory
+ * budget.
+ */
 export function forwardCall(
   upstream: Upstream,
   call: UnaryCall,
@@ -85,7 +88,9 @@ export function forwardCall(
   held.keep(forwarded);
 }
 
-/** Responds from the proxy's memory. Returns false if the client's budget has no space; forward the call then. */
+/**
+ * Responds from the proxy's memory. Returns false if the client's memory budget has no space; forward the call then.
+ */
 export function tryReply(call: UnaryCall, response: Uint8Array): boolean {
   const held = new Reservation(call.budget, Use.RESULT);
   if (!held.tryHold(response.length)) return false;

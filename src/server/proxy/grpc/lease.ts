@@ -1,8 +1,8 @@
 /**
- * Keep-alives through the proxy. One renewal of a lease is under way at a time, and those that arrive meanwhile share
- * the next. They cannot share the one under way: a client counts the TTL from when it sent its keep-alive. So a stream
- * that repeats its renewal, as Go's client does every 500 ms, causes one further renewal, and repeated keep-alives do
- * not make a backlog grow.
+ * Keep-alives through the proxy. One renewal of a lease is under way at a time, and keep-alives that arrive meanwhile
+ * share the next renewal. They cannot share the one under way: a client counts the TTL from when it sent its
+ * keep-alive. So a stream that repeats its keep-alive, as Go's client does every 500 ms, causes one further renewal,
+ * and repeated keep-alives do not make a backlog grow.
  */
 
 import { decodeStreamed } from "../../../api/mod.ts";

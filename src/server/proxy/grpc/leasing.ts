@@ -148,7 +148,7 @@ export class Leasing {
   /** Executes a write once no other proxy owns its keys. `write` is the decoded `request`. */
   write(call: UnaryCall, request: Uint8Array, write: Write, options: ForwardOptions): void | Promise<void> {
     const written = writtenBy(write), isTxn = write.kind === "txn";
-    // The cluster refuses an empty key.
+    // A write with an empty key changes nothing, because the cluster refuses it.
     const changesNothing = isTxn ? written.length === 0 : written[0].key.length === 0;
     if (changesNothing) return forwardCall(this.#options.upstream, call, request, options);
     const [rpc, requestField, responseField] = OPERATIONS[write.kind];
@@ -283,7 +283,7 @@ export class Leasing {
         if (owned !== undefined) this.#forget(id, owned);
         await gone.wait();
       } catch (error) {
-        // It is unknown whether the value has changed.
+        // The failed write may have changed the value, so give up the ownership and the cached value.
         const wasOurs = owned !== undefined && this.#forget(id, owned);
         if (wasOurs) await this.#release(key, owned.revision);
         // KEY_NOT_FOUND may concern a leasing key that was just deleted, or the client's own request. In the latter

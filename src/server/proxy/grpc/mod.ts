@@ -9,8 +9,9 @@
  * 1. No client sees data that it may not read: results are shared only among calls that carry the same token, and
  *    nothing is served from memory for more than seconds after the cluster last allowed it.
  * 2. A watch delivers every event once and in order, as a member does, whatever becomes of members and connections.
- * 3. What is held for a client counts in the budget of its connection: requests, responses, watchers, keep-alives.
- *    Responses and events wait for space in it, and never pause a stream that other clients share.
+ * 3. All that the proxy keeps for a client counts in the memory budget of its connection: requests, responses,
+ *    watchers, keep-alives. Responses and events wait for space in it, and never pause a stream that other clients
+ *    share.
  * 4. With a namespace no key outside of it can be named, read or watched, by any service. Leases are not namespaced:
  *    revoking one deletes all its keys.
  * 5. Every new watcher on the shared stream starts at the member's current revision, so no client's start

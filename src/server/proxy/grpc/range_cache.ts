@@ -56,8 +56,8 @@ export class RangeCache {
 
   /**
    * Keeps a response that was requested at `askedMs` and given at `responseRevision`. Its bytes, and those of the
-   * request, are copied. A linearizable response only replaces an entry: most are never asked for again as serializable
-   * within the TTL.
+   * request, are copied. The response to a linearizable read only refreshes an existing entry, because most such reads
+   * are not repeated as serializable ones within the TTL.
    */
   add(request: RangeRequest, asker: string, response: Uint8Array, responseRevision: number, askedMs: number): void {
     const { revision } = request;

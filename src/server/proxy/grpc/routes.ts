@@ -139,7 +139,8 @@ export const ROUTES: ReadonlyMap<DescMethod, Route> = new Map([
     update: NOT_SERVED,
     updateChild: NOT_SERVED,
     delete: NOT_SERVED,
-    // A rollback calls these two before it writes. Usage would name tenants outside the proxy's namespace.
+    // A rollback calls these two before it writes. A proxy with a namespace does not serve `usage`, which would name
+    // tenants outside that namespace.
     checkPlan: TRANSLATE,
     usage: { action: "forward", inNamespace: "not served" },
   }),

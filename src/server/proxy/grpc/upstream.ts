@@ -61,7 +61,10 @@ export interface UpstreamOptions {
 export class Upstream {
   readonly #options: UpstreamOptions;
   #members: readonly UpstreamMember[] = [];
-  /** The members that are probed. Those that `replace` has removed stay here while they have calls that could move. */
+  /**
+   * The members that are probed. Those that `replace` has removed stay here while they have calls that could be retried
+   * at another member.
+   */
   readonly #probed = new Set<UpstreamMember>();
   readonly #timer: Timer;
   /** Index of the member that was asked last. */

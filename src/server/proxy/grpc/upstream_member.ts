@@ -36,8 +36,8 @@ const MISSED_ROUNDS_MAX = 1;
 const EARLY_PROGRESS_VERSIONS = /^3\.(?:[0-4]\.|5\.[0-7]\b)/;
 
 /**
- * Calls go to the members with the lowest value. So without a quorum, those that respond still serve serializable
- * reads.
+ * A member's health. Calls go to the members with the lowest value. So even if the cluster has no quorum, serializable
+ * reads reach the members that still respond.
  */
 export const Health = {
   SERVING: 0,
@@ -219,8 +219,8 @@ export class UpstreamMember {
 
   /**
    * Retries the lease renewals in flight, because another member has failed that may have been the leader. An etcd
-   * follower waits 7 s for the leader to which it has forwarded a renewal, also after the election. Repeating renewals
-   * by their age instead would add to the load of a proxy that is behind.
+   * follower waits 7 s for the leader to which it has forwarded a renewal, also after the election. Retrying every
+   * renewal after a timeout instead would add to the load of an overloaded proxy.
    */
   repeatRenewals(): void {
     for (const [listener, { path, call }] of this.#movable) {

@@ -1,4 +1,7 @@
-/** etcd's Watch service through the proxy: one session for each client's stream, whose watchers belong to a group. */
+/**
+ * etcd's Watch service through the proxy. Each client stream has one session. Sessions with the same forwarded headers
+ * share their upstream watchers through a `WatchGroup`.
+ */
 
 import { decodeStreamed } from "../../../api/mod.ts";
 import { Reservation, Use } from "../../../transport/admission/mod.ts";
@@ -192,7 +195,8 @@ class WatchSession implements ProgressListener {
       if (!this.#hasWatchers) this.#group.forget(this);
     }
     if (!message.isCreated) return this.send(new SharedResponse(message.body), watcher.idField);
-    // The proxy has recreated the watcher with the original call's token. Only the client can get a new token.
+    // The proxy has recreated the watcher with the original call's token. If that is refused, end the stream, because
+    // only the client can get a new token.
     if (isTokenError(cancellationOf(message.cancelReason))) return this.fail(REAUTHENTICATE);
     this.respond({ watch_id: watcher.id, canceled: true, cancel_reason: message.cancelReason });
   }
@@ -218,9 +222,9 @@ class WatchSession implements ProgressListener {
   }
 
   /**
-   * Sends events, or returns false if the budget has no space for them. The upstream stream is shared and cannot be
-   * paused, so the watcher rereads them from the history once there is space. That is impossible for the later
-   * fragments of a response (`isRest`), which may begin within a revision.
+   * Sends events, or returns false if the client's memory budget has no space for them. The upstream stream is shared
+   * and cannot be paused, so the watcher rereads them from the history once there is space. That is impossible for the
+   * later fragments of a response (`isRest`), which may begin within a revision.
    */
   sendEvents(watcher: ClientWatcher, response: SharedResponse, isRest: boolean): boolean {
     const { budget } = this.call, { body } = response, { room: granted, idField } = watcher;
@@ -332,7 +336,7 @@ class ClientWatcher implements ProxyWatcher {
   deliver(message: WatchMessage, response: SharedResponse, isRest: boolean): boolean {
     const { firstRevision, lastRevision } = message;
     if (lastRevision === 0) {
-      // A client resumes after the revision of a notification, so that must not lie before the watcher's start.
+      // Drop a progress notification from before the watcher's start revision, or the client would resume too early.
       const isWanted = this.#wantsProgress && message.revision + 1 >= this.next;
       if (isWanted && !this.#session.isBlocked) this.#session.send(response, this.idField);
     } else if (this.#session.isBlocked && !isRest) {

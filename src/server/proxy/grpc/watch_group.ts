@@ -1,6 +1,6 @@
 /**
  * All watchers whose calls carry the same headers share one stream to the cluster, and on it equal watchers share one
- * watcher of the cluster, a feed. Each watcher begins with a feed of its own, so that the cluster itself validates and
+ * upstream watcher, called a feed. Each watcher begins with a feed of its own, so that the cluster itself validates and
  * confirms it.
  *
  * A member ignores the progress requests of a stream while one of its watchers is unsynced, compacted or not yet
@@ -12,8 +12,8 @@
  *   example because the token has expired since. The watcher then stays on its catch-up feed, and that stream's
  *   progress responses serve it.
  *
- * Members limit watchers, so only a few have two feeds at a time. For the same reason, shared feeds resume in place
- * after a lost connection.
+ * Members limit the number of watchers, so only a few watchers have both a catch-up feed and a shared feed at a time.
+ * For the same reason, after a lost connection a shared feed resumes at its own next revision, without a catch-up feed.
  */
 
 import { latin1 } from "../../../base/bytes.ts";
@@ -189,7 +189,7 @@ export class WatchGroup {
     this.#feedOf.delete(watcher);
   }
 
-  /** Detaches the feed's watchers and returns them, each with `next` advanced to the feed's position. */
+  /** Detaches the feed's watchers and returns them, each with `next` advanced to the feed's next revision. */
   #takeWatchers(feed: Feed): ProxyWatcher[] {
     const watchers = [...feed.watchers];
     for (const watcher of watchers) {
@@ -314,7 +314,7 @@ export class WatchGroup {
 
   /** A shared feed is confirmed, perhaps again after a lost connection. */
   #created(feed: Feed, message: WatchMessage): void {
-    // A feed that is resumed continues at its position.
+    // A resumed feed continues at its next revision. A new one starts after the member's current revision.
     const start = feed.next || message.revision + 1;
     for (const watcher of feed.watchers) watcher.next = watcher.next === 0 ? start : Math.max(watcher.next, feed.next);
     feed.next = start;

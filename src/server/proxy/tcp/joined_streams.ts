@@ -4,7 +4,7 @@ import type { ByteStream, ByteStreamListener } from "../../../io/net.ts";
 /** How long one side may take to read its remaining data after the other side has closed. */
 const GATEWAY_LINGER_MS = 10_000;
 
-/** Passes on what either stream sends, its end included, and drops both once one is gone. */
+/** Pipes data and end-of-stream in both directions, and closes each stream once the other has closed. */
 export function joinStreams(client: ByteStream, server: ByteStream, clock: Clock): void {
   const near = new Side(client, clock);
   const far = new Side(server, clock);

@@ -7,8 +7,8 @@
  * Invariants
  * 1. Every connection goes to an endpoint that responded when it was opened; one that did not is left alone for a
  *    while.
- * 2. What one side has sent reaches the other before its end does. Neither side can make the gateway hold more than one
- *    read from a socket.
+ * 2. All data from one side reaches the other before the end-of-stream does. Neither side can make the gateway hold
+ *    more than one read from a socket.
  *
  * Read in this order: balancer, joined_streams, gateway.
  *
