@@ -54,7 +54,7 @@ const OTHERS = "others";
 /** Counts calls by client API version. A client can send any string, so the number of distinct versions is limited. */
 export class VersionCounts {
   readonly #counts = new Map<string, VersionCount>();
-  /** Most calls are of the same version as the one before. */
+  /** The counter that was used last. It saves a lookup, since most calls have the same version as the one before. */
   #last: VersionCount = { version: "", count: 0 };
 
   add(version: string = UNKNOWN): void {

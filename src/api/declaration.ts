@@ -5,7 +5,7 @@ import type { RpcError } from "../transport/rpc/call/mod.ts";
 export type Access =
   /** No permission is required, and the caller's credentials are not checked. */
   | "open"
-  /** The permission depends on the request. The handler passes the caller to the facade, which decides. */
+  /** The permission depends on the request. The handler passes the caller to `StateFacade`, which checks it. */
   | "request"
   /** Any authenticated user. */
   | "user"
@@ -58,7 +58,8 @@ export interface Declaration<Request, Response> {
    */
   readonly isExemptFromLimits?: true;
   /**
-   * A call may wait for other clients without a time limit. Its handler must count the memory of the request itself.
+   * A call may wait for other clients without a time limit. The transport therefore releases the request's bytes from
+   * the memory budget, and the handler must reserve them itself.
    */
   readonly mayBlock?: true;
   /**
@@ -70,7 +71,10 @@ export interface Declaration<Request, Response> {
   readonly onLearner?: true | ((request: Request) => boolean);
   /** A member in quarantine serves the method, which must not disclose that member's data. */
   readonly inQuarantine?: true;
-  /** The method diagnoses or remedies a lack of space, so a member that has fallen behind for that reason serves it. */
+  /**
+   * A member that has fallen behind the leader for lack of space still serves the method, because the method helps to
+   * diagnose or fix that shortage.
+   */
   readonly whileBehind?: true;
   /**
    * Translates the error with which an interceptor refuses a call, for a stream whose status codes differ from etcd's.

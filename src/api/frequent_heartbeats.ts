@@ -11,7 +11,10 @@ import { Scheduler } from "../transport/admission/mod.ts";
 import { type Method, pathOf, type StreamCall } from "../transport/rpc/call/mod.ts";
 import type { ResponseStream } from "./implementation.ts";
 
-/** Frozen: released clients suspect a member half a second after a heartbeat was due. */
+/**
+ * The interval between heartbeats. It must not change, because released clients suspect that a member has failed once a
+ * heartbeat is half a second late.
+ */
 const INTERVAL_MS = 2000;
 /** A read that has failed, as in an election, is repeated at the next tick. */
 const TICK_MS = 100;

@@ -33,8 +33,9 @@ interface ImplementedMethod {
 }
 
 /**
- * Implements a generated service. `setUp` runs once for each member or proxy that serves it, and returns the parts that
- * handlers find in their context. The declarations need no member, so the console and the reference can read them too.
+ * Implements a generated service. `setUp` runs once for each member or proxy that serves it, and returns the
+ * dependencies that are added to each handler's context. The declarations need no member, so the console and the
+ * generator of the reference documentation can read them too.
  */
 export function implement<Descriptor extends DescService, Host, Parts extends object, Table>(
   descriptor: Descriptor,
@@ -142,8 +143,8 @@ function readerOf<Request>(
   decoder: (bytes: Uint8Array) => Request,
 ): (bytes: Uint8Array) => Request {
   const read = (bytes: Uint8Array): Request => {
-    // Only the first step of the check runs here, since it covers as much of the request as `decoder` decodes. A long
-    // transaction gets the full check later, before the rest of it is decoded.
+    // Run only the first step of the check for surplus (unknown or duplicate) fields. That step covers as much of the
+    // request as `decoder` decodes. A long transaction gets the full check later, before the rest of it is decoded.
     if (bytes.length > UNCHECKED_SIZE_MAX) checkSurplusFields(rpc.input, bytes, decoding).next();
     return decoder(bytes);
   };

@@ -7,7 +7,9 @@ import type { Call, RpcError, StreamCall, UnaryCall } from "../transport/rpc/cal
 import type { Declaration } from "./declaration.ts";
 import type { PendingResponse } from "./pending_response.ts";
 
-/** The second argument of a handler. It also has the parts that the service's set-up function has returned. */
+/**
+ * The second argument of a handler. It is extended with the fields that the service's `setUp` function has returned.
+ */
 export interface CallContext<OwnCall extends Call = Call> {
   readonly call: OwnCall;
   readonly caller: Caller;
@@ -16,8 +18,8 @@ export interface CallContext<OwnCall extends Call = Call> {
 }
 
 /**
- * The part of a call that a streaming handler may use. It calls `sendHeaders` if its first response may take long. The
- * other members are needed for heartbeats.
+ * The part of a call that a streaming handler may use. The handler calls `sendHeaders` if its first response may take
+ * long. `send`, `queuedSize` and `deferIfCrowded` are needed for heartbeats.
  */
 export type ResponseStream = Call & Pick<StreamCall, "sendHeaders" | "send" | "queuedSize" | "deferIfCrowded">;
 

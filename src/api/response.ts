@@ -91,7 +91,7 @@ function isShortOfSpace({ budget }: Call): boolean {
   return budget.isTight === true || budget.isCrowded === true;
 }
 
-/** Whether records are copied into their response at once, and not while the client reads. */
+/** Whether a range's records are copied into the response at once, instead of gradually as the client reads. */
 export function isCopied(call: Call, found: FoundRange): boolean {
   return found.size <= RESPONSE_COPY_SIZE_MAX && found.isInMemory && !isShortOfSpace(call);
 }

@@ -34,7 +34,7 @@ export type ServiceMethod = DeclaredMethod & CallHandler;
 /** The call type for a wrapper that only passes a unary or streaming call on to the wrapped handler. */
 export type EitherCall = UnaryCall & StreamCall;
 
-/** The method with every call made by `caller`. */
+/** Returns a `Method` that runs every call of `method` as `caller`. */
 export function calledBy(caller: Caller, method: ServiceMethod): Method {
   const handle = (call: EitherCall, request: Uint8Array = EMPTY_BYTES) => method.handle(call, request, caller);
   return { kind: method.kind, path: method.path, handle };

@@ -34,7 +34,8 @@ export function* checkSurplusFields(
       const isList = field?.fieldKind === "list";
       // A group or a packed list of enums holds many fields under one tag, so each of its bytes counts as a field.
       if ((tag & 7) === WIRE_START_GROUP || isList && field.enum) surplusCount += reader.position - start;
-      // The library ignores wire types, so after a wrong one it may take any of the remaining bytes for a field.
+      // The protobuf library ignores wire types. After a wrong one it may decode any of the remaining bytes as a field,
+      // so all of them are counted.
       else if (field && (tag & 7) !== wireTypeOf(field) && !(isList && (tag & 7) === WIRE_BYTES)) {
         surplusCount += bytes.length - start;
       } else if (!(isList && message) || decoding === "at once") surplusCount += index < 0 ? 1 : seen >> index & 1;

@@ -1,4 +1,9 @@
-/** The root of an archive: its timelines, and the check that it is opened with the key that it was written with. */
+/**
+ * The root of an archive: its timelines, and the check that it is opened with the key that it was written with.
+ *
+ * A timeline is the backup of one Raft log: bases (database copies) and the WAL entries after them. A pointer is a
+ * small object with a predictable name, through which another object is found without a listing (pointers.ts).
+ */
 
 import { BackupError, DamagedObjectError, NoBackupError, unlessDamaged } from "./error.ts";
 import { encodeJson, FORMAT, type Manifest, readJson } from "./format.ts";
@@ -20,7 +25,7 @@ export class Archive {
   readonly parts: ArchiveParts;
   /** The folder of the last timeline that was found to have a complete base. */
   #complete = "";
-  /** The folders that pointers name, unless they are known to have been removed. */
+  /** The timeline folders found through pointers, except those that are known to have been removed. */
   readonly #pointed = new Set<string>();
   /** The number of the last pointer to a timeline that was read. */
   #pointerCount: number | undefined;

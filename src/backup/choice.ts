@@ -1,4 +1,9 @@
-/** Finds the recording that contains a restore target. If none or several do, the error lists what is available. */
+/**
+ * Finds the recording that contains a restore target. If none or several do, the error lists what is available.
+ *
+ * A recording is the restorable content of a timeline, which is the backup of one Raft log. A span is a period of a
+ * recording in which every moment can be restored.
+ */
 
 import { timeText } from "../base/text/time_text.ts";
 import { type ArchivedTimeline, chooseTimeline } from "../cluster/autopilot/mod.ts";
@@ -8,7 +13,7 @@ import { exactTimeText, type Target } from "./target.ts";
 
 /** Clocks of archivers may differ by this much before two timelines count as live at the same time. */
 const OVERLAP_MS = 3000;
-/** A timeline that was written to this recently before the newest one's end may still be live. */
+/** An older timeline may still be live if it ends less than this long before the end of the newest timeline. */
 const LIVE_MS = 120_000;
 
 export interface Choice {
@@ -95,7 +100,7 @@ function byTime(recordings: readonly Recording[], ms: number): Choice {
   const all = recordings.flatMap((recording) => recording.spans.map((span) => ({ recording, span })))
     .filter(({ span }) => span.isTimed);
   const covering = all.filter(({ span }) => span.from[2] <= ms && ms <= span.to[2]);
-  // During a rolling upgrade both formats record the same log.
+  // During a rolling upgrade the same log is archived in formats 1 and 2. Prefer format 2.
   const preferred = covering.filter(({ recording }) => !recording.timeline.isFormat1);
   const found = preferred.length > 0 ? preferred : covering;
   if (found.length === 1) return found[0];
@@ -144,7 +149,8 @@ function byRevision(recordings: readonly Recording[], revision: number): Recordi
   const found = containing.filter((recording, i) => !isContinuedBy(recording, containing[i + 1], revision));
   if (found.length > 1) throw selectOne(`several timelines contain revision ${revision}`, found);
   if (found.length === 1) return found[0];
-  // The revision of a recording's end is a lower bound, so the replay decides, and explains a refusal.
+  // A recording's end revision is only a lower bound, so the nearest recording may still contain the revision. The
+  // replay finds that out, and explains the failure if it does not.
   const nearest = begun.toSorted((a, b) => a.end!.revision - b.end!.revision).at(-1);
   return nearest ?? readable.toSorted((a, b) => a.bases[0].revision - b.bases[0].revision)[0];
 }

@@ -1,4 +1,4 @@
-/** Uploads a database to an archive, and downloads one, through a local file. */
+/** Uploads a database to an archive, and downloads one, through a local file. An archived database is called a base. */
 
 import { type Disk, DiskError, type File } from "../io/disk.ts";
 import type { Logger } from "../io/log.ts";
@@ -68,7 +68,7 @@ export async function storePieces(
   return pieces;
 }
 
-/** Shows how far the reads or writes of the watched files are. */
+/** Reports the progress of reading or writing the files that were wrapped with `watch`. */
 export interface LoadProgress {
   watch(file: File): File;
   reading<T>(what: string, total: number, work: () => Promise<T>): Promise<T>;
@@ -89,7 +89,7 @@ export interface LoadParts {
    * directory.
    */
   readonly temporaryPath: string;
-  /** See SpillPlace. */
+  /** The bytes of values in memory at which they are moved to a temporary file. See `SpillPlace.size`. */
   readonly spillSize?: number;
   readonly progress?: LoadProgress;
 }

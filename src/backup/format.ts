@@ -24,7 +24,9 @@ import { chunkName, heartbeatName, indexText, parseChunkName } from "./names.ts"
 
 export const FORMAT = 2;
 
-/** A chunk ends with the entry that reaches this many bytes, or this many entries, or this many notes. */
+/**
+ * Limits on a chunk's bytes, entries and notes (see NoteSchema). The entry that reaches a limit is the chunk's last.
+ */
 export const CHUNK_SIZE = 8 * 1024 * 1024;
 export const CHUNK_ENTRIES_MAX = 100_000;
 export const CHUNK_NOTES_MAX = 200;
@@ -53,7 +55,9 @@ const EVIDENCE = {
   ranges: v.optional(v.custom<readonly TermRange[]>(isRanges)),
   /** The peer URLs of all members when the object was written. */
   peerUrls: v.optional(v.pipe(v.array(v.string()), v.readonly())),
-  /** The IDs of all members; missing up to release 0.3.0. Only they identify the cluster of a snapshot file. */
+  /**
+   * The IDs of all members; missing up to release 0.3.0. A snapshot file can be matched to its cluster only by these.
+   */
   memberIds: v.optional(v.pipe(v.array(v.string()), v.readonly())),
 };
 

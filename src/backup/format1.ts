@@ -1,7 +1,8 @@
 /**
- * Format 1 identified a log by the cluster ID alone. If a cluster was restored under its old ID, its folder holds
- * bases, and sometimes chunks, of two incarnations. Such objects have no links, so terms, revisions and times are the
- * evidence.
+ * Archive format 1 identified a log by the cluster ID alone. If a cluster was restored under its old ID, its folder
+ * holds bases (database copies), and sometimes WAL chunks, from both before and after the restore. These objects lack
+ * the digests of link.ts. So they are told apart by their terms, and by the notes in which the archiver recorded an
+ * index with its revision and time.
  *
  * Format 1 also does not record when the archiver was down, so a restore to a time may be inexact, and warns with the
  * range of possible revisions.
@@ -21,7 +22,10 @@ const SAVE_SIZE_PER_MS = 5000;
 /** After this many consecutive notes disagree with the replayed revision, the log does not belong to the base. */
 const DISAGREEMENTS_MAX = 3;
 
-/** Splits a folder into the log with its matching bases, and one recording per other base, which is valid by itself. */
+/**
+ * Splits a folder into recordings that are restored separately. The first has the WAL chunks and the bases that match
+ * them. Each remaining base becomes a recording of its own, without chunks.
+ */
 export async function separateRecordings(whole: RecordingObjects): Promise<RecordingObjects[]> {
   const own: Manifest[] = [];
   const foreign: Manifest[] = [];
@@ -61,7 +65,8 @@ function contradictsHead(base: Manifest, head: ChunkHead): boolean {
     index < head.first ? head.previousTerm : head.lastTerm,
   ];
   if (term < lowest || term > highest) return true;
-  // An entry raises the revision by 0 or 1. One note can be skewed under load, so either neighbor may confirm the base.
+  // Each entry raises the revision by 0 or 1. A note can be inexact under load, so it is enough that the base's
+  // revision fits either the note before the base or the note after it.
   const fits = ([at, noted]: Note) => {
     const [rise, count] = at >= index ? [noted - revision, at - index] : [revision - noted, index - at];
     return rise >= -REVISION_SKEW && rise <= count + REVISION_SKEW;

@@ -17,7 +17,8 @@ const LOG_SIZE_MAX = 16 * 1024 * 1024;
 /** `bases` must be all of the timeline's, oldest first. Returns false if any archived entry cannot be read. */
 export async function isProvenKeyless(timeline: Timeline, bases: readonly Manifest[]): Promise<boolean> {
   if (bases.length === 0 || bases.some(({ revision }) => revision > FIRST_REVISION)) return false;
-  // A folder of format 1 may hold several incarnations, so its last base says nothing of the entries before it.
+  // A folder of archive format 1 may mix data from before and after a restore. Its last base (database copy) then
+  // proves nothing about earlier entries, so start from the first.
   const base = timeline.isFormat1 ? bases[0] : bases.at(-1)!;
   const { chunks, heartbeats } = await timeline.log(base.index);
   if (chunks.length > CHUNKS_MAX || chunks.reduce((sum, { size }) => sum + size, 0) > LOG_SIZE_MAX) return false;

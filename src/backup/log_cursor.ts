@@ -1,4 +1,7 @@
-/** Reads the committed entries of a member's WAL in order, and computes the link of any position on the way. */
+/**
+ * Reads the committed entries of a member's WAL in order. It can compute the link of any entry on the way: a digest
+ * that identifies the log up to that entry (link.ts).
+ */
 
 import type { Crypto } from "../io/crypto.ts";
 import type { Disk } from "../io/disk.ts";

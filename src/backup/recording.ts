@@ -1,4 +1,7 @@
-/** Finds the periods (spans) that each timeline can restore, from the names and heads of its objects. */
+/**
+ * Finds the periods (spans) that each timeline can restore, from the names and headers of its objects. A timeline is
+ * the backup of one Raft log: bases (database copies) and chunks of WAL entries.
+ */
 
 import type { TermRange } from "../cluster/membership/mod.ts";
 import type { Archive } from "./archive.ts";
@@ -57,7 +60,8 @@ export async function readRecordings(archive: Archive, cluster?: string): Promis
 /** Returns a timeline's recordings, or none if its first base was never completed. */
 export async function readTimeline(timeline: Timeline): Promise<Recording[]> {
   const damage = new Set<string>();
-  // A missing object may just have expired. If the log needs it, `lastIndex` shows that.
+  // Do not report a missing object as damage, since it may just have expired. If it leaves a gap in the log, the
+  // recording's `lastIndex` reveals that.
   const onDamage = (error: Error): void => void (error instanceof MissingObjectError || damage.add(error.message));
   const bases = await timeline.bases(onDamage);
   const { chunks, heartbeats, unlisted } = await timeline.log(0, bases.map(({ index }) => index));
@@ -106,7 +110,7 @@ async function describe(
     const beat = heartbeats.findLast(({ last }) => last === position.index);
     const heartbeat = beat && await unlessDamaged(timeline.readHeartbeat(beat), onDamage);
     const newest = inside.at(-1)!;
-    // Format 1 has no heartbeats, but an idle cluster's last base is newer than its last chunk.
+    // Format 1 has no heartbeats to record idle time. If its newest base is at the last entry, use that base's time.
     const to = heartbeat?.current ??
       (head === undefined || (timeline.isFormat1 && newest.index === head.last) ? newest.current : head.current);
     const revision = Math.max(newest.revision, head?.notes.at(-1)?.[1] ?? 0);
@@ -119,7 +123,7 @@ async function describe(
   return { spans, end };
 }
 
-/** Bases that are connected by the log. */
+/** A series of bases with no gap in the archived WAL between them. */
 interface Run {
   readonly bases: readonly Manifest[];
   readonly path: readonly ChunkName[];

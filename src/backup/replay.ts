@@ -1,8 +1,9 @@
 /**
- * Reconstructs a past state: loads a base, and applies the log after it with the same code that members run.
+ * Reconstructs a past state: loads a base (database copy), and applies the archived WAL after it with the same code
+ * that members run.
  *
- * The state of a revision is that after the entry that created it. The state of a time is that after the last entry
- * that was noted as applied by then: never a later one. A target that cannot be reached exactly is refused.
+ * A replay to a revision stops after the entry that created the revision. A replay to a time stops after the last entry
+ * that the archiver had seen applied by then, never later. A target that cannot be reached exactly is refused.
  */
 
 import { assert } from "../base/assert.ts";
@@ -44,7 +45,7 @@ export interface Replayed {
 /** Called after each chunk with the entry reached. */
 export type OnProgress = (index: number) => void;
 
-/** The state of a cluster at a moment. Rejects with BackupError if the recordings cannot vouch for it. */
+/** Reconstructs the cluster's state at `target`. Rejects with BackupError if the archive does not cover the target. */
 export async function stateAt(
   recordings: readonly Recording[],
   target: Target,
@@ -115,7 +116,7 @@ export async function advance(
     let note = 0;
     for (const entry of entries) {
       while (notes[note][0] < entry.index) note++;
-      // Times before the span are not compared, since they may come from another clock.
+      // Ignore times from before the goal's span (its restorable period), since they may come from another clock.
       const isTimed = goal.kind === "time" && entry.index > goal.span.from[0];
       if (isTimed && notes[note][2] > goal.ms) return result(true, notes[note]);
       assert(entry.index === state.index + 1, "a restore applies each entry once, in order");
@@ -147,7 +148,7 @@ function isBefore(base: Manifest, goal: Goal): boolean {
   if (goal.kind === "newest") return true;
   if (goal.kind === "revision") return base.revision <= goal.revision;
   if (goal.kind === "index") return base.index <= goal.index;
-  // The time of a base in another span may be from another clock.
+  // Compare times only for bases within the goal's span. The times of other bases may come from another clock.
   const { from, to, bases } = goal.span;
   return base.index <= from[0] || (base.ms <= goal.ms && base.index < to[0] && bases.includes(base));
 }

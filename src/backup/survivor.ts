@@ -25,7 +25,10 @@ export interface StoppedLog {
   readonly state: OfflineState;
   /** The consecutive entries that follow the state's last entry. */
   readonly entries: readonly Entry[];
-  /** The failover log of the state and the entries. It also says which entries are known to be committed. */
+  /**
+   * The failover log (the index range of each Raft term) of the state and the entries. It also says which entries are
+   * known to be committed.
+   */
   readonly log: FailoverLog;
 }
 
@@ -119,7 +122,8 @@ async function ownPosition(
 function requireSameEnd(recording: Recording, own: ChainPosition | undefined, state: OfflineState): void {
   const end = recording.end!;
   if (own !== undefined && comparePositions(own, end) === "different") throw contradiction(recording, end.index);
-  // Format 1 has no links, and may have noted the revision a moment late.
+  // Format 1 lacks the digests that identify a log, so compare revisions. Allow one extra revision, because the
+  // archiver may have read the revision a moment late.
   if (recording.timeline.isFormat1 && end.revision > state.revision + 1) throw contradiction(recording, end.index);
 }
 
@@ -138,7 +142,7 @@ async function isProvenAt(
   const verdict = comparePositions(own, archived);
   if (verdict === "different") throw contradiction(recording, own.index);
   if (verdict === "same") return true;
-  // Without links, the states themselves are compared.
+  // Without digests that identify the log (link.ts), compare the states themselves.
   if (bases[0].index > own.index) return false;
   const replayed = await replay(recording, { kind: "index", index: own.index }, parts);
   try {

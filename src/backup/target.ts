@@ -75,7 +75,7 @@ function absoluteMs(text: string, nowMs: number): number {
   }
   const plain = `${date}T${time}:${seconds}Z`;
   const ms = utcMs(plain);
-  // 30 February and 24:00 do not survive the round trip.
+  // Formatting the time again detects invalid input such as 30 February or 24:00, which comes back as another text.
   if (!(ms >= 0) || timeText(ms) !== plain || Number(hours) > 14 || Number(minutes) > 59) {
     throw new BackupError(`${quoted} is not a valid time`);
   }

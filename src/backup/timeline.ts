@@ -1,4 +1,8 @@
-/** The objects of one timeline. Everything is checked when it is stored and when it is read. */
+/**
+ * The objects of one timeline, which is the backup of one Raft log: bases (database copies) with their manifests,
+ * chunks of WAL entries, heartbeats that record idle time, and pointers (pointers.ts). Everything is checked when it is
+ * stored and when it is read.
+ */
 
 import { equalBytes, hex } from "../base/bytes.ts";
 import type { Logger } from "../io/log.ts";
@@ -88,7 +92,7 @@ export class Timeline {
     const newest = [first?.name ?? "", ...listed].filter(isManifestName).sort().at(-1);
     const pointed = first === undefined || newest === undefined ? [] : await basesFrom(this.parts.objects, newest);
     for (const name of [...new Set([...listed, ...pointed])].sort()) {
-      // A pointer outlasts its base, so only a listed manifest has to be readable.
+      // A pointer remains after its base has expired. So report an unreadable manifest only if the listing showed it.
       const manifest = await unlessDamaged(this.readManifest(name), listed.includes(name) ? onDamage : undefined);
       if (manifest !== undefined) found.push(manifest);
     }
@@ -213,7 +217,7 @@ export class Timeline {
     throw new ObjectsError("away", `${objects.address} did not return ${name} as it was written; removed it`);
   }
 
-  /** Records that the log up to this base leads to the same state. */
+  /** Records that replaying the log up to `index` produced the same state as the base at that index. */
   async storeVerified(index: number, facts: Record<string, unknown>): Promise<void> {
     const name = `${this.name.folder}/verified/${indexText(index)}.json`;
     await this.parts.objects.create(name, encodeJson({ format: FORMAT, ...facts }));

@@ -1,6 +1,6 @@
 /**
- * Verifies a recording: replaying the log from each base must produce the state of the next base. So the bases and the
- * log check each other.
+ * Verifies a recording: replaying the log from each base (database copy) must produce the state of the next base. So
+ * the bases and the log check each other.
  */
 
 import { timeText } from "../base/text/time_text.ts";

@@ -1,4 +1,7 @@
-/** Reads a timeline's log from a position on: chunks in order, read ahead, each checked against the link before it. */
+/**
+ * Reads a timeline's archived WAL chunks in order from a given position, with read-ahead. Each chunk is checked against
+ * the digest of the log before it (link.ts).
+ */
 
 import type { Entry } from "../cluster/raft/mod.ts";
 import { DamagedObjectError, isDamage } from "./error.ts";

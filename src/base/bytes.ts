@@ -66,7 +66,7 @@ export function latin1(bytes: Uint8Array): string {
   return text;
 }
 
-/** Spreading the bytes as arguments would take four to eight times as long. */
+/** Converts bytes to Latin-1 text. It uses `apply`, because spread syntax would take four to eight times as long. */
 function textOf(bytes: Uint8Array): string {
   return String.fromCharCode.apply(null, bytes as unknown as number[]);
 }
@@ -80,7 +80,7 @@ export function bytesFromLatin1(text: string): Uint8Array {
   return bytes;
 }
 
-/** Copies Latin-1 text. A slice of a string keeps the whole string in memory. */
+/** Copies Latin-1 text, so that a substring no longer keeps the whole original string in memory. */
 export function copyOfText(text: string): string {
   return latin1(bytesFromLatin1(text));
 }

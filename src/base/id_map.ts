@@ -1,4 +1,7 @@
-/** The most slots of an IdMap, 8 bytes each. They stay allocated for a connection's lifetime, outside any budget. */
+/**
+ * The maximum slots of an IdMap, 8 bytes each. They stay allocated for a connection's lifetime, and no memory budget
+ * counts them.
+ */
 export const ID_MAP_SLOTS_MAX = 1024;
 
 const SLOTS_MIN = 4;

@@ -179,7 +179,7 @@ function autopilotEventsOf(reports: readonly MemberReport[]): ClusterEvent[] {
   ).sort((a, b) => Number(b.timeMs - a.timeMs)).slice(0, AUTOPILOT_EVENTS_MAX);
 }
 
-/** Returns the backup status of the active archiver. If there is none, any member's status serves to report that. */
+/** Returns the backup status of the active archiver, or that of the first standby archiver if none is active. */
 function backupOf(reports: readonly MemberReport[]): MemberState["backup"] {
   const backups = reports.flatMap(({ state }) => state?.backup ?? []);
   return backups.find(({ isOnDuty }) => isOnDuty) ?? backups[0];

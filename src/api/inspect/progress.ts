@@ -37,7 +37,7 @@ export class LongOperations {
     try {
       let sentMs = this.#clock.monotonicMs();
       for (let state = await this.#nextState(call, steps); state !== undefined;) {
-        // Only the following state, or its absence, tells whether this one is the last.
+        // Read one state ahead, to learn whether the current state is the last.
         const next = await this.#nextState(call, steps), nowMs = this.#clock.monotonicMs();
         if (next === undefined || isUrgent?.(state) || nowMs - sentMs >= INSPECTION_PROGRESS_MS) {
           sentMs = nowMs;

@@ -85,8 +85,8 @@ function admit(
   // The calls that renew a key's TTL over `/kv` are never refused, so they are not counted either. Otherwise they could
   // use up the request rate that all clients share.
   if (part?.isRenewal) return undefined;
-  // A request that consists of several calls is admitted only once. Otherwise its first call would take the allowance
-  // that its second needs, and under load no such request would complete.
+  // If one client request makes several internal calls, only the first is checked against the rate limit. Otherwise the
+  // first could use up the allowance that the second needs, and under load no such request would complete.
   const wait = part?.isFollowUp ? undefined : budget.admitRequest(clock);
   if (wait !== undefined) throw refusal(wait);
   return budget.countsRequests ? budget : undefined;

@@ -10,7 +10,7 @@ import type { ServiceMethod } from "../service.ts";
  */
 export const GRACE_STREAMS_MAX = 32, GRACE_MS = 500;
 
-/** UNAVAILABLE, after which clients open their stream again. */
+/** This error has the code UNAVAILABLE, which makes clients reopen their watch stream. */
 const REOPEN = ownError("WATCH_CREDENTIALS_EXPIRED");
 
 /**
@@ -26,7 +26,8 @@ export class GuestLimits {
   }
 
   /**
-   * Returns undefined if the call is admitted, or the wait imposed by a general client limit. Throws other refusals.
+   * Returns undefined if the call is admitted. If a limit not specific to guests refuses it, returns the `Wait`
+   * before a retry. Throws an RpcError for any other refusal.
    */
   admit(method: ServiceMethod, call: Call, caller: Caller, share: BudgetShare): Wait | undefined {
     share.noteGuestCall();

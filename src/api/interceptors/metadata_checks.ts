@@ -128,7 +128,10 @@ interface CallOptions {
   readonly wantsLeader: boolean;
 }
 
-/** Calls with equal headers share one Metadata, and come in batches. Reading it for each would be 3 % of a get. */
+/**
+ * Caches the options of the last call. Calls with equal headers share one Metadata object and arrive in batches.
+ * Reading the options for each call would take 3% of a get's time.
+ */
 let lastOptions: CallOptions | undefined;
 
 function optionsOf(metadata: Metadata): CallOptions {

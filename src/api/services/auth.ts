@@ -63,7 +63,8 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     effect: "write",
     audit: aboutUser,
     mayBlock: true,
-    // Go's client logs in to resume a stream, so a login gets as much time for an election as an open stream.
+    // Go's client logs in before it resumes a stream. So a login tolerates an election for as long as an open stream
+    // does, instead of being refused as soon as there is no leader.
     withoutLeader: "waits_for_election",
     async handle({ name, password }, { facade, call, bytes }) {
       // A waiting login keeps the request and its decoded strings, which take up to two bytes per character.
@@ -88,7 +89,8 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     effect: "read",
     audit: aboutUser,
     handle(request, context) {
-      // In etcd every caller may ask about itself, even the one with the empty name.
+      // etcd lets every caller look up its own user. So a caller without a user name that asks for the empty name gets
+      // "user not found", not an authentication error.
       if (request.name === "" && context.caller.refusal === "user_empty") throw fromApply("user_not_found");
       return getUser(request, context);
     },

@@ -44,7 +44,7 @@ const HEARTBEATS_PER_STEP = 32;
 true satisfies Handles<typeof WatchResponseField, "response" | "heartbeat" | "memberId" | "frequentHeartbeats">;
 true satisfies Handles<typeof HeartbeatField, "revision">;
 
-/** The events come last in a response. */
+/** The protobuf tag of `events`, which is the last field of a watch response. */
 const EVENTS_TAG = wireTag(EtcdWatchResponseField.events, WIRE_BYTES);
 
 const PROGRESS_REQUEST = toBinary(

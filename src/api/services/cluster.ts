@@ -9,7 +9,10 @@ import type { CallContext } from "../implementation.ts";
 
 const AUDITED_URLS_MAX = 8;
 
-/** As in etcd, the headers of this service have no revision. So the member writes them, and not its facade. */
+/**
+ * As in etcd, this service's response headers have no revision. So `member` writes them instead of `StateFacade`, which
+ * would add the current revision.
+ */
 const setUp = ({ member }: MemberHost) => ({ member, headers: member });
 
 export const clusterService = implement(Cluster, setUp, {

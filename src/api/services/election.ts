@@ -90,7 +90,10 @@ interface Proclamation {
   readonly kv: KeyValue;
 }
 
-/** The values of the leader, then those of its successor, and so on. As in etcd, an error ends the stream with OK. */
+/**
+ * Yields each value that the election's leader proclaims, then those of the next leader, and so on. As in etcd, an
+ * error ends the stream with OK.
+ */
 async function* proclamations(client: LocalClient, name: Uint8Array): AsyncGenerator<Proclamation> {
   const queue = new LeaseQueue(client, name);
   for (;;) {
@@ -113,7 +116,8 @@ async function currentLeader(client: LocalClient, queue: LeaseQueue): Promise<Pr
   if (kv !== undefined) return { header, kv };
   for await (const response of client.watch({ ...queue.range, startRevision: header.revision })) {
     const kv = response.events.find(({ type }) => type === Event_EventType.PUT)?.kv;
-    // A response may have events of several revisions, and the next watch must not miss those after this one.
+    // Return the event's revision instead of the header's, because the next watch starts after the returned revision.
+    // This response may also hold later events, which that watch must not skip.
     if (kv !== undefined) return { header: { ...response.header, revision: kv.modRevision }, kv };
   }
   throw NO_LEADER;

@@ -89,7 +89,8 @@ export const TXN: Write<TxnBeginning, TxnPlan | undefined, TxnContext> = {
   admitTenants: (plan, { facade, call, caller }) => plan && facade.namespaces.admitTxn(caller, call, plan),
   assess({ txn, isWhole }, context) {
     if (isWhole && !isReadOnly(txn)) return runThrough(assessTxn(txn, context));
-    // A read may wait for the leader, and a long transaction for the scheduler, so both outlive the transport's buffer.
+    // Copy the request, because the transport may reuse its buffer while a read-only transaction waits for the leader,
+    // or while a long transaction waits for the scheduler.
     const own = { ...context, bytes: context.bytes.slice() };
     if (isWhole) return runThrough(assessTxn(decodeTxnRequest(own.bytes), own));
     return own.bytes.length <= TXN_TURN_SIZE_MAX ? runThrough(assessLongTxn(own)) : assessLongTxn(own);

@@ -28,7 +28,7 @@ export function keepAlive(onRequest: OnRequest<LeaseKeepAliveRequest>, context: 
   const { facade, metrics, call, caller } = context;
   let waitingCount = 0;
   let isBlocked = false, isPaused = false, isHalfClosed = false;
-  // The renewal of an expired lease settles late, and the responses behind it wait here.
+  // Keeps the responses in request order. Renewing an expired lease takes longer, and later responses wait here.
   let queue: { bytes: Uint8Array | undefined }[] = [];
 
   const flush = (): void => {

@@ -2,8 +2,8 @@
  * The common part of locks and elections: a queue of keys under one prefix, each attached to its owner's lease, in
  * order of creation. The oldest key is at the head.
  *
- * A client repeats a call with the same lease, often at another member, while the first call is still deleting the key.
- * Two rules keep that deletion from removing a holder's key:
+ * A call that fails or is canceled deletes its key. Meanwhile the client may retry with the same lease, often at
+ * another member, and so use the same key. Two rules keep the deletion from removing a holder's key:
  * 1. Every call writes the key, and deletes it only while that write is the last one.
  * 2. A call that finds the key at the head already never deletes it, since another call may have reported it as held.
  *
@@ -110,7 +110,7 @@ export class LeaseQueue {
       });
       return written.succeeded ? { ...acquired, header: written.header } : undefined;
     } catch (reason) {
-      // If this fails too, the key ends with its lease.
+      // Leave the queue. If that fails too, the key is deleted when its lease ends.
       const leave = { compare: [modifiedAt(key, modRevision)], success: [remove(key)] };
       await client.call(KV.method.txn, leave).catch(() => {});
       throw reason;

@@ -72,7 +72,10 @@ export class LocalClient {
     if (this.#cancelCause !== undefined) throw this.#cancelCause;
   }
 
-  /** The request is not canceled with the call, because the handler needs its outcome in order to undo it. */
+  /**
+   * Makes a unary request. It continues even if the client's call is canceled, because the handler must learn the
+   * request's outcome in order to undo it.
+   */
   async call<In extends DescMessage, Out extends DescMessage>(
     rpc: DescMethodUnary<In, Out>,
     request: MessageInitShape<In>,
@@ -163,8 +166,8 @@ function cancelReason(response: WatchResponse): RpcError {
 }
 
 /**
- * Counts the memory of a call that may wait without a time limit, or throws. Returns the function that releases it,
- * which the handler calls last: it may outlive a canceled call.
+ * Reserves memory in the client's budget for a call that may wait indefinitely, or throws. Returns a function that
+ * releases the memory. The handler calls it when done, since a handler may keep running after its call is canceled.
  */
 export function reserveWaitingCall({ call: { budget }, bytes }: CallContext): () => void {
   const cost = LOCAL_CLIENT_COST + bytes.length;
@@ -173,8 +176,9 @@ export function reserveWaitingCall({ call: { budget }, bytes }: CallContext): ()
 }
 
 /**
- * A handler of Lock or Election. etcd builds those on its client library, which drops the status of the errors that it
- * knows. So they reach the caller with their text and the code UNKNOWN.
+ * Wraps a handler of Lock or Election, and gives it a `LocalClient`. etcd builds these services on its client library,
+ * which drops the status code of the errors that it recognizes. As in etcd, such errors therefore reach the caller with
+ * their text and the code UNKNOWN.
  */
 export function withLocalClient<Request, Response>(
   handle: (request: Request, client: LocalClient) => Promise<Response>,

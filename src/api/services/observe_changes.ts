@@ -37,7 +37,7 @@ export class ObservedChanges extends BrowserWatch {
   #revision: number;
   #refusal: RpcError | undefined = undefined;
 
-  /** The client has every change up to `revision`. */
+  /** `revision` is the revision up to which the client already has every change. The watcher starts after it. */
   constructor(call: StreamCall, heartbeats: Heartbeats, observation: Observation, revision: number) {
     const value = { ...observation.range, startRevision: BigInt(revision + 1), fragment: !observation.isSelfContained };
     const request = create(WatchRequestSchema, { requestUnion: { case: "createRequest", value } });
@@ -47,7 +47,8 @@ export class ObservedChanges extends BrowserWatch {
   }
 
   /**
-   * Saves the reason for `end`, which runs when the watcher is canceled next. The audit log records the refusal then.
+   * Remembers why the watcher was refused. The watcher is canceled next, and `end` then fails the call with this error,
+   * at which point the audit log records it.
    */
   override refused(_request: Uint8Array, reason: RpcError): void {
     this.#refusal = reason;
@@ -92,7 +93,7 @@ export class ObservedChanges extends BrowserWatch {
     return this.target.send(this.#positions.progress(revision));
   }
 
-  /** Returns the fields that precede the events. */
+  /** Moves the client's position to `completeRevision`, and returns the encoded fields that precede the events. */
   #advance(completeRevision: number): Uint8Array {
     this.#revision = completeRevision;
     return completeRevision === 0 ? EMPTY_BYTES : this.#positions.synced(completeRevision);

@@ -31,7 +31,10 @@ export class ObservedState {
   readonly #observation: Observation;
   readonly #onSynced: (revision: number) => void;
 
-  /** `onSynced` gets the revision that the client then has. It is not called if the call ends first. */
+  /**
+   * `onSynced` is called once the client has a complete state, with that state's revision. It is not called if the call
+   * ends first.
+   */
   constructor(
     facade: StateFacade,
     caller: Caller,
@@ -114,7 +117,10 @@ export class ObservedState {
     return isFlowing;
   }
 
-  /** A page is read only when the client has taken the one before, so that a paused client holds no rows. */
+  /**
+   * Runs `next` once the call has no backpressure. The next page is read only then, so that no page is held in memory
+   * for a client that has stopped reading.
+   */
   #whenFlowing(isFlowing: boolean, next: () => void): void {
     if (isFlowing && !this.#call.deferIfCrowded?.()) return this.#inTurn(next);
     this.#call.onDrain(() => {

@@ -46,7 +46,7 @@ export class Positions {
     return cluster === this.#clusterId && !marks.split(".").some(contradicts) ? parseNatural(revision) : undefined;
   }
 
-  /** The fields of an ObserveResponse that completes `revision`. */
+  /** Encodes the ObserveResponse fields that tell the client that it has every change up to `revision`. */
   synced(revision: number): Uint8Array {
     return this.#fields(ObserveResponseField.synced, revision);
   }
@@ -64,7 +64,10 @@ export class Positions {
     return writer.view();
   }
 
-  /** The revision is written first, so that it is among the bytes that the cache of shared encodings hashes. */
+  /**
+   * Encodes the revision, the boolean field with the number `flag`, and the position. The revision comes first, so that
+   * it is among the bytes hashed by the cache that shares encoded responses between clients.
+   */
   #fields(flag: number, revision: number): Uint8Array {
     if (this.#last?.flag === flag && this.#last.revision === revision) return this.#last.fields;
     const writer = new WireWriter(128);

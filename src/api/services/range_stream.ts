@@ -11,7 +11,8 @@ import { type Part, Parts, type RangeRequest, SortTarget } from "../../transport
 import { fromRead } from "../errors.ts";
 import { fail } from "../response.ts";
 
-// Every chunk is read with a copy of the request, so an option that applies to the range as a whole needs handling.
+// This fails to compile when a range option is added. Every chunk is read with a copy of the request, so this file must
+// handle any new option that applies to the range as a whole.
 true satisfies Handles<
   RangeOptions,
   "key" | "rangeEnd" | "revision" | "limit" | "sizeMax" | "sortOrder" | "sortTarget" | "keysOnly" | "countOnly"
@@ -38,7 +39,7 @@ export class RangeStream {
    * and limits each chunk separately, and so loses keys if there are more than ten.
    */
   readonly #isSorted: boolean;
-  /** The next request. The first chunk fixes the revision, so the others need not wait for a newer state. */
+  /** The request for the next chunk. Chunks after the first are serializable reads at the first chunk's revision. */
   #request: RangeRequest;
   #chunkLimit: number;
   #headerRevision = 0;
@@ -61,7 +62,7 @@ export class RangeStream {
   }
 
   #read(held: Reservation, limit: number, countOnly: boolean, onFound: (found: FoundRange) => void): void {
-    // Keys are counted as their chunks are sent. The MVCC store counts only the keys beyond the request's limit.
+    // `#send` adds up the keys of the chunks, so the MVCC store has to count only for a count-only or sorted read.
     const withCount = countOnly || this.#isSorted;
     const request = { ...this.#request, limit, countOnly };
     this.#facade.rangePart(this.#caller, this.#call, request, { withCount, held }, (found) => {
@@ -87,7 +88,7 @@ export class RangeStream {
     if (!more) return this.#sendLast(held, found, false, this.#count);
     this.#request = { ...this.#request, key: successor(found.key(rowCount - 1)) };
     if (this.#count >= this.#limit) {
-      // The rest is counted, not sent.
+      // The request's limit is reached. Count the remaining keys without sending them.
       this.#read(held, 0, true, (rest) => this.#sendLast(held, found, true, this.#count + rest.count));
       return;
     }

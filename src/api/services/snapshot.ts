@@ -1,7 +1,7 @@
 /**
  * Maintenance.Snapshot: streams the database from a file that does not change meanwhile. The next block is read only
  * when the client has consumed enough of the previous one, so a slow client holds one file and two blocks. Hashing and
- * copying are throttled while the member is busy.
+ * copying are throttled while the member is busy. The messages are as follows, with protobuf tags in hexadecimal:
  *
  *   SnapshotResponse { 10 remaining_bytes  1a size blob  22 size version }     32 KiB of the file in each
  *   ...

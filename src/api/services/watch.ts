@@ -38,7 +38,10 @@ const NO_ROOM: Record<LastingLimit, RpcError> = {
   client: tooMany("of this client; cancel some of them first, or raise --max-client-buffered-bytes"),
 };
 
-/** Clients resume their watchers after UNAVAILABLE, and give them up after any other code or a cancel response. */
+/**
+ * The next two errors have the code UNAVAILABLE, after which clients resume their watchers. Any other code, or a cancel
+ * response, would make clients give the watchers up.
+ */
 const REAUTHENTICATE = ownError("WATCH_CREDENTIALS_EXPIRED");
 const NOT_RESUMED = tryLater("WATCH_NOT_RESUMED");
 /** For this long after a stream opens, a watcher with a start revision is assumed to be resuming from a lost stream. */
@@ -175,7 +178,7 @@ class WatchSession implements WatchOwner {
     this.#room = undefined;
     room.tryHold(size);
     const message = this.#stream.next();
-    // A large response only points into the history, so it needs no reservation.
+    // A large response refers to records in the MVCC store without copying them, so it needs no memory reservation.
     if (!(message instanceof Uint8Array)) room.end();
     else room.give(Math.max(0, size - RESPONSE_COST - message.length));
     if (message === undefined) return false;
@@ -222,14 +225,14 @@ class WatchSession implements WatchOwner {
     const cost = watcherCost(request.key, request.rangeEnd);
     if (this.#caller.proof === "guest" && !this.#admitGuest(request, bytes, cost)) return;
     const hasRoom = this.#watchers.tryHold(cost);
-    // Clients resume their watchers before they add new ones.
+    // A watcher without a start revision is new. Clients resume their old watchers first, so resuming is over.
     if (request.startRevision <= 0) this.#resumesUntilMs = 0;
     if (hasRoom) this.#counted += cost;
     else this.#call.budget.noteRefusal?.();
     const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
     const limit = hasRoom ? undefined : this.#call.budget.lastingLimit?.(cost) ?? "share";
     if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream();
-    // Guests must not use up a tenant's watchers.
+    // A guest's watcher is not counted against the tenant's watcher limit, which guests could otherwise exhaust.
     const isCounted = denied === undefined && this.#caller.proof !== "guest";
     const tenant = isCounted ? this.#facade.namespaces.admitWatch(this.#call, request.key) : undefined;
     const isOver = tenant instanceof NamespaceRefusal;

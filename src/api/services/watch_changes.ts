@@ -17,7 +17,7 @@ const STREAM_ID_SIZE = 16;
 const BY_TOKEN = "token=", BY_USER = "user=";
 
 export interface ChangeableStream extends Call {
-  /** Earlier requests are still waiting. */
+  /** Whether earlier requests have yet to be passed to the stream's watch handler. */
   readonly isBusy: boolean;
   abort(error: RpcError): void;
   /** Takes requests of etcd's Watch, of which `createCount` create a watcher. */

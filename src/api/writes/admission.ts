@@ -71,7 +71,8 @@ export class Admission<OwnCall extends Call> {
 }
 
 const respond: OnSettled<UnaryCall> = (result, call, facade, memory) => {
-  // After an error the entry may still be applied. `memory` has ended by then, so no memory is held for its result.
+  // After an error the entry may still be applied. Its result then holds no memory, since `refuse` has ended the
+  // reservation `memory`.
   if (result instanceof RpcError) refuse(call, result, memory);
   else replyWithHeader(call, facade, result.revision, result.body, memory);
 };

@@ -1,5 +1,5 @@
 /**
- * Copies a member's log into an archive, and its database at intervals.
+ * Copies a member's WAL into an archive, and its database at intervals. A timeline is the backup of one Raft log.
  *
  * Every member of a cluster may have an archiver, and the leader's does the work. Two that work at once store the same
  * committed entries, so they need no lock. If the leader has no archiver, another one takes over after a while.
@@ -38,7 +38,7 @@ import { Standby } from "./standby.ts";
 import { type ArchiveParts, Timeline } from "../timeline.ts";
 import { Writer } from "./writer.ts";
 
-/** The archive is checked, and an idle cluster gets a heartbeat, every this many `intervalMs` (at most CHECK_MS). */
+/** The number of `intervalMs` periods between checks of the archive. CHECK_MS caps the resulting time. */
 const CHECK_INTERVALS = 6;
 const CHECK_MS = 60_000;
 /** The interval between listings of all bases and verifications, which the metrics need. */
@@ -58,7 +58,7 @@ export interface ArchiverOptions extends ArchiveParts, ObserverParts, Pick<BaseP
   /** How long entries are collected before they are stored as one chunk. */
   readonly intervalMs: number;
   readonly baseIntervalMs: number;
-  /** A base is also due once the log after the last one is larger than that base, and than this. */
+  /** A new base is also due once the WAL archived since the last base exceeds both that base's size and this size. */
   readonly baseLogSize: number;
   readonly retentionMs: number;
   /** The ID of the cluster that the member's data was restored from; empty if that is not known. */
@@ -82,7 +82,7 @@ export class Archiver {
   /** The newest restorable time, and since when this archiver has failed to advance it, on the monotonic clock. */
   #restorable = { ms: 0, sinceMs: Infinity };
   #writer: Writer | undefined;
-  /** The last writer, until there is another one or its timeline is found unusable. */
+  /** The most recently opened writer, even if it is closed. It is cleared if its timeline cannot be continued. */
   #previous: Writer | undefined;
   /** A timeline that must not be continued, and why. */
   #abandoned: { readonly folder: string; readonly cause: Discontinuity } | undefined;
@@ -98,7 +98,7 @@ export class Archiver {
   /** A base upload or a removal of expired objects, which runs while the WAL is being archived. */
   #background: Promise<void> | undefined;
   #uploaded: NewBase | undefined;
-  /** A base whose log an earlier release stored without pointers. While it is the newest, a new base is due. */
+  /** A base from an earlier release, whose WAL lacks pointers (pointers.ts). If it is the newest, a new one is due. */
   #unpointedBase = "";
   #nextBaseMs = -Infinity;
   #warnedMs = -Infinity;
@@ -263,7 +263,7 @@ export class Archiver {
     await this.#writer?.storeLog(undefined, 0);
   }
 
-  /** Ends the writer of an earlier run of the member. The next one finds out whether its timeline continues. */
+  /** Drains and closes a writer from before the member restarted. The next writer may continue the same timeline. */
   async #retire(): Promise<void> {
     try {
       await this.#drain();
@@ -334,7 +334,7 @@ export class Archiver {
     const previous = this.#previous?.end.timeline.name.folder === folder ? this.#previous : undefined;
     try {
       const found = await findEnd(timeline, previous?.checkedIndex ?? Infinity);
-      // Only a status from after the listing can show that the cluster is behind the timeline.
+      // If the timeline seems to be ahead of the member, poll again: the status may just predate the listing.
       const endsLater = poll.status.appliedIndex < found.end.position.index;
       const latest = endsLater && waitMs !== undefined
         ? await this.#observer.observe(waitMs)
@@ -409,7 +409,7 @@ export class Archiver {
     });
   }
 
-  /** Confirms that the end of the timeline can be restored, and only then records that the cluster is still there. */
+  /** Periodically checks that the timeline's end can be restored. Only then does an idle cluster get a heartbeat. */
   async #check(writer: Writer): Promise<void> {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#checkedMs < this.#checkMs) return;
@@ -433,7 +433,7 @@ export class Archiver {
     if (this.#background !== undefined) return;
     if (this.#uploaded !== undefined) {
       const { manifest, poll } = this.#uploaded;
-      // After a restart the member may have another log than the base.
+      // Discard the uploaded base if the member has restarted, since it may have come back with a different Raft log.
       if (poll.run === writer.run && manifest.name.startsWith(`${timeline.name.folder}/`)) {
         // Wait until the archived log reaches the base. Otherwise entries before the base would appear to be missing.
         if (manifest.current[0] > position.index) return;

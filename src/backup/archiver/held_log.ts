@@ -1,7 +1,7 @@
 /**
- * Hard links to the WAL segments that are not archived yet, so that they outlive the member's purge while the store is
- * unreachable, and the archiver's own exit. A link costs nothing until the member removes its name. When the disk runs
- * short, all links are released: the backup then has a gap, and the member is unharmed.
+ * Hard links to the WAL segments that are not archived yet, so that the member's purge does not delete them while the
+ * object store is unreachable or the archiver is down. A link takes no extra disk space until the member purges the
+ * segment. When the disk runs short, all links are released: the backup then has a gap, and the member is unharmed.
  *
  * New segments are linked once per second. If the member writes more than its `--max-wals` segments in that time, or
  * while the archiver is down, the backup has a gap too, and continues with a new base.
@@ -29,7 +29,10 @@ export interface HeldLogParts {
   readonly holdSize: number;
 }
 
-/** Holds segments for one run of one member. Links of earlier runs may be of another log, even with equal names. */
+/**
+ * Holds WAL segments for one run of a member, from its start to its exit. A link left from an earlier run may belong to
+ * a different Raft log, even if it has the same name as a current segment.
+ */
 export class HeldLog {
   readonly directory: string;
   readonly #parts: HeldLogParts;
@@ -131,7 +134,7 @@ async function link(disk: Disk, from: string, to: string): Promise<boolean> {
 async function relink(disk: Disk, from: string, to: string, temporary: string): Promise<void> {
   await disk.remove(temporary);
   if (await link(disk, from, temporary)) await disk.rename(temporary, to);
-  // A rename between two links to one file leaves both.
+  // If both names are already links to the same file, `rename` does nothing, and the temporary name remains.
   await disk.remove(temporary);
 }
 

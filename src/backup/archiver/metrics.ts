@@ -4,7 +4,7 @@ export interface ArchiverMetrics {
   readonly isOnDuty: boolean;
   /** The ID of the timeline being written; empty if there is none. */
   readonly timeline: string;
-  /** The time of the timeline's oldest base. */
+  /** The time of the timeline's oldest base (database copy). */
   readonly firstMs: number;
   /** The newest moment that can be restored. */
   readonly restorableMs: number;

@@ -1,4 +1,6 @@
-/** Copies the member's database to a local file, ties it to its place in the WAL, and uploads it. */
+/**
+ * Creates a base: copies the member's database to a local file, identifies its last entry in the WAL, and uploads it.
+ */
 
 import { formatSize } from "../../base/text/size.ts";
 import { endRangesAt, recentRanges, type TermRange } from "../../cluster/membership/mod.ts";
@@ -55,7 +57,7 @@ export async function uploadBase(
     await source.saveDatabase(file);
     const facts = await readFacts(file);
     const link = await linkAt(parts, await observer.observe(), facts.index, facts.term);
-    // Only now is it certain that the database and the WAL were read from the same run of the member.
+    // Poll again, to confirm that the member did not restart while its database and its WAL were read.
     const poll = await observer.observe(DECISION_MS);
     if (poll.run !== before.run) throw new BackupError("the member restarted while its database was copied");
     requireCurrent(poll);
@@ -83,7 +85,10 @@ export async function completeBase({ log }: BaseParts, timeline: Timeline, manif
   log.info("stored a base", { "revision": manifest.revision, "entry": manifest.index, "size": manifest.size });
 }
 
-/** Like `completeBase`, but also stores the pointers from `previous` to the new base, and from there into the log. */
+/**
+ * Like `completeBase`, but also stores two pointers (pointers.ts): one that leads from the preceding base to the new
+ * base, and one to the WAL chunk that follows the new base.
+ */
 export async function completeLaterBase(
   parts: BaseParts,
   timeline: Timeline,
@@ -105,7 +110,7 @@ export function copyPathOf({ workDirectory }: BaseParts): string {
   return `${workDirectory}/base.db`;
 }
 
-/** A member that is cut off must not present its stale state as the cluster's. */
+/** Throws unless a quorum has confirmed the member's state, so that a partitioned member's stale state is not used. */
 export function requireCurrent({ status }: Poll): void {
   if (!status.isCurrent) throw new BackupError("the member cannot confirm that it is up to date: it has no quorum");
 }

@@ -1,6 +1,9 @@
 /**
  * When entries were applied. etcd's entries carry no time, so the archiver polls the member and notes what it sees. A
  * time can be restored only if it lies between two observations that are close together, or that saw the same entry.
+ *
+ * A note is a log index, a revision and the time at which they were observed. A break is a period that cannot be
+ * restored by time. Both are archived with the chunks (batches of WAL entries).
  */
 
 import type { Clock } from "../../io/clock.ts";
@@ -21,7 +24,7 @@ interface Observation {
   untilMs: number;
   /** If false, the entries are committed, but the cluster may have had later ones. */
   readonly isCurrent: boolean;
-  /** Counts the jumps of the clock. */
+  /** How many jumps of the wall clock preceded this observation. */
   readonly epoch: number;
   /** `ms` on the monotonic clock. */
   readonly sinceMs: number;
@@ -87,13 +90,13 @@ export class Notes {
     return first === undefined ? 0 : this.#clock.monotonicMs() - first.sinceMs;
   }
 
-  /** The last applied entry whose notes fit into a chunk that begins after `index`. */
+  /** Returns the last index that a chunk starting after `index` may include, given its limit of CHUNK_NOTES_MAX. */
   chunkLimit(index: number): number {
     const first = this.#notes.findIndex((note) => note.index > index);
     return (first === -1 ? undefined : this.#notes[first + CHUNK_NOTES_MAX - 1]?.index) ?? this.lastIndex;
   }
 
-  /** The notes for the applied entries `first` to `last`. `revision` is one that was reached before them. */
+  /** Returns the notes for the applied entries `first` to `last`. `revision` is a lower bound for their revisions. */
   between(first: number, last: number, revision: number): Note[] {
     const found: Note[] = [];
     for (const note of this.#notes) {

@@ -1,4 +1,7 @@
-/** Finds the end of a timeline, and proves that a member's WAL is the same log before anything is appended. */
+/**
+ * Finds the end of a timeline (the backup of one Raft log), and proves that a member's WAL is the same log before more
+ * chunks (batches of WAL entries) are appended.
+ */
 
 import { endRangesAt, idText } from "../../cluster/membership/mod.ts";
 import type { WalPosition } from "../../storage/wal/mod.ts";
@@ -22,9 +25,12 @@ export type WalParts = Tools & Pick<HeldLogParts, "disk" | "walDirectory">;
 
 export interface FoundEnd {
   readonly end: TimelineEnd;
-  /** Where other recent chunks end, in order. A copy of the cluster may have stored one of them. */
+  /**
+   * The end positions of recent chunks other than the last, in order. They are compared with the WAL too, because a
+   * clone of the cluster may have stored one of them.
+   */
   readonly others: readonly ChainPosition[];
-  /** The last chunks on the way to the end. Their archiver may have exited before it stored their pointers. */
+  /** The last two chunks that lead to `end`. Their archiver may have exited before it stored their pointers. */
   readonly lastChunks: readonly ChunkName[];
 }
 

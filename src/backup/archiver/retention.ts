@@ -1,5 +1,6 @@
 /**
- * Removes the objects that only times before a cutoff need: the start of the live timeline, and ended timelines.
+ * Removes the objects that are needed only to restore times before a cutoff: the start of the live timeline, and ended
+ * timelines. A timeline is the backup of one Raft log: bases (database copies) and the WAL entries after them.
  *
  * A timeline expires by the age of its successor. So if a cluster was down for a month and is then re-created empty by
  * mistake, the old data stays for a whole retention period. Another cluster ID's timelines expire only if this cluster
@@ -76,7 +77,8 @@ async function expireTimelines(expiry: Expiry, cluster: string, hasOldSuccessor:
 async function expire(timeline: Timeline, cutoffMs: number): Promise<void> {
   const recordings = await readTimeline(timeline);
   if (recordings.some(({ spans }) => spans.some(({ to }) => to[2] > cutoffMs))) return;
-  // This may take hours. The newest base goes last and its log from the end, so what is left can always be restored.
+  // Removal may take hours. WAL chunks are removed newest first, and the newest base last, so that whatever remains can
+  // always be restored.
   const bases = recordings.flatMap(({ bases }) => bases), chunks = recordings.flatMap(({ chunks }) => chunks);
   const pointers = [0, ...chunks.map(({ first }) => first)].map((index) => ({
     name: entryPointerName(timeline.name.folder, index),

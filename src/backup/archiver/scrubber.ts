@@ -1,7 +1,7 @@
 /**
- * Checks that intact chunks lead from the newest base to the end of a timeline. Missing and empty objects show in
- * listings. Other damage shows only when an object is read, so each check also reads a few, in rotation, within a fixed
- * budget.
+ * Checks that intact WAL chunks lead from the newest base (database copy) to the end of a timeline. Missing and empty
+ * objects show in listings. Other damage shows only when an object is read, so each check also reads a few, in
+ * rotation, within a fixed budget.
  */
 
 import { DamagedObjectError } from "../error.ts";

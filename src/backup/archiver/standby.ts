@@ -28,7 +28,10 @@ export class Standby {
   #lookedMs = -Infinity;
   /** The monotonic time since which the archive has not changed. */
   #stillMs = Infinity;
-  /** The monotonic time since which the archive has lacked applied entries without making a later time restorable. */
+  /**
+   * When the archive's restorable index was first seen to lag the member's applied index, on the monotonic clock. It is
+   * reset to Infinity whenever the restorable index advances or a base upload makes progress.
+   */
   #behindMs = Infinity;
 
   constructor(parts: StandbyParts) {

@@ -13,8 +13,8 @@ export class TimelineFollower {
   /** The index of the last archived entry. */
   index = 0;
   /**
-   * The entry of the newest restorable time. Chunks alone do not advance it: their archiver must also have observed the
-   * member.
+   * The log index at the newest restorable time. It can lag `index`, because an archived entry can be restored by time
+   * only if its archiver has also polled the member.
    */
   restorableIndex = 0;
 

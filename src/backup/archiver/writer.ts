@@ -1,4 +1,7 @@
-/** Appends a member's committed entries to one timeline, and heartbeats while there are none. */
+/**
+ * Appends a member's committed entries to one timeline (the backup of one Raft log), in objects called chunks. While
+ * there are no new entries it stores heartbeats, which record that the cluster was idle.
+ */
 
 import { assert } from "../../base/assert.ts";
 import { extendRanges, isForcedChange, recentRanges, type TermRange } from "../../cluster/membership/mod.ts";
@@ -104,7 +107,8 @@ export class Writer {
       if (!this.#isFull) lastIndex ??= this.#readIndex;
       const count = this.#dueCount(delayMs);
       if (count === 0) break;
-      // A writer that keeps storing entries without observing its member also yields to another archiver's heartbeat.
+      // A writer normally yields only to another archiver's chunks. If it keeps storing entries while it cannot poll
+      // its member, it also yields to another archiver's heartbeat.
       const isStuck = applied === undefined && this.#end.vouched.note[0] < this.#end.position.index;
       if (!isChecked) await (isStuck ? this.requireEnd() : this.#requireNoOtherChunks());
       await this.#storeChunk(count);
@@ -138,7 +142,7 @@ export class Writer {
     await this.#append(object, { vouched, breaks, heartbeat: { name: object.name, count } });
   }
 
-  /** Rejects with Discontinuity unless the last object that this writer knows is there, and is the last one. */
+  /** Rejects with Discontinuity if the timeline's last known object is gone, or another archiver has added one. */
   async requireEnd(): Promise<void> {
     const { timeline, lastName } = this.#end;
     const { chunks, heartbeats } = await timeline.logAfter(lastName.slice(0, -1));

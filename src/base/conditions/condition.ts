@@ -100,7 +100,7 @@ export function sentenceOf(one: Condition): string {
   return headOf(one) + (severity === "problem" && remedy ? `. ${remedy[0].toUpperCase()}${remedy.slice(1)}` : "");
 }
 
-/** The CLI of earlier releases recognizes a conflict by the prefix "conflict: ". */
+/** Returns a condition's text. A conflict gets the prefix "conflict: ", by which earlier CLI releases recognize it. */
 export function headOf(one: Condition): string {
   return isConflict(one) ? `conflict: ${one.text}` : one.text;
 }

@@ -20,7 +20,7 @@ const DISK = "[: the database has {availableBytes} and needs {neededBytes}]";
 const MEMORY = "[: keys and history take {usedBytes} of {limitBytes}]";
 const DISK_REMEDY = "enlarge the volume of the data directory, or delete keys and compact";
 const MEMORY_REMEDY = "compact the history, delete keys, or raise the memory limit";
-/** Without the backup, `recover` would lose the writes that only the backup has. */
+/** This remedy mentions `--archive`, without which `recover` would lose the writes that only the backup has. */
 export const RECOVER = "run `keelson recover` on a survivor, with `--archive URL` if there is a backup";
 export const SHORTFALL = "{upCount} of {voterCount} members up, {neededCount} needed; missing: {missing}";
 
@@ -184,7 +184,10 @@ export const MEMBER_ROWS = {
 
 export const OTHERS = "{others} (cluster {otherClusterId}, revision {otherRevision})";
 
-/** A member that takes no part in Raft applies nothing, so its revision alone can make it look empty. */
+/**
+ * Describes a member's data. It mentions unapplied writes because a member that takes no part in Raft applies nothing,
+ * so its revision alone could make it look empty.
+ */
 const OWN_DATA = "revision {ownRevision}[ with unapplied writes in its WAL (up to log index {unappliedIndex})]";
 
 function held<Why extends string, More extends string = "">(why: Why, more = "" as More) {

@@ -13,7 +13,7 @@ export const ERROR_DOMAIN = "keelson";
 export const ERROR_INFO = "google.rpc.ErrorInfo";
 export const RETRY_INFO = "google.rpc.RetryInfo";
 
-/** Whether the failed request has changed anything. With "maybe" it may also still do so. */
+/** Whether the failed request has changed anything. "maybe" includes a request that may still be applied later. */
 export type Applied = "no" | "maybe" | "yes";
 
 /** Serialized messages by the names of their types. */

@@ -9,7 +9,7 @@ import type { Applied } from "./details.ts";
 export interface ReasonEntry {
   /** The name of the gRPC status. */
   readonly status: string;
-  /** A particular error may narrow "maybe" to "no". */
+  /** Whether the failed request has changed anything. A particular error may narrow "maybe" to "no". */
   readonly applied: Applied;
   /** The error message. A `#` in it is replaced by details of the particular error. */
   readonly text: string;

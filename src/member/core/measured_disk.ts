@@ -28,7 +28,8 @@ function histogramsFor(path: string, statistics: Statistics): FileHistograms | u
   const isNew = name.startsWith("tmp-");
   if (isNew && name.endsWith(".snap")) return { syncSeconds: statistics.snapshotSyncSeconds };
   if (isNew && name.endsWith(".snap.db")) return { syncSeconds: statistics.receivedSyncSeconds };
-  // A database that was received keeps its name while it is opened to take the old one's place.
+  // A ".snap.db" file counts as the database too: a received database is opened under that name before it replaces
+  // "db".
   if (name !== "db" && name !== "tmp-db" && !name.endsWith(".snap.db")) return undefined;
   return { syncSeconds: statistics.databaseSyncSeconds, writeSeconds: statistics.databaseWriteSeconds };
 }
@@ -37,7 +38,7 @@ function measured(file: File, clock: Clock, { syncSeconds, writeSeconds }: FileH
   const time = (done: Promise<void>, seconds: Histogram | undefined): Promise<void> => {
     if (seconds === undefined) return done;
     const startMs = clock.monotonicMs();
-    // A failure is for the caller to handle.
+    // Only successes are timed. The caller gets `done` itself, and handles a rejection.
     done.then(() => seconds.observe((clock.monotonicMs() - startMs) / 1000), () => {});
     return done;
   };

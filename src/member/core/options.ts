@@ -65,7 +65,8 @@ export interface AccessOptions {
   /** Callers without a credential may read and watch what this role may read. Default: none may. */
   readonly guestRole?: string;
   /**
-   * While authentication is disabled, only a certificate that names a user gives more than `guestRole`. Default: false.
+   * Whether callers are limited to `guestRole` even while authentication is disabled, unless their certificate names a
+   * user. Default: false.
    */
   readonly confinesGuests?: boolean;
 }
@@ -82,7 +83,7 @@ export interface MemberOptions extends AccessOptions {
 
   readonly name: string;
   readonly dataDirectory: string;
-  /** Empty: inside the data directory. */
+  /** The WAL's directory. If it is empty, the WAL is inside the data directory. */
   readonly walDirectory: string;
   /** Bytes preallocated per segment of the log. Default: etcd's 64,000,000. */
   readonly walSegmentSize?: number;
@@ -105,7 +106,9 @@ export interface MemberOptions extends AccessOptions {
   readonly forcesNewCluster?: boolean;
   /** Enables Raft's PreVote phase. Default: true, as in etcd. */
   readonly preVote?: boolean;
-  /** A member that finds the others at its start does not wait a whole election timeout. Default: true, as etcd's. */
+  /**
+   * Whether a starting member that reaches its peers shortens its first election timeout. Default: true, as in etcd.
+   */
   readonly advancesInitialElection?: boolean;
   /** Changes of the membership that would lose the quorum are refused. Default: true, as etcd's. */
   readonly strictReconfigCheck?: boolean;
@@ -176,7 +179,10 @@ export interface MemberOptions extends AccessOptions {
   readonly memoryLimit?: () => number;
   /** The size of the value cache, in bytes. Default: no limit, and only large outdated values are evicted. */
   readonly valueCacheSize?: number;
-  /** See `backlogSizeMax`. */
+  /**
+   * The memory limit, in bytes, for unapplied entries, and separately for values that await a checkpoint. The function
+   * `backlogSizeMax` computes the default.
+   */
   readonly backlogSizeMax?: number;
 }
 

@@ -59,7 +59,7 @@ export class Replica {
     return this.#phase;
   }
 
-  /** The keyspace is broken, also while the snapshot that replaces it is being installed. */
+  /** True in the phase "broken", and while a snapshot that replaces a broken state is being installed. */
   get isBroken(): boolean {
     return this.#phase === "broken" || this.#installation?.replacesBroken === true;
   }

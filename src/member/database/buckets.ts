@@ -2,6 +2,7 @@
  * How the state maps to etcd's database: the one place that knows its buckets, their keys and their values (frozen: on
  * disk, and in Maintenance.Hash).
  *
+ *   BUCKET           KEY                                                            VALUE
  *   alarm            AlarmMember, as the key                                        nothing
  *   auth             authEnabled, authRevision                                      1 byte; 8 bytes, big-endian
  *                    keelsonLogoutIndex, our only own key                           8 bytes, big-endian

@@ -1,9 +1,9 @@
 /**
  * Creates an empty database for a new member, or loads the existing database at startup.
  *
- * The file to load is chosen as in etcd: S is the newest snapshot record that the log commits, A the last entry that
- * the database holds. A >= S is normal: the database is written before the record. A < S means that a database was
- * received for S and has not taken its place yet.
+ * The file to load is chosen as in etcd. Let S be the index of the newest committed snapshot record in the WAL, and A
+ * the index of the last entry in the database. A >= S is normal, since the database is written before the record. A < S
+ * means that a database was received from the leader for S, and has not replaced the old file yet.
  */
 
 import type { Keyspace } from "../../state/keyspace/mod.ts";

@@ -24,9 +24,9 @@ export interface IndexedDatabase {
 }
 
 /**
- * Whether the database has the rows of this index, at the same positions. The fingerprint alone does not show that:
- * etcd can delete rows by writing only behind the old pages. It does so only in a compaction, which the database
- * records.
+ * Whether the database still has the rows of this index file, at the same offsets. A matching fingerprint is not
+ * enough, because etcd can delete rows by appending pages without changing the old ones. It deletes rows only in a
+ * compaction, so the finished compact revisions are compared too.
  */
 export async function describes(state: IndexedState, indexed: IndexedDatabase): Promise<boolean> {
   return state.format === ROW_BATCH_FORMAT && state.finishedCompactRevision === indexed.finishedCompactRevision &&

@@ -106,8 +106,7 @@ export class IndexWriter {
   }
 
   async #update(index: IndexFile, store: Store, file: WrittenFile, pace: WritePace): Promise<void> {
-    // The pin is taken before the first await, because nothing else keeps compactions from removing these rows any
-    // more.
+    // Pin the rows that the index file lacks before the first await, since nothing else protects them from compaction.
     const pin = index.state === undefined ? undefined : store.retainBehind(index.state.revision);
     await this.#updatePinned(index, store, file, pace, pin).finally(() => pin?.release());
   }

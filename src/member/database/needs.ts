@@ -16,7 +16,7 @@ export interface DatabaseNeeds {
   readonly memorySize: number;
 }
 
-/** Reads the rows behind the revision key `after`; by default all. Rejects with BoltError. */
+/** Reads the rows that follow the revision key `after`; by default all. Rejects with BoltError. */
 export async function needsOf(database: BoltDatabase, after?: Uint8Array): Promise<DatabaseNeeds> {
   const needs = { storedSize: 0, memorySize: 0 }, view = new RecordView();
   const visit: RowVisitor = (bytes, _keyStart, keySize, valueStart, valueSize) => {

@@ -198,7 +198,7 @@ async function restoreRevisions(
     const sweepSize = Math.min(sizeMax, swept.size + Math.max(SWEEP_GROWTH_SIZE, SWEEP_GROWTH_SHARE * swept.size));
     if (revision > swept.revision && store.unevictableSize > sweepSize) {
       await removeCompacted(store, revision, lastMain, turn);
-      // Rows that the index file lacks may be gone now, so it cannot be appended to.
+      // The compaction may have removed rows that the index file lacks, so the index file cannot be appended to.
       if (index?.state !== undefined) store.indexedRows.delete(index.state);
       swept = { revision, size: store.unevictableSize };
     }

@@ -28,14 +28,20 @@ export class SnapshotInstall {
     this.#parts = parts;
   }
 
-  /** Rejects if the file cannot be read or renamed. There is no way back, since the WAL already depends on it. */
+  /**
+   * Rejects if the received file cannot be read or renamed. The member cannot return to its old state then, because the
+   * WAL already depends on the snapshot.
+   */
   install(snapshot: Snapshot): Promise<void> {
     const running = this.#install(snapshot);
     this.#running = running.catch(() => {});
     return running;
   }
 
-  /** Waits for a running install to end, after the member's tasks have stopped. The next start finds the file. */
+  /**
+   * Waits for a running install to end, after the member's tasks have stopped. If the install was interrupted, the next
+   * start loads the received file.
+   */
   async settled(): Promise<void> {
     await this.#running;
   }

@@ -1,8 +1,9 @@
 /**
  * A snapshot for which the disk has no space: the bytes of a rewritten database, produced while they are read.
  *
- * A file begins with its meta pages, which are known only at its end. So the state is written twice, to no file: once
- * to learn them, and once for the reader. That takes twice the time of a rewrite, and a few megabytes of memory.
+ * A file begins with its meta pages, whose content is known only after all other pages are written. So the state is
+ * serialized twice without being stored: once to compute the meta pages, and once for the reader. That takes twice the
+ * time of a rewrite, and a few megabytes of memory.
  */
 
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";

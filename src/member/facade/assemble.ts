@@ -1,4 +1,4 @@
-/** Assembles the facade and the duties behind it. */
+/** Assembles `StateFacade` and the components that it depends on. */
 
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { RevisionAtResponse } from "../../gen/keelson/v1/inspect_pb.ts";

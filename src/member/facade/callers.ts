@@ -55,7 +55,7 @@ export class Callers {
     if (shown === undefined || !auth.isEnabled) return this.#certified(call) ?? this.#guests[use];
     const token = withoutScheme(shown);
     if (!this.#isSimple(token)) return this.#signed(token, call);
-    // A valid token is looked up only once here.
+    // Fast path: a token that is known to be valid needs only this one lookup.
     if (this.#parts.tokens.userOf(token) !== undefined) return new SimpleTokenCaller(this.#parts, token);
     return this.#unlessRefused(this.#simple(token, call));
   }
@@ -67,7 +67,8 @@ export class Callers {
     const { certificateUser, guestRole } = this.#parts.access, username = certificateUser?.(certificate);
     if (username && metadata.get(PROXY_METADATA) === undefined) return new CertifiedCaller(this.#parts, username);
     if (username === undefined || guestRole !== undefined) return undefined;
-    // etcd returns the same error. Health checks read a key, and treat this error as success.
+    // The certificate is a proxy's, or has an empty name. As in etcd, the caller gets "permission denied", which health
+    // checks that read a key treat as success.
     return new UnidentifiedCaller(this.#parts, "certificate", "permission_denied");
   }
 
@@ -113,7 +114,8 @@ export class Callers {
 
   #current(claims: TokenClaims): Caller {
     const parts = this.#parts;
-    // Any later change may have been to this user's password. etcd checks this only for requests on keys.
+    // Refuse a token from another auth revision, since its user's password may have changed. etcd checks this only for
+    // requests on keys.
     if (claims.authRevision !== parts.replica.keyspace.auth.revision) {
       return new UnidentifiedCaller(parts, "jwt", "auth_old_revision");
     }
@@ -170,7 +172,7 @@ function whileDisabled({ access }: Pick<CallersParts, "access">): Requester | Au
   return access.confinesGuests ? "invalid_auth_token" : NO_USER;
 }
 
-/** See Caller.pin. */
+/** Implements `Caller.pin`: returns a caller that stays the same user even if its token expires. */
 function pinUser(parts: CallerParts, caller: Caller): Caller {
   const user = caller.identify(), { proof, credential, isConfined } = caller, { keyspace } = parts.replica;
   if (typeof user === "string" || user === NO_USER) return caller;

@@ -40,7 +40,7 @@ export interface CapacityParts extends Pick<Core, "runJob"> {
 
 export interface Demand {
   readonly loads: readonly KeyedLoad[];
-  /** See MAINTENANCE_METADATA. */
+  /** Whether the writes are a repair by root, which is exempt from some limits. See MAINTENANCE_METADATA. */
   readonly isMaintenance: boolean;
   /** The account that is charged for the CPU time of measuring. */
   readonly account: TimeAccount | undefined;
@@ -58,7 +58,7 @@ export async function forecastCapacity(parts: CapacityParts, demand: Demand): Pr
   if (parts.options.quotaAutoCompaction !== true || verdict.obstacles.length + verdict.warnings.length === 0) {
     return verdict;
   }
-  // This takes a pass over the history, so it is measured only when it can change the verdict.
+  // Measuring the history's size takes a full scan, so it is done only when it can change the verdict.
   const { history } = await new Promise<HistorySurvey>((resolve) =>
     parts.runJob(new HistorySurvey(parts.keyspace.store, resolve), demand.account)
   );

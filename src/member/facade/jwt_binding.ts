@@ -1,7 +1,7 @@
 /**
- * etcd's JWT is valid at one auth revision. After a restore the cluster passes that revision a second time, with other
- * users and passwords. So our tokens also name the incarnation of the cluster and the password for which they were
- * issued.
+ * etcd's JWT is valid at one auth revision. After a restore, the cluster can reach that revision again with different
+ * users and passwords. So Keelson's tokens are also bound to the user's password and to the cluster's incarnation, an
+ * identity that changes with a restore.
  *
  * Limit: members that etcd founded, or that joined by `member add`, know none of the random marks that identify an
  * incarnation (cluster/membership/incarnation.ts). They detect a restore only by the cluster ID.

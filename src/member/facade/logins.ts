@@ -85,7 +85,8 @@ export class Logins {
     const { replica, access: { passwords, bcryptCost = BCRYPT_COST } } = this.#parts;
     const choose = async () => {
       const current = latin1(replica.keyspace.auth.user(username)?.password ?? EMPTY_BYTES);
-      // Setting a password again is also how it gets a new --bcrypt-cost.
+      // Keep the current hash only if it has the configured cost, so that setting the same password again applies a new
+      // --bcrypt-cost.
       const isKept = Number(current.split("$")[2]) === bcryptCost && await passwords.verify(bytes, current);
       return { hashed: btoa(isKept ? current : await passwords.hash(bytes, bcryptCost)) };
     };
@@ -140,7 +141,8 @@ export class Logins {
       const secret = this.#parts.access.signedTokens === undefined ? this.#drawSecret() : "";
       const result = await this.#propose(username, secret, client);
       if (typeof result === "string" || result.error !== undefined) return result;
-      // The password may have been changed while it was being compared. Changes of other users must not delay a login.
+      // The password may have changed while it was being verified. Compare this user's hash instead of the auth
+      // revision, so that changes to other users do not force a retry.
       const user = replica.keyspace.auth.user(username);
       if (user !== undefined && equalBytes(user.password, hash)) return this.#respond(username, secret, result);
     }

@@ -45,7 +45,7 @@ export class MaintenanceWrites {
     this.#parts = parts;
   }
 
-  /** Maintenance may exceed the quota, but not fill the disk. */
+  /** Whether a write of `cost` bytes fits. It may exceed the quota, but only up to a limit that protects the disk. */
   hasRoomFor(cost: number): boolean {
     const { quota } = this.#parts.keyspace;
     return quota.used + cost < MAINTENANCE_QUOTA_RATIO * quota.limit;

@@ -28,7 +28,7 @@ export interface RevisionTime {
   readonly ms: number;
 }
 
-/** `steadyMs` is the same time on the monotonic clock, or a later one. It is not stored. */
+/** `steadyMs` is the note's time on the monotonic clock, or an upper bound for it. It is not saved in the file. */
 type Note = RevisionTime & { readonly steadyMs: number };
 
 /** The notes on both sides of a time. */
@@ -133,7 +133,7 @@ export class RevisionTimes {
     const current = this.#parts.revision();
     const last = this.#notes.at(-1)?.revision ?? 0;
     if (current === last) return;
-    // A snapshot of an older state has taken the place of this one.
+    // The revision has gone back, because a snapshot of an older state was installed. Drop the notes from there on.
     if (current < last) {
       this.#notes = this.#notes.filter((note) => note.revision < current);
       this.#savedCount = 0;

@@ -259,7 +259,7 @@ export class StateFacade {
     return this.#keyspace.quota.hasRoomFor(cost);
   }
 
-  /** Raises this member's NOSPACE alarm, and calls back when that is decided. */
+  /** Raises this member's NOSPACE alarm, and calls `done` once that has succeeded or failed. */
   raiseSpaceAlarm(done: () => void): void {
     this.#parts.spaceAlarm.raise(done);
   }

@@ -165,7 +165,10 @@ export class StateReads {
     this.#finishRange(caller, call, keep(request), settle, sinceMs, startMs, job, granted);
   }
 
-  /** Finishes a large range. If its memory cannot be reserved, it starts over at the newer revision once it can. */
+  /**
+   * Finishes reading a large range. If no memory can be reserved for the result, it waits for memory and then runs the
+   * request again on the newer state.
+   */
   #finishRange(
     caller: Caller,
     call: WaitingCall,

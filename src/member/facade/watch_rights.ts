@@ -36,13 +36,16 @@ interface Open {
   readonly watch: GuardedWatch;
   /** The users that created watchers, by name. A caller with several groups keeps a watcher that any group permits. */
   readonly requesters: Map<string, Requester>;
-  /** A caller has logged in with a password. A certificate or an OIDC token does not depend on it. */
+  /**
+   * Whether a watcher's creator logged in with a password. A password change does not affect callers that use a
+   * certificate or an OIDC token.
+   */
   usesPassword: boolean;
   /** Whether a watcher's creator would be only a guest if authentication were disabled. */
   hasConfinedUser: boolean;
   /** Whether the stream's watchers have yet to be reviewed after a change that concerns them. */
   isDue: boolean;
-  /** The last review has suspended a watcher, so a permission that is granted concerns the stream too. */
+  /** Whether the last review suspended a watcher. If so, a newly granted permission also requires a review. */
   hasSuspended: boolean;
   review: Review | undefined;
   /** Responses wait for the review. */
@@ -182,7 +185,8 @@ export class WatchRights {
     if (review.steps.next().done !== true) return false;
     open.review = undefined;
     open.isDue = false;
-    // Keep the stream while a permission is missing: its client would recreate that watcher and be refused for good.
+    // End the stream for a new login only if no watcher lacks permission. The client would recreate such a watcher, and
+    // have it refused permanently.
     if (review.isStale && !review.isDenied) open.watch.reauthenticate();
     return true;
   }

@@ -60,8 +60,8 @@ export function* listFolder(reader: Reader, query: FolderQuery): Steps<FolderPag
       if (++lookups % INSPECTION_LOOKUPS_PER_STEP === 0) yield;
       const [row] = yield* reader.rows({ start, end: span.end }, revision, 1);
       if (row === undefined) break;
-      // The key that is the prefix itself has an empty name. No page ends with it: `after` could not say where to
-      // continue.
+      // A key that equals the prefix has an empty name. A page must not end with it, because an empty `after` would
+      // request the first page again.
       const isFull = items.length >= limit || size > INSPECTION_RESPONSE_SIZE_MAX;
       if (isFull && items.at(-1)!.name.length > 0) return { items, more: true, revision, keyCount };
       const head = reader.headOf(row);

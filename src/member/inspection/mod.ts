@@ -5,7 +5,8 @@
  * It knows nothing of messages and calls.
  *
  * Invariants
- * 1. Nothing outside of the caller's spans is named, counted or measured; they are looked up again after each pause.
+ * 1. No key outside the ranges (spans) that the caller may read is named, counted or measured. Those ranges are looked
+ *    up again after each pause.
  * 2. Work that grows with the data is done in steps. No step keeps a store, a row or a view for the next one: a
  *    snapshot may replace the state in between.
  *

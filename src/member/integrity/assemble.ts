@@ -30,7 +30,7 @@ export interface IntegritySubsystem {
   readonly quarantine: Quarantine;
   readonly rebuild: StateRebuild;
   readonly damage: Damage;
-  /** See Member.hasKnownDamage. */
+  /** Whether this member is in quarantine, or its database file is damaged and has not been rewritten yet. */
   readonly hasKnownDamage: () => boolean;
   /** Starts repairs, the scrub and the periodic checks. Call it once peers can be reached. */
   readonly start: () => void;
@@ -53,7 +53,7 @@ export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegrityS
   });
   const quarantine = new Quarantine({ ...parts, majority, rebuild, damage });
   const report = (id: bigint) => id === memberId ? quarantine.onReport() : links.ask.repair(id);
-  // The data of a forked peer differs without being corrupt.
+  // Exclude peers whose Raft log has forked from this member's. Their data differs without being corrupt.
   const peerIds = () => parts.peerIds().filter((id) => !links.data.forkedPeers.has(id));
   const checks = new CorruptionChecks({ ...parts, peerIds, report });
   const firstContact = new FirstContact(parts);

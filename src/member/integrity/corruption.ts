@@ -153,8 +153,8 @@ export class CorruptionChecks {
   }
 
   /**
-   * The leader looks for members that count revisions differently, which costs no hashing. Their compactions may fail,
-   * or leave hashes that cannot be compared.
+   * On the leader, finds members whose revisions differ after the same log entries, which needs no hashing. Comparing
+   * hashes could miss such members, since their compactions may fail or leave hashes that cannot be compared.
    */
   async checkPositions(): Promise<void> {
     const { tasks, log, memberId, peerIds, wholeState, ask } = this.#parts;
@@ -219,7 +219,8 @@ export class CorruptionChecks {
     }
     if (!hasQuorum) return;
     const responses = await Promise.all(minorities.flatMap(({ members }) => members).map((id) => this.#repair(id)));
-    // Mark this compaction as checked. If the difference was compacted since, it would otherwise be reported forever.
+    // Mark this compaction as checked. Otherwise its hashes would be reported forever, even after a later compaction
+    // has removed the differing revisions.
     if (responses.every((response) => response === "accepted")) this.#checkedRevision = own.hashRevision;
   }
 

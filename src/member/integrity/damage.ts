@@ -48,7 +48,7 @@ export class Damage {
     const { row, key, main, sub, position, reason, hasCopy } = damage;
     const { locations } = store;
     const index = locations?.indexOf(row) ?? -1;
-    // The read may have been of a replaced state, of a replaced file, or of a state that is still being built.
+    // Ignore a failed read from a replaced state, a replaced file, or a state that is still being built.
     if (store.damagedCount === 0 || index < 0 || locations!.positionAt(index) !== position) return;
     if (this.#noteFinding(`value ${position} ${hasCopy}`)) {
       log.error(`a value in the database file is damaged${hasCopy ? "; its copy in memory is intact" : ""}`, {

@@ -35,7 +35,10 @@ export function transition(from: QuarantineState, to: QuarantineState): Quaranti
   return to;
 }
 
-/** The result of a verification. "lost": `canJudge` tells whether enough peers respond to verify a rebuilt state. */
+/**
+ * The result of verifying this member's data. The kind "lost" means that some values are unreadable; `canJudge` then
+ * tells whether enough peers respond to verify a rebuilt state.
+ */
 export type Finding = Judgement | { readonly kind: "lost"; readonly reason: string; readonly canJudge: boolean };
 
 export interface Facts {
@@ -71,8 +74,8 @@ export function holdOf(facts: Pick<Facts, "record" | "hasAgreed" | "repairsItsel
 }
 
 /**
- * Call it without a finding first. A verification hashes all data, so it is asked for only where it can change the
- * action.
+ * Returns the next action. Call it first without `finding`, and again with the result if it returns "verify". A
+ * verification hashes all data, so it is requested only if it can change the action.
  */
 export function decide(facts: Facts, finding?: Finding): Action {
   assert(facts.state !== "serving", "only a member in quarantine is repaired");
@@ -86,8 +89,9 @@ export function decide(facts: Facts, finding?: Finding): Action {
   if (finding.kind === "same") return { kind: "serve" };
   if (finding.kind === "lost") return decideOnLoss(facts, hold, finding.reason, finding.canJudge);
   if (finding.kind === "different" && hold !== undefined) return { kind: "stay", hold };
-  // Wrong data counts revisions wrongly, so it may never again be at a revision that the others can compare. It is
-  // rebuilt all the same: the rebuilt data has to agree with the majority before it replaces anything.
+  // A corrupt member's revisions may have drifted, so that its hash can never be compared with its peers'. So even an
+  // "unknown" finding leads to a rebuild, if a quorum has responded and nothing forbids a repair. That is safe, because
+  // the rebuilt data must match the quorum's before it replaces anything.
   if (finding.kind === "disputed" || (finding.kind === "unknown" && (hold || finding.members.length === 0))) {
     return { kind: "retry", reason: finding.reason };
   }

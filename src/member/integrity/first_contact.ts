@@ -3,10 +3,11 @@
  *
  * Members that were restored from different snapshots, or of which only some were restored, have identical Raft logs.
  * Raft would join them into one cluster whose members return different data, and a later snapshot from the leader would
- * overwrite the restored data. So would a disk from an earlier restore or founding with the same command line. An
- * initial member therefore describes its initial state (its origin) before it joins Raft, and exchanges no Raft message
- * with another initial member until that one has reported the same origin, and marks that do not contradict its own
- * (membership/incarnation.ts). Members that are added later refuse no peer.
+ * overwrite the restored data. A disk left from an earlier restore or bootstrap with the same command line poses the
+ * same risk. An initial member therefore describes its initial state (its origin) before it joins Raft, and exchanges
+ * no Raft message with another initial member until that one has reported the same origin. Both must also be of the
+ * same incarnation of the cluster, which random identifiers tell (membership/incarnation.ts). Members that are added
+ * later refuse no peer.
  */
 import { Repeats } from "../../base/repeats.ts";
 import {
@@ -69,7 +70,8 @@ export class FirstContact {
     }
     if (unverified.length === 0) return true;
     if (unverified.includes(idText(id))) return false;
-    // A member that was added later holds a copy of the data of some initial member, which may be one that differs.
+    // Before joining, refuse unknown peers while any initial member is in doubt. An unknown peer was added later, and
+    // may have copied its data from an initial member whose origin differs.
     return hasJoined() || membership.get(id) !== undefined || this.#doubted.size === 0;
   }
 
@@ -154,8 +156,8 @@ export class FirstContact {
         ...origin === lineage.record.origin && { "reason": "one of them is from an earlier restore or founding" },
       });
     }
-    // Raise an alarm if the cluster runs without data that was restored for it. A peer that has served in this cluster
-    // before was restored over its own directory by mistake, which is no reason to stop the others.
+    // Raise CORRUPT if the peer holds restored data that the running cluster lacks. The exception is a peer that has
+    // served in this cluster before: it was restored over its own directory by mistake, which must not stop the others.
     const wasMember = hasPeerJoined || (membership.get(id)?.clientUrls.length ?? 0) > 0;
     if (!hasJoined() || origin === "" || wasMember || this.#alarmed.has(id)) return;
     this.#alarmed.add(id);

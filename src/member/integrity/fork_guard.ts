@@ -1,5 +1,6 @@
 /**
- * Protects Raft from disks that have gone back in time, with or without `--cluster-peers`.
+ * Protects Raft from disks that were reverted to an older state, with or without `--cluster-peers`. Such a disk can
+ * cause a fork: two logs that have different committed entries.
  *
  * **Forks.** Raft would join two forked logs wherever their indexes and terms happen to match. So a peer's failover log
  * (a summary of its Raft log, by term) is fetched and compared before Raft sees the peer's first message of a
@@ -151,15 +152,16 @@ export class ForkGuard {
   }
 
   /**
-   * Rejects if this peer's database must not replace this member's. `report` has come with it, because the sender may
-   * have an address that this member's log does not have yet. It is undefined from etcd and release 0.2.0.
+   * Rejects if this peer's database must not replace this member's. `report` describes the sender's log. It arrives
+   * with the snapshot, because this member may not know the sender's address yet and so could not ask for it. etcd and
+   * release 0.2.0 send no report.
    */
   async checkSnapshot(id: bigint, report: Partial<OriginReport> = {}): Promise<void> {
     const { options: { electionTicks, tickMs }, data, log, peerIds, tasks } = this.#parts;
     this.#judge(id, report);
     if (this.isForked(id)) throw new Error("the sender's log has forked from this member's");
     if (report.log === undefined) {
-      // Right after a start, the snapshot arrives before the first comparisons.
+      // Compare with all peers now, since right after startup a snapshot can arrive before the first comparisons.
       await within(tasks, electionTicks * tickMs, Promise.all(peerIds().map((peer) => this.#compare(peer))));
       // A forked peer counts even after it has stopped: an operator stops that side in order to keep this member's
       // data.
@@ -179,13 +181,13 @@ export class ForkGuard {
   }
 
   /**
-   * Resolves to false if the news of this member's removal may come from a forked cluster. A member that exits on it
-   * loses nothing, but one with an autopilot would set its data aside.
+   * Resolves to false if the notice that this member was removed may come from a forked cluster. Only a member with an
+   * autopilot checks this, because it would set its data aside. Any other member just exits, and loses nothing.
    */
   async believesRemoval(): Promise<boolean> {
     const { options, data, peerIds, isActive } = this.#parts;
     if (options.admit === undefined) return true;
-    // A peer that has removed this member accepts no connection from it.
+    // Ask the disconnected peers, since a peer that has removed this member accepts no Raft connection from it.
     const reports = await Promise.all(peerIds().filter((id) => !isActive(id)).map((id) => this.#compare(id)));
     const own = data.file.record.history;
     return data.forkedPeers.size === 0 && reports.every((report) => isSameIncarnation(report?.history ?? own, own));
@@ -194,7 +196,7 @@ export class ForkGuard {
   #deliver(message: Message, deliver: (message: Message) => void, drop?: () => void): void {
     if (this.isForked(message.from)) return drop?.();
     if (this.#isBelowFloor(message)) {
-      // An etcd member reveals the end of its log only in vote requests.
+      // Remember that the sender is below the floor. For an etcd member, a vote request is the only evidence of that.
       if (!this.#parts.data.floor.late?.isAwaited) this.#belowFloor.add(message.from);
     } else if (this.#isUnproven(message)) this.#beginComparison(message.from);
     else deliver(message);
@@ -284,7 +286,8 @@ export class ForkGuard {
 
   /** Fetches and compares a peer's log. Without a response it returns undefined, and the last verdict stands. */
   async #compare(id: bigint): Promise<Partial<OriginReport> | undefined> {
-    // Read the witnesses before asking: even a current peer lacks what is committed after its response.
+    // Read the witnesses before the request. Otherwise entries committed after the peer's response could make an
+    // up-to-date peer appear to be below the floor.
     const { witnesses } = this.#parts.data.floor, report = await this.#ask(id), log = report?.log;
     if (report !== undefined) this.#judge(id, report);
     if (log && witnesses.some((witness) => lacksCommitted(log, witness.log))) this.#belowFloor.add(id);

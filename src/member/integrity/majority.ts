@@ -91,8 +91,8 @@ export class Majority {
     if (foreign !== undefined) {
       return { kind: "disputed", reason: `member ${idText(foreign)} runs a program that cannot take part in a repair` };
     }
-    // A member that counts revisions differently may never be comparable, or may agree up to the revision that was
-    // hashed.
+    // Compare positions too. If a peer's revision differs after the same log entries, its hash may never be comparable,
+    // or may match because the data differs only after the hashed revision.
     const responding = others.filter((_, i) => responses[i] !== undefined);
     const contradicting = await this.#contradicting(responding, seen);
     const hashes = responses.map((response, i) => {

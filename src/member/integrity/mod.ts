@@ -10,8 +10,8 @@
  *  2. A member's data is replaced in only three cases. If it once matched a quorum of other members and now differs, or
  *     if an entry could not be applied, it is replaced by a quorum's data. If it cannot be read, it is replaced by data
  *     with the same checksums.
- *  3. A quarantine ends only by a comparison with other members, or when the values that were lost can be read or are
- *     gone, and never while the state is broken.
+ *  3. A quarantine ends only by a comparison with other members, or when the lost values are readable again or
+ *     compacted. It never ends while the state lacks an entry that could not be applied.
  *  4. A database that was found to differ is kept until an operator deletes it.
  *
  * `Quarantine` holds the state, and executes what the pure `decide` returns. In every state but the first, the member

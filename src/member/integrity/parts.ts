@@ -22,11 +22,11 @@ export type PeerHashError = Exclude<KvHashError, "unreadable"> | "cluster_id_mis
 export type RepairResponse = "accepted" | "refused" | "unknown";
 
 /**
- * What a member reports about its start and its log. On the peer port, and in a snapshot, it is this object as JSON
- * (frozen).
+ * What a member reports about its initial state and its Raft log. It is sent as JSON on the peer port and with
+ * snapshots, so its format is frozen.
  */
 export interface OriginReport {
-  /** See LineageRecord. */
+  /** Describes the state that the member was restored from; empty if it started without data. */
   readonly origin: string;
   readonly hasJoined: boolean;
   /** Earlier releases do not send these three fields. */

@@ -27,7 +27,7 @@ export class Quarantine {
   /** The comparison that serves all reports which arrive meanwhile, and when the last one ended. */
   #comparison: Promise<RepairResponse> | undefined;
   #comparedMs = -Infinity;
-  /** The damaged value that last broke the state. */
+  /** Describes the damaged value that most recently kept an entry from being applied. */
   #breakage = "";
   /** Why the last attempt at a repair failed. */
   obstacle: string | undefined;
@@ -155,8 +155,8 @@ export class Quarantine {
           log.error("this member's data is damaged, and also differs from another member's; the majority must decide");
           await this.#file.update({ lost: undefined });
         }
-        // The sender may have diverged meanwhile, so the next attempt asks another. A second mismatch is this machine's
-        // fault.
+        // A rebuilt state may differ from the quorum's because its source has diverged, so the next attempt uses
+        // another peer. A second mismatch is blamed on this machine, and is recorded as a repeated quarantine.
         if (error instanceof MajorityMismatchError && ++mismatchCount > 1) {
           await this.#file.update({ previousMs: this.#file.record.foundMs });
         }
@@ -188,7 +188,8 @@ export class Quarantine {
     // Each attempt begins with another source, in case one sends wrong data.
     const sources = action.sources.map((_, i, all) => all[(count + i) % all.length]);
     await rebuild.run(sources, action.reference, async () => {
-      // Data that never matched the others', and cannot be compared any more, may be the only correct copy.
+      // This member's state can no longer be compared. If it never matched the peers', it may be the only correct data,
+      // so keep a copy of the database.
       if (this.#facts.hasAgreed) return;
       if (!canKeepCopy) throw new Error(rules.TOO_MANY_COPIES);
       await this.#file.keepCopy();
@@ -212,8 +213,8 @@ export class Quarantine {
       const reason = await damage.stillLost(lost) ?? (replica.isBroken ? this.#breakage : undefined);
       const canJudge = await majority.canJudge();
       if (reason !== undefined) return { kind: "lost", reason, canJudge };
-      // Bad memory may have changed other values too, which were then written with matching checksums. Only peers can
-      // tell.
+      // The values are no longer lost, but compare with the peers anyway. Faulty RAM may have changed other values
+      // before their checksums were computed, which no local check can detect.
       if (!canJudge || (await majority.judge(wholeState)).kind !== "different") return { kind: "same" };
       await this.#file.update({ lost: undefined });
       throw new Error("the lost values are back or gone, but this member's data differs from that of the majority");

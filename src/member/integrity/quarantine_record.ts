@@ -59,7 +59,8 @@ export class QuarantineFile {
   }
 
   /**
-   * Changes the record at once, and writes it after earlier writes. A failure is only logged: the state stays right.
+   * Changes the record in memory at once, and writes it after earlier writes. A failed write is only logged, since the
+   * running member uses the record in memory.
    */
   update(change: Partial<QuarantineRecord>): Promise<void> {
     const { options: { disk }, directory: { snapshots }, log } = this.#parts;

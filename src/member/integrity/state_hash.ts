@@ -35,7 +35,8 @@ const PIECE_SIZE = 64 * 1024;
 const KEY_SIZE_MAX = 32768;
 
 /**
- * Returns the checksum as an unsigned 32-bit number. If reads are "waiting", it is undefined for an unreadable value.
+ * Returns the checksum as an unsigned 32-bit number. `reads` says whether it yields ("waiting") or blocks while values
+ * are read from disk. With "waiting", it returns undefined if a value is unreadable.
  */
 export function* hashState(parts: HashedState, reads: "waiting" | "blocking" = "blocking"): Steps<number | undefined> {
   const { store } = parts.keyspace;

@@ -35,9 +35,9 @@ export class MajorityMismatchError extends Error {}
  * Builds this member's state again, from the database of another member and from this member's own log, which is sound.
  *
  *   1. the database arrives under a name of its own, `<index>.snap.db`
- *   2. it is read into a second state, which follows the log to where this member is, and is compared with its
- *      `Reference`
- *   3. the second state takes the place of the first within one turn, in which both are after the same entry
+ *   2. it is loaded as a second state, brought up to this member's applied index, and compared with the quorum's state
+ *      or with this member's own checksums (see `Reference`)
+ *   3. the second state replaces the first in one synchronous step, while both have the same applied index
  *   4. `Quarantine` rewrites the database from it
  *
  * Until step 4 is durable the old database is what a start finds, and `snap/db.quarantine` says that it is wrong. So a
@@ -57,8 +57,9 @@ export class StateRebuild {
   }
 
   /**
-   * Steps 1 to 3, from the first of `sources` that sends its database. If it rejects, this member's state is unchanged.
-   * A state that is broken, or breaks meanwhile, is no reference: `onOwnBroken` is awaited, and the majority decides.
+   * Runs steps 1 to 3 with the first of `sources` that sends its database. If it rejects, this member's state is
+   * unchanged. If `reference` is "own" but this member has failed to apply an entry, its checksums cannot verify the
+   * result. Then `onOwnBroken` is awaited, and the result is compared with the quorum's state instead.
    */
   async run(sources: readonly bigint[], reference: Reference, onOwnBroken: () => Promise<void>): Promise<void> {
     const { nowMs, log, directory, replica, checkpointer, onInstalled } = this.#parts;

@@ -53,7 +53,8 @@ export function withAudit(methods: readonly ServiceMethod[], options: AuditOptio
 }
 
 /**
- * What a request is about. Most reads are never recorded, so a small one is kept and described only if it is refused.
+ * The keys and names in a request, as the audit log records them. Most reads are never recorded, so a small read
+ * request is kept as bytes, and is formatted only if the call is refused.
  */
 class Subject {
   readonly isChange: boolean;

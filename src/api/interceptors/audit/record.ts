@@ -65,7 +65,7 @@ export class AuditRecord {
   /** `fields`: what the request is about, as JSON without braces. */
   write(fields: string, { code, error, revision, isHeard }: Ending): void {
     const { log, clock } = this.#options;
-    // A caller may map to several users, and the request decides which one acts. So the name is resolved again here.
+    // An OIDC caller may map to several users, and which one acts depends on the request. So resolve the name again.
     const username = usernameOf(this.#caller) || this.#username || "";
     const ms = Math.round((clock.monotonicMs() - this.#startMs) * 1000) / 1000;
     const about = fields === "" ? "" : `${fields},`;

@@ -1,6 +1,6 @@
 /**
- * Keeps a series of changes to users and roles from starving other writes, and keeps their attempts from flooding the
- * log.
+ * Keeps a series of changes to users and roles from starving other writes, and keeps the retries of those writes from
+ * flooding the log.
  *
  * A write that was refused for its old auth revision succeeds only if its next attempt reaches the log before the next
  * change. A script that provisions users would win that race every time. All members apply the same refused entries, so
@@ -9,8 +9,8 @@
 import { type Proposal, raisesAuthRevision } from "./proposal.ts";
 
 /**
- * Changes of users and roles pause this many heartbeat intervals after an entry was refused. A short series of changes
- * has ended by then, and is not delayed.
+ * The pause of changes to users and roles begins this many heartbeat intervals after an entry was refused. A short
+ * series of changes has ended by then, and is not delayed.
  */
 const DELAY_TICKS = 5;
 /**
@@ -45,7 +45,7 @@ export class AccessChangePause {
   /** Whether the proposal has to stay in the queue for now. */
   holds({ operation, refusalCount }: Proposal, nowMs: number): boolean {
     if (refusalCount > PROMPT_REPEATS_MAX) return nowMs < this.#backoffEndMs;
-    // Without a refusal shortly before the pause, the series has ended by itself.
+    // Skip the pause if no write was refused shortly before its start, since the series of changes has then ended.
     const isNeeded = this.#refusedMs >= this.#startMs - PAUSE_TICKS * this.#tickMs;
     return isNeeded && nowMs >= this.#startMs && nowMs < this.#endMs && raisesAuthRevision(operation);
   }

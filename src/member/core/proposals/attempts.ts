@@ -58,12 +58,14 @@ export class Attempts {
     this.windowSize = 0;
   }
 
-  /** Whether to repeat a proposal that was not seen before an entry of a later term was applied. */
+  /**
+   * Whether a proposal may be repeated, given that an entry of a later term has been applied and the proposal has not.
+   */
   mayRepeat({ stage, attempt }: Proposal): boolean {
     return stage === "fenced" && attempt > this.#skipped && attempt > this.#overtaken;
   }
 
-  /** Whether Raft has a proposal that may have to be repeated, which a newer one must not overtake. */
+  /** Whether new proposals must wait, so that they do not overtake an earlier one that may have to be repeated. */
   mustWait(term: number, isFenced: boolean, authRevision: number, proposals: { values(): Proposal[] }): boolean {
     const last = this.#selectedIn;
     if (term !== last.term || isFenced !== last.isFenced || authRevision !== last.authRevision) {
@@ -76,7 +78,8 @@ export class Attempts {
 
   #isAwaited(proposal: Proposal): boolean {
     const { term, isFenced, authRevision } = this.#selectedIn;
-    // A leader that has stopped honoring fences has restarted as another program, so its term is over too.
+    // If the leader no longer supports fencing, it has restarted as etcd or an earlier release. The attempt's term is
+    // then over, even if this member has not seen a later term yet.
     const mayBeLost = proposal.stage === "fenced" && (proposal.term < term || !isFenced);
     const isOnItsWay = isWithRaft(proposal) && proposal.term === term &&
       proposal.attempt > Math.max(this.#interrupted, this.#applied);

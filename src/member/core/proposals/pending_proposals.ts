@@ -81,9 +81,11 @@ export interface PendingProposalsParts {
   readonly nowMs: () => number;
   readonly wake: () => void;
   readonly linearizableRead: (read: Read) => void;
-  /** See SimpleTokens.currentMs. */
+  /** Returns a monotonic time such that this member has applied every entry that was committed by then. */
   readonly currentMs: () => number;
-  /** See StateFacade.identifyAgain. */
+  /**
+   * Identifies a caller again, to repeat its write after users or roles have changed. See StateFacade.identifyAgain.
+   */
   readonly identifyAgain: (
     caller: Caller,
     operation: number,
@@ -185,7 +187,7 @@ export class PendingProposals {
     return this.#find(member, sequence)?.source;
   }
 
-  /** A request has been applied. `settle` follows, perhaps only after a failover. */
+  /** Records that a request's entry has been applied. `settle` is called later, possibly only after a failover. */
   onApplied(member: number, sequence: number): void {
     const proposal = this.#find(member, sequence);
     if (proposal === undefined) return;
@@ -220,7 +222,7 @@ export class PendingProposals {
     for (const proposal of this.#pending.values()) {
       if (!isWithRaft(proposal) || proposal.term >= term) continue;
       if (this.#attempts.mayRepeat(proposal)) this.#repeat(proposal);
-      // A second login does no harm, so its caller tries again.
+      // A login is safe to repeat, so fail it with an error after which its caller retries.
       else if (proposal.operation === RaftOperation.AUTHENTICATE) this.#end(proposal, undefined, "leader_changed");
       else if (proposal.stage === "fenced") {
         this.#parts.statistics.failedProposalCount++;
@@ -279,9 +281,9 @@ export class PendingProposals {
   }
 
   /**
-   * While this member had no leader, or an earlier one, the cluster may have revoked the caller's credential or role.
-   * Applying would notice that only for an operation on keys. So any other operation waits for a linearizable read,
-   * which this method starts.
+   * Returns true if the proposal must wait for a linearizable read, which this method starts. If the caller was checked
+   * without a leader or in an earlier term, its credential or role may already have been revoked. Operations on keys
+   * need not wait, because the state machine detects a revocation for them, but not for other operations.
    */
   #awaitsCurrentUsers(proposal: Proposal, term: number): boolean {
     if (proposal.checkedTerm === term || !hasUser(proposal) || KEY_WRITES.includes(proposal.operation)) return false;
@@ -292,7 +294,7 @@ export class PendingProposals {
     return true;
   }
 
-  /** See TRUSTED_TOKENS_MS. */
+  /** Whether a write with a simple token must wait, since this member may have missed a logout (TRUSTED_TOKENS_MS). */
   #awaitsLogouts({ source, sinceMs }: Proposal, term: number): boolean {
     if (source.caller?.proof !== "simple token" || sinceMs - this.#currentMs <= RENEWAL_AGE_MS) return false;
     this.#currentMs = Math.max(this.#currentMs, this.#parts.currentMs());
@@ -391,7 +393,7 @@ export class PendingProposals {
     return queue;
   }
 
-  /** Requests of other members may have the same sequence. */
+  /** Finds a pending proposal by its request ID. `member` is checked because other members use the same sequences. */
   #find(member: number, sequence: number): Proposal | undefined {
     return member === this.#parts.ids.member ? this.#pending.get(sequence) : undefined;
   }

@@ -6,7 +6,7 @@ import { RaftOperation } from "../../../transport/wire/mod.ts";
 import { type Caller, NO_DEADLINE, type Patience } from "../caller.ts";
 import type { MemberError } from "../member_error.ts";
 
-/** The operations on keys. Only their entries are always refused if their auth revision is old. */
+/** The operations on keys. Unlike other operations, they are always refused if their entry's auth revision is old. */
 export const KEY_WRITES: readonly number[] = [RaftOperation.PUT, RaftOperation.DELETE_RANGE, RaftOperation.TXN];
 
 const AUTH_CHANGES: ReadonlySet<number> = new Set([
@@ -38,7 +38,7 @@ export interface Source {
   readonly caller: Caller | undefined;
   /** The write is not repeated once this call has ended. */
   readonly call: Patience;
-  /** See `ApplyContext.reservation`. The caller keeps ownership of it. */
+  /** The memory reservation for the response (see `ApplyContext.reservation`). The caller keeps ownership of it. */
   readonly reservation: Reservation | undefined;
 }
 

@@ -6,8 +6,8 @@
  *   2. the database is durable: it may be ahead of the WAL's snapshots, never behind one
  *   3. the snapshot file is durable, and its directory sync covers the database's name too: after the process was
  *      killed, a rewritten database may have been found under a name that is not durable yet
- *   4. the WAL holds a commit index that covers the snapshot, and behind it the snapshot's record, both durable: only a
- *      record that is committed counts
+ *   4. the WAL durably records a commit index that covers the snapshot, and then the snapshot itself, because a restart
+ *      ignores a snapshot record beyond the commit index
  *   5. segments before it are released, and purged beyond what the operator keeps and followers need
  *
  * A refresh only updates the database: it ends after step 2. Since it frees no WAL, it may not use the reserve of a
@@ -367,7 +367,7 @@ export class Checkpointer {
     this.#requests = this.#requests.filter((request) => !isAffected(request));
   }
 
-  /** Handles the end of a checkpoint. Requests outlast one that a snapshot from the leader has interrupted. */
+  /** Handles the end of a checkpoint. If a snapshot from the leader has interrupted it, its requests stay queued. */
   async #guard(cause: Cause, checkpoint: Promise<unknown>, onEnd: () => void): Promise<void> {
     const served = new Set(this.#requests.filter((request) => request.cause === cause));
     try {

@@ -103,7 +103,7 @@ export class CheckpointFile {
   get freshSize(): number {
     const { database: { size, state }, replica: { keyspace: { quota: { retainedSize } } } } = this.#parts;
     const { storedSize } = this.#state;
-    // The two meta pages are no part of any tree.
+    // Add the two bbolt meta pages, which `livePages` does not count.
     const liveSize = state?.livePages === undefined ? size : (state.livePages + 2) * state.pageSize;
     const liveSizeMax = PAGE_OVERHEAD_MAX * (storedSize + this.#leasesSize) + SMALL_BUCKETS_SIZE;
     const overhead = Math.max(0, (this.#isPacked ? liveSize : Math.min(liveSize, liveSizeMax)) - storedSize);
@@ -142,7 +142,7 @@ export class CheckpointFile {
     const { revision, finishedCompactRevision: finished, storedSize } = this.#state;
     const leases = await prepareLeases(state, pace);
     const keys = KeyBucket.behind(revision, replica.keyspace.store, state);
-    // No file has these rows, so all are in memory and need no `prepare`.
+    // These rows were never written to a file, so none of their values is evicted, and `keys.prepare` is not needed.
     const written = await database.append(
       { name: keys.name, open: () => keys.open() },
       otherBuckets(state, leases, finished),
@@ -154,10 +154,10 @@ export class CheckpointFile {
   }
 
   /**
-   * Writes a new file with the state of `first`. If the old file is appended to meanwhile, `catchUp` is called for a
-   * newer capture, whose pin the caller releases. `onRound` sees each state of the new file before it has the
-   * database's name; once it resolves, nothing may be appended until `catchUp`. Returns the capture that the new file
-   * holds.
+   * Writes a new file with the state of `first`, and returns the last capture written to it. If the old file is
+   * appended to meanwhile, the new file catches up in further rounds. `catchUp` supplies each such round's capture,
+   * whose pin the caller releases. `onRound` is called after each round, before the new file replaces the old one. Once
+   * it resolves, nothing may be appended to the old file until `catchUp` is called.
    */
   async rewrite(
     first: Capture,

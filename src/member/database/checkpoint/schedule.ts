@@ -1,6 +1,7 @@
 /**
- * When a checkpoint is due. With `isRewriteDue` these rules limit write amplification at any size of the data: the WAL
- * once, each revision once by appending, and the small buckets only after the WAL has grown by as much.
+ * Decides when a checkpoint is due. With `isRewriteDue`, these rules limit write amplification at any data size. Each
+ * revision is written once to the WAL, and appended once to the database. The other buckets are written whole, so a
+ * checkpoint normally waits until the WAL has grown by their size.
  *
  * A refresh updates the file although no checkpoint is due. Operators copy `member/snap/db` without the WAL and expect
  * it to be as current as etcd's. And a restart applies only the entries that the file lacks.
@@ -26,9 +27,12 @@ const PAUSE_FACTOR = 10;
 /** A refresh is due after QUIET_MS without writes, or once the file has lagged behind the state for LAG_MS. */
 const QUIET_MS = 1000;
 const LAG_MS = 10_000;
-/** Bytes per millisecond that refreshes may spend on the buckets that are written whole each time. */
+/** Limits how often refreshes run: the bytes per millisecond allowed for the buckets that each one writes whole. */
 const WHOLE_RATE = 64;
-/** WAL growth triggers a refresh only if the new bytes are this many times the bytes that every append repeats. */
+/**
+ * WAL growth triggers a refresh only once it is this many times the fixed cost of an append: the bytes of the checksums
+ * and of the buckets that are written whole.
+ */
 const GROWTH_FACTOR = 32;
 /** A file is cheap to rewrite if its size is at most this share of the WAL growth that triggers a checkpoint. */
 const CHEAP_REWRITE_SHARE = 1 / 4;

@@ -83,8 +83,8 @@ export class DatabaseSpace {
   #capacity(freeSize: number): number {
     const { database, index } = this.#parts.directory;
     const capacity = freeSize + database.size + index.size;
-    // A replaced file counts as available space, but it is unknown how much of it `freeSize` already includes. So keep
-    // the last measured capacity, clamped between the results for all of it and for none of it.
+    // A replaced database file is freed gradually. Its space counts as available, but `freeSize` may include all of it,
+    // or none yet. So keep the last measured capacity, clamped between the results for those two cases.
     return Math.max(capacity, Math.min(this.#measured.capacity, capacity + database.replacedSize));
   }
 }

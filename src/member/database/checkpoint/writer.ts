@@ -114,7 +114,7 @@ export class CheckpointWriter {
       await links.stopPassing();
       await this.#index.discardPrepared();
       if (!isDiskFull(error)) throw error;
-      // The next attempt waits for more space than there is now, not than there was at the start.
+      // Measure again, so that the retry waits for more free space than the disk has now, not than it had at the start.
       await this.#parts.space.measure();
       throw this.#putRewriteOff(error);
     });

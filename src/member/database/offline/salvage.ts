@@ -23,8 +23,8 @@ export interface StoredRevision {
 }
 
 /**
- * Removes the revisions that cannot be read or are suspect, from a store that no member runs. No revision may be
- * missing between others, or an older value would return. So the keys are deleted in a new revision, and all history is
+ * Removes unreadable or suspect revisions from an offline MVCC store. Dropping a revision alone would bring back the
+ * key's older value. So each key whose current value is affected is deleted in a new revision, and all history is then
  * compacted.
  */
 export function dropDamaged(store: Store, isSuspect: IsSuspect): DroppedValue[] {
