@@ -18,7 +18,7 @@ export interface ReloadParts {
   readonly readAgain: () => Promise<Configured>;
 }
 
-/** The configuration of a running server, as far as it can change. Read it at each use. */
+/** The reloadable settings of a running server. Do not cache their values, since a reload may change them. */
 export class LiveConfig {
   readonly #parts: ReloadParts;
   #current: Configured;

@@ -39,7 +39,7 @@ function thisMachine(): Machine {
 }
 
 /**
- * Sets the name, the data directory and the URLs that the operator has left open. Rejects with an Error if that is
+ * Sets the name, the data directory and the URLs that the operator has not set. Rejects with an Error if that is
  * impossible.
  */
 export async function placeMember(settings: Settings, machineOf: () => Machine = thisMachine): Promise<void> {
@@ -70,8 +70,9 @@ export async function placeMember(settings: Settings, machineOf: () => Machine =
 }
 
 /**
- * Whether the member uses the data directory default.etcd, because it was first started there. If NAME.etcd exists too,
- * a default.etcd that a plain `keelson` has left is ignored. Throws if both may be this member's.
+ * Whether the member keeps using the data directory default.etcd instead of NAME.etcd. It does if only default.etcd
+ * exists, because it was first started there. If both exist and default.etcd has an autopilot.json, either may be this
+ * member's, so this throws. Without that file, default.etcd was left by a plain `keelson`, and is ignored.
  */
 function keepsDefault(name: string): boolean {
   if (!existsSync(`${name}.etcd`)) return existsSync(DEFAULT_DATA_DIRECTORY);
@@ -144,8 +145,9 @@ async function listenHost({ host }: PeerAddress, peers: readonly PeerAddress[], 
 }
 
 /**
- * Returns the default member name. Behind a single DNS name, IP addresses change, so the machine's host name is used
- * instead. Loopback addresses are the exception, since those members share a machine.
+ * Returns the default member name, which is normally its peer address. If `--cluster-peers` is a single DNS name, the
+ * members' IP addresses may change, so the machine's host name is used instead. A loopback address is still used as the
+ * name, since such members share a machine.
  */
 function nameOf({ host, port }: PeerAddress, isListed: boolean, { hostName }: Machine): string {
   if (!isListed && isIpAddress(host) && !isLoopbackHost(host)) return hostName;

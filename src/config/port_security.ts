@@ -13,7 +13,10 @@ export interface PortSecurity extends SecurityOptions {
   readonly cipherSuites: readonly string[];
 }
 
-/** `hosts` are those of the member's URLs. Throws an Error with etcd's text for an unknown cipher suite. */
+/**
+ * Reads one port's TLS settings. `hosts` are the hosts in the member's URLs, which a certificate derived from the
+ * cluster secret must name. Throws an Error with etcd's text for an unknown cipher suite.
+ */
 export function readPortSecurity(settings: Settings, port: "client" | "peer", hosts: readonly string[]): PortSecurity {
   const prefix = port === "client" ? "" : "peer-";
   const maximum = settings.string("tls-max-version");
@@ -27,8 +30,8 @@ export function readPortSecurity(settings: Settings, port: "client" | "peer", ho
     commonName: settings.string("name"),
     hosts: [...hosts, ...extraHosts(settings), ...LOOPBACK_HOSTS],
   };
-  // A holder of the secret can sign for any address, so checking peers' addresses would only refuse members behind NAT
-  // or slow DNS.
+  // If only the cluster secret is trusted, a peer's address is not checked against its certificate. A holder of the
+  // secret can sign for any address, so the check would only refuse members behind NAT or slow DNS.
   const hasOnlySecret = file !== "" && caFile === "";
   return {
     ...file !== "" && { secret: identity },

@@ -65,8 +65,8 @@ export function providerProblem(settings: Settings): string | undefined {
 }
 
 /**
- * Throws an Error that names the flag where a file cannot be used. A provider that cannot be reached is asked again
- * later.
+ * Creates the verifier of OIDC tokens. If the JWKS or CA file is unusable, throws an Error that names its flag. An
+ * unreachable provider is not an error here: its keys are requested again later.
  */
 export function openProvider(provider: ProviderSettings, log: Logger): ProviderTokens {
   const keys = new ProviderKeys({ clock: systemClock, log, load: keyLoader(provider, log) });

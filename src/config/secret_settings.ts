@@ -51,7 +51,7 @@ export function isAdoptingSecret(settings: Settings): boolean {
 /** Why the settings do not go together; undefined if they do. */
 export function secretProblem(settings: Settings): string | undefined {
   if (settings.string("secret-file") === "") {
-    // An unset shell variable must not start a member without TLS.
+    // Refuse an empty value, or `--secret-file=$UNSET_VARIABLE` would start a member without TLS.
     if (settings.all().some(({ flag, source }) => flag.name === "secret-file" && source === "flag")) {
       return "--secret-file is empty: give the path of a file that `keelson secret new` wrote";
     }

@@ -24,7 +24,8 @@ import type { ClientSettings } from "./settings.ts";
 /** Milliseconds in which an endpoint has to respond: enough for a TLS handshake across an ocean. */
 const DIAGNOSIS_MS_MAX = 1500;
 /**
- * The report of /readyz without the check that would wait for a quorum. etcd and earlier releases ignore the format.
+ * The path of the readiness report, without the check that would wait for a quorum. etcd and earlier Keelson releases
+ * ignore `format=json`.
  */
 const QUICK_REPORT = "/readyz?verbose&exclude=linearizable_read&format=json";
 
@@ -105,7 +106,10 @@ async function isPeerPort(endpoint: string, settings: ClientSettings): Promise<b
 /** The Status RPC without retries. The client would otherwise retry until a leader is elected. */
 const STATUS_ONCE = { ...Maintenance.status, isRepeatable: false };
 
-/** Keelson names the missing members in its readiness report, which needs no login. A login would need a quorum. */
+/**
+ * Describes an endpoint that has no leader. The missing members are taken from its /readyz conditions, which need no
+ * login. A login would need a quorum.
+ */
 function leaderlessState(endpoint: string, conditions: readonly Condition[]): EndpointState {
   const conflict = conditions.find(isConflict), lost = find(conditions, "QUORUM_LOST")?.text;
   const cause = conflict ? sentenceOf(conflict) : lost ?? "the quorum is lost, or an election is in progress";
@@ -130,7 +134,7 @@ export async function readConditions(
   return { memberId: report?.memberId, conditions: asConditions(report?.conditions) ?? fromReadiness(body) };
 }
 
-/** Undefined unless the conditions are those of a member that serves no clients. */
+/** Describes an endpoint whose `conditions` keep it from serving clients. Returns undefined if none of them does. */
 function waitingState(endpoint: string, conditions: readonly Condition[]): EndpointState | undefined {
   const obstacles = obstaclesIn(conditions), [first] = obstacles, reason = obstacleText(conditions);
   if (first === undefined) return undefined;

@@ -22,7 +22,7 @@ export function variableName(flag: Flag): string {
   return PREFIX + flag.name.toUpperCase().replaceAll("-", "_");
 }
 
-/** The variables that are set, and that a member would refuse as a near miss of SECRET_VARIABLE. */
+/** Returns the environment variables whose names look like a typo of SECRET_VARIABLE. A member would refuse them. */
 export function misspelledSecretVariables(environment: Console["environment"]): string[] {
   return Object.keys(environment).filter((name) => {
     const letters = name.toLowerCase().replace(/[^a-z\d]/g, "").replace(/^etcd/, "keelson");

@@ -27,7 +27,7 @@ export async function problemsOf(error: EtcdError, settings: ClientSettings): Pr
   const diagnosed = async () => [{ text }, ...await diagnose(settings)];
   // After a learner's refusal the client has tried the other endpoints too, so report why those have failed.
   if (error.reason === "RPC_NOT_SUPPORTED_FOR_LEARNER" && endpoints.length > 1) return await diagnosed();
-  // A timeout has a diagnosis below, which says more than its general remedy.
+  // Skip the generic remedy for a timeout, because probing the endpoints below gives more specific advice.
   const remedy = isTimeout && !isEtcdText(error.message) ? undefined : explanationOf(error)?.remedy;
   if (remedy !== undefined) return [{ text, remedy }];
   // One error does not tell how each of several endpoints is doing.

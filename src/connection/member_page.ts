@@ -5,8 +5,9 @@
 import { targetOf } from "../client/grpc/mod.ts";
 import type { ClientSettings } from "./settings.ts";
 
-/** The timeout for fetching a page, and its maximum length in characters. */
+/** The timeout for fetching a page. */
 const MEMBER_PAGE_MS_MAX = 3000;
+/** The maximum length of a page, in characters. */
 const MEMBER_PAGE_SIZE_MAX = 16 * 1024 * 1024;
 
 export interface Page {

@@ -1,4 +1,4 @@
-/** The client that the settings describe. */
+/** Creates a command's RPC client from its `ClientSettings`. */
 
 import { Caller, EtcdError } from "../client/mod.ts";
 import { openTransports } from "../client/grpc/mod.ts";

@@ -16,7 +16,10 @@ const ELECTION_MS_MAX = 3000;
 const SILENT_WAIT_MS_MAX = 1000;
 
 export interface SessionCallOptions extends CallOptions {
-  /** Retries without limit while no member can have executed the request, so that the user's typing is not lost. */
+  /**
+   * If true, the call is retried indefinitely as long as no member can have executed it, so that a request that the
+   * user typed interactively is not lost.
+   */
   readonly isPatient?: boolean;
 }
 

@@ -9,8 +9,8 @@ import { checkKeyPair, secretTls, tlsOf, type TlsSettings } from "./tls_settings
 export interface ClientSettings {
   readonly endpoints: readonly string[];
   /**
-   * For how long a login, or a request without a deadline, retries unreachable endpoints; 0: one attempt. As in
-   * etcdctl, any other request retries them until `commandTimeoutMs` is over.
+   * For how long a login, or a request without a deadline, retries unreachable endpoints. With 0, it makes one attempt.
+   * As in etcdctl, any other request retries them until `commandTimeoutMs` is over.
    */
   readonly dialTimeoutMs: number;
   readonly commandTimeoutMs: number;
@@ -18,8 +18,9 @@ export interface ClientSettings {
   readonly isCommandTimeoutSet: boolean;
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** The size limits in bytes, or 0 for the defaults. */
+  /** The size limit of a request in bytes, or 0 for the default. */
   readonly requestSizeMax: number;
+  /** The size limit of a response in bytes, or 0 for the default. */
   readonly responseSizeMax: number;
   /** If undefined, TLS is used only for endpoints whose scheme asks for it. */
   readonly tls: TlsSettings | undefined;

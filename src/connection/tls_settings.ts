@@ -9,7 +9,7 @@ export interface TlsSettings {
   readonly ca?: string;
   readonly cert?: string;
   readonly key?: string;
-  /** The name that servers' certificates must hold, if not the host that is called. */
+  /** The name for which a server's certificate must be valid. Default: the endpoint's host. */
   readonly serverName?: string;
   /** Applies Go's rules, as etcdctl does, to a chain that the runtime has refused or that uses SHA-1. */
   verify?(certificates: readonly Uint8Array[], host: string): Promise<void>;

@@ -52,7 +52,7 @@ export class DataDirectory {
   readonly database: Database;
   readonly snapshots: SnapshotDirectory;
   readonly index: IndexFile;
-  /** The index of the file that a rewrite is writing. */
+  /** The index file for the new database while a rewrite is in progress. */
   readonly nextIndex: IndexFile;
 
   private constructor(
@@ -112,8 +112,8 @@ export class DataDirectory {
 }
 
 /**
- * Cleans up after an interrupted rewrite. Its index replaces the old one if its database, at `rewritePath`, was already
- * renamed into place. Otherwise its index is removed.
+ * Cleans up after an interrupted database rewrite. If the new database was already renamed from `rewritePath` into
+ * place, its index file `next` replaces `index`. Otherwise `next` is removed.
  */
 async function settleIndex(disk: Disk, index: IndexFile, next: IndexFile, rewritePath: string): Promise<void> {
   const isRenamed = await disk.stat(next.path) !== undefined && await disk.stat(rewritePath) === undefined;

@@ -41,8 +41,8 @@ export interface WritePace {
 }
 
 /**
- * A transaction that is appended: `growing` holds only rows after the last one of its bucket, `others` are written
- * whole.
+ * The contents of an appended transaction. The rows of `growing` are added after the last row of their bucket. The
+ * buckets in `others` are written whole.
  */
 export interface Appendix {
   readonly growing: BucketSource;
@@ -60,11 +60,16 @@ export interface Written {
 }
 
 export interface HeldFile {
-  /** As `File.readNow`; undefined once it is released. */
+  /** Reads synchronously, like `File.readNow`. Returns undefined once the file is released. */
   readNow(target: Uint8Array, position: number): number | undefined;
-  /** As `File.readCached`; undefined once it is released, too. */
+  /**
+   * Reads only from the page cache, like `File.readCached`. Returns undefined on a miss, or once the file is released.
+   */
   readCached(target: Uint8Array, position: number): number | undefined;
-  /** As `File.readLater`; undefined once it is released. A read that has begun completes. */
+  /**
+   * Reads asynchronously, like `File.readLater`. The result is undefined once the file is released, but a read that has
+   * already begun completes.
+   */
   readLater(target: Uint8Array, position: number): Promise<number | undefined>;
   /** Like `readLater`, but bypasses the page cache if the disk supports that. */
   readUncached(target: Uint8Array, position: number): Promise<number | undefined>;
@@ -205,9 +210,9 @@ export class Database {
   }
 
   /**
-   * Writes a whole new file, and appends to it for as long as `next` has more. Until `next` has returned undefined, the
-   * old file may be appended to. After a rejection the old state can still be read, and a restart finds either it or
-   * the new one.
+   * Writes a whole new file, and then appends each transaction that `next` returns. When `next` returns undefined, the
+   * new file replaces the old one. Until then, the caller may still append to the old file. After a rejection the old
+   * state can still be read, and a restart finds either it or the new one.
    */
   async rewrite(
     buckets: readonly BucketSource[],
@@ -244,7 +249,7 @@ export class Database {
     return new DatabaseView(this.#file, this.#state.snapshot());
   }
 
-  /** Keeps the present file open, whatever takes its place, until it is released or this database is closed. */
+  /** Keeps the current file open even if it is replaced, until the result is released or this database is closed. */
   hold(): HeldFile {
     this.#file.retain();
     return this.#hold(this.#file);
@@ -293,7 +298,7 @@ export class Database {
     this.#file = new SharedFile(file);
     this.#state = state;
     this.#size = size;
-    // Until the name is durable the next checkpoint has to be a new file again.
+    // Until the rename is durable, the next checkpoint must rewrite the database instead of appending to it.
     this.#needsRewrite = true;
     try {
       await this.#disk.syncDirectory(this.#directory);

@@ -21,8 +21,8 @@ export const NO_RESERVE = 0;
  */
 const UNCHECKED_SIZE_MAX = 1024 * 1024;
 /**
- * Bytes written between two syncs. A file system may write all dirty pages of other files before it completes a sync of
- * the WAL.
+ * A large file is synced each time this many bytes have been written. That keeps WAL syncs short, since a file system
+ * may flush all dirty pages of other files before it completes one.
  */
 export const WRITE_BACK_SIZE = 8 * 1024 * 1024;
 /**
@@ -59,9 +59,9 @@ export function reserveOf({ totalSize }: Pick<DiskSpace, "totalSize">): number {
 }
 
 /**
- * Returns the most disk space that must stay free after a database of `size` bytes is received, even if the usual
- * reserve is larger. Together with the `replacedSize` bytes of the database that it replaces, this is enough for a
- * rewrite, so the member still admits puts (member/core/capacity_model.ts).
+ * Returns a cap on the disk reserve that applies while a database of `size` bytes is received. This much free space,
+ * plus the `replacedSize` bytes that the old database will free, is enough for a rewrite. So the member still admits
+ * puts afterwards (member/core/capacity_model.ts).
  */
 export function receivedReserveMax(size: number, replacedSize: number): number {
   return Math.max(0, Math.ceil((DISK_SIZE_FACTOR - 1) * size) - replacedSize);
@@ -108,7 +108,7 @@ export async function requireRestSpace(disk: Disk, file: File, size: number, res
 
 /**
  * Frees the blocks beyond a file's end. XFS preallocates up to as much as a growing file already has, and counts that
- * as used. No write to it may be in flight. Never rejects, since no data depends on it.
+ * as used. No write to the file may be in flight. Never rejects, since no data depends on it.
  */
 export async function trim(file: File): Promise<void> {
   await file.size().then((size) => file.truncate(size)).catch(() => {});

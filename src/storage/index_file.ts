@@ -1,6 +1,6 @@
 /**
- * The index file, `member/index`: a cache of the database's rows, so that startup reads no evictable value. This is the
- * container; mvcc/restore/row_batch.ts defines the payloads. Integers are little endian.
+ * The index file, `member/index`: a cache of the database's rows, so that startup can skip the values that need not
+ * stay in memory. This is the container; mvcc/restore/row_batch.ts defines the payloads. Integers are little endian.
  *
  *   file    | header, 512 bytes | block | block | ... | beyond the header's end: ignored
  *
@@ -17,13 +17,15 @@
  *   block   u32 size | payload | u32 CRC-32C of size and payload, continued from the block before (the first: the seed)
  *
  * The file is only a cache. A reader may use the blocks up to the first one that is damaged or missing, provided that
- * the database descends from the header's state; it finds all later rows in the database. So nothing depends on the
- * order in which the two files are written, and neither the header nor the name needs to be durable.
+ * the database is the state that the header names, or has only been appended to since. The reader finds all later rows
+ * in the database. So nothing depends on the order in which the two files are written, and neither the header nor the
+ * name needs to be durable.
  *
  * Blocks are durable before the header that counts them is written. Otherwise, after a power loss, it could count the
  * remains of an earlier attempt at the same offsets.
  *
- * A rewrite of the database prepares its index as `member/index.tmp`, which is renamed after the database.
+ * A rewrite of the database prepares its index as `member/index.tmp`, which is renamed into place once the database has
+ * been.
  */
 
 import { updateCrc32c } from "../base/crc32c.ts";
@@ -60,7 +62,7 @@ export class IndexDamage extends Error {}
 
 export interface IndexFiles {
   readonly index: IndexFile;
-  /** The index of the file that a rewrite is writing. */
+  /** The index file for the new database while a rewrite is in progress. */
   readonly nextIndex: IndexFile;
 }
 
@@ -111,8 +113,9 @@ export class IndexFile {
   }
 
   /**
-   * Appends blocks, to a new file if there is no `state`, and then declares that the file describes `state`. After a
-   * rejection (DiskError, or what `next` throws) it describes the old state, the new one, or none.
+   * Appends the payloads from `next`, and then records `state` in the header. It starts a new file if `this.state` is
+   * undefined. After a rejection (DiskError, or what `next` throws) the file describes the old state, the new one, or
+   * none.
    */
   async write(state: IndexedState, next: PayloadSource): Promise<void> {
     const before = this.#contents;
@@ -129,7 +132,7 @@ export class IndexFile {
       this.#contents = { state, end };
     } catch (error) {
       if (!(error instanceof DiskError) || isDiskFull(error)) this.#contents = before;
-      // On a full disk the WAL needs the space.
+      // Remove the partly written blocks, since on a full disk the WAL needs their space.
       await file.truncate(before?.end.position ?? 0).catch(() => {});
       throw error;
     } finally {

@@ -11,7 +11,7 @@ export async function syncParent(disk: Disk, path: string): Promise<void> {
   try {
     await disk.syncDirectory(parentOf(path));
   } catch (error) {
-    // An earlier start cannot have created anything in a directory that this user may not read.
+    // An unreadable parent needs no sync, since an earlier start cannot have created anything in it.
     if (!(error instanceof DiskError && error.code === "EACCES")) throw error;
   }
 }

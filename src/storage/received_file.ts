@@ -1,6 +1,6 @@
 /**
- * Writes a database that arrives in pieces. Its first page tells its size, so a stream without such a page, one that is
- * longer, and one that does not fit on the disk are refused before they fill it.
+ * Writes a database that arrives in pieces. Its first page declares its size. So that a stream cannot fill the disk, it
+ * is refused if that page is invalid, if it exceeds the declared size, or if that size does not fit on the disk.
  *
  * The file is sealed with checksums that are computed as its bytes arrive. Without them the member's first checkpoint
  * would have to read all of it again.

@@ -1,5 +1,5 @@
 /**
- * The other files in `member/snap`: snapshot files, databases received from other members, leftovers.
+ * Manages the files in `member/snap` other than `db`: snapshot files, databases received from other members, leftovers.
  *
  * A received database has a temporary name and one owner: the snapshot that it came with, or the repair that asked for
  * it. The owner keeps or discards it. Only one that the WAL is about to record gets etcd's name, `INDEX.snap.db`.
@@ -22,7 +22,7 @@ import {
 const RECEIVED_SUFFIX = ".snap.db";
 /** The prefix of the file that an interrupted defragmentation by etcd leaves behind. */
 const DEFRAGMENTATION_PREFIX = "db.tmp";
-/** Snapshot files are a few KiB; a larger one is not read to be checked. */
+/** A snapshot file above this size is not read or validated. Normal ones have only a few KiB. */
 const CHECKED_SIZE_MAX = 16 << 20;
 
 /**
@@ -60,7 +60,7 @@ export class SnapshotDirectory {
     }
   }
 
-  /** A file of that name was in the directory when this process opened it. */
+  /** Whether a file of this name existed when this process opened the directory. */
   hadAtStart(name: string): boolean {
     return this.#namesAtStart.includes(name);
   }

@@ -46,7 +46,7 @@ export function askSecret(prompt: string, write: (text: string) => void): Promis
       write("\n");
     };
     const complete = () => {
-      // A character may have arrived in two pieces.
+      // Decode the whole line again, since a multi-byte character may have been split between two reads.
       const text = rawText(rawBytes(line.text));
       if (hasRawBytes(text)) reject(new CommandError(ExitCode.BAD_ARGUMENTS, "the password is not valid UTF-8"));
       else resolve(text);

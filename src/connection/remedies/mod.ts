@@ -1,6 +1,6 @@
 /**
- * Why members refuse something, and what to do: the command line prints the remedy below the error, and docs/reference
- * has all of it. This table explains etcd's errors, and `base/errors/reasons` Keelson's own.
+ * The causes and remedies of etcd's errors. The CLI prints the remedy below the error, and docs/reference lists both.
+ * Keelson's own errors are explained in `base/errors/reasons`.
  */
 
 import { isOwnReason, REASONS } from "../../base/errors/reasons.ts";

@@ -23,7 +23,7 @@ export function textToEdit(stored: string): string {
   return isMinifiedJson(stored) ? indentedJson(stored)! : stored.replace(LINE_END, "\n");
 }
 
-/** What to save for `edited`, which began as `textToEdit(stored)`. */
+/** Converts the editor's text back to the format of the `stored` value: minified JSON, or its original line endings. */
 export function textToSave(stored: string, edited: string): string {
   if (!isMinifiedJson(stored)) return withLineEnds(stored, edited);
   const json = minified(edited);

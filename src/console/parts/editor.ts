@@ -37,7 +37,7 @@ const THEME = EditorView.theme({
   "&.cm-merge-b .cm-changedLine": { backgroundColor: "var(--good-soft)" },
   "&.cm-merge-a .cm-changedText": { background: "color-mix(in oklab, var(--bad) 25%, transparent)" },
   "&.cm-merge-b .cm-changedText": { background: "color-mix(in oklab, var(--good) 25%, transparent)" },
-  // Syntax colors have too little contrast on the two backgrounds of changed text.
+  // Changed text is not syntax-highlighted, since those colors have too little contrast on the diff's backgrounds.
   ".cm-changedText, .cm-changedText span": { color: "var(--text)" },
 });
 

@@ -24,7 +24,9 @@ import { notify } from "./notice.tsx";
 import { loadPreview, type Preview, PreviewView } from "./rollback_preview.tsx";
 import { Problem } from "./screen.tsx";
 
-/** The maximum number of conflicting keys that are listed. Overwritten keys are listed regardless. */
+/**
+ * The maximum number of conflicting keys that are listed. Those that the rollback has overwritten are always listed.
+ */
 const CONFLICTS_MAX = 50;
 
 const INPUTS = {

@@ -16,8 +16,9 @@ import { Diff } from "./diff.tsx";
 import { count, counted, size } from "./format.ts";
 import { Problem } from "./screen.tsx";
 
-/** Limits on the number of changes that a preview lists, and on the total size of their values. */
+/** The maximum number of changes that a preview lists. */
 const SAMPLE_COUNT_MAX = 50;
+/** The limit on the total size of the values in a preview. */
 const SAMPLE_SIZE_MAX = 16 * 1024 * 1024;
 
 const LEASE_ADVICE = {

@@ -63,7 +63,9 @@ export function Choice<Name extends string>({ label, names, chosen, onChoose }: 
 
 export interface MeterProps {
   readonly label: string;
-  /** Shares of the whole, at most 1 together, with the class that colours each. */
+  /**
+   * The segments of the bar: each one's fraction of the full width, and its CSS class. The fractions total at most 1.
+   */
   readonly parts: readonly (readonly [share: number, className: string])[];
 }
 

@@ -34,7 +34,7 @@ function isWriting(event: KeyboardEvent): boolean {
 
 let before = "", beforeMs = 0;
 
-/** Whether the user has just pressed a key. A screen that opens then takes the focus, for further keyboard use. */
+/** Whether the user has just pressed a key. If so, a newly opened screen takes the focus, for keyboard navigation. */
 export function isUsingKeyboard(): boolean {
   return performance.now() - beforeMs < PAIR_MS;
 }

@@ -64,7 +64,10 @@ interface Known {
   readonly compactRevision: bigint;
 }
 
-/** Merges in the newest page. Loaded changes are kept if the page overlaps them and there was no new compaction. */
+/**
+ * Merges the newest page of a key's history into the changes that are already loaded. The loaded changes are dropped if
+ * the page does not overlap them, or if there was a new compaction.
+ */
 function withNewest(known: Known | undefined, { changes, more, compact_revision }: HistoryResponse): Known {
   const newest = known?.changes[0]?.kv?.mod_revision;
   const count = changes.findIndex(({ kv }) => kv!.mod_revision === newest);

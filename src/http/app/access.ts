@@ -34,8 +34,8 @@ export interface AccessOptions {
    */
   readonly cors: readonly string[];
   /**
-   * The hosts that cleartext requests may name. "*" allows all. "own" also allows any name, except that a browser on
-   * loopback may use only IP addresses, "localhost" and `ownHosts`.
+   * The allowed Host headers of cleartext requests. "*" allows all. "own" restricts only browsers that connect over
+   * loopback: they may use IP addresses, "localhost" and `ownHosts`, while other clients may use any name.
    */
   readonly hostWhitelist: readonly string[];
   /** This server's advertised host names, and the machine's host name. */

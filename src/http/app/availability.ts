@@ -2,12 +2,14 @@
  * Moves the clients of Connect, gRPC-Web and /kv away from a member that cannot serve. A browser cannot leave a
  * connection by itself, so a load balancer could never move it. Native gRPC and the gateway behave as in etcd.
  *
- * When the outage begins, their connections are retired and their watches end. A client may come back before the
- * balancer has noticed, so a response that fails during the outage closes its connection too.
+ * When the outage begins, their connections are retired (they accept no further requests) and their watches end. A
+ * client may come back before the balancer has noticed, so a response that fails during the outage closes its
+ * connection too.
  *
  * A member cannot tell a partition from a lost quorum, in which no other member serves either. So it closes sparingly:
  *
- * - A connection that has been served without a quorum stays, since a load balancer may refuse a new one.
+ * - A connection on which a request has succeeded without a quorum stays open, since a load balancer may refuse a new
+ *   one.
  * - The longer the outage, the longer a new connection is kept. Otherwise each retry of a client would cost a TLS
  *   handshake.
  */
@@ -40,7 +42,7 @@ interface Movable {
 export class Availability {
   readonly #stopSignal: AbortSignal;
   readonly #clock: Clock;
-  /** The key is the connection's share of the budget, which identifies it. */
+  /** The tracked connections. Each connection has its own `MemoryBudget` object, which serves as its key. */
   readonly #movable = new WeakMap<MemoryBudget, Movable>();
   /** Aborted during an outage, and when the server stops. */
   #serving = new AbortController();

@@ -28,7 +28,7 @@ export interface ClientAppSettings extends AccessOptions, Pick<ServiceOptions, "
   readonly hasGateway: boolean;
   /** `--http-keys`. Default: off. */
   readonly keys?: KeysOptions;
-  /** As `ConnectOptions.directPaths`. */
+  /** The paths of the unary methods that bypass the Connect library's router. See `ConnectOptions.directPaths`. */
   readonly directPaths?: ReadonlySet<string>;
 }
 

@@ -19,7 +19,7 @@ const PREFLIGHT_LIFETIME: HttpField = ["access-control-max-age", "7200"];
 /** A refusal must not be cached: the same URL may be allowed for another origin, or after a change of flags. */
 const REFUSAL_HEADERS = { "cache-control": "no-store" };
 
-/** Connect and gRPC-Web, keys over plain HTTP, or a path that etcd serves too. */
+/** "rpc" is Connect or gRPC-Web, "keys" is /kv, and "etcd" is a path that etcd serves too. */
 export type RouteKind = "rpc" | "keys" | "etcd";
 
 /** Every preflight response allows these headers, so adding a token or timeout costs a page no further preflight. */

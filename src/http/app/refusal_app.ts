@@ -34,8 +34,9 @@ const REFUSAL_FIELDS: readonly HttpField[] = [
 ];
 
 /**
- * Without `access`, no page of another origin can read the responses. Some refusals have status 200, since any other
- * would fail a preflight, close an EventSource permanently, or hide the error from gRPC-Web and Connect stream clients.
+ * Creates an app that refuses requests with `error`. Without `access`, no page of another origin can read the
+ * responses. Some refusals have status 200, since any other would fail a preflight, close an EventSource permanently,
+ * or hide the error from gRPC-Web and Connect stream clients.
  */
 export function createRefusalApp(error: RpcError, access: AccessControl | undefined): HttpApp {
   const isAllowed = (request: HttpRequest): boolean =>

@@ -15,8 +15,8 @@ import {
 export interface StartReport {
   readonly conditions: readonly Condition[];
   /**
-   * The body of `/metrics`. It is set only if waiting is normal for this member, which probes then report as live, not
-   * ready.
+   * The body of `/metrics`. It is set only if waiting is a normal state for this member. Probes then report the member
+   * as live but not ready.
    */
   readonly metrics: string | undefined;
 }
@@ -73,8 +73,8 @@ export class StartingApp {
 }
 
 /**
- * /readyz responds at once if the request asks for details, or if the member waits for its operator. Otherwise it
- * waits.
+ * Returns the 503 response for /readyz if the request asks for details, if waiting is normal for this member, or if a
+ * conflict needs its operator. Otherwise it returns undefined, and the request waits.
  */
 function readiness(report: StartReport, query: URLSearchParams): Response | undefined {
   const asksWhy = query.has("verbose") || query.get("format") === "json";

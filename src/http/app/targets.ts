@@ -4,7 +4,7 @@ import { cleanPath, type HttpEnvironment, type HttpRequest, KEYS_PATH, redirect,
 /** The size limit for a request's path and query. A longer target gets status 414. */
 const TARGET_SIZE_MAX = 16 * 1024;
 
-/** Refuses a request that no route should see, and redirects one whose path is not clean. */
+/** Refuses a request whose target is too long or is not a path, and redirects one with empty or dot segments. */
 export const checkTarget: MiddlewareHandler<HttpEnvironment> = ({ env }, next) => {
   const response = responseTo(env);
   return response === undefined ? next() : Promise.resolve(response);

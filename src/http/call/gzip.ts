@@ -28,14 +28,17 @@ const STORED_HEAD_SIZE = 5, TRAILER_SIZE = 8;
 const SIZED_BLOCK_SIZE = 48 * 1024;
 /** The maximum number of compressed bytes that `gzipWithSize` buffers. */
 const HELD_SIZE_MAX = 1024 * 1024;
-/** This much compressed output needs no further memory, because the reservation for a response in pieces covers it. */
+/** The first bytes of compressed output, up to this size, fit into the memory already reserved for the response. */
 const COVERED_SIZE = 96 * 1024;
 
 export function gzipWhole(bytes: Uint8Array): Uint8Array {
   return gzipSync(bytes, { level: GZIP_LEVEL });
 }
 
-/** The result does not depend on where `pieces` are cut, so a second pass over a message has the size of the first. */
+/**
+ * Compresses `pieces` in blocks of `blockSize`. The output does not depend on how the input is split, so compressing a
+ * message a second time gives the same size.
+ */
 export function* gzipPieces(
   pieces: Iterable<Piece>,
   blockSize: number,

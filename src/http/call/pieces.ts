@@ -40,8 +40,9 @@ export function* mapPieces<Other>(
 }
 
 /**
- * Produces all pieces, one per scheduler step, to learn their total size. If `mayHold` refuses a piece, the rest are
- * produced lazily, and the size is undefined. Rejects if the request ends.
+ * Produces all pieces, one per scheduler step, to learn their total size. `mayHold` is called with each piece's size,
+ * and says whether there is memory to buffer it. Once it returns false, the rest are produced lazily, and the size is
+ * undefined. Rejects if the request ends.
  */
 export async function collectPieces(
   source: Iterable<Piece>,

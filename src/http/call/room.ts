@@ -29,9 +29,9 @@ function hold(reservation: Reservation, size: number, error: RpcError): Promise<
 }
 
 /**
- * The memory reservation for a request that is read whole. While it waits, the body is not read, which applies
- * backpressure. A body of unknown length is counted as it arrives, because a generous estimate could make a burst that
- * fits exceed its client's share.
+ * The memory reservation for a request that is read whole. While it waits for memory, the body is not read, which
+ * applies backpressure. For a body of unknown length, memory is reserved as the bytes arrive. Reserving a generous
+ * estimate instead could push a burst of requests over its client's memory limit, although the actual bodies fit.
  */
 export class RequestRoom extends Reservation {
   /** The largest body that the reader accepts. */

@@ -7,8 +7,9 @@ import { Buffer } from "node:buffer";
 import { WireReader } from "../../base/varint.ts";
 import { RangeResponseTag } from "../../gen/fields/etcdserverpb.ts";
 
-/** The size limit of the cache, and the overhead that each entry counts for its objects. */
+/** The size limit of the cache, in bytes. */
 const SHARED_SIZE_MAX = 4 * 1024 * 1024;
+/** The bytes added to each entry's size to account for its JavaScript objects. */
 const SHARED_ENTRY_COST = 2048;
 /** Bytes at either end of a message that are hashed. They hold a watch response's revision, watch ID and first key. */
 const HASHED_SIZE = 64;

@@ -66,8 +66,8 @@ function join(format: StreamFormat, digest: string, room: Reservation, countMin:
   group.streamCount++;
   room.keep({
     close() {
-      // Drop the encoding when few streams remain: it is counted only by streams that send it, and they may all be
-      // gone.
+      // Drop the shared encoding when few streams remain. Its memory is charged only to the streams that send it, so if
+      // they have all ended, no budget would account for it.
       if (--group.streamCount < countMin / 2) group.bytes = undefined;
       if (group.streamCount === 0) groups.delete(digest);
     },

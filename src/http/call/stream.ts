@@ -110,7 +110,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
   readonly #stopSignal: AbortSignal;
   /** The memory that is reserved for the stream's whole lifetime. The stream is over once this reservation ends. */
   readonly #held: Reservation;
-  /** As `HttpRequest.responseFields`. Undefined once the head is sent. */
+  /** The response headers that middleware has added. Undefined once the headers are sent. */
   #addedFields: readonly HttpField[] | undefined;
   #call: LocalStreamCall | undefined = undefined;
   #deadline: Timer | undefined = undefined;
@@ -148,9 +148,9 @@ export class HttpStream implements StreamReceiver, OutletListener {
     }
   }
 
-  // --- For the code that has made the response.
+  // --- Methods for the route that created the response.
 
-  /** Calls `method`, whose responses are the stream. `request` is as for `startStream`. */
+  /** Calls `method` and streams its responses. Only a server-streaming method takes a `request` here. */
   call(method: StreamMethod, request: Uint8Array | undefined, context: CallContext): LocalStreamCall {
     const metadata = new KeptMetadata(context.metadata);
     this.hold((request?.length ?? 0) + metadata.size);
@@ -189,7 +189,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     else this.#call.cancel(cause);
   }
 
-  // --- From the call.
+  // --- Callbacks from the RPC.
 
   take(message: LocalMessage): boolean {
     // Many Observe calls may finish their first read together, so each first message waits for memory and the
@@ -227,7 +227,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     this.#outlet.end();
   }
 
-  // --- From the outlet.
+  // --- Callbacks from the outlet.
 
   onDrain(): void {
     this.#onDrain?.();
@@ -277,8 +277,8 @@ export class HttpStream implements StreamReceiver, OutletListener {
   /** Sends a message that is large, or whose bytes are not in memory yet. */
   async #sendLater(message: LocalMessage): Promise<void> {
     const size = sizeOf(message);
-    // A page of Observe's state is large only if one value is. It is shared whole, since sending it in pieces would
-    // leave each paused client with its own copy.
+    // A page of the initial key-values that Observe sends is large only if one value is. Streams share its whole
+    // encoding, since sending it in pieces would leave each paused client with its own copy.
     const isPage = this.#path === OBSERVE_PATH && !isPosition(message);
     let drained: Promise<void> | undefined;
     try {

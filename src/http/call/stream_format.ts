@@ -11,7 +11,10 @@ import type { Content, Piece } from "../exchange/mod.ts";
  * so a paused client does not keep the whole message in memory.
  */
 export const WHOLE_MESSAGE_SIZE_MAX = 257 * 1024;
-/** Smaller than the pieces of a unary response, since thousands of paused watchers may hold one each. */
+/**
+ * The piece size of a large streamed message. It is smaller than for unary responses, since thousands of paused
+ * watchers may hold one piece each.
+ */
 export const STREAMED_PIECE_SIZE = 16 * 1024;
 /** The memory that a stream holds while it sends a large message: one piece as it was read, and one encoded piece. */
 export const STREAMED_MESSAGE_COST = 2 * STREAMED_PIECE_SIZE;
@@ -33,9 +36,12 @@ export interface StreamFormat {
   opening?(): Uint8Array;
   /** Encodes a whole message, which is valid only until this returns. If the result is empty, nothing is sent. */
   encode(message: Uint8Array): Uint8Array;
-  /** A large message, in pieces of about STREAMED_PIECE_SIZE. A number is the argument for `Outlet.beginFrame`. */
+  /**
+   * Encodes a large message in pieces of about STREAMED_PIECE_SIZE. A yielded number N means that the next N bytes must
+   * be sent as one HTTP chunk or WebSocket message (`Outlet.beginFrame`).
+   */
   pieces(message: LocalMessage): Iterable<Piece | number>;
-  /** When the server stops, a stream is aborted after its last bytes, and not completed. */
+  /** If set, a stopping server aborts the response after its last bytes, instead of ending it normally. */
   readonly abortsAtStop?: true;
   /** The last bytes of the response. */
   end(error: RpcError | undefined): Uint8Array;

@@ -63,7 +63,10 @@ export async function respond(
   return piecedResponse({ ...content, ...collected });
 }
 
-/** Reserves memory in `room` to convert `message` in one step, and returns its bytes once the client has CPU credit. */
+/**
+ * Reserves memory in `room` to convert `message` in one step, and returns its bytes once the scheduler lets this client
+ * run.
+ */
 export async function gatherResponse(
   request: HttpRequest,
   message: LocalMessage,

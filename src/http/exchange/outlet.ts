@@ -6,7 +6,7 @@ export interface Outlet {
   listen(listener: OutletListener): void;
   /**
    * Declares the response a stream, whose client may pause. It must precede `respond`. Returns the memory that the
-   * transport holds for the stream, which the caller must count from then on.
+   * transport holds for the stream, which the caller must charge to the client's budget from then on.
    */
   beginStream(): number;
   /** The connection takes no further requests. */
@@ -17,7 +17,7 @@ export interface Outlet {
   beginFrame?(size: number): void;
   /**
    * Sends body bytes, which must be non-empty and immutable, so that outlets can share them. Returns false if the
-   * caller must wait for `onDrain`. The outlet of a stream counts the bytes that it queues in the unsent pool.
+   * caller must wait for `onDrain`. For a stream, the outlet charges queued bytes to the memory pool for unsent output.
    */
   write(bytes: Uint8Array): boolean;
   /** Completes the response after what was written. */

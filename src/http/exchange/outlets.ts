@@ -13,7 +13,7 @@ import { ExchangeBody, NO_BODY } from "./request_body.ts";
 const HTTP1_STREAM_COST = 2 * 1024, HTTP2_STREAM_COST = 512;
 /**
  * The additional memory counted for a stream that has its HTTP/2 connection to itself, as a browser's has. A proxy's
- * streams share one.
+ * streams share one connection.
  */
 const HTTP2_CONNECTION_COST = 2560;
 
@@ -122,14 +122,15 @@ class Http2Outlet extends ExchangeOutlet<Http2Exchange> implements Outlet {
   }
 
   write(bytes: Uint8Array): boolean {
-    // Check `isClosed` too, since the abort listener may run several iterations after the connection is lost.
+    // Check `isClosed` too, since the abort listener may run several event-loop iterations after the connection is
+    // lost.
     if (!this.#isStream) return this.exchange.write(bytes) && !this.exchange.isClosed;
     if (this.exchange.tryWriteNow(bytes)) return true;
     this.#queue(bytes);
     return false;
   }
 
-  /** What a stream cannot send at once is queued without a copy, so the paused watchers of an event share it. */
+  /** Queues bytes that cannot be sent yet. They are not copied, so all paused watchers of an event share one buffer. */
   #queue(bytes: Uint8Array): void {
     const unsent = this.#budget.holdUnsent?.(() => {
       this.exchange.abort();

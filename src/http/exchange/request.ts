@@ -23,7 +23,7 @@ export interface RequestSource {
   readonly host: string;
   readonly fields: readonly HttpField[];
   readonly version: "1.0" | "1.1" | "2";
-  /** As `Call.peer`. */
+  /** The client's address, such as "127.0.0.1:41234", or "@" on a Unix socket. */
   readonly peer: string;
   /** Whether the connection is encrypted, whatever the request says. */
   readonly isSecure: boolean;
@@ -60,7 +60,10 @@ export class HttpRequest implements Lifetime, OutletListener, Pacing {
   readonly upgradable: Http1Exchange | undefined;
   /** Headers that middleware adds to whichever response this request gets. */
   responseFields: readonly HttpField[] = [];
-  /** The code with which its unary call has failed, since a response of gRPC-Web has status 200 even then. */
+  /**
+   * The gRPC code if the request's unary call has failed. The HTTP status cannot tell, since gRPC-Web uses 200 even
+   * then.
+   */
   failureCode: number | undefined = undefined;
   readonly #held: Reservation;
   readonly #cost: number;
@@ -111,12 +114,12 @@ export class HttpRequest implements Lifetime, OutletListener, Pacing {
     this.#held.end();
   }
 
-  /** As `Scheduler.wait`, for this client. */
+  /** Yields to other work, and resolves when the scheduler next runs this client. */
   wait(): Promise<void> {
     return Scheduler.of(this.clock).wait(this.budget.time);
   }
 
-  /** As `Scheduler.pace`, for this client. */
+  /** Like `wait`, but returns undefined if this client still has CPU time left. */
   pace(): Promise<void> | undefined {
     return Scheduler.of(this.clock).pace(this.budget.time);
   }

@@ -70,7 +70,7 @@ export class ExchangeBody implements RequestBody {
     return false;
   }
 
-  /** The transport drops the rest of the body, once the response is complete. */
+  /** Rejects the pending read. The transport discards the rest of the body once the response is complete. */
   #fail(reason: unknown): void {
     this.#state = "canceled";
     this.#reader?.reject(reason);

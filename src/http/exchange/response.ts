@@ -7,8 +7,8 @@ import type { HttpRequest } from "./request.ts";
 /** The maximum size of one write to an outlet. It limits the copy that HTTP/2 makes of bytes it cannot send yet. */
 const WRITE_SIZE = 64 * 1024;
 /**
- * A unary response without Content-Length is aborted if its client reads nothing for this long, which releases the
- * records that it holds. The transports have their own timeouts for responses with a length.
+ * A unary response without Content-Length is aborted if its client reads nothing for this long, which releases the MVCC
+ * records that the response keeps in memory. The transports have their own timeouts for responses with a length.
  */
 const UNSIZED_STALL_MS = 5 * 60 * 1000;
 
@@ -86,7 +86,10 @@ export function piecedResponse({ fields, pieces, size }: PiecedContent): Respons
   });
 }
 
-/** Resolves when the client has taken the response or has left, or a stream has begun. Rejects if its body fails. */
+/**
+ * Sends a response. Resolves when the client has taken it or has disconnected, or, for a stream, once the stream has
+ * begun. Rejects if producing the body fails.
+ */
 export function sendResponse(request: HttpRequest, response: Response): void | Promise<void> {
   const direct = response instanceof DirectResponse ? response : response.body && originals.get(response.body);
   if (!direct) return sendOrdinary(request, response);

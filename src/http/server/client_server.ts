@@ -42,7 +42,7 @@ export interface ClientUrls {
   readonly security?: ListenerSecurity;
   /**
    * Whether a client certificate names a user, so that its client may expect to be authenticated by it: see
-   * `UnusedCertificates`. Default: none does.
+   * `UnusedCertificates`. Default: always false.
    */
   readonly namesUser?: (certificate: Uint8Array) => boolean;
   /** The limits on clients, including their connections. Default: a budget that limits only memory. */
@@ -67,7 +67,10 @@ export interface ClientServerOptions extends ClientAppParts {
   readonly isServing?: () => boolean;
   /** Wraps each connection before it is served. Default: the stream is served as it is. */
   readonly adopt?: (stream: ByteStream, share: BudgetShare) => ByteStream;
-  /** Set only on a front thread. See `FrontRelay.afterCoreTurn`. */
+  /**
+   * Calls `onDone` once the core thread has handled all that was relayed for this connection so far. It is set only on
+   * a front thread.
+   */
   readonly afterCoreTurn?: (share: BudgetShare, onDone: () => void) => void;
 }
 
@@ -94,7 +97,7 @@ export function logProblems(budget: Budget, log: Logger): void {
 }
 
 export class ClientServer {
-  /** Shared by all transports. */
+  /** The clients' budget for memory, connections and calls, which all transports share. */
   readonly budget: Budget;
   readonly #early: EarlyConnections;
   readonly #stop = new AbortController();

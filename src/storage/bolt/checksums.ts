@@ -4,13 +4,14 @@
  *   file           | metas | pages ... | high-water mark of transaction N | checksum area of N | pages of N+1 ... | area of N+1
  *   checksum area  u32 checksum of each chunk, in order | zeros to the end of the page
  *
- * A chunk's checksum covers the bytes of it that lie behind the two metas and before the high-water mark, so the last
- * checksum covers the beginning of a chunk, and the next transaction continues it. The area of an earlier transaction
- * is ordinary (dead) bytes to the later ones. The meta page's mark holds the CRC of the area.
+ * A chunk's checksum covers those of its bytes that lie after the two meta pages and before the high-water mark, so the
+ * last checksum covers the beginning of a chunk, and the next transaction continues it. The area of an earlier
+ * transaction is ordinary (dead) bytes to the later ones. Keelson's extension of the meta page (the "mark" in
+ * format.ts) holds the CRC of the area.
  *
- * Another program may write to dead pages and behind the high-water mark as soon as it has opened the file, and our
- * mark is erased only by its first transaction. If that program is killed before its first transaction, the file counts
- * as damaged although its state is intact. Opening it with that program once more repairs this.
+ * Another program may write to dead pages and beyond the high-water mark as soon as it has opened the file, and
+ * Keelson's mark is erased only by its first transaction. If that program is killed before its first transaction, the
+ * file counts as damaged although its state is intact. Opening it with that program once more repairs this.
  *
  * Each append writes the checksums of the whole file: 4 bytes for 64 KiB, 25 KB for 400 MB, half a MiB for 8 GiB.
  */
@@ -21,13 +22,13 @@ import { FIRST_PAGE, viewOf } from "./format.ts";
 
 export const CHUNK_SIZE = 64 * 1024;
 
-/** Bytes of the checksum area behind a high-water mark of `size` bytes. */
+/** Returns the size of the checksum area for a database whose pages take `size` bytes. */
 export function areaSizeOf(size: number, pageSize: number): number {
   return Math.ceil(Math.ceil(size / CHUNK_SIZE) * 4 / pageSize) * pageSize;
 }
 
 export class Checksums {
-  /** Where the bytes covered begin and end. */
+  /** The checksums cover the file offsets [start, end). */
   readonly start: number;
   readonly end: number;
   readonly #table: Uint32Array;
@@ -38,7 +39,7 @@ export class Checksums {
     this.#table = table;
   }
 
-  /** Reads the area of a state that ends at `end`. */
+  /** Decodes the checksum area of a database whose high-water mark is at the file offset `end`. */
   static decode(area: Uint8Array, pageSize: number, end: number): Checksums {
     const view = viewOf(area);
     const table = new Uint32Array(Math.ceil(end / CHUNK_SIZE));

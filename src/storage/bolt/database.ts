@@ -1,6 +1,6 @@
 /**
- * One state of a database file, to be read: the newest one, found by the two meta pages, or the one a writer has just
- * made.
+ * Reads a database file as of one transaction, which is called a state. It is either the newest one according to the
+ * two meta pages, or the one that a writer has just committed.
  */
 
 import { updateCrc32c } from "../../base/crc32c.ts";
@@ -32,7 +32,10 @@ export class BoltDatabase {
   /** `highWater` in bytes: what etcd calls the size of the database. */
   readonly size: number;
   readonly checksums: ChecksumState;
-  /** A damaged meta page or damaged checksums in a file that can still be read. The state may not be its newest one. */
+  /**
+   * Set if a meta page or the checksums are damaged, but the file is still readable. This state may then be older than
+   * the file's last transaction.
+   */
   readonly damage: BoltError | undefined;
   /** The numbers of used and unused pages. They are known only if `checksums` is "verified". */
   readonly livePages: number | undefined;
@@ -40,7 +43,7 @@ export class BoltDatabase {
   /** The root bucket, which contains all top-level buckets. */
   readonly root: BoltBucket;
   readonly meta: Meta;
-  /** The checksums that reads are compared with. */
+  /** The checksums against which reads are verified, or undefined if reads are not verified. */
   readonly compared: Checksums | undefined;
 
   constructor(
@@ -65,7 +68,7 @@ export class BoltDatabase {
     this.root = new BoltBucket(this, meta.root, meta.sequence);
   }
 
-  /** The newest state. Throws BoltError where there is none, and DiskError. */
+  /** Opens the file's newest state. Throws BoltError if it has no valid one, and DiskError. */
   static async open(file: File): Promise<BoltDatabase> {
     const fileSize = await file.size();
     const pages = await readMetaPages(file, fileSize);

@@ -18,12 +18,16 @@ import { BoltError } from "./error.ts";
 import { FIRST_PAGE, PAGE_HEADER_SIZE, readUint64, viewOf } from "./format.ts";
 import { Node } from "./node.ts";
 
-/** The most bytes of one sequential read, and of all reads from the page cache in one event-loop iteration. */
+/**
+ * The size limit of one sequential read. It also limits the total bytes that are read from the page cache in one
+ * event-loop iteration.
+ */
 const BOLT_READ_SIZE = 1 << 20;
-/** Read-ahead is limited to this share of the bytes that have been sequential so far, which limits wasted reads. */
+/** Read-ahead is at most this fraction of the bytes read sequentially so far, which limits wasted reads. */
 const AHEAD_SHARE = 1 / 8;
-/** The number of scattered nodes that are prefetched together, and the most bytes that are prefetched of each. */
+/** The number of scattered nodes that are prefetched together. */
 const FETCH_COUNT = 128;
+/** The most bytes that are prefetched of one node. */
 const FETCH_SIZE_MAX = 256 * 1024;
 
 /** The properties of a database state that are needed to read its pages. */
@@ -69,9 +73,11 @@ export class PageReader {
   readonly #source: PageSource;
   readonly #runSizeMax: number;
   readonly #order = new LeafOrder();
-  /** The last sequential read, the pending read-ahead, and the last chunk that was read for a scattered node. */
+  /** The result of the last sequential read. */
   #run = NO_RUN;
+  /** The pending read-ahead. */
   #ahead: Promise<Run | Error> | undefined;
+  /** The last checksummed chunk that was read for a scattered node. */
   #chunk = NO_RUN;
   /**
    * Per-page checksums of the chunks that were verified for scattered nodes. Without them, each further node in such a
@@ -157,7 +163,9 @@ export class PageReader {
     return this.#hasMissed && this.expected.includes(page);
   }
 
-  /** Space for the bytes [start, end) of the next node. */
+  /**
+   * Returns the bytes [start, end) of the scratch buffer into which the next node is read, and grows it if necessary.
+   */
   #scratchAt(start: number, end: number): Uint8Array {
     const kept = this.#scratch.bytes;
     this.node.page = 0;
@@ -284,7 +292,7 @@ function runOf(start: number, end: number, buffer: Uint8Array): Run {
   return { start, end, bytes, view: viewOf(bytes) };
 }
 
-/** Copies as much as the run has from `position` on, and returns that count. */
+/** Copies the run's bytes from the file offset `position` into `target`, and returns how many were copied. */
 function copyFrom({ start, end, bytes }: Run, position: number, target: Uint8Array): number {
   const size = Math.min(target.length, end - position);
   target.set(bytes.subarray(position - start, position - start + size));
@@ -312,8 +320,8 @@ function nodeSizeAt(source: PageSource, page: number, view: DataView, offset: nu
 }
 
 /**
- * Compares `count` chunks, which `bytes` holds from `first` on, with their checksums if there are any. Throws
- * BoltError.
+ * Verifies the `count` chunks in `bytes`, if the file has checksums. `first` is the number of the first of these chunks
+ * in the file. Throws BoltError.
  */
 function verifyChunks(source: PageSource, bytes: Uint8Array, first: number, count: number): void {
   const { file, compared, pageSize, size } = source;

@@ -5,7 +5,7 @@ import type { Node } from "./node.ts";
 
 /** A synchronous cursor over rows in strictly ascending key order. Keys have 1 to 32768 bytes. */
 export interface RowCursor {
-  /** Moves to the next row, the first time to the first one. False behind the last row. */
+  /** Advances to the next row, or returns false if there is none. A new cursor is positioned before the first row. */
   next(): boolean;
   readonly keySize: number;
   readonly valueSize: number;
@@ -18,7 +18,10 @@ export interface RowCursor {
   onWritten?(position: number): void;
 }
 
-/** A bucket to be written. `open` is called twice, for sizes and for bytes; both must give the same rows. */
+/**
+ * A bucket to be written. The writer calls `open` twice: its first pass measures the rows, and its second writes them.
+ * Both cursors must give the same rows.
+ */
 export interface BucketSource {
   readonly name: Uint8Array;
   open(): RowCursor;

@@ -1,7 +1,7 @@
 /**
- * Sealing gives a file without checksums (a snapshot, or one that another program wrote) our checksums and marks, so
- * that it can be appended to without a rewrite. No page changes. Three writes, each durable before the next in a file
- * that is in use:
+ * Sealing gives a file without checksums (a snapshot, or one that another program wrote) Keelson's checksums and its
+ * meta page extension (the "mark" in format.ts), so that it can be appended to without a rewrite. No data page changes.
+ * Sealing takes three writes. If the file is in use, each is made durable before the next:
  *
  *   1. the checksum area, behind the high-water mark
  *   2. the older meta page: the same state, with the mark. The newest meta has none yet, so the file still counts as
@@ -65,7 +65,8 @@ export class Seal {
     const area = this.#checksums.finish(size).encode(pageSize);
     const mark = { livePages: meta.highWater - FIRST_PAGE, areaCrc: updateCrc32c(0, area) };
     const newest = this.#newestPage;
-    // Transaction N is in page N % 2, but a snapshot has its newest in page 0, whatever the id.
+    // bbolt keeps transaction N in meta page N % 2, but a snapshot has its newest meta in page 0 whatever the id.
+    // Increment the id if it does not match its page.
     const txid = meta.txid % 2 === newest ? meta.txid : meta.txid + 1;
     const metaWrite = (page: number, txid: number): SealWrite => ({
       bytes: encodeMeta(page, { ...meta, txid }, mark),

@@ -1,4 +1,7 @@
-/** The right edge of a bucket to which rows are appended. Its nodes change, so they have to be written again. */
+/**
+ * The right edge of a bucket's B+tree: the path from its root to its last leaf. Appending rows changes these nodes, so
+ * they have to be written again.
+ */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { BOLT_DEPTH_MAX } from "./limits.ts";
@@ -13,7 +16,7 @@ import { isFilled } from "./tree.ts";
 export interface Spine {
   /** The rows of the last leaf, if it has space for more. They are written again, before the new rows. */
   readonly rows: readonly BoltRow[];
-  /** The children that the branches on the edge keep, beginning with the parents of leaves. */
+  /** The unchanged children of each branch on the right edge, from the lowest branch up to the root. */
   readonly levels: readonly Level[];
   /** Key of the last row that stays where it is. */
   readonly lastKey: Uint8Array;

@@ -1,6 +1,6 @@
 /**
- * The rows of a bucket in a file, as a source for another file. A writer needs its rows at once, so every read blocks
- * the thread: this is for tools, not for a member.
+ * The rows of a bucket in a file, as a source for another file. A writer needs its rows synchronously, so every read
+ * blocks the thread: this is for tools, not for a member.
  */
 
 import type { Walk } from "./bucket.ts";

@@ -67,7 +67,7 @@ export interface TreeOptions {
   /** Whether the bucket, if it is small, may be stored inline in its parent. */
   readonly mayBeInline: boolean;
   open(): RowCursor;
-  /** See BucketSource. */
+  /** Loads the rows of the next `size` bytes, so that copying them does not block. See `BucketSource.prepare`. */
   prepare?(size: number): Promise<void> | undefined;
   /** Returns the right edge of the existing tree that is extended. Each pass needs a new copy. */
   levels(): Branch[];
@@ -104,10 +104,9 @@ export class Tree implements BranchWriter {
   #writtenRowsSize = 0;
   #lastKey: Uint8Array;
   #lastKeySize: number;
-  /**
-   * The leaf whose value is being copied in pieces: its page, 0 if there is none, and how much of the value is copied.
-   */
+  /** The page of the leaf whose large value is being copied in pieces, or 0 if there is none. */
   #largePage = 0;
+  /** How many bytes of the large value have been copied. */
   #largeCopied = 0;
   #largeKey: Uint8Array = EMPTY_BYTES;
 
@@ -173,7 +172,7 @@ export class Tree implements BranchWriter {
     this.#branches.finish();
   }
 
-  /** As `BucketSource.prepare`, for the rows that the next `write` may copy. */
+  /** Loads the rows that the next `write` may copy. See `BucketSource.prepare`. */
   prepare(output: Output): Promise<void> | undefined {
     if (this.#output === undefined) this.#rewind(output);
     return this.#options.prepare?.(BOLT_STEP_SIZE + SHARED_LEAF_SIZE_MAX);
@@ -208,7 +207,7 @@ export class Tree implements BranchWriter {
     this.#branches = new Branches(this.#pageSize, this, this.#options.levels());
   }
 
-  /** Writes the next leaf, or begins it if it is large. Returns its size, 0 if there is no space. */
+  /** Writes the next leaf, or begins it if it is large. Returns its size, or 0 if the output buffer is full. */
   #writeLeaf(output: Output): number {
     const count = this.#leaves.counts[this.#nextLeaf];
     // This much space is enough for any leaf of several rows, and for the header and key of a single-row leaf.
@@ -277,7 +276,7 @@ export class Tree implements BranchWriter {
     return start + keySize - offset;
   }
 
-  /** Copies the next piece of the present row's value. Returns its size, 0 if there is no space. */
+  /** Copies the next piece of the present row's value. Returns its size, or 0 if the output buffer is full. */
   #continueLarge(output: Output): number {
     const { keySize, valueSize } = this.#cursor;
     if (output.room === 0) return 0;

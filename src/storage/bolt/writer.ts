@@ -1,9 +1,9 @@
 /**
  * Writes a whole file, or appends a transaction to a file that Keelson wrote:
  *
- *   1. at the end of the file: the growing bucket's new leaves and right edge, the other buckets, the root
- *   2. after them the checksum area; sync: all that the new meta relies on is durable
- *   3. the meta page of the transaction before the last (both, in a new file), one sector; sync
+ *   1. Append the new leaves and rightmost branches of the bucket that gains rows, then the other buckets and the root.
+ *   2. Append the checksum area, and sync. Everything that the new meta page refers to is then durable.
+ *   3. Overwrite the older meta page, which changes only one sector, and sync. A new file gets both meta pages.
  *
  * After a power loss before the end of 3, the meta of the old state and all its pages are intact, because they are
  * never written to. A new file gets the database's name only once it is complete.
@@ -102,8 +102,8 @@ export class BoltWriter {
   }
 
   /**
-   * Writes a whole new file; `file` is empty and open for writing. Buckets in any order. The caller gives the file its
-   * name.
+   * Creates a writer for a whole new file. `file` must be empty and writable, and `buckets` may be in any order. The
+   * caller renames the finished file into place.
    */
   static create(file: File, buckets: readonly BucketSource[]): BoltWriter {
     const position = FIRST_PAGE * PAGE_SIZE;
@@ -190,7 +190,7 @@ export class BoltWriter {
     return this.#output === undefined ? 0 : this.#output.positionOf(0) - this.#base.position;
   }
 
-  /** As `BucketSource.prepare`, for the next `step`. Without it, copying a row may block. */
+  /** Loads the rows for the next `step`, which might otherwise block on them. See `BucketSource.prepare`. */
   prepare(): Promise<void> | undefined {
     const part = this.#parts.at(this.#written);
     return part === undefined || isUnchanged(part) ? undefined : part.tree.prepare(this.#openOutput());

@@ -59,7 +59,7 @@ export class LogFollower {
   #isFirst = true;
   #recordCount = 0;
 
-  /** The finished stretches, followed by the one that is still growing. */
+  /** The gapless sequences of entries that have been read, oldest first. New entries are added to the last one. */
   #stretches: Stretch[] = [{ previous: undefined, entries: [] }];
   /** Position of the last entry read; undefined before the first. */
   #last: WalPosition | undefined;
@@ -67,9 +67,9 @@ export class LogFollower {
   #mark: WalPosition | undefined;
   /** A snapshot that the member has received, until later records show whether it replaced the log. */
   #received: WalPosition | undefined;
-  /** Entries of the growing stretch up to here are committed. */
+  /** The index up to which the entries in the last of `#stretches` are committed. */
   #commit = 0;
-  /** Entries up to here were handed out. */
+  /** The index up to which entries have been returned by `take`, or were replaced by a snapshot. */
   #taken = 0;
 
   private constructor(disk: Disk, directories: readonly string[], segment: FoundSegment, file: File) {

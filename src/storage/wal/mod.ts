@@ -7,7 +7,7 @@
  * 2. After a failed write or sync the contents of the disk are unknown, so nothing is written again.
  * 3. Reading hands out an entry once, in order, and only when a later hard state commits it.
  * 4. Only a torn tail is repaired, and its bytes are kept. Any other damage stops the start, with file and offset.
- * 5. Every name and size that a later step relies on is durable before that step.
+ * 5. Every file name and file size that a later step relies on is durable before that step.
  *
  * 6. A segment is removed only when it was released: a snapshot whose record is durable covers what it holds.
  *

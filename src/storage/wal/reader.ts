@@ -58,7 +58,8 @@ export class LogReader {
   #committedTerm = 0;
   #hasStart = false;
   /**
-   * The term last seen at the start index: of an entry, or of the snapshot once it is committed. 0 if there is none.
+   * The term of the entry last read at the start position's index, or 0 if there is none. Once the snapshot at that
+   * index is committed, this is the snapshot's term.
    */
   #startTerm = 0;
 
@@ -231,8 +232,8 @@ export class LogReader {
   }
 
   #chain(crc: number, number: number, offset: number): void {
-    // The first record of a segment has the checksum of the segments before it. For the first segment read, those may
-    // be gone, and the checksum begins here.
+    // A segment's first record repeats the running checksum of the earlier segments. In the first segment that is read,
+    // this value is taken on trust, since the earlier segments may have been purged.
     const isSeed = number === 0 && this.#isFirst;
     if (!isSeed && crc !== this.crc) {
       throw damage(

@@ -37,7 +37,7 @@ import {
 } from "../../base/varint.ts";
 import type { ConfState, Entry, HardState } from "../../cluster/raft/mod.ts";
 
-/** Frozen: on disk. */
+/** The types of WAL records. The numbers are stored on disk, so they are frozen. */
 export const RecordType = { METADATA: 1, ENTRY: 2, STATE: 3, CRC: 4, SNAPSHOT: 5 } as const;
 
 /** Bytes of the length word (frozen). */
@@ -61,7 +61,7 @@ export function paddingSize(size: number): number {
   return (8 - (size & 7)) & 7;
 }
 
-/** The largest header of a record: length word, type, crc, size of the data; and the padding. */
+/** The most bytes that a record adds to its data: length word, type, crc, data size and padding. */
 const RECORD_OVERHEAD_MAX = FRAME_SIZE + 2 + 6 + 6 + 7;
 /** The largest Entry without its data. */
 const ENTRY_HEADER_MAX = 2 + 9 + 9 + 9;
@@ -225,8 +225,8 @@ function encodeSnapshot(snapshot: WalSnapshot): Uint8Array {
 export class RecordError extends Error {}
 
 /**
- * Reads the data of records. Stricter than protobuf: an unknown field, a field twice or a number that no log reaches is
- * refused (RecordError or WireError), because this version would otherwise serve a log that it does not fully
+ * Reads the data of records. Stricter than protobuf: an unknown field, a duplicate field or an impossibly large term or
+ * index is refused (RecordError or WireError), because this version would otherwise serve a log that it does not fully
  * understand.
  */
 export class RecordReader {

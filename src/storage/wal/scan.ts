@@ -1,7 +1,8 @@
 /**
- * Finds where to start reading a WAL: at its last committed snapshot record. Reading starts in an earlier segment than
- * the one with the snapshot's record. So this scan looks for the record first, from the last segment back, and skips
- * the contents of entries. It verifies nothing, because the same records are read and verified afterwards.
+ * Finds where to start reading a WAL: at its last committed snapshot record. The entries that follow the snapshot's
+ * index may begin in an earlier segment than that record. So this scan looks for the record first, from the last
+ * segment back, and skips the contents of entries. It verifies nothing, because the same records are read and verified
+ * afterwards.
  */
 
 import { WAL_READ_BLOCK_SIZE } from "./limits.ts";

@@ -71,7 +71,8 @@ export class RecordScanner {
   }
 
   /**
-   * Decodes records of `bytes[start, end)`, which begins at `base` in the file. Returns where it stopped, sets #stop.
+   * Decodes the records in `bytes[start, end)`, where `bytes[0]` is at the file offset `base`. Returns the position in
+   * `bytes` at which it stopped, and sets `#stop` to the reason.
    */
   #decode(start: number, end: number, base: number): number {
     const block = this.bytes;

@@ -4,8 +4,9 @@
  * A crash interrupts at most one physical write, of at most WAL_WRITE_SIZE_MAX bytes, whose sync had not been reported.
  * Each of its 512-byte sectors may or may not have reached the disk, in any order. Lost sectors read as zeros, because
  * segments are preallocated. The remains of such a write are a *torn tail*. Nothing in it was ever acknowledged, so it
- * is cut off. Any other damage may have hit acknowledged data, and is refused. etcd takes any record with a zero sector
- * in it for torn; here the tail must be explained by a lost sector completely:
+ * is cut off. Any other damage may have hit acknowledged data, and is refused. etcd treats any record that contains a
+ * sector of zeros as torn. Here, lost sectors must explain the whole tail, by these rules (the "length word" is a
+ * record's first 8 bytes):
  *
  * 1. where the length word is lost, the rest of its sector is lost with it;
  * 2. where the length word is intact, the record's own header must agree with it, and a whole sector of the record must
@@ -126,12 +127,13 @@ interface Header {
   readonly crc: number;
   readonly dataStart: number;
   readonly dataEnd: number;
-  /** Frame, payload and padding. */
+  /** The record's total size: length word, payload and padding. */
   readonly total: number;
 }
 
 /**
- * The record header at `at`, or the position of the first byte that cannot be in one. The data may lie beyond the tail.
+ * Parses the record header at `at`. If it is invalid, returns the position of the first invalid byte instead. The
+ * record's data may extend beyond `tail`.
  */
 function parseHeader(tail: Uint8Array, at: number): Header | number {
   const total = frameSize(tail, at);

@@ -7,18 +7,17 @@
  *
  * The steps of each operation, and what a crash between them leaves:
  *
- *   create    <wal>.tmp/ with a durable segment, its name durable, then the rename and the parent's sync. A crash before
- *             the rename leaves a directory that the next start removes; after it, a complete log. A directory that
- *             exists is kept, since it may be a mount point or a link, or have a prepared owner and mode: there the
- *             segment itself is written under a temporary name and renamed.
- *   append    write and sync at the end. A crash leaves a torn tail (tail.ts).
- *   cut       the append that fills a segment is written, the file truncated to its end, and both synced; the next
- *             one, preallocated as N.tmp, gets its first three records and is synced; only then is it renamed, and the
- *             directory synced before the append resolves. So a segment with a successor is complete, and one with a
- *             segment's name has its head.
- *   open      a torn tail is copied aside, cut off and that made durable before anything is appended; and the end of
- *             what is read is written again and synced, since after a mere kill, or a failed sync, it may be in the page
- *             cache only.
+ *   create    Write the first segment in <wal>.tmp/, sync it and that directory, rename the directory, and sync its
+ *             parent. A crash before the rename leaves a directory that the next start removes; after it, a complete
+ *             log. An existing WAL directory is kept, since it may be a mount point or a link, or have a prepared owner
+ *             and mode. In that case the segment itself is written under a temporary name and renamed.
+ *   append    Write at the end of the last segment, and sync. A crash leaves a torn tail (tail.ts).
+ *   cut       Write the append that fills a segment, truncate the file to its end, and sync. Write the first three
+ *             records of the next segment, preallocated as N.tmp, and sync it. Only then rename it, and sync the
+ *             directory before the append resolves. So a segment with a successor is complete, and every file with a
+ *             segment's name has its first three records.
+ *   open      Copy a torn tail aside, and durably cut it off before anything is appended. Write the end of the log
+ *             again and sync it, since after a killed process or a failed sync it may be only in the page cache.
  *
  * The file is long so that the order of all these steps can be read in one place.
  */
@@ -90,8 +89,8 @@ export interface WalCreateOptions extends WalOptions {
 
 export interface WalOpenOptions extends WalOptions {
   /**
-   * The position that the state already includes, or {0, 0} to read everything. The WAL must have a snapshot record for
-   * it.
+   * The log position after which reading starts, because the database already includes the entries up to it. {0, 0}
+   * reads everything. The WAL must have a snapshot record for it.
    */
   readonly from: WalPosition;
 }
@@ -142,7 +141,7 @@ export class Wal {
   #writtenSize = 0;
   /** The preallocated next segment. Rejections are held as values until a cut needs it. */
   #next: Promise<File | DiskError>;
-  /** Number of segments preallocated, for their alternating names. */
+  /** The number of segments preallocated so far. It is used to alternate between two temporary file names. */
   #nextCount = 0;
   #isBusy = false;
   #failure: Error | undefined;
@@ -257,7 +256,7 @@ export class Wal {
       await disk.syncDirectory(directory);
       await syncParent(disk, directory);
       const wal = new Wal(disk, options, { metadata, segments, hardState, lastIndex, offset: end.offset, crc });
-      // On a full disk, zeros would take the space of entries.
+      // If preallocation failed, write no zeros ahead of appends: on a full disk they would take the space of entries.
       if (!isAllocated) wal.#zeroedOffset = Infinity;
       return { wal, metadata, hardState, tail, lastIndex, snapshots };
     } catch (error) {
@@ -571,7 +570,8 @@ async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, en
   const last = new Uint8Array(end.offset - start);
   await readFully(file, last, start);
   await file.writeDurable(last, start);
-  // The search for a torn tail has cached the zeros as large folios (see `#zeroAhead`).
+  // Drop the segment's unused part from the page cache. The search for a torn tail has cached it as large folios, each
+  // of which Linux would account as a whole for every append (see `#zeroAhead`).
   if (end.size > end.offset) file.advise?.("drop", end.offset, end.size - end.offset);
   if (end.tornEnd !== undefined) log.info("repaired", { "path": path, "offset": end.offset, "size": end.size });
 

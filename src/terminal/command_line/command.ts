@@ -93,7 +93,7 @@ export interface Command {
   readonly guesses?: Readonly<Record<string, string>>;
   /** Text under the list of commands. */
   readonly note?: string;
-  /** Returns the exit code, or throws a CommandError. Absent: the command only has subcommands. */
+  /** Returns the exit code, or throws a CommandError. It is absent if the command only has subcommands. */
   run?(invocation: Invocation): Promise<number>;
 }
 

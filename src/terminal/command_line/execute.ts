@@ -8,7 +8,8 @@ import { synonymsOf } from "./synonyms.ts";
 /** The maximum edit distance between an unknown name and a name that is suggested for it (cobra's value). */
 const SUGGESTION_DISTANCE_MAX = 2;
 /**
- * Flags with which other programs take an address. By spelling, these are closest to unrelated flags such as --cors.
+ * Flags with which other programs take an address. They get specific advice, because a suggestion based on spelling
+ * would name an unrelated flag such as --cors.
  */
 const ADDRESS_FLAGS: readonly string[] = ["port", "host", "bind", "addr", "address", "url"];
 

@@ -33,7 +33,7 @@ export interface Found {
 
 const HELP_FLAG: Flag = { name: "help", shorthand: "h", kind: "bool", defaultValue: false, usage: "" };
 
-/** The command that `args` name. What follows its name is not looked at. */
+/** Finds the subcommand that `args` name. The remaining arguments are returned unparsed. */
 export function findCommand(root: Command, args: readonly string[]): Found {
   const path = [root];
   let rest = [...args];

@@ -1,4 +1,7 @@
-/** Words that other tools use for the same action. They are only suggested: a guess must not delete anything. */
+/**
+ * Groups of words that other tools use for the same action. A synonym is only suggested and never run, since a wrong
+ * guess could delete data.
+ */
 const SYNONYMS: readonly (readonly string[])[] = [
   ["list", "ls"],
   ["del", "delete", "remove", "rm", "revoke"],

@@ -3,7 +3,7 @@
 import { parseDuration } from "../../base/text/duration.ts";
 import { parseSize } from "../../base/text/size.ts";
 
-/** The unit of an integer that is written without one. */
+/** The unit that a flag assumes for a number without a suffix. */
 export type Unit = "ms" | "s" | "bytes" | "MiB";
 
 export const DURATION_FORM = "a duration such as 500ms, 2s, 1h30m or 7d";
@@ -15,7 +15,7 @@ export const UNIT_FORMS: Readonly<Record<Unit, string>> = {
   MiB: "a number of MiB, or a size such as 512MiB or 8GB",
 };
 
-/** Reads text that ends in a unit of its own, as a count of `unit`, rounded up. Undefined for any other text. */
+/** Converts a value with a unit suffix, such as "5s", to `unit`, rounded up. Returns undefined for any other text. */
 export function parseWithUnit(text: string, unit: Unit): number | undefined {
   if (!/[a-z]$/i.test(text)) return undefined;
   const amount = unit === "ms" || unit === "s" ? parseDuration(text) : parseSize(text);

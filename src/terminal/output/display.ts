@@ -25,7 +25,8 @@ export async function displayOf(flags: FlagValues, { program, isOutputTerminal }
   if (!Object.hasOwn(FORMATS, name)) throw new CommandError(ExitCode.BAD_FEATURE, "unsupported output format");
   const format = await FORMATS[name]();
   const isHex = flags.boolean("hex");
-  // Under the name etcdctl, values are never decoded, since a script may read them through a container's terminal.
+  // When the program runs as etcdctl, values are never pretty-printed, since a script may read them through a
+  // container's terminal.
   const isDecoded = isOutputTerminal && program === "keelson" && !isHex;
   const options = { isHex, ...isDecoded ? { decode: (await import("./readable.ts")).readableValue } : {} };
   const { harmless } = isOutputTerminal ? await import("./harmless.ts") : { harmless: undefined };

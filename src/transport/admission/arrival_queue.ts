@@ -4,7 +4,7 @@ import { clientAddress } from "./client_account.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { TimeAccount } from "./time_account.ts";
 
-/** The limit on beginning connections: those that have left the queue but that the scheduler has not run yet. */
+/** The maximum number of connections that have left the queue but that the scheduler has not run yet. */
 export const BEGINNING_CONNECTIONS_MAX = 64;
 /** How many connections leave the queue in one step. */
 const STEP_COUNT_MAX = 8;
@@ -34,7 +34,10 @@ export class ArrivalQueue implements Job {
     return this.#waiting.size === 0 && this.#beginningCount < BEGINNING_CONNECTIONS_MAX;
   }
 
-  /** Returns a function to call if the connection closes, so that the limit on connections also limits this queue. */
+  /**
+   * Queues a connection, and returns a function that removes it again. Call that function if the connection closes, so
+   * that the queue cannot grow beyond the limit on open connections.
+   */
   add(remoteAddress: string, serve: () => void): () => void {
     const address = clientAddress(remoteAddress), ofAddress = this.#waiting.get(address) ?? new Set();
     if (ofAddress.size === 0) this.#newestAddress = address;
@@ -45,8 +48,8 @@ export class ArrivalQueue implements Job {
   }
 
   /**
-   * A connection is about to be read for the first time. It counts as beginning until the runtime has polled its
-   * socket.
+   * Call this before a connection's first read. It counts the connection against BEGINNING_CONNECTIONS_MAX until the
+   * runtime has polled its socket.
    */
   noteReading(): void {
     this.#beginningCount++;

@@ -5,7 +5,10 @@
  *       ClientAccount            all connections of one client address, and all of one user
  *         BudgetShare            one per connection
  *
- * No connection, and no client with any number of connections, may take everything. `pools.ts` has the table of pools.
+ * No connection, and no client with any number of connections, may take everything. `pools.ts` describes the memory
+ * pools. In short, each connection has a small *allowance* for its calls. *Lasting* memory is held indefinitely, as by
+ * watchers. Memory *in transit* holds requests and responses, and calls can wait for it. To prevent deadlock, one
+ * reservation per wait queue may exceed the budget: it has the *overdraft*.
  *
  * How to count bytes: take them before allocating, and release the same amount once, however the call ended.
  * `Reservation` does that for one call, and can wait for space. `tryReserve` is for what cannot wait, and `reserve` for
@@ -14,13 +17,13 @@
  * A connection is charged to its address, and also to the last user who called on it. The operator's limits per client
  * apply to that user, or to the address if there is none.
  *
- * A connection that works for a tenant (see tenancy) gets its part of memory and time from the tenant's account
- * instead, so tenants that share a user or an address do not compete. The operator's limits per client still apply to
- * it. All guests together are such a tenant: see guests.
+ * A connection that works for a tenant (a namespace, see tenancy.ts) gets its part of memory and CPU time from the
+ * tenant's account instead, so tenants that share a user or an address do not compete. The operator's limits per client
+ * still apply to it. All guests (unauthenticated callers) together form one tenant: see guests.ts.
  *
- * With front threads each thread has a Budget, and a connection has a share in its front's and in the core thread's.
- * Bytes and connections are added up in a `Tally`. Calls and request rates are limited by the core thread, which sees
- * them all.
+ * With front threads each thread has a Budget, and a connection has one BudgetShare on its front thread and one on the
+ * core thread. Bytes and connections are summed across threads in a `Tally`. Calls and request rates are limited by the
+ * core thread, which sees them all.
  *
  * The file is long because every check reads the private counters of a connection, which move between accounts
  * together.
@@ -41,8 +44,8 @@ import type { WaitQueue } from "./wait_queue.ts";
 /** Reservations up to this size do not wait behind large ones. */
 const SMALL_SIZE_MAX = 64 * 1024;
 /**
- * Once a client's calls and queues hold this fraction of the memory available to them, its responses need a
- * reservation.
+ * Once a client's calls and queues hold this fraction of the memory available to them, memory must be reserved for each
+ * of its responses before the response is built.
  */
 const QUEUED_FRACTION = 1 / 4;
 /** Requests that have made no progress for this long are assumed to be blocked behind requests that wait for memory. */
@@ -148,7 +151,7 @@ export class BudgetShare implements MemoryBudget {
 
   /**
    * The bytes that the connection's calls have reserved. They cover the input of admitted requests, so this much input
-   * need not be counted as unread.
+   * need not also be charged to the pool for unprocessed input.
    */
   get reservedSize(): number {
     return this.#transit + this.#borrowed + this.#overdraft;
@@ -169,10 +172,10 @@ export class BudgetShare implements MemoryBudget {
    * `stalledMs`. A proxy may hold uploads behind requests that wait for memory (see `mayBorrow`). No handler has seen
    * the refused requests.
    *
-   * Normally only this connection's waiting requests are refused. If it has none, and its address has a burst in
-   * progress, the proxy may be using one connection per request, so the address's single-call connections are refused
-   * instead. That stops once the stall has lasted for STALL_MS: refusing has not helped, and if the requests keep
-   * waiting, the transport ends the stalled upload.
+   * Normally only this connection's waiting requests are refused. If it has none, but has the overdraft while requests
+   * from its address have borrowed memory, the proxy may be using one connection per request, so the address's
+   * single-call connections are refused instead. That stops once the stall has lasted for STALL_MS: refusing has not
+   * helped, and if the requests keep waiting, the transport ends the stalled upload.
    */
   refuseBlockingRequests(stalledMs: number): void {
     if (stalledMs < BLOCKED_MS) return;
@@ -236,8 +239,8 @@ export class BudgetShare implements MemoryBudget {
       return false;
     }
     if (more <= 0) return true;
-    // Exclude this connection's admitted requests from the pool's use, or a burst would displace its own waiting
-    // requests.
+    // Ignore the memory of this connection's admitted requests. Otherwise, in a burst, the admitted requests would
+    // leave no space for the calls that still wait.
     const pool = { limit: sharedPool.limit, used: sharedPool.used - this.#transit - this.#borrowed };
     return hasRoom(pool, used - allowance, this.#ofClient(callsOf), more) && this.#clientHasRoom(more, Fraction.CALLS);
   }
@@ -268,7 +271,7 @@ export class BudgetShare implements MemoryBudget {
     this.#budget.onBytesRefused?.(this.#address.name);
   }
 
-  // --- For Reservation.
+  // --- Methods that `Reservation` uses.
 
   get queues(): readonly WaitQueue[] {
     return this.#budget.queues;
@@ -303,13 +306,14 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /**
-   * Whether a request that finds the transit pool full may take `size` from the rest of its client's share. It holds
-   * `held` so far.
+   * Whether a request that finds the transit pool full may take `size` from the rest of its client's share. `held` is
+   * the memory that the request has already reserved.
    *
    * A proxy such as HAProxy stops reading a client's connection while one of its streams cannot be forwarded. If we
-   * made one of those requests wait, the others would never complete, not even the one that has the overdraft. So they
-   * are admitted with it: those on its connection, and those that the proxy sends on a connection each, as HAProxy does
-   * by default. Other connections with many requests wait their turn, or each would get a part and none would complete.
+   * made one of those requests wait, the others would never complete, not even the one that has the overdraft. So a
+   * request may borrow if it is on the connection that has the overdraft. It may also borrow if it is the only request
+   * on another connection from the same address, since HAProxy by default opens one per request. Other connections with
+   * many requests must wait, or each would get only part of the memory it needs and none would complete.
    *
    * Borrowing leaves space for what cannot wait: the first bytes of other requests, which arrive before we can pause
    * them (one HTTP/2 connection window, at most `unreservedSizeMax`), and the responses that are on their way.
@@ -487,7 +491,7 @@ export class BudgetShare implements MemoryBudget {
     return this.#refuseGuest("bytes", "--max-buffered-bytes", nowMs);
   }
 
-  /** As `#admitCall`, for a guest. */
+  /** Like `#admitCall`, but first checks the stricter limits for guests. */
   #admitGuestCall(nowMs: number): GuestLimit | Wait | undefined {
     const { guests, limits } = this.#budget;
     if (guests.areCallsFull) return this.#refuseGuest("calls", "--max-calls", nowMs);
@@ -496,13 +500,14 @@ export class BudgetShare implements MemoryBudget {
     }
     const memoryLimit = this.admitGuestMemory(0, nowMs);
     if (memoryLimit !== undefined) return memoryLimit;
-    // This limit is checked last, since guests that another limit refuses stay connected. It applies only to a
-    // connection's sole call, because refusing one of several calls would free no connection.
+    // Check --max-connections after the other guest limits, so that the refusal names the real cause: guests that
+    // another limit refuses stay connected, and so use up connections too. Refuse only a connection's sole call,
+    // because refusing one of several calls would not free the connection.
     if (this.#callCount <= 1 && this.isSurplus) return this.#refuseGuest("connections", "--max-connections", nowMs);
     return this.#admitCall();
   }
 
-  /** As `admitRequest`, for a guest. */
+  /** Like `admitRequest`, but with the stricter limits for guests. */
   admitGuestRequest(nowMs: number): GuestLimit | Wait | undefined {
     const budget = this.#budget, refusal = this.#admitGuestCall(nowMs);
     if (refusal !== undefined || !budget.limitsRequests) return refusal;
@@ -535,12 +540,15 @@ export class BudgetShare implements MemoryBudget {
     this.#forgetUnusedAccounts();
   }
 
-  /** The queue of `Use.REQUEST`, which is the first stage. */
+  /** The queue of calls that wait for memory for their request (`Use.REQUEST`). */
   get #requests(): WaitQueue {
     return this.#budget.queues[0];
   }
 
-  /** Checks only this thread's memory, since other threads may take memory between a check and its grant. */
+  /**
+   * Asserts that the memory just granted fits the budget. It counts only this thread's memory, since other threads may
+   * have taken more since the limits were checked.
+   */
   #assertGrantFits(): void {
     const { allowancePool, sharedPool, limit } = this.#budget;
     const leavesSpace = sharedPool.own < sharedPool.limit;

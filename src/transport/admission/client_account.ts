@@ -15,31 +15,37 @@ export class ClientAccount {
   /** True if this account counts the guests at the address `name`. */
   readonly isOfGuests: boolean;
   readonly isOfUser: boolean;
-  /** The number of open connections, and the number of open `BudgetShare`s. */
+  /** The number of open connections. */
   readonly connections: Amount;
+  /** The number of open `BudgetShare`s that are charged to this account. */
   shareCount = 0;
   /** Connections on which this client has called. */
   usedConnectionCount = 0;
   callCount = 0;
-  /** The bytes that an address's requests have borrowed on this thread. See `BudgetShare.mayBorrow`. */
+  /**
+   * The memory that an address's requests were granted on this thread although the pool for requests was full. See
+   * `BudgetShare.mayBorrow`.
+   */
   borrowedSize = 0;
-  /** The account's bytes in the allowance pool and in the shared pool. */
+  /** The account's bytes in the allowance pool, which holds the first few KiB of each connection's calls. */
   readonly allowance: Amount;
+  /** The account's bytes in the shared pool, the main part of the memory budget. */
   readonly shared: Amount;
-  /** The bytes of `shared` that are lasting memory, as for watchers. */
+  /** The bytes of `shared` that are held indefinitely, as by watchers. */
   readonly lasting: Amount;
-  /** The bytes of `shared` that are memory in transit. */
+  /** The bytes of `shared` that hold requests and responses in progress. */
   readonly transit: Amount;
   /** The bytes of `lasting` that do not count against the client's memory share: see `chargedOf`. */
   readonly exemptLasting: Amount;
-  /** The account's bytes in each `SparePool`. */
+  /** The bytes of output that the account's clients have not read yet. See `SparePool`. */
   readonly unsent: Amount;
+  /** The bytes of input that were received but cannot be processed yet. See `SparePool`. */
   readonly unread: Amount;
   readonly requests = new RateMeter();
   readonly time = new TimeAccount();
   /** The TLS handshakes of an address. Their connections have no `BudgetShare` yet. */
   handshakes: HandshakeSource | undefined = undefined;
-  /** The TLS handshakes of an address's `Newcomers` that may be browsers. */
+  /** The TLS handshakes that look like a browser's, if no user has called from this address. See `Newcomers`. */
   browserHandshakes: HandshakeSource | undefined = undefined;
   /** A tenant's CPU time accounts, one for each client. See `timeWithin`. */
   clientTimes: WeakMap<ClientAccount, TimeAccount> | undefined = undefined;

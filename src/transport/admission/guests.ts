@@ -5,8 +5,9 @@
  * hold would not be enough: a transport takes memory before it knows the caller, and a proxy sends guests and users on
  * one connection.
  *
- * The connections that serve only guests also form one tenant. So they get one client's part of the CPU time and of the
- * memory in transit, from however many addresses. They do not count for their address, which users may share.
+ * The connections that serve only guests also share one account (a tenant). So together they get one client's part of
+ * the CPU time and of the memory for requests and responses ("in transit"), from however many addresses. They are not
+ * charged to their address, which users may share.
  *
  * Known limit: a connection with calls of guests and users at once counts for the user, so guests can delay that user's
  * calls.
@@ -20,16 +21,17 @@ export const GUEST_TENANT = "\0guests";
 /** Guests are admitted only while all clients together use at most this fraction of each of the server's limits. */
 export const GUEST_FRACTION = 1 / 2;
 /**
- * The memory in transit that a guest connection gets without waiting. Its next request may be a user's login or lease
- * renewal.
+ * The memory in transit that a guest connection gets without waiting. It needs some, because its next request may be a
+ * user's login or lease renewal.
  */
 export const GUEST_ALLOWANCE_SIZE = 1024;
 /**
- * The fraction of the users' reserved connections that a newcomer must leave free: when it is accepted (`unknown`), and
- * once its TLS ClientHello looks like a browser's (`browser`).
+ * The fraction of the connection slots reserved for users that a newcomer must leave free. A newcomer is a new
+ * connection from an address at which no user has called. `unknown` applies when it is accepted, and `browser` once its
+ * TLS ClientHello looks like a browser's.
  */
 const RESERVE_LEFT_FRACTIONS = { unknown: 1 / 4, browser: 3 / 4 };
-/** The member reports the refusal of a guest for this long. */
+/** After a guest is refused, the member reports the condition GUESTS_REFUSED for this long. */
 const REPORTED_MS = 60_000;
 
 /** The flag whose limit keeps a guest out. */
@@ -73,8 +75,8 @@ export class Guests {
   }
 
   /**
-   * Whether, with `moreCount` more connections open, as many of the slots reserved for users would stay free as a
-   * newcomer of this kind must leave.
+   * Whether `moreCount` more connections would still leave the free slots that RESERVE_LEFT_FRACTIONS requires for
+   * `kind`.
    */
   hasRoomForNewcomer(kind: keyof typeof RESERVE_LEFT_FRACTIONS, moreCount: number): boolean {
     const { used, limit } = this.#levels.connections;
@@ -82,8 +84,8 @@ export class Guests {
   }
 
   /**
-   * The connections reserved for users: twice what one address must leave free, so that a user behind the guests' proxy
-   * can still connect.
+   * The number of connection slots reserved for users. Its cap is twice the number that any one address must leave
+   * free, so that a user behind the same proxy as the guests can still connect.
    */
   get #reservedCount(): number {
     return Math.min((1 - GUEST_FRACTION) * this.#levels.connections.limit, 2 * CONNECTIONS_LEFT_MAX);

@@ -10,13 +10,13 @@ import { TimeAccount } from "./time_account.ts";
  */
 export const HANDSHAKES_PER_ITERATION = 4;
 /**
- * The limit, for each of LANES, on handshakes that have left the queue and wait for CPU time, since they might all
- * begin at once.
+ * The maximum number of handshakes per lane (see LANES) that have left the queue and wait in the scheduler. They are
+ * limited because they might all begin at once.
  */
 export const HANDSHAKES_SCHEDULED_MAX = 64;
 /** A handshake is overdue this long after it began. gRPC's clients dial a second member after 250 ms. */
 export const HANDSHAKE_OVERDUE_MS = 100;
-/** A source with this many overdue handshakes may not begin another. */
+/** A source (usually a client address) with this many overdue handshakes may not begin another. */
 export const HANDSHAKES_OVERDUE_MAX = 8;
 /**
  * After this long a handshake no longer counts as overdue, so silent clients cannot block others behind the same proxy.
@@ -24,8 +24,8 @@ export const HANDSHAKES_OVERDUE_MAX = 8;
 export const HANDSHAKE_IGNORED_MS = 500;
 
 /**
- * "guests" are `Newcomers` that may be browsers. "others" have no client account: peers, metrics and refused
- * connections.
+ * The queue has a lane for each class of connection. "guests" are likely browsers at addresses from which no user has
+ * called (see `Newcomers`). "others" have no client account: peers, metrics and refused connections.
  */
 const LANES = ["clients", "guests", "others"] as const;
 type LaneName = typeof LANES[number];
@@ -73,7 +73,7 @@ export class HandshakeQueue {
   readonly #clock: Clock;
   readonly #lanes: Readonly<Record<LaneName, Lane>> = { clients: new Lane(), guests: new Lane(), others: new Lane() };
   #laneIndex = 0;
-  /** The last source that arrived after this iteration's turns were used. It is in no lane yet. */
+  /** The last source that arrived after this iteration's quota of handshakes was used up. It is in no lane yet. */
   #newest: HandshakeSource | undefined = undefined;
   #turnsLeft = HANDSHAKES_PER_ITERATION;
   /** The handshakes that the runtime has continued in this iteration. */

@@ -2,7 +2,10 @@
 
 /** Bytes that a thread may hold for one client before the other threads learn of it. */
 export const TALLY_UNIT_SIZE = 16 * 1024;
-/** An address must leave half as many connections free as it holds, but at most this many, since it may be a proxy. */
+/**
+ * A client address must leave one connection slot free for every two that it uses. It never has to leave more than this
+ * many, since it may be a proxy for many clients.
+ */
 export const CONNECTIONS_LEFT_MAX = 2048;
 /** A transfer has stalled if its client has read or sent fewer than this many bytes in STALL_MS. */
 export const STALL_PROGRESS_MIN = 16 * 1024;
@@ -13,13 +16,13 @@ export const STALL_MS = 10_000;
  * so a client that is refused one kind still gets the later kinds.
  */
 export const Fraction = {
-  /** Requests beyond the client's part of the transit pool: see `BudgetShare.mayBorrow`. */
+  /** Requests that are admitted although the client's memory for requests is used up: see `BudgetShare.mayBorrow`. */
   BORROWED: 0.6,
   /** Watchers and their streams. */
   LASTING: 2 / 3,
-  /** Large reservations in transit, and responses that are copied without a reservation: see `MemoryBudget.isTight`. */
+  /** Large requests and responses, and responses that are copied without a reservation: see `MemoryBudget.isTight`. */
   LARGE: 0.7,
-  /** Reservations in transit of up to SMALL_SIZE_MAX. */
+  /** Requests and responses of up to SMALL_SIZE_MAX (budget.ts). */
   SMALL: 0.72,
   /** The bookkeeping and the queues of open calls. */
   CALLS: 3 / 4,

@@ -7,24 +7,27 @@
  * 1. A client that makes progress is not refused memory in transit (requests, results, conversions): it waits its turn.
  *    There are two exceptions. A burst of requests that can only complete together is refused if it exceeds the
  *    client's share. Waiting requests are evicted if the input already read for them exceeds its `SparePool`.
- * 2. Waiting cannot deadlock: at each stage of a call, one reservation may exceed the budget (the overdraft), and no
- *    call waits for an earlier stage.
+ * 2. Waiting cannot deadlock: a call reserves memory in ordered stages (see `Use`), and never waits for an earlier
+ *    stage. At each stage, one reservation may exceed the budget (the overdraft).
  * 3. A client's watchers and memory in transit leave space for its small calls, and every client leaves space for
  *    others.
  * 4. While calls wait and none makes progress, transports end the transfers of clients that neither read nor send. A
  *    request does not count as stalled while others on its connection wait for memory, since they may block it.
  * 5. Memory use stays within the budget plus one overdraft per stage and thread. Memory is released once.
  * 6. Output that the client of an HTTP stream has not read counts in a separate pool, and delays no call or watcher.
- * 7. Guests are refused while there is still space for users, even on a connection that they share.
+ * 7. Guests (unauthenticated callers) are refused while there is still space for users, even on a connection that they
+ *    share.
  *
  * Known limits, with the default budget
- * - One client's watchers get half of it (about 250,000), and so do its open calls; those of one connection get 30%.
- *   Beyond about a thousand waiting gRPC requests, a client gets REFUSED_STREAM. One result may exceed the budget by 15
- *   MiB.
- * - The unsent pool is filled by several hundred paused watchers of different responses near 256 KiB, about 2,500 of
- *   larger ones that they do not share, or about 8,000 blocked HTTP/2 connections. Slow readers may then be ended too.
- * - A paused gRPC watcher counts among its client's open calls. With front threads, so does an HTTP/2 watcher that
- *   pauses in an unshared response above 256 KiB, and thousands of those can make the member refuse requests.
+ * - One client's watchers may use half of the budget, which is about 250,000 watchers. Its open calls may also use
+ *   half, and the calls of one connection 30%. Beyond about a thousand waiting gRPC requests, a client gets
+ *   REFUSED_STREAM. One result may exceed the budget by 15 MiB.
+ * - The pool for unsent output fills up with several hundred watchers that are paused in different responses near 256
+ *   KiB, with about 2,500 that are paused in larger, unshared responses, or with about 8,000 blocked HTTP/2
+ *   connections. Slow readers may then be ended too.
+ * - A paused gRPC watcher's output is charged to its client's memory for open calls. With front threads, so is that of
+ *   an HTTP/2 watcher that pauses in an unshared response above 256 KiB, and thousands of those can make the member
+ *   refuse requests.
  * - Any paused watcher may keep about 512 KiB of values beyond the budget, which `keelson_value_loaded_bytes` shows.
  *
  * pools.ts lists the pools of the `Budget`. A write waits for the memory of its estimated result before it is proposed.
@@ -34,13 +37,13 @@
  * Requests that a reverse proxy forwards are not independent: while one waits, the proxy may be unable to send the
  * others. So a burst is admitted together (`BudgetShare.mayBorrow`), which leads to the first exception in invariant 1.
  *
- * When many browser pages connect at once, each page's stream is admitted before its state is read. Each page makes its
- * own read, with its own permission check, and only the encoding of equal results is shared. The connections of guests
- * form one tenant, and their events are sent after those of users.
+ * When many browser pages connect at once, each page's stream is admitted before its initial key-values are read. Each
+ * page makes its own read, with its own permission check, and only the encoding of equal results is shared. The
+ * connections of guests form one tenant, and their events are sent after those of users.
  *
- * Client work runs inline while its `TimeAccount` has credit. The rest is queued and gets one time slice per event-loop
- * iteration, by deficit round robin over a tree of accounts. The slice grows with the rest of the iteration, or
- * watchers would fall behind heavy writes. Background work gets at least one step per iteration. Time is measured,
+ * Client work runs inline while its `TimeAccount` has CPU time left. The rest is queued and gets one time slice per
+ * event-loop iteration, by deficit round robin over a tree of accounts. The slice grows with the rest of the iteration,
+ * or watchers would fall behind heavy writes. Background work gets at least one step per iteration. Time is measured,
  * except for applying, which is estimated. Watch fan-out and hashes are charged to no client.
  *
  * Read: client_account (rate_meter), tenancy, guests, newcomers, wait_queue, spare_pool, unread_input, pools, budget,

@@ -1,7 +1,7 @@
 /**
- * Tracks newcomers: on a member that serves guests, new connections from addresses at which no user has called. Until
- * its first request, such a connection may belong to a guest's browser, and a burst of them would take the connections
- * and the CPU time that are reserved for users.
+ * Tracks newcomers: on a member that serves guests (unauthenticated callers), new connections from addresses at which
+ * no user has called. Until its first request, such a connection may belong to a guest's browser, and a burst of them
+ * would take the connections and the CPU time that are reserved for users.
  *
  * Half of the connections, at most 4,096, are reserved. The part of this reserve that a new connection may use is:
  * - all, if it comes from one of the last 4,096 addresses at which users connected to this member;
@@ -11,17 +11,17 @@
  *
  * Known limits
  * - A service that has not called this member since its start may need several attempts during a burst. With a
- *   browser's hello, or without TLS, it competes with the pages until its first call.
- * - Accepting and resetting a connection takes CPU time that no share limits, so thousands of attempts a second can
- *   delay lease renewals.
- * - Pages that share an address with a service, as behind a TCP proxy, compete with its new connections.
+ *   browser's hello, or without TLS, it competes with browsers until its first call.
+ * - Accepting and resetting a connection takes CPU time that the scheduler does not limit, so thousands of attempts a
+ *   second can delay lease renewals.
+ * - Browsers that share an address with a service, as behind a TCP proxy, compete with its new connections.
  */
 import { Amount, type Tally } from "../../base/tally.ts";
 import { TimeAccount } from "./time_account.ts";
 
 /** This many of the most recent user addresses are remembered. */
 export const USER_ADDRESSES_MAX = 4096;
-/** The index of the newcomer count among the fixed cells of a `Tally`. It follows LASTING_CELL. */
+/** The index of the newcomer count among the sums that threads share (`Tally`). It follows LASTING_CELL in pools.ts. */
 const NEWCOMERS_CELL = 11;
 
 export class Newcomers {
@@ -65,8 +65,8 @@ export class Newcomers {
   }
 
   /**
-   * A shared counter that marks an address as a user's for the front threads, which accept connections but see no
-   * callers.
+   * Returns the cross-thread counter that is nonzero if a user has called from `address`. Front threads need it,
+   * because they accept connections but do not authenticate callers.
    */
   #markOf(address: string): Amount {
     return new Amount(this.#tally, `users at ${address}`, 1);

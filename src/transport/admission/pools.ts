@@ -91,10 +91,16 @@ export type ClientLimit = typeof CLIENT_LIMITS[number];
  */
 export type LastingLimit = "server" | "share" | "client";
 
-/** The index of the peak use in a budget's counters. The refusal counts precede it, and the queues' counters follow. */
+/**
+ * The index of the peak memory use in the statistics counters that threads share. The refusal counts precede it, and
+ * the wait queues' counters follow.
+ */
 const PEAK_COUNTER = CLIENT_LIMITS.length;
 const STAGE_COUNT = 4;
-/** The index of the lasting memory among the fixed cells of a `Tally`. It follows the cell of the unsent bytes. */
+/**
+ * The index of the total lasting memory among the sums that threads share (`Tally`). It follows that of the unsent
+ * bytes.
+ */
 const LASTING_CELL = 10;
 
 /** An amount with a limit. `hasRoom` decides how much of it one client may take. */
@@ -190,7 +196,7 @@ export class Pools {
     return this.allowancePool.used + this.sharedPool.used;
   }
 
-  /** As `MemoryBudget.isCrowded`. */
+  /** Whether calls hold so much memory that Range responses need a reservation. See `MemoryBudget.isCrowded`. */
   get isCrowded(): boolean {
     const lastingSize = this.lasting.used;
     return this.pooledSize - lastingSize > CROWDED_FRACTION * (this.sharedPool.limit - lastingSize);
@@ -235,7 +241,7 @@ export class Pools {
     return Math.max(...this.queues.map((queue) => queue.pollStuckMs(nowMs))) >= STALL_MS;
   }
 
-  /** Call about once a second: see `SparePool.trim`. */
+  /** Evicts unsent output and unread input if their pools are over their limits. Call it about once a second. */
   trim(nowMs: number): void {
     this.unsent.trim(nowMs);
     this.unread.trim(nowMs);

@@ -10,14 +10,14 @@ export interface Closable {
 }
 
 /**
- * What memory is for. The first four are in transit: they are the stages of a call, and can be waited for. A call may
- * wait at one stage while it holds memory of an earlier one, never of a later one. The others are granted at once or
- * refused.
+ * The purpose of reserved memory. The first four values are the ordered stages of a call, whose memory is called "in
+ * transit" and can be waited for. A call may wait at one stage while it holds memory of an earlier one, but never of a
+ * later one. LASTING and CALL memory is granted at once or refused.
  */
 export const Use = {
   /** A request, from its first byte to its response. */
   REQUEST: 0,
-  /** A result that the proxy may have to request from the cluster again, until it is sent. */
+  /** A result that the gRPC proxy may have to request from the cluster again, until it is sent. */
   REPEAT: 1,
   /** The result of a read or a write, until it is sent. */
   RESULT: 2,

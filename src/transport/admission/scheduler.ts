@@ -2,12 +2,12 @@
  * Divides the time of one thread. An event-loop iteration runs three classes of work:
  *
  * 1. Consensus (ticks, peers, WAL, apply) runs from callbacks of its own and never waits here.
- * 2. Client work runs inline while its account has credit. The rest is queued and gets one time slice per iteration, by
- *    deficit round robin over the accounts.
+ * 2. Client work runs inline while its account has credit (unused CPU time). The rest is queued and gets one time slice
+ *    per iteration, by deficit round robin over the accounts.
  * 3. Background work gets at least one step per iteration.
  *
- * Time is measured, not estimated: it is charged to the account that entered last, until another one enters or the
- * iteration ends. Each queued step has its own callback, so the promises that it settles are charged to it too.
+ * Time is measured, not estimated: it is charged to the account that began running last, until another one begins or
+ * the iteration ends. Each queued step has its own callback, so the promises that it settles are charged to it too.
  * Only applying a write is estimated (`beginWrite`), because it happens later, in the consensus class.
  */
 import { RingBuffer } from "../../base/ring_buffer.ts";
@@ -25,7 +25,10 @@ export const INLINE_MS_MAX = 10;
 export const SLICE_MS_MAX = 3;
 /** The maximum number of queued steps in one event-loop iteration. */
 export const STEPS_MAX = 128;
-/** Estimated apply time that a contended account may have in flight. Every other client's write waits behind it. */
+/**
+ * Limits the writes in flight of an account that competes with others, by the estimated time to apply them. Every other
+ * client's write has to wait behind them.
+ */
 export const PENDING_MS_MAX = 2;
 /**
  * The longest time for which a client's input is left unread because it has too many writes in flight. Without a quorum
@@ -64,7 +67,7 @@ export class Scheduler {
   #enteredMs = 0;
   /** When the running work must yield. */
   #deadlineMs = 0;
-  /** Whether the account that entered last competes with another. Time slices are short then. */
+  /** Whether the account that ran last competes with another. Time slices are short then. */
   #isContended = false;
 
   // The present iteration.
@@ -97,14 +100,14 @@ export class Scheduler {
     if (isReentry && this.#isCharging) return false;
     const creditMs = this.#activate(account, nowMs);
     if (creditMs <= 0 || this.#chargedMs >= INLINE_MS_MAX) return false;
-    // Charging needs a deferred callback to end the iteration. An uncontended account avoids that cost until its time
-    // is up.
+    // Charging time needs a deferred callback that marks the end of the iteration. To save that cost, none is scheduled
+    // for an account without competitors until its time slice is used up.
     if (this.#callbackCount === 0 && (this.#isContended || isReentry)) this.#defer(1);
     this.#enter(account, nowMs, creditMs);
     return true;
   }
 
-  /** As `tryRun`, for reading requests. */
+  /** Like `tryRun`, for reading requests. It also returns false if the account has too many writes in flight. */
   tryRead(account: TimeAccount): boolean {
     return this.tryRun(account) && !this.#hasTooManyWrites(account, this.#enteredMs);
   }
@@ -180,7 +183,7 @@ export class Scheduler {
 
   /** Records that `leaf` and its ancestors want CPU time, and returns the smallest CPU time credit among them. */
   #activate(leaf: TimeAccount, nowMs: number): number {
-    // The running account may share a parent with this one.
+    // Charge the running account first, since it may share a parent with `leaf`, whose credit must be up to date.
     this.#chargeUntil(nowMs);
     let creditMs = CREDIT_MS_MAX;
     this.#isContended = false;
@@ -216,7 +219,10 @@ export class Scheduler {
     this.#held.push({ account, job });
   }
 
-  /** Makes sure that an end-of-iteration callback is scheduled, because held input is reviewed there. */
+  /**
+   * Makes sure that an end-of-iteration callback is scheduled, because that callback checks whether held-back input may
+   * be read again.
+   */
   #reviewHeld(): void {
     if (this.#held.length > 0 && this.#callbackCount === 0) this.#defer(1);
   }

@@ -7,8 +7,9 @@
  *   up to 512 KiB from a socket before the socket can be paused.
  *
  * These bytes take what the other pools leave of the budget. They count against no call or watcher, and nothing waits
- * for their space. When the space is exceeded, holders are evicted: by the rank of their client, then the stalled ones
- * before the others, and in each group those that have held most for longest.
+ * for their space. When the space is exceeded, the streams or connections that hold these bytes (the holders) are
+ * evicted. They are ordered first by the kind of client (see `#rankOf`), then stalled before active, and then by their
+ * bytes multiplied by how long they have made no progress.
  */
 import { Amount, type Tally } from "../../base/tally.ts";
 import { chargedOf, type ClientAccount } from "./client_account.ts";
@@ -26,7 +27,7 @@ const FREED_FRACTION = 1 / 16;
  * eviction to the other threads.
  */
 const THREAD_FRACTION = 1 / 8;
-/** The indexes of the two pools among the fixed cells of a `Tally`. */
+/** The indexes of the two pools' sizes among the sums that threads share (`Tally`). */
 const CELLS = { unsent: 9, unread: 12 };
 
 /** The memory that one stream or connection holds in a `SparePool`. */

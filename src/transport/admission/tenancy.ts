@@ -5,19 +5,23 @@ import { TimeAccount } from "./time_account.ts";
 /** A connection leaves its tenant after at most this many consecutive requests for other tenants. */
 const LOYALTY_MAX = 256;
 
-/** Compared by identity, which is cheaper than comparing IDs. */
+/** A tenant that a request refers to. These objects are compared by identity, which is cheaper than comparing IDs. */
 export interface NamedTenant {
   readonly id: string;
 }
 
 /**
  * Follows the tenant that most of a connection's recent requests name. Requests are read before their keys are known,
- * so a whole connection is charged to one tenant. One that serves many would otherwise move with every request.
+ * so a whole connection is charged to one tenant. Without this vote, a connection that serves many tenants would switch
+ * accounts with every request.
  */
 export class TenantVote {
   tenant: NamedTenant | undefined = undefined;
   #lead = 0;
-  /** The lead in votes with which a new tenant starts. It doubles with every move, so that moves become rare. */
+  /**
+   * The initial lead of a newly chosen tenant: how many requests for other tenants it takes to replace it. It doubles
+   * with every switch, so that switches become rare.
+   */
   #firstLead = 1;
 
   /** Counts a request, and returns whether the connection has to move to `tenant`. */

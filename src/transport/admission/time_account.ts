@@ -1,7 +1,7 @@
 import { RingBuffer } from "../../base/ring_buffer.ts";
 import type { Job } from "../../base/steps.ts";
 
-/** Credit that an account earns per round. */
+/** The CPU time (credit) that an account earns in each round of the round robin. */
 export const QUANTUM_MS = 0.5;
 /** The most credit that an account can save up. */
 export const CREDIT_MS_MAX = 2;
@@ -26,7 +26,7 @@ export class TimeAccount {
   pendingMs = 0;
   /** The time since which the account's input has been held back because of its writes in flight. */
   heldSinceMs: number | undefined = undefined;
-  /** The parent's round up to which credit was added. */
+  /** The value of the parent's `#round` when this account last earned credit. */
   #creditedRound = Infinity;
 
   // The next fields are used by leaf accounts.

@@ -6,7 +6,10 @@ import { Amount, type Tally } from "../../base/tally.ts";
  * next pass starts after them.
  */
 const MISSES_MAX = 32;
-/** Each stage's queue has one cell and one counter in the cross-thread `Tally`. These are the first stage's indexes. */
+/**
+ * Each `WaitQueue` uses one element of `Tally.cells` and one of `Tally.counters`, which threads share. These are the
+ * indexes for the first queue.
+ */
 const FIRST_CELL = 5, FIRST_COUNTER = 5;
 
 /** A reservation that waits for memory. */
@@ -22,8 +25,8 @@ export interface Waiter {
 }
 
 /**
- * The reservations of one thread that wait at one stage of their calls. Each connection's are served in order, and
- * connections take turns.
+ * The reservations of one thread that wait for memory at the same stage of their calls, such as the request or the
+ * result (see `Use`). Each connection's are served in order, and connections take turns.
  *
  * Waiting calls may each hold a part of the budget, and one call may need more than its client's whole share. To avoid
  * deadlock, one reservation at a time has the overdraft: it gets whatever it asks for, outside the pools. Its call

@@ -35,7 +35,8 @@ function confirmSave(problem: string | undefined, save: () => Promise<unknown>):
 }
 
 /**
- * Explains why an edited key is gone. Its history tells whether it had a lease; after a compaction, `hadLease` does.
+ * Explains why a key disappeared while it was being edited. The text depends on whether the key had a lease, which is
+ * read from its history. `hadLease` is the fallback if that history has been compacted.
  */
 async function explainGone(key: Uint8Array, hadLease: boolean | undefined): Promise<string> {
   const last = (await etcd.call(Inspect.history, { key, limit: 2n })).changes.find(({ is_delete }) => !is_delete);
@@ -180,7 +181,9 @@ function ttlOf(text: string): number | undefined {
   return seconds > 0 ? seconds : undefined;
 }
 
-/** Resolves to the revision; undefined if the key exists. */
+/**
+ * Creates a key, with a lease unless `ttl` is 0. Resolves to its revision, or to undefined if the key already exists.
+ */
 async function createKey(key: Uint8Array, value: Uint8Array, ttl: number): Promise<bigint | undefined> {
   if (ttl === 0) return await saveValue(key, value, 0n);
   let isNew = false;

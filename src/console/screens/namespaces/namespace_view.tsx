@@ -11,7 +11,7 @@ import { FullTag, REFRESH_MS, UsageCells, UsageHeads, UsageMetrics } from "./usa
 
 const CHILDREN_PER_PAGE = 100;
 
-/** Parameters of the URL, in the form of `keyText`. */
+/** The URL parameters that select what this view shows. Prefixes are escaped as by `keyText`. */
 interface Place {
   readonly name: string;
   /** The prefix of the child that is open; empty for the namespace itself. */

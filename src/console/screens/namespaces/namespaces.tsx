@@ -29,7 +29,7 @@ export function Namespaces() {
 }
 
 function commandsOf(name: string): Commands {
-  // The command reads the escapes itself, so the shell must pass them on unchanged.
+  // `keelson namespace get` decodes backslash escapes itself, so the shell must pass them on unchanged.
   const argument = name.includes("\\") ? `'${name.replaceAll("'", "'\\''")}'` : word(name);
   return {
     keelson: name === "" ? `${keelson()} namespace list` : `${keelson()} namespace get ${argument}`,

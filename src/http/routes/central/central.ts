@@ -41,9 +41,9 @@ export interface Credentials {
 }
 
 export interface Central {
-  /** The routes of the pages about the member and the process. */
+  /** The routes for operators, such as /health, /metrics and /debug. */
   readonly pages: Hono;
-  /** Records the `idempotency-key` of a request. False: an earlier request has claimed it. */
+  /** Records the `idempotency-key` of a request. Resolves to false if an earlier request had the same key. */
   claimRequest(key: string, client: CentralClient): Promise<boolean>;
   /** Resolves with etcd's token for a user of the console. Rejects with an RpcError. */
   logIn(credentials: Credentials, client: CentralClient): Promise<string>;

@@ -8,7 +8,7 @@ export const SEEN_REQUESTS_MAX = 16_384;
 export class SeenRequests {
   readonly #keys = new Set<string>();
 
-  /** Records `key`. False: an earlier request has claimed it. */
+  /** Records `key`. Returns false if an earlier request had the same key. */
   claim(key: string): boolean {
     if (this.#keys.has(key)) return false;
     this.#keys.add(key);

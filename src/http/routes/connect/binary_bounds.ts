@@ -10,7 +10,10 @@ import { varintSize, WIRE_BYTES, WIRE_VARINT, WireError, WireReader } from "../.
  * call. For comparison, a transaction of 128 puts has about 512 fields.
  */
 export const DECODED_FIELDS_MAX = 1024;
-/** The library refuses more than 100 levels, but a valid transaction can have more. */
+/**
+ * The maximum nesting of a message that is given to the protobuf library. The library refuses more than 100 levels,
+ * although a valid transaction can have more.
+ */
 const DECODED_DEPTH_MAX = 64;
 
 /**
@@ -27,8 +30,8 @@ export function isDecodable(descriptor: DescMessage, bytes: Uint8Array): boolean
 }
 
 /**
- * Adds the fields of a message to `count`, and stops beyond the limit. Infinity: the library would not read it as etcd
- * does.
+ * Returns `count` plus the number of fields in a message, and stops counting beyond DECODED_FIELDS_MAX. Returns
+ * Infinity if the protobuf library might decode the message differently from etcd.
  */
 function countFields({ fields }: DescMessage, reader: WireReader, count: number, depth: number): number {
   if (depth > DECODED_DEPTH_MAX) return Infinity;

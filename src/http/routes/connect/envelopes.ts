@@ -19,7 +19,7 @@ export function tooLarge(sizeMax: number, size?: number): ConnectError {
 /** Splits a body into envelopes. Connect's own reader would allocate the announced size before any byte has arrived. */
 export class EnvelopeReader {
   readonly #sizeMax: number;
-  /** Bytes of the next head that have arrived. */
+  /** How many bytes of the next envelope's 5-byte header have arrived. */
   #headSize = 0;
   #flags = 0;
   #size = 0;

@@ -1,11 +1,12 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import { compressionGzip } from "@connectrpc/connect-node";
 
-/** Counts bytes in the budget. Returns a promise if they have to wait for memory. */
+/** Reserves `size` bytes in the client's memory budget. Returns a promise if it has to wait for them. */
 export type Hold = (size: number) => Promise<void> | undefined;
 
 /**
- * Decompresses one request at a time, because each may grow a thousandfold before its size is known and can be counted.
+ * Decompresses one request at a time, because each may grow a thousandfold before its size is known and can be charged
+ * to the memory budget.
  */
 export class Inflater {
   #last: Promise<void> = Promise.resolve();

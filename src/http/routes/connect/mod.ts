@@ -5,7 +5,8 @@
  *    native gRPC calls, and the response is read back. Unknown fields survive both ways.
  * 2. A code, a text and the details of an error reach the client as the handler gave them.
  * 3. The code path depends only on the method, never on the message. A unary method whose handler uses generated
- *    messages goes through Connect's router. The direct methods and all streams use only Connect's protocol functions.
+ *    messages goes through Connect's router. Methods declared `isDirect` and all streams bypass the router, and use
+ *    only Connect's protocol functions.
  *
  * Absent on purpose: native gRPC, which has its own engine.
  *

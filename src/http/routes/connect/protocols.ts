@@ -100,7 +100,10 @@ export function encodingHeaders({ isWeb, hasEnvelopes }: Protocol): [encoding: s
     : ["content-encoding", "accept-encoding"];
 }
 
-/** The response to a request that is refused whatever its content type; undefined for all others. */
+/**
+ * Returns 505 for a bidirectional stream without HTTP/2, 405 for an HTTP method other than POST, and otherwise
+ * undefined.
+ */
 export function unsupportedMethodOrVersion(method: DescMethod, request: HttpRequest): Response | undefined {
   if (method.methodKind === "bidi_streaming" && request.version !== "2") {
     const others = [Watch.method.watch, Lease.method.keepAlive].map((other) => pathOf(other).slice(1));

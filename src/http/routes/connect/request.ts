@@ -52,7 +52,7 @@ export class RpcRequest {
     return new RequestRoom(this.http, this.protocol.hasEnvelopes ? this.#options.jsonLimits.sizeMax : this.#sizeMax);
   }
 
-  /** Reads the request of a method that takes exactly one, decompressed. */
+  /** Reads and decompresses the single request message of a unary or server-streaming method. */
   async readMessage(room: RequestRoom): Promise<Uint8Array> {
     const { error, isRequestGzip } = this.negotiated, hold = (size: number) => room.add(size);
     if (error !== undefined) throw error;

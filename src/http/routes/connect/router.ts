@@ -1,6 +1,6 @@
 /**
- * A unary method on Connect's router, which decodes the request, calls the method, and encodes its response or error.
- * That takes about twice the CPU time of all the rest of a get.
+ * Serves a unary method through the Connect library's router, which decodes the request, calls the method, and encodes
+ * its response or error. The router roughly triples the CPU time of a get.
  */
 
 import { type DescMethod, type DescMethodUnary, fromBinary, type Message } from "@bufbuild/protobuf";

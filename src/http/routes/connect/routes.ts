@@ -27,7 +27,7 @@ import { ConnectFormat, unaryErrorContent } from "./unary_format.ts";
 const REQUEST_STREAM_COST = 16 * 1024;
 
 export interface ConnectOptions extends ServiceOptions {
-  /** The unary methods that bypass Connect's router. Default: those that are declared direct. */
+  /** The unary methods that bypass Connect's router. Default: those that are declared `isDirect`. */
   readonly directPaths?: ReadonlySet<string>;
 }
 
@@ -113,7 +113,7 @@ async function forward(request: RpcRequest, call: LocalStreamCall, reservation: 
     });
     call.halfClose();
   } catch (reason) {
-    // A handler that has ended the call may still have responses on their way.
+    // Do not cancel a call that its handler has already ended, since its last responses may not be sent yet.
     if (!call.isClosed) call.cancel(rpcErrorOf(reason));
   }
 }

@@ -40,8 +40,8 @@ export class ConnectFormat implements UnaryFormat {
   readonly isSentWhole: boolean;
   readonly #request: RpcRequest;
   /**
-   * Whether equal responses are compressed only once. Range does so, since thousands of browsers may read the same
-   * keys.
+   * Whether equal responses are compressed only once. This is true for Range, since thousands of browsers may read the
+   * same keys.
    */
   readonly #sharesGzip: boolean;
 
@@ -89,7 +89,7 @@ export class ConnectFormat implements UnaryFormat {
     return this.#request.negotiated.isResponseGzip && size >= COMPRESSED_SIZE_MIN;
   }
 
-  /** `bytes` is `message`, or its JSON. */
+  /** Compresses `bytes`, which is either the protobuf `message` itself or its JSON form. */
   #compressed(message: Uint8Array, bytes: Uint8Array): Uint8Array {
     if (!this.#sharesGzip) return gzipWhole(bytes);
     // The leading ResponseHeader is not shared, since every write changes its revision. In JSON it ends at the first

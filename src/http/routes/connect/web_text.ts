@@ -17,7 +17,7 @@ export function toText(bytes: Uint8Array): Uint8Array {
 export class Base64Reader {
   #rest = "";
 
-  /** The bytes that `chunk` completes. */
+  /** Decodes the next chunk. An incomplete group of four characters is kept for the next call. */
   read(chunk: Uint8Array): Uint8Array {
     const text = this.#rest + Buffer.from(chunk).toString("latin1").replace(/[\r\n]/g, "");
     const end = text.length - text.length % 4;
@@ -25,7 +25,7 @@ export class Base64Reader {
     const bytes = Buffer.alloc(end / 4 * 3);
     let size = 0;
     for (let start = 0, stop; start < end; start = stop) {
-      // A text ends with the group of four that holds its padding.
+      // Each of the concatenated base64 texts ends with the four-character group that contains its padding.
       const padding = text.indexOf("=", start);
       stop = padding < 0 ? end : Math.min(end, (padding | 3) + 1);
       const part = text.slice(start, stop);

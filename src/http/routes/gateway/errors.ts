@@ -34,8 +34,8 @@ export function statusJson(status: RpcError): string {
 }
 
 /**
- * The headers of an error. If it has a retry delay, Retry-After is added, and also exposed to pages here, since the
- * CORS headers of etcd's routes expose nothing. etcd never sends Retry-After.
+ * Returns the headers of an error response. An error with a retry delay gets Retry-After, which etcd never sends. It
+ * also gets Access-Control-Expose-Headers, since the gateway's usual CORS headers would hide Retry-After from pages.
  */
 export function errorFields({ details }: RpcError): HttpField[] {
   const waitMs = retryAfterMs(details), type: HttpField = ["content-type", "application/json"];

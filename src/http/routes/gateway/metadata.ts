@@ -5,7 +5,10 @@ import { Code, type Metadata, RpcError } from "../../../transport/rpc/call/mod.t
 
 const METADATA_PREFIX = "grpc-metadata-";
 
-/** The metadata names of headers without that prefix. grpc-gateway forwards more, but methods read only these. */
+/**
+ * Maps the headers that are forwarded without METADATA_PREFIX to their metadata names. grpc-gateway forwards more, but
+ * methods read only these.
+ */
 const PASSED_HEADERS = new Map([["authorization", "authorization"], ["accept", "grpcgateway-accept"]]);
 
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 0.001, n: 0.000_001 };
@@ -16,7 +19,7 @@ export interface GatewayContext {
   readonly timeoutMs: number;
 }
 
-/** Throws RpcError INVALID_ARGUMENT. */
+/** Reads a call's metadata and timeout from HTTP headers. Throws an INVALID_ARGUMENT RpcError for a malformed one. */
 export function gatewayContext(headers: ReadonlyMap<string, string>): GatewayContext {
   const timeoutMs = timeoutOf(headers.get("grpc-timeout"));
   const metadata = new Map<string, string>();

@@ -33,7 +33,8 @@ import { jsonFormat } from "./unary_format.ts";
 type Route = (request: HttpRequest, context: CallContext) => Promise<Response>;
 
 /**
- * Throws where a method has no descriptor. A path whose method is not among `methods` is rejected with UNIMPLEMENTED.
+ * Creates the gateway's routes. Throws if a method has no descriptor. A path whose method is not among `methods` is
+ * rejected with UNIMPLEMENTED.
  */
 export function gatewayRoutes(options: ServiceOptions): HttpApp {
   const descriptors = new Map(options.descriptors.flatMap(({ methods }) => methods).map((rpc) => [pathOf(rpc), rpc]));

@@ -27,7 +27,7 @@ export function gatewayWebSocket(app: HttpApp): MiddlewareHandler<HttpEnvironmen
   return ({ env: request }, next) => {
     if (!isWebSocket(request)) return next();
     return Promise.resolve(upgradeResponse(request, chosenProtocol(request), (connection) => {
-      // A unary request never completes on a WebSocket, so the connection waits for its client until a stream begins.
+      // Keep stall detection on until a response stream begins, because a unary request never completes on a WebSocket.
       connection.awaitsClient = true;
       const body: RequestBody = { read: (take) => connection.read(take, request) };
       return serveRequest(app, postOf(request, fieldsOf(request.headers), body, new LineOutlet(connection)));
@@ -48,7 +48,7 @@ export function webSocketRefusal(request: HttpRequest, error: RpcError): Respons
 }
 
 function chosenProtocol({ headers }: HttpRequest): string | undefined {
-  // A browser accepts only the spelling that it has offered.
+  // Echo the subprotocol in the client's own letter case, since a browser accepts no other spelling.
   return /^bearer/i.exec(headers.get("sec-websocket-protocol") ?? "")?.[0];
 }
 

@@ -47,9 +47,10 @@ const decoder = new TextDecoder();
 
 /** Throws an RpcError if `json` exceeds a limit. Other faults are left to the library. */
 export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array, valuesMax: number): void {
-  // The runtime takes seconds to replace megabytes of invalid sequences.
+  // Refuse invalid UTF-8 before decoding, since the runtime takes seconds to replace megabytes of invalid sequences.
   if (!isUtf8(json)) throw ownError("INVALID_REQUEST", { detail: "the JSON is not valid UTF-8" });
-  // A comma, bracket or brace precedes each JSON value. etcd's keys and values are base64, which has none of these.
+  // Count JSON values by the comma, bracket or brace that precedes each. etcd's keys and values are base64, which has
+  // none of these.
   let count = 0;
   for (const byte of [COMMA, BRACKET, BRACE]) {
     for (let i = -1; (i = json.indexOf(byte, i + 1)) >= 0;) if (++count > valuesMax) throw tooManyValues(valuesMax);

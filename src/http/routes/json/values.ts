@@ -49,8 +49,9 @@ export class JsonValues {
   /** Holds the unconsumed input from `#start` to `#length`, and doubles in size when it is full. */
   #buffer = EMPTY_BYTES;
   #length = 0;
-  /** Start of the value being read, and the position up to which it was read. */
+  /** The offset of the value being read. */
   #start = 0;
+  /** The offset of the next byte to read. */
   #position = 0;
   #state = VALUE;
   #enclosing: number[] = [];

@@ -67,7 +67,7 @@ function* objectPieces(plan: MessagePlan, window: BodyWindow, size: number): Gen
     const field = plan.get(tag >>> 3);
     left -= fieldSize;
     if (field?.message !== undefined && fieldSize > window.pieceSize) {
-      // A transaction's response may hold a range of all keys.
+      // A large nested message is converted in pieces too, since a Txn response may hold a Range of all keys.
       window.start += headSize;
       writeOpening(field, last);
       yield* objectPieces(planOf(field.message, field.style), window, fieldSize - headSize);

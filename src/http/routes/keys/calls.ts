@@ -36,7 +36,10 @@ export class Calls {
   readonly budget: Call["budget"];
   /** The metadata of every call. It must not change after the first one. */
   readonly metadata: Map<string, string> = new Map([[PAGE_METADATA, "true"]]);
-  /** The `RequestPart` of the next call. It is undefined for a first call that involves no lease. */
+  /**
+   * Tells admission control how the next call relates to the other calls of this HTTP request. It is undefined for a
+   * first call that involves no lease.
+   */
   part: RequestPart | undefined = undefined;
   readonly #request: HttpRequest;
   /** The memory reservation for the latest response. */
@@ -59,8 +62,9 @@ export class Calls {
   }
 
   /**
-   * See `Call.origin`. A call that cleans up after the client has left has none, so that it is repeated after a
-   * failover.
+   * Lets the member see whether the HTTP client has disconnected, in which case it does not propose a write again after
+   * a failover. A call that starts after the disconnect is a cleanup that should still be retried, so it gets no
+   * origin.
    */
   get origin(): Call["origin"] {
     return this.isClosed ? undefined : this;
@@ -87,7 +91,9 @@ export class Calls {
     this.part = { isFollowUp: this.part !== undefined, leaseKey: key };
   }
 
-  /** Returns the encoded response, whose memory the caller has to count. The call is canceled when `lifetime` ends. */
+  /**
+   * Returns the encoded response, whose memory the caller has to reserve. The call is canceled when `lifetime` ends.
+   */
   async #callEncoded<In extends DescMessage>(
     rpc: DescMethodUnary<In>,
     request: MessageInitShape<In>,

@@ -1,4 +1,4 @@
-/** Records as JSON, with the fields that the TypeScript client prints. */
+/** Formats key-values as JSON, with the fields that the TypeScript client prints. */
 
 import { isUtf8 } from "node:buffer";
 import { base64 } from "../../../base/bytes.ts";

@@ -16,7 +16,10 @@ const CONDITIONS = ["if-match", "if-none-match", "if-modified-since", "if-unmodi
 type Condition = typeof CONDITIONS[number];
 
 const ETAG = /^(?:W\/)?("[^"]*")$/;
-/** Proxies that compress weaken an ETag or append to it, as Apache does with `-gzip`. The value is still the same. */
+/**
+ * Extracts our fields from an ETag and ignores any suffix. Compressing proxies weaken an ETag or append to it, as
+ * Apache does with `-gzip`, although the value is unchanged.
+ */
 const FIELDS = /^"([0-9a-f]+-\d+-[0-9a-f]+)\W/;
 
 export function etagOf(clusterId: string, { modRevision, value }: Pick<KeyValue, "modRevision" | "value">): string {
@@ -29,14 +32,15 @@ export function modRevisionOf(clusterId: string, etag: string): bigint | undefin
   return cluster === clusterId && parseNatural(revision) ? BigInt(revision) : undefined;
 }
 
-/** Throws an RpcError if a write has a precondition other than these. */
+/** Throws an RpcError if the request has a conditional header that is not among `supported`. */
 export function allowConditions({ headers }: HttpRequest, ...supported: Condition[]): void {
   const name = CONDITIONS.find((name) => headers.has(name) && !supported.includes(name));
   if (name !== undefined) throw badRequest(`this request does not support the header ${name}`);
 }
 
 /**
- * The ETags that a conditional header lists, as `etagOf` made them; undefined without that header. Throws an RpcError.
+ * Returns the ETags in the conditional header `name`, without any changes that a proxy made to them, or undefined if
+ * the header is absent. Throws an RpcError if it is malformed.
  */
 export function conditionOf({ headers }: HttpRequest, name: Condition): string[] | "*" | undefined {
   const value = headers.get(name);

@@ -1,5 +1,6 @@
 /**
- * The text of a watch, as Server-Sent Events:
+ * Formats a watch as Server-Sent Events. The "state" is the current contents of the watched keys, and a "position" is
+ * the token from which a watch can resume.
  *
  *     event      id         data
  *     reset      none       {}                                  forget every key; the state follows
@@ -10,9 +11,10 @@
  *     progress              {}                                  the last position still holds
  *     interrupted, failed   problem details                     the stream ends
  *
- * `reset` replaces the ID. Otherwise a client that lost its connection in the middle of the state would resume from its
- * old position, on a member that still has it, with some of its keys missing. An empty ID would not do: r3labs/sse
- * ignores it, and a browser would fall back to the position in its URL.
+ * `reset` replaces the client's last event ID with the word "none". Otherwise a client that lost its connection in the
+ * middle of the state would resume from its old position, on a member that still has that history, with some of its
+ * keys missing. An empty ID would not do: r3labs/sse ignores it, and a browser would fall back to the position in its
+ * URL.
  *
  * Every block has data, because many libraries deliver a block without data as an empty message.
  */
@@ -29,12 +31,14 @@ export const RESET = "id: none\nevent: reset\ndata: {}\n\n";
 export const HEARTBEAT = "event: progress\ndata: {}\n\n";
 
 /**
- * Bytes of entries in one message of the state, unless it has only one. Go's libraries refuse an event above 64 KiB.
+ * The size limit for the entries in one SSE message of the initial state. A single entry may exceed it. Go's SSE
+ * libraries refuse an event above 64 KiB.
  */
 const STATE_MESSAGE_SIZE_MAX = 60 * 1024;
 
 /**
- * The last lines of an event. The ID comes last, so that a reader which ignores the blank line never takes it early.
+ * Returns the last lines of an event. The ID comes last, so that a client which does not wait for the closing blank
+ * line cannot record the ID before it has the event's data.
  */
 function eventEnd(position: string): string {
   return `id: ${position}\n\n`;

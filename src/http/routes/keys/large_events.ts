@@ -17,7 +17,10 @@ import type { Piece } from "../../exchange/mod.ts";
 import { numbersJson } from "./entries.ts";
 import { deletionJson, Revisions } from "./events.ts";
 
-/** A multiple of three, so that base64 needs no padding between pieces. A smaller event is converted whole. */
+/**
+ * The bytes converted in one step. It is a multiple of three, so that base64 needs no padding between pieces. An event
+ * below this size is converted whole.
+ */
 const PIECE_SIZE = 12 * 1024;
 
 type Pieces<Result = void> = Generator<Piece, Result>;
@@ -63,7 +66,7 @@ function nextEvent(cursor: Cursor): Pieces<number> {
 
 /**
  * Advances to the contents of the next field numbered `wanted`, and returns their size, or 0 at the end of the message.
- * It only moves forward, which suffices because the position precedes the events.
+ * It only moves forward, which suffices because the response's `position` field precedes its events.
  */
 function* nextField(cursor: Cursor, wanted: number): Pieces<number> {
   while (cursor.position < cursor.size) {

@@ -1,9 +1,10 @@
 /**
- * The leases of keys that are put with a TTL. Each such put grants one, and the write that replaces it revokes it.
+ * The leases of keys that are put with a TTL. Each such put grants one, and the key's next delete or put with a TTL
+ * revokes it.
  *
- * A lease of another client must never be revoked, so ours are known by their IDs: the high half is the key's checksum.
- * A revocation that fails is not reported, because the client needs the outcome of its write, and the lease still
- * expires.
+ * A lease of another client must never be revoked, so the leases granted here are recognized by their IDs, whose high
+ * half is a checksum of the key. A revocation that fails is not reported, because the client needs the outcome of its
+ * write, and the lease still expires.
  */
 
 import { updateCrc32c } from "../../../base/crc32c.ts";
@@ -15,8 +16,8 @@ import { isDenial } from "./errors.ts";
 
 /**
  * Grants a lease, runs `put` with it, and returns the put's revision. If a failed put may have been applied, the lease
- * stays, since revoking it would delete the key. So neither call is canceled when the client leaves: the outcome would
- * be unknown, and each abandoned attempt would leave a lease that counts against its tenant's limit.
+ * stays, since revoking it would delete the key. So neither the grant nor the put is canceled when the client leaves:
+ * the outcome would be unknown, and each abandoned attempt would leave a lease that counts against its tenant's limit.
  */
 export async function withLease(
   calls: Calls,
@@ -67,8 +68,8 @@ export async function revokeReplaced(calls: Calls, key: Uint8Array, revision: bi
 }
 
 /**
- * The high half of a lease ID for `key`. It has 31 bits, so that the ID is positive. The top bit is set to avoid the
- * small IDs that other programs often choose.
+ * The high half of a lease ID for `key`. It has 31 bits, so that the ID is positive. The highest of the 31 is set to
+ * avoid the small IDs that other programs often choose.
  */
 function tagOf(key: Uint8Array): bigint {
   return BigInt(updateCrc32c(0, key) >>> 2 | 1 << 30);

@@ -9,10 +9,12 @@
  * 2. An unknown parameter is refused, and so is a precondition that a write does not evaluate. A read ignores what
  *    caches and libraries add by themselves.
  * 3. A value is never served as anything that a browser executes: the console shares this origin.
- * 4. A response holds at most one page of entries in memory, which counts against the client's budget. The store
- *    ends the page, so no more is read or charged than is sent.
- * 5. A watch is a format of keelson.v1.Watch/Observe, which alone reads the state and judges positions.
- * 6. Limits admit a request once, at its first call (`RequestPart`). A renewal is exempt, like any keep-alive.
+ * 4. A response holds at most one page of entries in memory, which counts against the client's budget. The MVCC store
+ *    applies the page's size limit, so no more is read or charged than is sent.
+ * 5. A watch only reformats the responses of keelson.v1.Watch/Observe. That RPC reads the initial key-values and
+ *    validates resume tokens.
+ * 6. An HTTP request may make several RPCs, but admission control checks only the first (`RequestPart`). Renewing a
+ *    key's TTL is exempt, like any lease keep-alive.
  *
  * Known limits: a URL above 16 KiB gets 414, as does a page's `next` after a key of several KiB. A serializable page
  * gets 400 from a member that lacks its revision. A PUT without `ttl` leaves the key's earlier lease to expire. A front

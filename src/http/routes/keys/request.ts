@@ -84,7 +84,7 @@ const TTL = v.pipe(
 );
 const READ = { revision: v.optional(POSITIVE), serializable: FLAG, watch: FLAG };
 const PAGE = { prefix: BYTES, after: v.optional(BYTES), limit: v.optional(LIMIT), children: FLAG, ...READ };
-/** `stream` has no effect. `Subscribe` of r3labs/sse adds it. */
+/** The parameters of a watch. `stream` is accepted and ignored, because the Go library r3labs/sse adds it. */
 const WATCH = { watch: FLAG, lastEventId: v.optional(v.string(), ""), stream: v.optional(v.string()) };
 
 /**

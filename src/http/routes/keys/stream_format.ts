@@ -1,4 +1,4 @@
-/** A watch as Server-Sent Events. `events` has their text. */
+/** The `StreamFormat` of a watch as Server-Sent Events. events.ts defines the text of each event. */
 
 import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
 import type { HttpField } from "../../../io/net.ts";
@@ -15,7 +15,10 @@ import { encodeUpdate } from "./updates.ts";
  * A client reconnects after one to two times this delay, so that a failed member's clients do not all arrive at once.
  */
 const RETRY_MS = 1000;
-/** A refused guest waits longer, since there may be thousands of them, and each attempt may cost a TLS handshake. */
+/**
+ * The reconnect delay for a refused guest (an unauthenticated client). It is longer, since there may be thousands of
+ * guests, and each attempt may cost a TLS handshake.
+ */
 const GUEST_RETRY_MS = 10_000;
 
 const FIELDS: readonly HttpField[] = [...INERT_FIELDS, ["content-type", "text/event-stream; charset=utf-8"]];

@@ -30,8 +30,9 @@ export function valueContent(value: Uint8Array, etag: string): Content {
 }
 
 /**
- * `last` is the name of the last item, if more follow. `next` is only a query, so it also works behind a proxy that
- * serves these routes under another path.
+ * Builds the JSON response for one page of a list. `last` is the name of its last item if more pages follow. The
+ * response's `next` link is only a query string, so it also works behind a proxy that serves these routes under another
+ * path.
  */
 export function pageContent(
   query: Readonly<Record<string, string>>,

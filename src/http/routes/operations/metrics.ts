@@ -13,7 +13,7 @@ export class OperationsMetrics {
   /** Responses of /health. */
   healthyCount = 0;
   unhealthyCount = 0;
-  /** Requests for metrics, completed and in progress. The statuses are those that etcd's library counts. */
+  /** The number of completed /metrics requests by HTTP status. It has the same statuses as etcd's metric. */
   readonly scrapes: Record<200 | 500 | 503, number> = { 200: 0, 500: 0, 503: 0 };
   scrapesInFlight = 0;
   readonly #checks = new Map<string, CheckMetrics>();

@@ -17,9 +17,11 @@ export class WebSocketConnection implements FrameListener, RequestBody {
   /** The memory for the client's messages. The reservation ends when either side closes. */
   readonly #reservation: Reservation;
   #listener: OutletListener | undefined = undefined;
-  /** The messages that were not taken yet, the bytes reserved for them, and the callback of a waiting `next`. */
+  /** The received messages that `next` has not returned yet. */
   #messages: Uint8Array[] = [];
+  /** The bytes of memory reserved for received messages. */
   #heldSize = 0;
+  /** Wakes a `next` call that waits for a message. */
   #onMessage: (() => void) | undefined = undefined;
   /** The bytes that remain to be written of the current frame. No other frame can be sent before them. */
   #frameLeftSize = 0;
@@ -44,13 +46,16 @@ export class WebSocketConnection implements FrameListener, RequestBody {
     this.#exchange.awaitsClient = isAwaited;
   }
 
-  /** As `Outlet.listen`. */
+  /** Replaces the listener. If the connection is already closed, its `onGone` is called at once. */
   listen(listener: OutletListener): void {
     this.#listener = listener;
     if (this.#reservation.isOver) listener.onGone();
   }
 
-  /** The client's next message. Undefined: either side has closed. The socket is read only while messages are taken. */
+  /**
+   * Returns the client's next message, or undefined once either side has closed. The socket is read only as long as the
+   * caller keeps taking messages.
+   */
   async next(): Promise<Uint8Array | undefined> {
     if (this.#messages.length === 0 && !this.#reservation.isOver) {
       this.#reservation.give(this.#heldSize);
@@ -94,7 +99,10 @@ export class WebSocketConnection implements FrameListener, RequestBody {
     this.#exchange.share(frameHead(opcode, size));
   }
 
-  /** As `Outlet.write`. */
+  /**
+   * Sends part of the current frame, which must not change afterwards. Returns false if the caller must wait for
+   * `onDrain`.
+   */
   write(part: Uint8Array): boolean {
     this.#frameLeftSize -= part.length;
     const isFlowing = this.#exchange.share(part);
@@ -109,7 +117,7 @@ export class WebSocketConnection implements FrameListener, RequestBody {
     this.#end();
   }
 
-  // --- From the frames.
+  // --- Callbacks from the `FrameReader`.
 
   message(payload: Uint8Array, heldSize: number): void {
     if (this.#reservation.isOver) return;

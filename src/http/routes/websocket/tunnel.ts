@@ -1,4 +1,7 @@
-/** The server's side of `base/tunnel`: a response stream that does not use up one of a browser's six connections. */
+/**
+ * Tunnels a response stream through a WebSocket, so that it does not use up one of a browser's six HTTP/1.1 connections
+ * per host. `base/tunnel` defines the protocol.
+ */
 
 import type { MiddlewareHandler } from "hono";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
