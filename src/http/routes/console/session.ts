@@ -64,8 +64,9 @@ export class Sessions {
     return this.#withCookie(response, "", request, "; Max-Age=0");
   }
 
-  #withCookie(response: Response, token: string, { isSecure }: HttpRequest, rest = ""): Response {
-    const secure = isSecure ? "; Secure" : "";
+  #withCookie(response: Response, token: string, { isSecure, headers }: HttpRequest, rest = ""): Response {
+    // Behind a proxy that terminates TLS, only the origin shows that the browser uses HTTPS.
+    const secure = isSecure || headers.get("origin")?.startsWith("https:") ? "; Secure" : "";
     const cookie = `${this.#cookie}=${token}; HttpOnly; SameSite=Strict; Path=/console/${secure}${rest}`;
     response.headers.set("set-cookie", cookie);
     return response;

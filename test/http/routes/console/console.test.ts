@@ -82,6 +82,12 @@ test("a login becomes a cookie that no script can read, and that counts below /c
   );
 });
 
+test("the cookie is Secure if the page uses HTTPS through a proxy that terminates TLS", async () => {
+  const origin = server.url.replace("http:", "https:");
+  const response = await call("/session", { name: "alice", password: "alice" }, { origin });
+  expect(response.headers.get("set-cookie")).toEndWith("; Secure");
+});
+
 test("a second login ends the token that it replaces, and signing out with that reports no success", async () => {
   const cookie = (await cookieOf("alice")).split(";")[0], headers = { ...JSON_HEADERS, cookie, origin: server.url };
   const send = (method: string, body?: string) => fetch(`${server.url}/console/api/session`, { method, headers, body });
