@@ -13,7 +13,7 @@ import type { KeyValueHash } from "./types.ts";
 import { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./values/value_window.ts";
 
 /** "unreadable": a value could not be read, so there is no hash. */
-export type HashState = "running" | "done" | "compacted" | "unreadable";
+export type HashState = "running" | "done" | "unreadable";
 
 /** See the methods of Store with these names. */
 export type HashKind = "hashKv" | "hashRows" | "hashWritten";
@@ -59,13 +59,12 @@ export class HashJob {
     return this.#window.wait;
   }
 
-  /** Works for about `budget` units of 256 hashed bytes. Returns "compacted" if a compaction invalidated the pin. */
+  /** Works for about `budget` units of 256 hashed bytes. */
   step(budget: number): HashState {
     if (this.#result !== undefined) {
       this.close();
       return "done";
     }
-    if (!this.#pin.isValid) return "compacted";
     let left = budget;
     if (!this.#isHashing) left = this.#findLiveKey(left);
     if (this.#isHashing && left >= 0) this.#hashRows(left);
