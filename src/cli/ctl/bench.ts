@@ -4,7 +4,13 @@ import { randomBytes } from "node:crypto";
 import { utf8 } from "../../base/bytes.ts";
 import { type Caller, prefixRange } from "../../client/mod.ts";
 import { KV } from "../../client/messages/mod.ts";
-import { badArguments, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import {
+  badArguments,
+  type Console,
+  ExitCode,
+  Interruption,
+  type Invocation,
+} from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { type Measured, openConnections, runLoad } from "./load.ts";
 import { openSession } from "../../connection/mod.ts";
@@ -42,12 +48,7 @@ export async function bench(invocation: Invocation): Promise<number> {
   const value = randomBytes(Number(flags.integer("value-size")));
   const session = await openSession(invocation);
   const connections = await openConnections(session, clientCount);
-  const abort = new AbortController();
-  let interruption: number | undefined;
-  const release = console.onInterrupt((exitCode) => {
-    interruption = exitCode;
-    abort.abort();
-  });
+  const interruption = new Interruption(console);
   const line = new LiveLine(console);
   const rows: string[][] = [HEADER];
   let hasErrors = false;
@@ -55,7 +56,7 @@ export async function bench(invocation: Invocation): Promise<number> {
     for (const kind of kinds) {
       let count = 0;
       const measured = await runLoad(
-        { clientCount, durationMs, signal: abort.signal },
+        { clientCount, durationMs, signal: interruption.signal },
         (client) => {
           const key = utf8(`${PREFIX}${String(count++ % KEY_COUNT).padStart(8, "0")}`);
           return KINDS[kind](connections[client % connections.length], key, value);
@@ -66,16 +67,16 @@ export async function bench(invocation: Invocation): Promise<number> {
       rows.push(rowOf(kind, measured));
       tellErrors(kind, measured, console);
       hasErrors ||= measured.errors.size > 0;
-      if (interruption !== undefined) break;
+      if (interruption.exitCode !== undefined) break;
     }
     console.out(tableOf(rows));
   } finally {
     line.clear();
-    release();
+    interruption.release();
     for (const connection of connections) connection.close();
     await session.call(KV.deleteRange, prefixRange(utf8(PREFIX)), {});
   }
-  return interruption ?? (hasErrors ? ExitCode.ERROR : ExitCode.SUCCESS);
+  return interruption.exitCode ?? (hasErrors ? ExitCode.ERROR : ExitCode.SUCCESS);
 }
 
 function liveText({ latencies, perSecond, seconds }: Measured): string {

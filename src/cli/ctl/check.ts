@@ -13,6 +13,7 @@ import {
   type Console,
   ExitCode,
   type FlagValues,
+  Interruption,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { LiveLine, quotedText } from "../../terminal/output/mod.ts";
@@ -159,31 +160,26 @@ async function write(
   valueSize: number,
   progress: (measured: Measured) => string,
 ): Promise<Measured | number> {
-  const abort = new AbortController();
-  let interruption: number | undefined;
-  const release = console.onInterrupt((exitCode) => {
-    interruption = exitCode;
-    abort.abort();
-  });
+  const interruption = new Interruption(console);
   const connections = await openConnections(session, plan.clientCount);
   const line = new LiveLine(console);
   const value = new Uint8Array(valueSize);
   const prefix = flags.string("prefix");
   try {
     const measured = await runLoad(
-      { ...plan, signal: abort.signal },
+      { ...plan, signal: interruption.signal },
       (client) => {
         const key = utf8(prefix + randomBytes(8).toString("hex").padEnd(keySize, "0"));
         return connections[client % connections.length].call(KV.put, { key, value });
       },
       (measured) => line.show(() => progress(measured)),
     );
-    if (interruption === undefined) return measured;
+    if (interruption.exitCode === undefined) return measured;
     await cleanUp(session, flags, console);
-    return interruption;
+    return interruption.exitCode;
   } finally {
     line.clear();
-    release();
+    interruption.release();
     for (const connection of connections) connection.close();
   }
 }

@@ -9,6 +9,7 @@ import {
   CommandError,
   type Console,
   ExitCode,
+  Interruption,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { runCommand } from "./run_command.ts";
@@ -52,7 +53,7 @@ export async function elect(invocation: Invocation): Promise<number> {
   const wanted = { name: args[0], value: args[1], ttl: ELECTION_TTL, timeoutMs: 0 };
   if (!isListening) return await holding(session, console, wanted, undefined);
 
-  const interrupted = interruption(console);
+  const interrupted = new Interruption(console).signal;
   const observe = async () => {
     for await (const response of observeLeader(session.caller, args[0], interrupted)) session.show("get", { response });
   };
@@ -85,7 +86,7 @@ async function holding(
   { name, value, ttl, timeoutMs }: Wanted,
   work: ((held: Held) => Promise<number>) | undefined,
 ): Promise<number> {
-  const interrupted = interruption(console);
+  const interrupted = new Interruption(console).signal;
   const timeout = timeoutMs > 0 ? AbortSignal.timeout(timeoutMs) : undefined;
   const signal = timeout === undefined ? interrupted : AbortSignal.any([interrupted, timeout]);
   const explainTimeout = (error: unknown): never => {
@@ -115,12 +116,6 @@ async function holding(
     }
   };
   return await session.checked(unlessInterrupted(hold(), interrupted)) ?? ExitCode.ERROR;
-}
-
-function interruption(console: Console): AbortSignal {
-  const abort = new AbortController();
-  console.onInterrupt(() => abort.abort());
-  return abort.signal;
 }
 
 /** Awaits `action`. Returns undefined if an interrupt of the process has canceled it. */

@@ -11,6 +11,7 @@ import {
   type Console,
   ExitCode,
   type FlagValues,
+  Interruption,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
@@ -79,13 +80,8 @@ async function mirror(
   flags: FlagValues,
   console: Console,
 ): Promise<number> {
-  const abort = new AbortController();
-  let interruption: number | undefined;
-  const release = console.onInterrupt((exitCode) => {
-    interruption = exitCode;
-    abort.abort();
-  });
-  const { signal } = abort;
+  const interruption = new Interruption(console);
+  const { signal } = interruption;
   const report = setInterval(() => console.out(`${destination.changeCount}\n`), REPORT_INTERVAL_MS);
   const range = prefix === ""
     ? { key: new Uint8Array(1), range_end: new Uint8Array(1) }
@@ -118,11 +114,11 @@ async function mirror(
   } catch (error) {
     line.clear();
     if (next > 0n) console.error(`${destination.changeCount} changes copied; to continue: --rev ${next}\n`);
-    if (interruption === undefined) throw error;
-    return interruption;
+    if (interruption.exitCode === undefined) throw error;
+    return interruption.exitCode;
   } finally {
     clearInterval(report);
-    release();
+    interruption.release();
     destination.close();
   }
 }

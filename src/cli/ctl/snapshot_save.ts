@@ -7,7 +7,13 @@ import { systemDisk } from "../../io/system/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { Maintenance } from "../../client/messages/mod.ts";
 import { NO_RESERVE, requireSpace } from "../../storage/free_space.ts";
-import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import {
+  CommandError,
+  type Console,
+  ExitCode,
+  Interruption,
+  type Invocation,
+} from "../../terminal/command_line/mod.ts";
 import { TransferProgress } from "../../terminal/output/mod.ts";
 import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -33,28 +39,23 @@ export async function saveSnapshot(invocation: Invocation): Promise<number> {
     );
   }
   const [path] = paths;
-  const abort = new AbortController();
-  let interruption: number | undefined;
-  const release = console.onInterrupt((exitCode) => {
-    interruption = exitCode;
-    abort.abort();
-  });
+  const interruption = new Interruption(console);
   const timeout = settings.isCommandTimeoutSet
     ? AbortSignal.timeout(settings.commandTimeoutMs)
     : new AbortController().signal;
   try {
-    const version = await save(path, session, console, AbortSignal.any([abort.signal, timeout]));
+    const version = await save(path, session, console, AbortSignal.any([interruption.signal, timeout]));
     console.out(`Snapshot saved at ${path}\n${version === "" ? "" : `Server version ${version}\n`}`);
     return ExitCode.SUCCESS;
   } catch (error) {
-    if (interruption !== undefined) {
+    if (interruption.exitCode !== undefined) {
       console.error("Error: interrupted; nothing was saved\n");
-      return interruption;
+      return interruption.exitCode;
     }
     if (timeout.aborted) throw new CommandError(ExitCode.INTERRUPTED, "context deadline exceeded");
     throw error;
   } finally {
-    release();
+    interruption.release();
   }
 }
 

@@ -4,7 +4,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { STATUS_INTERVAL_MS } from "../limits.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { summaryOf } from "../../cluster/membership/mod.ts";
-import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import {
+  CommandError,
+  type Console,
+  ExitCode,
+  Interruption,
+  type Invocation,
+} from "../../terminal/command_line/mod.ts";
 import { type ClientSettings, explain, openSession, type Session } from "../../connection/mod.ts";
 import { inPlace, isJson, reportJson, screenOf, styleOf, type Survey, survey } from "../overview/mod.ts";
 import { complete } from "./overview.ts";
@@ -43,8 +49,7 @@ async function statusOf(settings: ClientSettings): Promise<Survey> {
 async function watchStatus(session: Session, console: Console): Promise<number> {
   const { isOutputTerminal } = console;
   const style = styleOf(isOutputTerminal && console.environment.NO_COLOR === undefined);
-  const interrupted = new AbortController(), { signal } = interrupted;
-  const release = console.onInterrupt(() => interrupted.abort());
+  const { signal, release } = new Interruption(console);
   if (isOutputTerminal) console.out(ENTER);
   try {
     while (!signal.aborted) {

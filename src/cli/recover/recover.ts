@@ -1,6 +1,5 @@
 import { join } from "node:path";
 import { type Archive, completeLog, type End, hasForked, readRecordings } from "../../backup/mod.ts";
-import { utf8Text } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { DiskError } from "../../io/disk.ts";
 import { CAN_RENAME_BUSY_DIRECTORY, canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
@@ -9,7 +8,13 @@ import { type ClusterMember, hasServed, idText, nameOf, quorumOf, votersOf } fro
 import { DataDirectoryError } from "../../storage/data_directory.ts";
 import { WalError } from "../../storage/wal/mod.ts";
 import { archives } from "../backup/mod.ts";
-import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import {
+  CommandError,
+  type Console,
+  ExitCode,
+  type Invocation,
+  readConfirmation,
+} from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { writeLoneMember } from "../utl/mod.ts";
 import { warnOfOmitted } from "./omitted.ts";
@@ -310,15 +315,10 @@ function positionText({ index, term }: { readonly index: number; readonly term: 
 
 async function isWanted({ name }: ClusterMember, isAgreed: boolean, console: Console): Promise<boolean> {
   if (isAgreed) return true;
-  let response = "";
   if (console.isInputTerminal) {
     console.out(`Turn ${name} into a single-member cluster? [y/N] `);
-    for await (const typed of console.input()) {
-      response = utf8Text(typed);
-      break;
-    }
+    if (await readConfirmation(console)) return true;
   }
-  if (/^y(?:es)?\s*$/i.test(response)) return true;
   console.out(`Nothing was changed.${console.isInputTerminal ? "" : " To proceed, run the command with --yes."}\n`);
   return false;
 }

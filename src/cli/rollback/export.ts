@@ -5,7 +5,13 @@ import { dirname } from "node:path";
 import { formatSize } from "../../base/text/size.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { isManaged, keyCountText, PrefixCheck, type Stored } from "../../client/rollback/mod.ts";
-import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import {
+  badArguments,
+  CommandError,
+  ExitCode,
+  Interruption,
+  type Invocation,
+} from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { prefixName, readSelection, readTarget } from "./arguments.ts";
 import { mayReplace, writeExport } from "./export_file.ts";
@@ -51,16 +57,11 @@ async function save(
   check: PrefixCheck,
 ): Promise<number> {
   const line = new LiveLine(console);
-  const abort = new AbortController();
-  let interruption: number | undefined;
-  const release = console.onInterrupt((exitCode) => {
-    interruption = exitCode;
-    abort.abort();
-  });
+  const interruption = new Interruption(console);
   const what = `${prefixName(prefix)} at ${origin.description}`;
   let readCount = 0, exportedCount = 0, leasedCount = 0;
   async function* pages(): AsyncGenerator<Stored[]> {
-    for await (const all of origin.source(abort.signal)) {
+    for await (const all of origin.source(interruption.signal)) {
       const page = all.filter(({ key }) => isManaged(prefix, key));
       readCount += all.length;
       exportedCount += page.length;
@@ -93,10 +94,10 @@ async function save(
     }
     return ExitCode.SUCCESS;
   } catch (error) {
-    if (interruption === undefined) throw error;
+    if (interruption.exitCode === undefined) throw error;
     console.error("Error: interrupted; nothing was saved\n");
-    return interruption;
+    return interruption.exitCode;
   } finally {
-    release();
+    interruption.release();
   }
 }

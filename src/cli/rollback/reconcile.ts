@@ -1,6 +1,5 @@
 /** What `rollback` and `import` share: plan, check, ask, write, report. */
 
-import { utf8Text } from "../../base/bytes.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import {
   applyPlan,
@@ -12,7 +11,13 @@ import {
   type ReplanOptions,
 } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import {
+  CommandError,
+  ExitCode,
+  Interruption,
+  type Invocation,
+  readConfirmation,
+} from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { commandLine } from "./arguments.ts";
 import { PlanFiles, type Task } from "./tasks.ts";
@@ -34,27 +39,23 @@ interface Run {
 /** Returns the exit code. With `-w json`, the text goes to standard error and one object to standard output. */
 export async function reconcile(invocation: Invocation, session: Session, task: Task): Promise<number> {
   const { flags, console } = invocation;
-  const line = new LiveLine(console), abort = new AbortController(), files = new PlanFiles(invocation, session);
+  const line = new LiveLine(console), files = new PlanFiles(invocation, session);
   const say = (text: string) => {
     line.clear();
     if (flags.string("write-out") === "json") console.error(text);
     else console.out(text);
   };
-  let interruption: number | undefined;
-  const release = console.onInterrupt((exitCode) => {
-    interruption = exitCode;
-    abort.abort();
-    // A second signal ends the process without waiting for the transactions in flight.
-    release();
-  });
+  const interruption = new Interruption(console);
+  // A second signal ends the process without waiting for the transactions in flight.
+  interruption.signal.addEventListener("abort", interruption.release);
   try {
-    return await perform({ invocation, session, task, files, signal: abort.signal, line, say });
+    return await perform({ invocation, session, task, files, signal: interruption.signal, line, say });
   } catch (error) {
-    if (interruption === undefined) throw error;
-    return interruption;
+    if (interruption.exitCode === undefined) throw error;
+    return interruption.exitCode;
   } finally {
     line.clear();
-    release();
+    interruption.release();
     await files.close();
   }
 }
@@ -165,11 +166,8 @@ async function isConfirmed({ invocation: { console }, signal }: Run, { changeCou
   }
   signal.throwIfAborted();
   console.error(`Change ${keyCountText(changeCount)}? [y/N] `);
-  const typed = async () => {
-    for await (const bytes of console.input()) return /^y(?:es)?\s*$/i.test(utf8Text(bytes));
-    return false;
-  };
-  return await Promise.race([typed(), new Promise<never>((_, reject) => signal.addEventListener("abort", reject))]);
+  const interrupted = new Promise<never>((_, reject) => signal.addEventListener("abort", reject));
+  return await Promise.race([readConfirmation(console), interrupted]);
 }
 
 async function execute({ invocation, session, task, files, signal, line, say }: Run, plan: Plan): Promise<Outcome> {

@@ -8,7 +8,7 @@
  * 1. Help goes to standard output with exit code 0; a usage error goes to standard error, with a pointer to the help.
  * 2. Every way out of a command is an exit code; nothing in here ends the process.
  *
- * Read in this order: units, flag, flag_values, command, parse, usage, synonyms, execute.
+ * Read in this order: units, flag, flag_values, command, interaction, parse, usage, synonyms, execute.
  */
 
 export {
@@ -21,9 +21,9 @@ export {
   type Invocation,
 } from "./command.ts";
 export { execute, flagAdvice, namesNear } from "./execute.ts";
-export { type Completed, type Flag, FlagError, readFlagValue } from "./flag.ts";
+export { type Completed, type Flag, FlagError, NOT_UTF8, readFlagValue } from "./flag.ts";
 export { FlagValues } from "./flag_values.ts";
 export { findCommand, flagsOf, parseFlags, UsageError } from "./parse.ts";
 export { flagHead, flagsText, flagUsage, rowsText } from "./usage.ts";
-export { NOT_UTF8 } from "./flag.ts";
+export { Interruption, readConfirmation } from "./interaction.ts";
 export { DURATION_FORM, parseWithUnit, type Unit, UNIT_FORMS } from "./units.ts";

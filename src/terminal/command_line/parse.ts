@@ -3,6 +3,7 @@
  * they belong to; a subcommand may be shortened to any unambiguous prefix.
  */
 
+import { hasRawBytes } from "../../base/text/raw_text.ts";
 import type { Command } from "./command.ts";
 import { type Flag, FlagError, NOT_UTF8, readFlagValue } from "./flag.ts";
 import { FlagValues } from "./flag_values.ts";
@@ -152,7 +153,7 @@ function setFlag(flags: FlagValues, flag: Flag, text: string): void {
     if (!(error instanceof FlagError)) throw error;
     const name = flag.shorthand === undefined ? `--${flag.name}` : `-${flag.shorthand}, --${flag.name}`;
     // The message omits the value, which may be a password.
-    if (error.message === NOT_UTF8) throw new UsageError(`invalid argument for "${name}" flag: ${NOT_UTF8}`);
+    if (!flag.takesBytes && hasRawBytes(text)) throw new UsageError(`invalid argument for "${name}" flag: ${NOT_UTF8}`);
     throw new UsageError(`invalid argument ${JSON.stringify(text)} for "${name}" flag: ${error.message}`);
   }
 }

@@ -19,7 +19,7 @@ export function helpText(path: readonly Command[]): string {
 }
 
 /** Returns the part of the help with the usage line, the subcommands and the flags. */
-export function usageText(path: readonly Command[]): string {
+function usageText(path: readonly Command[]): string {
   const root = path[0];
   const command = path[path.length - 1];
   const name = path.map((part) => part.name).join(" ");

@@ -18,8 +18,9 @@ import {
   type Console,
   ExitCode,
   type Invocation,
+  readConfirmation,
 } from "../../../terminal/command_line/mod.ts";
-import { readLines } from "../input.ts";
+import { keyCountText } from "../../../client/rollback/mod.ts";
 import { isJson } from "../../overview/mod.ts";
 import { readBytes, readLimits, readName } from "./arguments.ts";
 import { namespaceJson, tenantJson, warningsText } from "./report.ts";
@@ -118,7 +119,7 @@ export async function deleteNamespace(invocation: Invocation): Promise<number> {
   if (asJson) {
     return printJson(console, { name: keyText(name), prefix: keyText(prefix), deletedKeys: deletedKeys ?? 0 });
   }
-  const keys = deletedKeys === undefined ? "; its keys were kept" : ` with ${keysText(deletedKeys)}`;
+  const keys = deletedKeys === undefined ? "; its keys were kept" : ` with ${keyCountText(deletedKeys)}`;
   console.out(`Namespace ${keyText(name)} deleted${keys}\n`);
   return ExitCode.SUCCESS;
 }
@@ -141,17 +142,10 @@ async function deleteKeys({ flags, console }: Invocation, session: Session, name
 
 /** Throws a CommandError unless the user agrees. */
 async function confirm(console: Console, { prefix, each }: Namespace, count: number): Promise<void> {
-  const what = `${keysText(count)} with the prefix ${keyText(prefix)}${each ? ", of all its children" : ""}`;
+  const what = `${keyCountText(count)} with the prefix ${keyText(prefix)}${each ? ", of all its children" : ""}`;
   if (!console.isInputTerminal) throw badArguments(`this would delete ${what}; pass --yes to confirm`);
   console.error(`Delete ${what}? [y/N] `);
-  const lines = readLines(console.input());
-  const { value: response } = await lines.next();
-  await lines.return();
-  if (!/^y(es)?$/i.test(response?.trim() ?? "")) throw new CommandError(ExitCode.ERROR, "nothing was deleted");
-}
-
-function keysText(count: number): string {
-  return count === 1 ? "1 key" : `${count} keys`;
+  if (!await readConfirmation(console)) throw new CommandError(ExitCode.ERROR, "nothing was deleted");
 }
 
 function printJson(console: Console, value: object): number {
