@@ -1,5 +1,6 @@
 import type { BudgetShare, Scheduler, UnreadInput } from "../../admission/mod.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { copyBytes, uninitializedBytes } from "../../../base/memory/native_bytes.ts";
 import { ConnectionError } from "./connection_error.ts";
 import type { FrameHandler } from "./frame_handler.ts";
 import { CLIENT_PREFACE, DEFAULT_FRAME_SIZE, ErrorCode, FRAME_HEADER_SIZE, FrameType, readId } from "../common/mod.ts";
@@ -68,7 +69,7 @@ export class FrameReader {
   keep(bytes: Uint8Array, position: number): void {
     const size = bytes.length - position;
     this.#makeRoom(this.#restSize + size);
-    this.#rest.set(position === 0 ? bytes : bytes.subarray(position), this.#restSize);
+    copyBytes(bytes, position, bytes.length, this.#rest, this.#restSize);
     this.#restSize += size;
   }
 
@@ -98,7 +99,7 @@ export class FrameReader {
       if (position === bytes.length) return position;
       const size = Math.min(wanted - this.#restSize, bytes.length - position);
       this.#makeRoom(this.#restSize + size);
-      this.#rest.set(bytes.subarray(position, position + size), this.#restSize);
+      copyBytes(bytes, position, position + size, this.#rest, this.#restSize);
       this.#restSize += size;
       position += size;
     }
@@ -111,8 +112,8 @@ export class FrameReader {
   /** The buffer grows as bytes arrive, whatever length a frame announces. */
   #makeRoom(size: number): void {
     if (this.#rest.length >= size) return;
-    const grown = new Uint8Array(Math.max(size, this.#rest.length * 2));
-    grown.set(this.#rest.subarray(0, this.#restSize));
+    const grown = uninitializedBytes(Math.max(size, this.#rest.length * 2));
+    copyBytes(this.#rest, 0, this.#restSize, grown, 0);
     this.#setRest(grown);
   }
 

@@ -1,4 +1,5 @@
 import { assert } from "../../../base/assert.ts";
+import { copyBytes, uninitializedBytes } from "../../../base/memory/native_bytes.ts";
 import { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import type { BudgetShare } from "../../admission/mod.ts";
 import { HTTP2_BLOCK_SIZE } from "./limits.ts";
@@ -94,7 +95,7 @@ export abstract class SendQueue {
       const capacity = isAlone ? size : BufferPool.capacityFor(Math.max(size, HTTP2_BLOCK_SIZE));
       if (isOwed && (capacity <= UNREFUSED_SIZE_MAX || this.budget.canOverrun(capacity))) this.budget.reserve(capacity);
       else if (!this.budget.tryReserve(capacity)) return false;
-      block = new Block(isAlone ? new Uint8Array(capacity) : this.#buffers.take(capacity));
+      block = new Block(isAlone ? uninitializedBytes(capacity) : this.#buffers.take(capacity));
       this.#add(new QueueItem(block, undefined));
     }
     block.add(head);
@@ -127,7 +128,7 @@ export abstract class SendQueue {
       const { block, body } = this.#first;
       if (block !== undefined) {
         const taken = Math.min(sizeMax - size, block.size);
-        target.set(block.bytes.subarray(block.start, block.start + taken), offset + size);
+        copyBytes(block.bytes, block.start, block.start + taken, target, offset + size);
         block.start += taken;
         size += taken;
         if (block.size === 0) this.#shift();
