@@ -237,8 +237,8 @@ export class History {
     if (chunk.isInMemory(position)) {
       return view.read(this.slabs.buffers[chunk.valueSlabAt(position)], chunk.valueOffsetAt(position));
     }
-    this.loads.locate(chunk, position);
-    view.read(this.loads.bytes, this.loads.offset);
+    const held = this.loads.locate(chunk, position);
+    view.read(held.buffer!.bytes, held.offset);
   }
 
   /** Reads all of a row's record but the bytes of its value. That never needs the disk. */
@@ -287,8 +287,8 @@ export class History {
   ): void {
     const { loads } = this;
     if (!chunk.isInMemory(position)) {
-      loads.locate(chunk, position);
-      return copyBytes(loads.bytes, loads.offset + start, loads.offset + end, target, offset);
+      const held = loads.locate(chunk, position);
+      return copyBytes(held.buffer!.bytes, held.offset + start, held.offset + end, target, offset);
     }
     // Count a cache hit only for a copy from the record's first byte. That excludes writes to the database file, which
     // skip the record's tag and length.

@@ -28,6 +28,12 @@ export class RevisionHash {
 
   /** Hashes a row and returns the cost, in hashed bytes. This blocks the thread if the value is only on disk. */
   add(chunk: HistoryChunk, position: number): number {
+    if (!chunk.isInMemory(position)) {
+      // The read has verified the record against its checksum, so its bytes need not be summed again.
+      const { checksum, size } = this.#history.loads.locate(chunk, position);
+      this.crc = combineCrc32c(this.#withKey(chunk, position), checksum, size);
+      return size;
+    }
     const view = this.#view;
     this.#history.readRecordAt(chunk, position, view);
     this.crc = updateCrc32c(this.#withKey(chunk, position), view.bytes, view.start, view.end);

@@ -11,7 +11,6 @@
  */
 
 import { assert } from "../../../base/assert.ts";
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { updateCrc32c } from "../../../base/crc32c.ts";
 import { IdMap } from "../../../base/id_map.ts";
 import { EVICTABLE, type HistoryChunk, HOT } from "../history_chunk.ts";
@@ -76,9 +75,6 @@ export class Loads {
   readonly counts: ValueCounts = { hits: 0, misses: 0, blockingReads: 0 };
   /** Bytes of the KeyValues that loads hold. */
   heldSize = 0;
-  /** Where the last `locate` found its record. */
-  bytes: Uint8Array = EMPTY_BYTES;
-  offset = 0;
   readonly #history: HistoryRows;
   readonly #cache: ValueCache;
   readonly #held = new IdMap<HeldRow>();
@@ -128,15 +124,14 @@ export class Loads {
   }
 
   /**
-   * Finds the whole record of a row whose value is not in the cache, and sets `bytes` and `offset` to it. This blocks
-   * on the disk unless a load has already read the record.
+   * Returns the whole record of a row whose value is not in the cache. This blocks on the disk unless a load has
+   * already read the record.
    */
-  locate(chunk: HistoryChunk, position: number): void {
+  locate(chunk: HistoryChunk, position: number): HeldRow {
     let held = this.#held.get(chunk.rowAt(position));
     if (held === undefined || held.read !== undefined) held = this.#readBlocking(chunk, position);
     if (held.error !== undefined) throw held.error;
-    this.bytes = held.buffer!.bytes;
-    this.offset = held.offset;
+    return held;
   }
 
   /** Counts a copy from the cache as a hit, unless the load that read the record from the disk still holds it. */
@@ -151,6 +146,7 @@ export class Loads {
     held.buffer = new LoadBuffer(size);
     held.buffer.retain();
     held.buffer.bytes.set(bytes.subarray(start, start + size));
+    held.checksum = updateCrc32c(0, bytes, start + size - held.size, start + size);
   }
 
   #hold(load: Load, row: number, kind: LoadKind, missing: HeldRow[]): void {
