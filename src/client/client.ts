@@ -64,7 +64,10 @@ const OPTIONS = {
   lease: CALL.with({}, { "id keepAlive autoKeepAlive": "use call(Lease.grant, request), or put with { ttl }" }),
 };
 
-/** A client of one cluster. Every method rejects with an EtcdError, or with a TypeError for an invalid argument. */
+/**
+ * A client of one cluster. A failed call rejects with an EtcdError. An invalid argument causes a TypeError: `observe`
+ * and the methods that return no promise throw it at once, and the others reject with it.
+ */
 export class Client implements Disposable, AsyncDisposable {
   readonly #caller: Caller;
   readonly #updates: Updates;

@@ -4,7 +4,7 @@
  *
  * Invariants
  * 1. There is no inline script or style, and no data becomes HTML, so the Content Security Policy needs no exceptions.
- * 2. Every change of a key is a transaction that fails if another client has changed the key first.
+ * 2. A change of a single key is a transaction that fails if another client has changed the key first.
  * 3. A list renders only its visible rows and loads its data in pages, so its length does not matter.
  *
  * Read in this order: route, session, cluster, drafts, screens, frame; screens/ and, as they need them, parts/.

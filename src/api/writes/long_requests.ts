@@ -23,7 +23,9 @@ export class LongRequests {
   }
 
   /**
-   * Calls `onDone` within the last step, or rejects with what the steps throw. They are dropped if the call ends first.
+   * Runs `steps` after the requests that are already queued, and passes the result to `onDone` in the same time slice
+   * as the last step. Rejects if a step or `onDone` throws. If the call ends first, the remaining steps and `onDone`
+   * are skipped.
    */
   run<T>(call: Call, steps: Steps<T>, onDone: (result: T) => void): Promise<void> {
     const waiting: { steps?: Steps<T> } = { steps };

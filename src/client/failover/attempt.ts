@@ -26,8 +26,9 @@ export interface Attempts<Result> {
   /** Logs in if necessary. It runs before an endpoint is chosen, because the login may reveal that one has failed. */
   headers?(timeoutMs: number): Promise<Headers>;
   /**
-   * Makes one attempt. `patienceMs` is how long it waits for a silent member. That time doubles each time a silent
-   * endpoint is abandoned, so that a call that is merely slow eventually completes.
+   * Makes one attempt. `patienceMs` is how long it waits for a silent member. After an attempt is abandoned, the next
+   * waits twice as long as that one lasted, so that a slow call eventually completes. For the first HASTY_ATTEMPTS, the
+   * wait is at most IDLE_MS.
    */
   call(transport: Transport, headers: Headers, patienceMs: number): Promise<Result>;
   /** Decides at which endpoint, if any, to retry a failed call that a server may have received. */

@@ -50,7 +50,8 @@ export async function checkPlan(
       prefixCheck.add(change.key);
     }
   }
-  // A prefix that was derived from the keys to write cannot be mistyped.
+  // An import may compute the prefix from its keys. The user has then not typed it, so the only check is whether it
+  // covers several tenants.
   const doubt = isPrefixDerived ? prefixCheck.tenantsDoubt() : prefixCheck.doubt(summary.update + summary.delete === 0);
   const { obstacles, warnings } = await verdictOf(cluster, totals);
   return { obstacles, doubts: doubt === undefined ? [] : [doubt], warnings };

@@ -2,7 +2,10 @@
 
 import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 
-/** The maximum number of peers with metrics of their own. All further peers share one unlabeled set. */
+/**
+ * The maximum number of peers with metrics of their own. All further peers share one set of counters, which is not
+ * exported.
+ */
 const PEER_METRICS_MAX = 1024;
 
 /** Counters of one peer since this process started. */
@@ -12,7 +15,7 @@ export class PeerMetrics {
   receivedBytes = 0;
   /** Messages and snapshots that were dropped or lost on their way, as far as this member knows. */
   sentFailures = 0;
-  /** The number of requests and messages that were malformed, or named the wrong sender. */
+  /** The number of messages on this peer's streams that were malformed, or named the wrong sender or recipient. */
   receivedFailures = 0;
   isActive = false;
   /** Why the peer could not be reached the last time; undefined while it is active or has not been tried. */

@@ -13,7 +13,10 @@ import { textResponse } from "./peer_texts.ts";
 
 export const HASH_KV_PATH = "/members/hashkv";
 
-/** Texts of etcd's store. The asking member looks for these words. */
+/**
+ * The error texts of a failed hash request. The first two are etcd's and must not change, because the requesting member
+ * recognizes those errors by their text. The third is our own.
+ */
 const ERROR_TEXTS: Readonly<Record<KvHashError, string>> = {
   compacted: "mvcc: required revision has been compacted",
   future_revision: "mvcc: required revision is a future revision",

@@ -1,5 +1,5 @@
 /**
- * How the state maps to etcd's database: the one place that knows its buckets, their keys and their values (frozen: on
+ * How the state maps to etcd's database: its buckets, their keys and their values (frozen: on
  * disk, and in Maintenance.Hash).
  *
  *   BUCKET           KEY                                                            VALUE
@@ -181,7 +181,10 @@ export class KeyBucket implements BucketSource {
     return this.#cursor!.locations;
   }
 
-  /** Bytes of the rows that the newest cursor has passed, as `Store.storedSize` counts them. */
+  /**
+   * The total size of the rows read since the last `open`. Like `Store.storedSize`, it counts each row's key, value and
+   * bbolt element header.
+   */
   get passedSize(): number {
     return this.#cursor?.passedSize ?? 0;
   }

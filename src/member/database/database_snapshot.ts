@@ -30,7 +30,10 @@ export interface DatabaseSnapshot {
    * damaged.
    */
   read(target: Uint8Array, position: number): Promise<number>;
-  /** Runs CPU-heavy work on what was read. If requests need the thread, returns the pause to take before more of it. */
+  /**
+   * Runs `work`, which processes snapshot bytes, at once and measures its duration. If requests need the thread,
+   * returns a promise that the caller must await before it processes more bytes.
+   */
   readonly paced: (work: () => void) => Promise<void> | undefined;
   /** Releases the file. Until then the file takes disk space, even if it has been replaced. */
   close(): Promise<void>;

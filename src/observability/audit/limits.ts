@@ -1,4 +1,4 @@
-/** Limits shared by several files of this folder. */
+/** Retry intervals of the audit log. */
 
 /** The pause before a failed write is retried. */
 export const AUDIT_RETRY_MS = 1000;

@@ -92,7 +92,10 @@ export class Schedule {
     this.#checkpoints.set(lease.slot, now + this.#checkpointIntervalMs);
   }
 
-  /** No checkpoint of this lease is due until the next one is applied. */
+  /**
+   * Cancels the lease's scheduled checkpoint. The lessor schedules a new one when it next applies a checkpoint entry
+   * for this lease.
+   */
   cancelCheckpoint(lease: Lease): void {
     this.#checkpoints.remove(lease.slot);
   }

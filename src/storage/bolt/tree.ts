@@ -207,7 +207,10 @@ export class Tree implements BranchWriter {
     this.#branches = new Branches(this.#pageSize, this, this.#options.levels());
   }
 
-  /** Writes the next leaf, or begins it if it is large. Returns its size, or 0 if the output buffer is full. */
+  /**
+   * Writes the next leaf, or only its headers and key if it has a single row. Returns the bytes written, or 0 if the
+   * output buffer has too little space.
+   */
   #writeLeaf(output: Output): number {
     const count = this.#leaves.counts[this.#nextLeaf];
     // This much space is enough for any leaf of several rows, and for the header and key of a single-row leaf.
@@ -312,7 +315,10 @@ export class Tree implements BranchWriter {
     assert(isSame, "the rows are those of the first pass");
   }
 
-  /** The next row of the second pass. */
+  /**
+   * Advances the cursor in the second pass, and adds the row's size to a total that is later compared with the first
+   * pass.
+   */
   #nextRow(): void {
     const cursor = this.#cursor;
     assert(cursor.next(), "there are as many rows as in the first pass");

@@ -211,8 +211,9 @@ export class LogReader {
 
   #state(state: HardState): void {
     this.hardState = state;
-    // Once committed, a received snapshot has replaced the log. A later checkpoint may record the same index again, and
-    // must not discard the entries that follow.
+    // A snapshot record at the start position discards the entries read so far if its term differs from `#startTerm`.
+    // Once that snapshot is committed, adopt its term. Otherwise a second record for the same index, written by a later
+    // checkpoint, would discard valid entries.
     if (this.#hasStart && state.commit >= this.#from.index) this.#startTerm = this.#from.term;
     const pending = this.#pending;
     let head = this.#pendingHead;

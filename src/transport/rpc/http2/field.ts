@@ -149,7 +149,8 @@ export class HeaderList {
   size = 0;
   isTooLarge = false;
   /**
-   * The number of fields allocated for this block alone, and not for a header table. It is 0 once the list is reused.
+   * The number of literal fields that are in no HPACK table. Each is charged to the client's memory budget. The count
+   * is reset to 0 when a repeated header block reuses this list, since that allocates no fields.
    */
   ownFieldCount = 0;
   hasPseudo = false;

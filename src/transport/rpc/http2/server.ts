@@ -101,7 +101,10 @@ export class Http2Server implements ConnectionOwner {
     for (const connection of [...this.#connections]) connection.drain();
   }
 
-  /** As `StreamTable.retire`, for the chosen connections. */
+  /**
+   * Sends GOAWAY on each connection that `isChosen` selects, and lets its streams finish. Skips connections with an
+   * open bidirectional gRPC stream, which a drain would abort.
+   */
   retire(isChosen: (share: BudgetShare) => boolean): void {
     for (const connection of [...this.#connections]) connection.retireIf(isChosen);
   }
