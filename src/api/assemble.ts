@@ -23,9 +23,9 @@ import { checkMember, type DerivedHost, LocalServices } from "./services/mod.ts"
 export interface ServiceOptions extends HostOptions, InspectOptions {
   /** `--warning-unary-request-duration` in milliseconds */
   readonly warningUnaryMs: () => number;
-  /** Default: no traces are collected. */
+  /** Collects the traces of calls. Default: no traces are collected. */
   readonly tracer?: Tracer;
-  /** Default: nothing is audited. */
+  /** The audit log in which calls are recorded. Default: nothing is audited. */
   readonly audit?: AuditLog;
   /** Counters for the metrics. Default: private ones. */
   readonly metrics?: ApiMetrics;

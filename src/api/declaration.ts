@@ -51,7 +51,10 @@ export interface Declaration<Request, Response> {
   readonly effect: Effect | ((request: Request) => "read" | "write");
   /** Selects what the audit log records about a request. Default: only the method, the caller and the result. */
   readonly audit?: (request: Request) => AuditSubject;
-  /** Replaces `audit` for a successful write, to record what the server has chosen. */
+  /**
+   * Selects what the audit log records about a successful write from its response, instead of from its request. That
+   * captures values that the server has chosen, such as the ID of a new lease.
+   */
   readonly auditResponse?: (response: Response) => AuditSubject;
   /**
    * The method is served despite the limits on connections, calls and request rate, and despite a blocked audit log.

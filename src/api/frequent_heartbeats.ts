@@ -16,7 +16,10 @@ import type { ResponseStream } from "./implementation.ts";
  * heartbeat is half a second late.
  */
 const INTERVAL_MS = 2000;
-/** A read that has failed, as in an election, is repeated at the next tick. */
+/**
+ * The interval of the timer that checks whether heartbeats are due. If the read that precedes them has failed, as in an
+ * election, it is repeated at the next tick.
+ */
 const TICK_MS = 100;
 const STREAMS_PER_STEP = 32;
 /** With this metadata, a stream of etcd's Watch gets empty responses as heartbeats. */

@@ -43,7 +43,8 @@ export function implement<Descriptor extends DescService, Host, Parts extends ob
   implementation: Table & NoInfer<Implementation<Descriptor, Parts> & ExactResponses<Descriptor, Table>>,
 ): Service<Host> {
   const implemented = descriptor.methods.map((rpc) => {
-    // The signature has checked each row against its descriptor. From here on, messages have no static type.
+    // The cast is safe, because this function's parameter types have checked each handler against its RPC's descriptor.
+    // From here on, messages have no static type.
     const row = implementation[rpc.localName] as MessageMethod<DescMethod, object> | EncodedMethod<Kind, object>;
     if (row === undefined) throw new Error(`${pathOf(rpc)} has no handler: add "${rpc.localName}" to its service`);
     return "decode" in row ? fromEncoded(rpc, row) : fromMessages(rpc, row);
@@ -72,7 +73,7 @@ function fromMessages(rpc: DescMethod, method: MessageMethod<DescMethod, object>
       return {
         kind,
         handle(call: UnaryCall, view, caller) {
-          // The byte fields of a decoded message are views, and the transport reuses its buffer.
+          // Copy the request, because its decoded byte fields point into it, and the transport reuses its buffer.
           const bytes = view.slice();
           const reply = (response: ResponseInit | PendingResponse<ResponseInit> | RpcError): void => {
             if (response instanceof PendingResponse) response.onSettled(reply);
@@ -136,7 +137,10 @@ function fromEncoded(rpc: DescMethod, { decode, method }: EncodedMethod<Kind, ob
   return { declaration: declare(rpc, { ...declaration, isDirect: true }, read), handlerWith };
 }
 
-/** grpc-go has different errors for a malformed unary request and a malformed message of a stream. */
+/**
+ * Returns a function that decodes a request of `rpc`, and throws an RpcError if it is malformed. As in grpc-go, that
+ * error differs between unary and streaming calls.
+ */
 function readerOf<Request>(
   rpc: DescMethod,
   decoding: "in steps" | "at once",
@@ -168,7 +172,10 @@ function declare<Request>(
   };
 }
 
-/** An RpcError is a response, which the interceptors time and trace. Any other exception is left to the transport. */
+/**
+ * Fails the call with `reason` if that is an RpcError, so that the interceptors time and trace it like any response.
+ * Rethrows any other exception, for the transport to handle.
+ */
 function refuse(call: UnaryCall, reason: unknown): void {
   if (!(reason instanceof RpcError)) throw reason;
   fail(call, reason);

@@ -57,7 +57,9 @@ type UnknownFields<Given, Shape> = Given extends Uint8Array | { $typeName: strin
     }[keyof Given & string]
   : never;
 
-/** `Shape` is a union for an optional field or a oneof. */
+/**
+ * The type of the field `Name` in any member of `Shape` that has it. Optional fields and oneofs make `Shape` a union.
+ */
 type FieldOf<Shape, Name> = Shape extends object ? Name extends keyof Shape ? Shape[Name] : never : never;
 
 type Refuse<Names> = [Names] extends [never] ? unknown : { readonly unknownResponseField: Names };
@@ -93,7 +95,7 @@ export interface MessageHandlers<Request, Response, Parts> {
   client_streaming: never;
 }
 
-/** The result of `encoded`. */
+/** The implementation of a method that has its own request decoder and encodes its responses itself. */
 export interface EncodedMethod<Kind extends DescMethod["methodKind"], Parts, Request = unknown> {
   readonly decode: (bytes: Uint8Array) => Request;
   readonly method: Omit<Declaration<Request, never>, "auditResponse"> & {
@@ -122,6 +124,6 @@ export function encoded<Request, Kind extends DescMethod["methodKind"], Parts>(
   decode: (bytes: Uint8Array) => Request,
   method: NoInfer<EncodedMethod<Kind, Parts, Request>["method"]>,
 ): EncodedMethod<Kind, Parts> {
-  // The table need not know the type of the request, since only `decode` produces one.
+  // Erase the request's type. That is safe, because the handler only gets requests that `decode` has produced.
   return { decode, method } as EncodedMethod<Kind, Parts>;
 }

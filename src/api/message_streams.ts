@@ -19,7 +19,10 @@ export class Wakeup {
   }
 }
 
-/** The client's requests. The call is paused from the arrival of one until the consumer asks for the next. */
+/**
+ * Returns the decoded requests of a stream as an async iterable. When a request arrives, the call is paused until the
+ * consumer asks for the next one.
+ */
 export function requestsOf<Request>(call: StreamCall, read: (bytes: Uint8Array) => Request): AsyncIterable<Request> {
   const arrived: Request[] = [], wakeup = new Wakeup(call);
   let isHalfClosed = false;

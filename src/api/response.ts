@@ -29,7 +29,7 @@ const scratch = new WireWriter(4096);
 
 export type HeaderWriter = Pick<StateFacade, "writeHeader">;
 
-/** What a handler returns, for any method. */
+/** The fields of a response message of any method, as its handler returns them before they are encoded. */
 export type ResponseInit = MessageInitShape<DescMessage> & { readonly header?: { readonly revision?: bigint } };
 
 /**

@@ -4,7 +4,7 @@ import type { Method, StreamCall, StreamMethod, UnaryCall } from "../transport/r
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { Declaration } from "./declaration.ts";
 
-/** The result of `implement`. `Host` is what its handlers need of the process that serves it. */
+/** An implemented gRPC service. `Host` is what its handlers need from the member or proxy that serves it. */
 export interface Service<Host> {
   readonly descriptor: DescService;
   readonly declarations: readonly DeclaredMethod[];

@@ -18,7 +18,7 @@ import {
 import { readPointer, storePointer } from "./pointers.ts";
 import { type ArchiveParts, Timeline } from "./timeline.ts";
 
-/** Pointers to timelines are never removed, so only the newest ones are read. */
+/** How many of the newest pointers to timelines are read at first. Old pointers are never removed, so they pile up. */
 const RECENT_TIMELINES_COUNT = 16;
 
 export class Archive {

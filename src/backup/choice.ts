@@ -155,7 +155,10 @@ function byRevision(recordings: readonly Recording[], revision: number): Recordi
   return nearest ?? readable.toSorted((a, b) => a.bases[0].revision - b.bases[0].revision)[0];
 }
 
-/** Whether `next` took over at this very revision, or ran next to an archiver of format 1 during a rolling upgrade. */
+/**
+ * Whether the recording `next` continues the first one. It does if it begins at `revision` and the first ends there, or
+ * if the first has format 1 and both were written at the same time, as during a rolling upgrade.
+ */
 function isContinuedBy(
   { timeline, end }: Recording,
   next: Recording | undefined,

@@ -21,7 +21,7 @@ export type DatabaseFacts = Pick<
 
 const KEY_BUCKET = new TextEncoder().encode("key");
 
-/** Rejects with BoltError. */
+/** Reads the consistent index, term, revisions, storage version and size of a database file. Rejects with BoltError. */
 export async function readFacts(file: File): Promise<DatabaseFacts> {
   const database = await BoltDatabase.open(file);
   const meta = await readMeta(database);
@@ -85,7 +85,7 @@ export interface LoadParts {
   readonly disk: Disk;
   readonly log: Logger;
   /**
-   * The name of each temporary file while it is created. It must be unpredictable: all users may write to its
+   * The path at which temporary files are created. It must be unpredictable, because all users may write to its
    * directory.
    */
   readonly temporaryPath: string;

@@ -32,7 +32,10 @@ export function isDamage(error: unknown): error is Error {
   return error instanceof DamagedObjectError || (error instanceof ObjectsError && error.kind === "damaged");
 }
 
-/** Passes the error of a damaged object to `onDamage`, and resolves to undefined. Other errors reject. */
+/**
+ * Resolves to the result of `read`. If that fails because a backup object is damaged, passes the error to `onDamage`
+ * and resolves to undefined. Other errors reject.
+ */
 export async function unlessDamaged<T>(
   read: Promise<T>,
   onDamage: (error: Error) => void = () => {},

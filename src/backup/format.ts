@@ -167,7 +167,7 @@ export function endOf(head: ChunkHead): ChainPosition {
   return { index: head.last, term: head.lastTerm, link: head.lastLink };
 }
 
-/** `timeline` is the timeline's folder. */
+/** Encodes WAL entries as a compressed chunk object, and names it. `timeline` is the folder of its timeline. */
 export function encodeChunk({ crypto, compression }: Tools, timeline: string, chunk: NewChunk): EncodedObject {
   const { previous, entries, notes, breaks, current, ranges, peerUrls, memberIds } = chunk;
   const records = encodeEntries(entries, CHUNK_SIZE);
@@ -201,7 +201,10 @@ export function decodeHead(crypto: Crypto, name: string, bytes: Uint8Array): Chu
   return splitChunk(crypto, name, bytes).head;
 }
 
-/** Rejects with DamagedObjectError unless the whole chunk matches its head and its name. */
+/**
+ * Decodes a chunk object into its head and its WAL entries. Rejects with DamagedObjectError unless the whole chunk
+ * matches its head and its name.
+ */
 export async function decodeChunk(tools: Tools, name: string, bytes: Uint8Array): Promise<Chunk> {
   const { head, rest } = splitChunk(tools.crypto, name, bytes);
   const records = unpack(tools, name, rest, head);
@@ -244,7 +247,7 @@ export function encodeHeartbeat(crypto: Crypto, heartbeat: Heartbeat, last: numb
   return { name: `${heartbeat.timeline}/log/${heartbeatName(last, count, nameDigest(crypto, data))}`, data };
 }
 
-/** Throws DamagedObjectError. */
+/** Parses and verifies a heartbeat object, which records that the cluster was idle. Throws DamagedObjectError. */
 export function decodeHeartbeat(crypto: Crypto, name: string, bytes: Uint8Array): Heartbeat {
   return parseNamed(crypto, HeartbeatSchema, name, bytes);
 }
@@ -254,7 +257,7 @@ export function encodeManifest(crypto: Crypto, manifest: Manifest): EncodedObjec
   return { name: manifest.name, data: encodeJson({ ...fields, checksum: hex(crypto.sha256(encodeJson(fields))) }) };
 }
 
-/** Throws DamagedObjectError. */
+/** Parses and verifies the manifest of a base backup. Throws DamagedObjectError. */
 export function decodeManifest(crypto: Crypto, name: string, bytes: Uint8Array): Manifest {
   const { checksum, ...fields } = readJson(name, bytes);
   if (isFormat1(name)) return upgradeManifest(name, fields);

@@ -30,7 +30,7 @@ export async function separateRecordings(whole: RecordingObjects): Promise<Recor
   const own: Manifest[] = [];
   const foreign: Manifest[] = [];
   for (const base of whole.bases) {
-    // Within one log, a base with a higher index is not older.
+    // A base belongs to another log if one with a higher index is older, which cannot happen within one log.
     const isOutOfOrder = whole.bases.some((other) => other.index > base.index && other.ms + saveMs(base) < base.ms);
     (isOutOfOrder || await contradictsLog(whole, base) ? foreign : own).push(base);
   }
@@ -98,7 +98,10 @@ export class RevisionCheck {
     this.#notes = new Map(exact.map(([index, revision]) => [index, revision]));
   }
 
-  /** Throws BackupError. */
+  /**
+   * Compares the revision after replaying entry `index` with the one that the archiver noted for it, if any. Throws
+   * BackupError after too many mismatches in a row.
+   */
   afterEntry(index: number, revision: number): void {
     const noted = this.#notes.get(index);
     if (noted === undefined) return;
@@ -107,7 +110,7 @@ export class RevisionCheck {
     if (this.#disagreements >= DISAGREEMENTS_MAX) this.finish();
   }
 
-  /** Throws BackupError unless the last note agreed. */
+  /** Ends the check. Throws BackupError if the last comparison of a replayed and a noted revision was a mismatch. */
   finish(): void {
     if (this.#disagreements === 0) return;
     throw new BackupError(

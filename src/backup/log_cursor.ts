@@ -16,7 +16,7 @@ export const LOOKBACK_ENTRIES = 100;
 /** The result of a seek: "gone" if the WAL no longer has the entry, "ahead" if it is not shown as committed yet. */
 export type Sought = ChainPosition | "gone" | "ahead";
 
-/** All methods reject with WalError, LogGoneError and DiskError. */
+/** Reads the committed entries of a WAL in order. Its methods may reject with WalError, LogGoneError or DiskError. */
 export class LogCursor {
   readonly #crypto: Crypto;
   readonly #follower: LogFollower;

@@ -59,7 +59,7 @@ export function timelineName(cluster: string, number: number, random: string): T
   return { folder, cluster, number, id: `${number}-${random}` };
 }
 
-/** Undefined for a folder that is not a timeline. */
+/** Parses a timeline's folder name into its cluster ID, number and ID. Returns undefined for any other name. */
 export function parseTimelineName(folder: string): TimelineName | undefined {
   const match = /^([0-9a-f]{1,16})(?:-(\d{6})-([0-9a-f]+))?$/.exec(folder);
   if (match === null) return undefined;
@@ -71,7 +71,7 @@ export function chunkName(first: number, last: number, digest: string, hasBreaks
   return `${indexText(last)}-${indexText(first)}-${digest}${hasBreaks ? "-b" : ""}.log`;
 }
 
-/** Undefined for a name that is not a chunk's, in either format. */
+/** Parses the range of WAL entries from a chunk's name, in format 1 or 2. Returns undefined for any other name. */
 export function parseChunkName(name: string, size: number): ChunkName | undefined {
   const match = /\/(\d{16})-(\d{16})(-[0-9a-f]{16}(-b)?)?\.log$/.exec(name);
   if (match === null) return undefined;
@@ -105,7 +105,7 @@ export function manifestName(timeline: string, index: number, ms: number): strin
   return `${timeline}/base/${indexText(index)}-${indexText(ms)}/${MANIFEST_NAME}`;
 }
 
-/** Undefined for a name that is not a manifest's of format 2. */
+/** Parses a base's log index and time from its manifest's name in format 2. Returns undefined for any other name. */
 export function parseManifestName(name: string): { readonly index: number; readonly ms: number } | undefined {
   const match = /\/(\d{16})-(\d{16})\/base\.json$/.exec(name);
   return match === null ? undefined : { index: Number(match[1]), ms: Number(match[2]) };

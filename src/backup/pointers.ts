@@ -42,8 +42,8 @@ export async function basesFrom(objects: Objects, manifest: string): Promise<str
 }
 
 /**
- * The chunk that has entry `index`. A damaged pointer gives a chunk that does not exist, so the entry counts as
- * missing.
+ * Finds the chunk that contains entry `index` by reading that entry's pointer object. Returns undefined if there is no
+ * pointer. For a damaged pointer it names a chunk that does not exist, so that the entry counts as missing.
  */
 export async function pointedChunk(objects: Objects, folder: string, index: number): Promise<ChunkName | undefined> {
   const target = await readPointer(objects, entryPointerName(folder, index));

@@ -19,7 +19,7 @@ import { TIME_PRECISION_MS } from "./archiver/notes.ts";
 import type { Target } from "./target.ts";
 import { walkLog } from "./walk.ts";
 
-/** A target within one recording. */
+/** Where the replay of a backup's WAL stops: at its newest entry, or at a revision, a time or a log index. */
 export type Goal =
   | Exclude<Target, { readonly kind: "time" }>
   | { readonly kind: "time"; readonly ms: number; readonly span: Span }

@@ -55,7 +55,10 @@ export async function summarizeTimelines(archive: Archive): Promise<ArchivedTime
   return summaries.map((one) => ({ ...one, isKeyless: !used.has(one.history.clusterId) }));
 }
 
-/** A timeline of etcd or of an earlier release is known by its cluster ID alone. */
+/**
+ * Returns the cluster incarnation that a timeline backs up, as the manifest `base` records it. A backup of etcd or of
+ * an earlier release has no such record, so its incarnation consists of the cluster ID alone.
+ */
 export function incarnationOf({ name }: Timeline, base: Manifest | undefined): Incarnation {
   return base?.origin.history ?? { clusterId: name.cluster, marks: {}, ancestors: [] };
 }

@@ -32,7 +32,7 @@ export interface StoppedLog {
   readonly log: FailoverLog;
 }
 
-/** The archive of the survivor's cluster, and the evidence for comparing the two. */
+/** The backup of a surviving member's cluster, and what is needed to compare it with that member's own data. */
 export interface Archived {
   readonly recordings: readonly Recording[];
   /** The survivor's WAL. */

@@ -83,7 +83,10 @@ function absoluteMs(text: string, nowMs: number): number {
   return ms + Number(fraction.padEnd(3, "0").slice(0, 3)) - offsetMs;
 }
 
-/** The inverse of `timeText`. Years begin in March here, so that the leap day is their last. */
+/**
+ * Converts a UTC date and time to milliseconds since 1970, to the whole second. The calculation lets years begin in
+ * March, so that the leap day is their last day.
+ */
 function utcMs(text: string): number {
   const [year, month, day, hours, minutes, seconds] = text.match(/\d+/g)!.map(Number);
   const years = month <= 2 ? year - 1 : year;

@@ -174,7 +174,7 @@ export class Timeline {
     return listingOf(await this.parts.objects.list(`${this.name.folder}/log/`, after));
   }
 
-  /** Like every read here, rejects with DamagedObjectError if the object is missing or fails its checks. */
+  /** Reads the manifest of a base backup. Rejects with DamagedObjectError if it is missing or fails its checks. */
   async readManifest(name: string): Promise<Manifest> {
     return decodeManifest(this.parts.crypto, name, await this.#read(name));
   }

@@ -46,7 +46,7 @@ export async function verifyRecording(
     const expected = replayed;
     replayed = undefined;
     if (state === undefined) return;
-    // Only the digest outlives this call, so there are never two states in memory or on the disk.
+    // Close the loaded state at the end and keep only its digest, so that two states never take memory or disk at once.
     try {
       if (expected === undefined) report("ok", `${describe(base)} can be read`);
       else if (agrees(base, await digestOf(state, base, parts), expected, report)) {
@@ -106,7 +106,10 @@ async function record(
   }
 }
 
-/** Returns false if there is no next base, or if the log does not lead there. */
+/**
+ * Replays the backup's WAL onto `state` up to the base `next`, or else to its end, and reports any problems. Returns
+ * false if there is no next base, or if the WAL does not lead there.
+ */
 async function replayToNext(
   recording: Recording,
   base: Manifest,

@@ -16,7 +16,7 @@ export class Backoff {
     return delayMs;
   }
 
-  /** Call it after a success. */
+  /** Returns to the initial delay. Call it after a successful attempt. */
   reset(): void {
     this.#nextMs = this.#firstMs;
   }

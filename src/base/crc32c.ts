@@ -46,11 +46,11 @@ export function updateCrc32c(crc: number, bytes: Uint8Array, start = 0, end: num
 export interface Crc32cAccelerator {
   /** Takes and returns the inverted checksum, as a signed 32-bit number. The range is within `bytes`. */
   readonly update: (state: number, bytes: Uint8Array, start: number, end: number) => number;
-  /** For shorter ranges the call costs more than it saves. At least 1. */
+  /** The fewest bytes for which the accelerator is used; at least 1. For fewer, calling it costs more than it saves. */
   readonly sizeMin: number;
 }
 
-/** Offsets are passed as signed 32-bit numbers. */
+/** The largest end offset for which the CRC accelerator is used, since it takes offsets as signed 32-bit numbers. */
 const ACCELERATED_END_MAX = 2 ** 31 - 1;
 /** The self-test uses sizes near those at which an implementation switches between bytes, words and blocks. */
 const SELF_TEST_SIZES = [1, 7, 8, 9, 255, 767, 768, 769, 1535, 1536, 2345];

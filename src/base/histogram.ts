@@ -39,7 +39,7 @@ export class Histogram {
 /** Computes quantiles of cumulative histograms over a sliding window of the last `stepCount` calls of `step`. */
 export class RecentQuantiles {
   readonly #stepCount: number;
-  /** The counts at each step, the oldest first. */
+  /** For each histogram, copies of its bucket counts at the most recent calls of `step`, the oldest first. */
   readonly #steps = new WeakMap<Histogram, (readonly number[])[]>();
 
   constructor(stepCount: number) {

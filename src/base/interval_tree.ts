@@ -45,7 +45,7 @@ export class IntervalTree<V> {
     this.#root = this.#insert(this.#root, start, end, value);
   }
 
-  /** Returns whether the interval was there. */
+  /** Removes the interval with exactly these bounds. Returns whether it was in the tree. */
   delete(start: Uint8Array, end: Uint8Array | undefined): boolean {
     const size = this.#size;
     this.#root = this.#remove(this.#root, start, end);

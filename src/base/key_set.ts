@@ -27,7 +27,7 @@ const NONE = -1;
 interface Chunk {
   readonly bytes: Uint8Array;
   readonly view: DataView;
-  /** Where the next key goes. */
+  /** The number of bytes written to this chunk, and so the offset for the next key. */
   used: number;
   /** Bytes of removed keys, their headers included. */
   dead: number;
@@ -54,9 +54,7 @@ export class KeySet {
   #current = NONE;
   #chunkBytes = 0;
 
-  /**
-   * Different seeds give different hashes, so that clients cannot choose keys that collide. Nothing else depends on it.
-   */
+  /** `seed` varies the hash function, so that clients cannot choose keys that collide. It affects nothing else. */
   constructor(seed = 0) {
     this.#seed = seed | 0;
   }

@@ -96,7 +96,7 @@ export function flagOf({ field }: LimitRow): string {
   return field.replaceAll("_", "-");
 }
 
-/** The limits for which `valueOf` has a value. */
+/** Builds a namespace's limits by calling `valueOf` for each kind of limit. Undefined values are left out. */
 export function limitsFrom(valueOf: (limit: LimitRow) => bigint | number | boolean | undefined): Partial<Limits> {
   return Object.fromEntries(NAMESPACE_LIMITS.flatMap((limit) => {
     const value = valueOf(limit);

@@ -4,7 +4,7 @@
  */
 
 const CAPACITY_MIN = 8;
-/** An empty buffer keeps an array up to this capacity for the next burst. */
+/** The largest array that a ring buffer keeps for the next burst when it becomes empty. A larger one is released. */
 const CAPACITY_KEPT = 256;
 
 export class RingBuffer<T> {

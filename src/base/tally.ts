@@ -11,7 +11,7 @@
 /** The cells in each of a tally's two rows. Collisions in both rows become likely only with thousands of clients. */
 const TALLY_ROW_CELLS = 65_536;
 
-/** Cells before the rows, for the sums of the whole process. */
+/** The number of cells at the start of the shared array that hold process-wide sums. The per-client cells follow. */
 const FIXED_CELLS = 16;
 const COUNTERS = 9;
 
@@ -33,7 +33,7 @@ export function newTally(seed: number): Tally {
 
 /** One thread's view of a process-wide sum. If no Tally is given, the sum consists of this thread's part alone. */
 export class Amount {
-  /** This thread's part. */
+  /** This thread's contribution to the process-wide sum. */
   own = 0;
   readonly #cells: Int32Array | undefined;
   readonly #first: number = 0;

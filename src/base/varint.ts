@@ -358,7 +358,7 @@ export class WireWriter {
     this.position = 0;
   }
 
-  /** As `reset`, and lets go of the memory. */
+  /** Discards what was written, and releases the buffer's memory. */
   dropBuffer(): void {
     this.bytes = new Uint8Array(0);
     this.#view = undefined;

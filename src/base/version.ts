@@ -9,5 +9,5 @@ export const CLUSTER_VERSION = "3.7.0";
 /** The version of the database file's schema. */
 export const STORAGE_VERSION = "3.7.0";
 
-/** `npm version` copies it here from package.json. */
+/** Keelson's own release version. `npm version` copies it here from package.json. */
 export const KEELSON_VERSION = "0.7.0";

@@ -44,7 +44,10 @@ function pathFrom(module: string, file: string): string {
   return `./${posix.relative(posix.dirname(`/${module}`), `/${file}`)}`;
 }
 
-/** CommonJS cannot be split into chunks, so the entries share their classes through one bundle. */
+/**
+ * Writes the client's CommonJS build to `folder`. CommonJS cannot be split into chunks, so all entry points re-export
+ * from one bundle in order to share their classes.
+ */
 async function buildCommonJs(folder: string): Promise<void> {
   await writeFile(join(folder, "globals.js"), await bundleCommonJs(join(import.meta.dirname, "jsdom_globals.ts")));
   const entry = join(SOURCES, "entries.js");

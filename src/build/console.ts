@@ -33,7 +33,7 @@ export interface BuiltConsole {
   readonly sizes: ConsoleSizes;
 }
 
-/** Throws an Error where the sources cannot be built, or where the page has become too large. */
+/** Bundles and compresses the web console's files. Throws if the build fails or they exceed their size limits. */
 export async function buildConsole(): Promise<BuiltConsole> {
   const { outputs } = await Bun.build({
     entrypoints: [PAGE],

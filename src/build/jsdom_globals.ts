@@ -15,11 +15,11 @@ function forwardAbort(sources: readonly AbortSignal[], target: AbortController):
   return target.signal;
 }
 
-// These must be global, because the library behind `keelson/descriptors` looks for them there.
+// The text codecs must be global, because the library behind `keelson/descriptors` looks for them there.
 globalThis.TextEncoder ??= nodeGlobals().TextEncoder;
 globalThis.TextDecoder ??= nodeGlobals().TextDecoder;
 
-// The jsdom of Jest 29 lacks these.
+// Supply the AbortSignal functions that the jsdom of Jest 29 lacks.
 AbortSignal.any ??= (sources: AbortSignal[]): AbortSignal => forwardAbort(sources, new AbortController());
 AbortSignal.timeout ??= (ms: number): AbortSignal => {
   const deadline = new AbortController();

@@ -29,7 +29,10 @@ const AS_COMMON_JS: BunPlugin = {
   },
 };
 
-/** CommonJS cannot be split, and every command would read these large libraries. So each gets a file of its own. */
+/**
+ * Large libraries that are each bundled into a file of their own. A CommonJS bundle cannot be split automatically, so
+ * every command would otherwise read them.
+ */
 const APART = ["@azure/core-rest-pipeline", "@azure/identity", "@azure/storage-blob"];
 const fileOf = (library: string): string => `${library.slice(1).replace("/", "-")}.cjs`;
 
@@ -52,7 +55,7 @@ async function buildServer(): Promise<void> {
     // Identifiers stay, so that stack traces are readable without a source map.
     minify: { whitespace: true, syntax: true },
     define: {
-      // Otherwise the path of this checkout is compiled in.
+      // Replace `__dirname`, or the bundle would contain the path of this checkout.
       __dirname: '"/"',
       KEELSON_GIT_SHA: commit === undefined ? "undefined" : JSON.stringify(commit),
     },

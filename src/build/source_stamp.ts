@@ -19,7 +19,10 @@ export function hashSources(): string {
   return hash.digest("hex");
 }
 
-/** `sourceHash` is taken before the build, so that a file edited meanwhile makes the executable outdated. */
+/**
+ * Writes the stamp file that records which sources the executable was built from. `sourceHash` must be taken before the
+ * build, so that a file edited meanwhile makes the executable outdated.
+ */
 export function recordBuild(sourceHash: string): void {
   mkdirSync(dirname(STAMP), { recursive: true });
   writeFileSync(STAMP, stampOf(sourceHash));

@@ -6,7 +6,10 @@ import { dirname, join, posix } from "node:path";
 import { compile, declarationFiles } from "./reference/mod.ts";
 
 const PROTOBUF = join(import.meta.dirname, "../../node_modules/@bufbuild/protobuf/dist/esm");
-/** The output may be outside the checkout, where the compiler would not find this peer dependency. */
+/**
+ * Tells the compiler where the types of the peer dependency @bufbuild/protobuf are. It would not find them for output
+ * that is outside the checkout.
+ */
 const PEER_PATHS = {
   "@bufbuild/protobuf": [join(PROTOBUF, "index.d.ts")],
   "@bufbuild/protobuf/*": [join(PROTOBUF, "*/index.d.ts")],

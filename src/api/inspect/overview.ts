@@ -68,7 +68,7 @@ export class Overviews {
     this.#clock = clock;
   }
 
-  /** The latest overview, and then each new one. A client that reads slowly skips some. */
+  /** Yields the latest overview of the cluster, and then each new one. A client that reads slowly skips some. */
   async *follow(call: Call, caller: Caller): AsyncGenerator<OverviewResponse> {
     const wakeup = new Wakeup(call);
     this.#subscribers.add(wakeup);
@@ -117,7 +117,10 @@ export class Overviews {
     for (const { wake } of this.#subscribers) wake();
   }
 
-  /** A user other than root sees only the number of keys that it may read, and no location of a backup. */
+  /**
+   * Returns the cluster overview as `caller` may see it. For a user other than root, the key count covers only the keys
+   * that the user may read, and backup locations are removed.
+   */
   async #viewOf(overview: OverviewResponse, call: Call, caller: Caller): Promise<OverviewResponse> {
     const { access, inspection } = this.#member.facade;
     const denied = access.checkUser(caller);

@@ -21,7 +21,10 @@ export interface InspectHost extends MemberHost, InspectOptions {
   readonly slowCalls: SlowCalls;
 }
 
-/** Every method reads the state of this member as it is, so a learner or a member that is behind can serve it. */
+/**
+ * The options that the Inspect methods share. They read this member's local state, so a learner or a member that is
+ * behind can serve them.
+ */
 const LOCAL_READ = { effect: "read", onLearner: true, whileBehind: true } as const;
 
 const setUp = (host: InspectHost) => {

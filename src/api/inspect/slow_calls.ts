@@ -98,7 +98,10 @@ export class SlowCalls {
     return typeof caller === "string" ? "" : clientNameOf(caller);
   }
 
-  /** Root sees every call. Other users see their own, and those about keys that they may read. */
+  /**
+   * Whether `caller` may see a recorded slow call. Root sees every call. Other users see their own calls, and calls
+   * about keys that they may read.
+   */
   #isVisible({ keys, message: { user } }: Noted, caller: Caller): boolean {
     const { access } = this.#facade;
     const isOwn = user !== "" && clientNameOf(caller) === user;

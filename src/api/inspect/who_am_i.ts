@@ -9,7 +9,7 @@ export type ConsoleSetting = "on" | "read-only" | "off";
 const MODES = { on: ConsoleMode.ON, "read-only": ConsoleMode.READ_ONLY, off: ConsoleMode.OFF };
 
 export interface ServedPages {
-  /** `--console`. Default: off. */
+  /** Returns the current value of `--console`, the mode of the web console. Default: off. */
   readonly console?: () => ConsoleSetting;
   /** `--http-keys`. Default: false. */
   readonly hasHttpKeys?: boolean;

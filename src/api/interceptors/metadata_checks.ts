@@ -68,7 +68,7 @@ function restating(restate: (refusal: RpcError) => RpcError, handle: StreamHandl
   };
 }
 
-/** Rejects with an RpcError if the call's token cannot be checked. */
+/** Identifies the user who makes the call. Rejects with an RpcError if the call's token cannot be checked. */
 function callerOf({ access, servesGuests }: ServiceMethod, call: Call, member: Member): Caller | Promise<Caller> {
   // The calls that renew a key's TTL over `/kv` are exempt from limits, so they get no guest access. A guest could
   // otherwise use them to read without limit.

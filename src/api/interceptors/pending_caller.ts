@@ -8,7 +8,7 @@ const UNVERIFIED: Caller = {
   identify: () => "invalid_auth_token",
 };
 
-/** The caller of a stream whose token is still being verified. Meanwhile no message of the call is read. */
+/** Called once the token is verified, before the stream's first message is read. If it throws, the call ends. */
 export class PendingCaller extends ReplaceableCaller {
   /** Runs before the first message is read. What it throws ends the call. */
   onKnown: (() => void) | undefined = undefined;

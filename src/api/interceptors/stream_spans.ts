@@ -40,7 +40,10 @@ class TracedStreamCall extends ForwardedStreamCall {
     this.onCancel(({ code }) => this.#endSpan(code));
   }
 
-  /** Throws synchronously if the handler does, so that the transport ends the call before it delivers a message. */
+  /**
+   * Runs the stream's handler, and ends the trace span if the handler fails. A synchronous exception is rethrown
+   * synchronously, so that the transport ends the call before it delivers a message.
+   */
   run(handle: Handler): void | Promise<void> {
     const rethrow = (reason: unknown): never => {
       this.#endSpan(statusOf(reason).code);

@@ -233,12 +233,16 @@ function loginError(reason: LoginError): RpcError {
   return isTransient ? ownError("LOGIN_INTERRUPTED", { detail: error.message }) : error;
 }
 
-/** Only the hash enters the WAL. Hashing is expensive, so the caller's permission is checked first. */
+/**
+ * Hashes a user's password, so that only the hash enters the WAL. Hashing is expensive, so the caller's permission is
+ * checked first.
+ */
 async function hashPassword(
   { name, password }: { readonly name: string; readonly password: string },
   { facade, call, caller }: WriteContext,
 ): Promise<string> {
-  // etcd hashes before it checks the caller, and so reports the length first.
+  // Skip the permission check for a password that is too long. etcd hashes before it checks the caller, and so reports
+  // the length error first.
   const denied = utf8(password).length > PASSWORD_SIZE_MAX ? undefined : facade.access.checkAdmin(caller);
   if (denied !== undefined) throw fromApply(denied);
   const result = await facade.logins.hash(password, name, call);

@@ -1,4 +1,7 @@
-/** keelson.v1.Watch: etcd's Watch for clients that cannot stream their requests, and Observe, which adds the state. */
+/**
+ * The service keelson.v1.Watch. It offers etcd's Watch to clients that cannot stream their requests, and Observe, which
+ * sends the current keys and values before their changes.
+ */
 import { assert } from "../../base/assert.ts";
 import { Watch as EtcdWatch } from "../../gen/etcdserverpb/watch_pb.ts";
 import { ObserveRequestSchema, Watch } from "../../gen/keelson/v1/watch_pb.ts";

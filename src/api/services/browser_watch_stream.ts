@@ -62,14 +62,14 @@ const reader = new WireReader(EMPTY_BYTES);
 /** The heartbeat timer that all streams share. It runs only while a stream is open. */
 export class Heartbeats {
   readonly clock: Clock;
-  /** The time of the last tick. Streams note it instead of reading the clock for each event. */
+  /** The monotonic time of the last timer tick. Streams use it instead of reading the clock for each event. */
   nowMs = 0;
   readonly #outage: () => RpcError | undefined;
   readonly #watches = new Set<BrowserWatch>();
   #timer: Timer | undefined = undefined;
   #isVisiting = false;
 
-  /** `outage` says why this member cannot serve at present, if so. */
+  /** `outage` returns the reason why this member cannot serve clients at present, or undefined if it can. */
   constructor(clock: Clock, outage: () => RpcError | undefined) {
     this.#outage = outage;
     this.clock = clock;

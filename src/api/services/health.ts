@@ -20,7 +20,10 @@ import type { DerivedHost } from "./local_services.ts";
 const SERVING = { status: ServingStatus.SERVING };
 const HEARTBEAT = toBinary(HealthCheckResponseSchema, create(HealthCheckResponseSchema, SERVING));
 
-/** No limit refuses a probe, because a supervisor kills a member that does not report its health. */
+/**
+ * The options that the health methods share. They are exempt from client limits, because a supervisor kills a member
+ * that does not report its health.
+ */
 const PROBE = { access: "open", effect: "none", isExemptFromLimits: true } as const;
 
 export const healthService = implement(

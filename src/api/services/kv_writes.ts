@@ -1,4 +1,4 @@
-/** What a put, a delete and a transaction need in order to be admitted. */
+/** Computes the quota and memory that a put, a delete or a transaction needs before the member accepts it. */
 import { type DescMessage, toBinary } from "@bufbuild/protobuf";
 import { runThrough, type Steps } from "../../base/steps.ts";
 import { DeleteRangeRequestSchema, TxnRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";

@@ -65,11 +65,11 @@ export const leaseService = implement(Lease, setUp, {
   leaseKeepAlive: encoded(decodeKeepAlive, {
     access: "request",
     effect: "renewal",
-    // A lease whose renewals are refused expires, with the keys that other clients rely on.
+    // Renewals bypass client limits. Refusing them would expire the lease, with keys that other clients rely on.
     isExemptFromLimits: true,
     handle: keepAlive,
   }),
-  // This response and the next may list a million items, so they are encoded in steps.
+  // The responses of LeaseTimeToLive and LeaseLeases may list a million items, so they are encoded in steps.
   leaseTimeToLive: encoded(decodeTimeToLive, {
     access: "user",
     effect: "read",

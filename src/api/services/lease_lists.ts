@@ -38,7 +38,10 @@ interface ListContext {
 /** Writes a response without its header, or returns why the caller may not have it. */
 type ListWriter = (writer: WireWriter) => Steps<ApplyError | undefined>;
 
-/** `status` is undefined for a lease that does not exist. */
+/**
+ * Sends a LeaseTimeToLive response, with the lease's keys if they were requested. `status` is undefined for a lease
+ * that does not exist.
+ */
 export function replyWithTimeToLive(
   context: ListContext,
   request: LeaseTimeToLiveRequest,

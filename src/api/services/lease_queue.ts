@@ -50,7 +50,7 @@ export interface Acquired {
   readonly header: ResponseHeader;
 }
 
-/** The keys `<name>/<lease>`, the lease in lower-case hex. */
+/** The queue of contenders for a lock or an election. Each has a key `<name>/<lease ID in lower-case hex>`. */
 export class LeaseQueue {
   readonly #client: LocalClient;
   readonly #prefix: Uint8Array;
@@ -67,7 +67,7 @@ export class LeaseQueue {
     return { key: this.#prefix, rangeEnd: this.#prefixEnd };
   }
 
-  /** A request for the key at the head. */
+  /** A RangeRequest for the oldest key, which is the head of the queue. */
   get head(): MessageInitShape<typeof RangeRequestSchema> {
     return {
       ...this.range,

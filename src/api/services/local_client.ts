@@ -124,7 +124,10 @@ export class LocalClient {
     }
   }
 
-  /** One stream is open at a time. It is canceled with the call. */
+  /**
+   * Opens an in-process stream to `rpc`, and sends `request` on it. The stream is canceled with the client's call. Only
+   * one stream may be open at a time.
+   */
   #open<In extends DescMessage>(
     rpc: DescMethodBiDiStreaming<In>,
     request: MessageInitShape<In>,
@@ -186,7 +189,8 @@ export function withLocalClient<Request, Response>(
   return async (request, context) => {
     const release = reserveWaitingCall(context);
     try {
-      // A call that has joined a queue must be able to leave it, even if its token has ended meanwhile.
+      // Pin the caller's identity, so that the call can still leave the queue of a lock or election if its token
+      // expires while it waits.
       return await handle(request, new LocalClient(context, context.caller.pin?.()));
     } catch (reason) {
       const { code, message, details } = statusOfFault(reason);

@@ -10,7 +10,7 @@ import type { FrequentHeartbeats } from "../frequent_heartbeats.ts";
 export interface DerivedHost {
   readonly local: LocalServices;
   readonly clock: Clock;
-  /** Undefined in a proxy. */
+  /** The member that runs in this process. Undefined in a proxy. */
   readonly member: Member | undefined;
   readonly descriptors: readonly DescService[];
   /** Resolves once a linearizable read could be served. Rejects with an RpcError. */
@@ -23,7 +23,10 @@ type MethodFor = (caller: Caller) => Method;
 /** The methods of this process, for callers inside it. They check permissions, but are not limited or audited again. */
 export class LocalServices {
   readonly scheduler: Scheduler;
-  /** False in a proxy, which caches reads, calls the members in turn, and shares watch streams among its clients. */
+  /**
+   * Whether this process is a member and not a gRPC proxy. A proxy behaves differently: it caches reads, calls the
+   * members in turn, and shares watch streams among its clients.
+   */
   readonly isMember: boolean;
   readonly #methods: ReadonlyMap<string, MethodFor>;
 
@@ -31,7 +34,7 @@ export class LocalServices {
     return new LocalServices(methods.map((method) => [method.path, (caller) => calledBy(caller, method)]), clock, true);
   }
 
-  /** A proxy's methods find the caller's credentials in the metadata of the call. */
+  /** Makes a gRPC proxy's methods callable in-process. They take the caller's credentials from the call's metadata. */
   static ofProxy(methods: readonly Method[], clock: Clock): LocalServices {
     return new LocalServices(methods.map((method) => [method.path, () => method]), clock, false);
   }

@@ -19,7 +19,7 @@ export interface KeyRange {
 export interface Observation {
   readonly range: KeyRange;
   readonly positions: Positions;
-  /** See SELF_CONTAINED_METADATA. */
+  /** Whether each message must be usable by itself, as `/kv?watch` requires. See SELF_CONTAINED_METADATA. */
   readonly isSelfContained: boolean;
 }
 
@@ -38,7 +38,7 @@ export function withStandardCode(error: RpcError): RpcError {
   return code === undefined ? error : errorWithDetails(code, error.message, detailsOf(error.details));
 }
 
-/** Throws an RpcError unless the request names either a key or a prefix. */
+/** Returns the key range to observe. Throws an RpcError unless the request names either a key or a prefix. */
 export function observedRange({ key, prefix }: ObserveRequest): KeyRange {
   if (key !== undefined && key.length > 0 && prefix === undefined) return { key, rangeEnd: EMPTY_BYTES };
   if (key === undefined && prefix !== undefined) {

@@ -83,7 +83,7 @@ export class Positions {
   }
 }
 
-/** The position of another revision in the same cluster. */
+/** Returns `position`, the token from which an Observe call resumes, with its revision replaced by `revision`. */
 export function positionAt(position: string, revision: bigint): string {
   return position.slice(0, position.lastIndexOf("-") + 1) + revision;
 }

@@ -19,7 +19,7 @@ type ReflectionResponse =
 
 interface ReflectionParts {
   readonly scheduler: Scheduler;
-  /** Built at the first request, which most servers never get. */
+  /** Returns the index of protobuf descriptors. It is built at the first request, which most servers never get. */
   readonly registry: () => Registry;
 }
 

@@ -20,7 +20,7 @@ export interface ChangeableStream extends Call {
   /** Whether earlier requests have yet to be passed to the stream's watch handler. */
   readonly isBusy: boolean;
   abort(error: RpcError): void;
-  /** Takes requests of etcd's Watch, of which `createCount` create a watcher. */
+  /** Passes encoded WatchRequests to the stream. `createCount` is the number of them that create a watcher. */
   take(requests: Iterator<Uint8Array, void>, createCount: number): void;
 }
 
@@ -34,7 +34,7 @@ interface Changeable {
 
 export class WatchChanges {
   readonly memberId: bigint;
-  /** Undefined in a proxy, whose streams keep the token that opened them. */
+  /** The member in this process. Undefined in a proxy, whose watch streams keep the token that opened them. */
   readonly #member: Member | undefined;
   readonly #streams = new Map<string, Changeable>();
 

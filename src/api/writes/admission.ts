@@ -36,7 +36,7 @@ export class Admission<OwnCall extends Call> {
     this.#readmission = readmission;
   }
 
-  /** Proposes a write whose response has no records. */
+  /** Proposes the admitted write to Raft. It is for writes whose response contains no key-value records. */
   propose(onResult: OnResult): void {
     this.#memory?.end();
     propose(this.#context, this.#demand, onResult, this.#tenants);

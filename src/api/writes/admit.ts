@@ -31,7 +31,10 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
   readonly #write: Write<Request, Subject, Context>;
   readonly #listener: AdmissionListener<Context>;
   #context: Context;
-  /** A read that needs more memory is admitted again, but counts only once in its tenants' request rates. */
+  /**
+   * Whether the request has passed admission before. A read that needs more memory is admitted again, but counts only
+   * once in its tenants' request rates.
+   */
   #wasAdmitted = false;
 
   constructor(write: Write<Request, Subject, Context>, context: Context, listener: AdmissionListener<Context>) {
@@ -40,7 +43,10 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
     this.#listener = listener;
   }
 
-  /** `granted` is the memory that the request has waited for, if any. */
+  /**
+   * Computes the resources that the request needs, and tries to admit it. `granted` is the memory reservation that the
+   * request has waited for, if any.
+   */
   assess(request: Request, granted?: Reservation): void {
     const demand = this.#write.assess(request, this.#context);
     if ("cost" in demand) this.#admit(demand, granted);

@@ -9,7 +9,8 @@ export interface WriteContext<OwnCall extends Call = Call> extends CallContext<O
 }
 
 /**
- * A kind of request that needs admission. After a wait it is decoded and assessed again, since the state has changed.
+ * Describes how one kind of request, such as Put, is decoded and checked against quotas and limits. A request that had
+ * to wait is decoded and assessed again, since the member's state may have changed.
  */
 export interface Write<Request, Subject = Request, Context extends WriteContext = WriteContext> {
   readonly decode: (bytes: Uint8Array) => Request;

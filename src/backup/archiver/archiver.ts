@@ -79,14 +79,14 @@ export class Archiver {
   #isOnDuty = false;
   /** Set if another archiver is stuck. This one then stores its next chunk at once, so that the other yields. */
   #isOvertaking = false;
-  /** The newest restorable time, and since when this archiver has failed to advance it, on the monotonic clock. */
+  /** `ms` is the newest time that the backup can restore. `sinceMs` is when `ms` last changed (monotonic clock). */
   #restorable = { ms: 0, sinceMs: Infinity };
   #writer: Writer | undefined;
   /** The most recently opened writer, even if it is closed. It is cleared if its timeline cannot be continued. */
   #previous: Writer | undefined;
   /** A timeline that must not be continued, and why. */
   #abandoned: { readonly folder: string; readonly cause: Discontinuity } | undefined;
-  /** The newest timeline when the writer began. */
+  /** The folder of the newest timeline when this archiver began to write. A newer one is another archiver's. */
   #newestFolder: string | undefined;
   /** The random suffix of the next timeline's name. It outlives failed attempts, so that they share a folder. */
   #random: string | undefined;
@@ -298,7 +298,7 @@ export class Archiver {
       const found = await this.#resume(poll, undefined);
       if (found instanceof Writer) return found;
       if (isOnDuty) throw new BackupError(found.message, { cause: found });
-      // Waiting would not help, and the leader's archiver will begin a timeline.
+      // Give up on these entries: waiting would not help, and the leader's archiver will begin a new timeline.
       this.#options.log.warn("cannot add this member's last entries to the backup", { "reason": found.message });
       return undefined;
     } catch (error) {
@@ -380,7 +380,7 @@ export class Archiver {
       previousCluster,
       history: await this.#options.recordedIncarnation?.(run.cluster),
     });
-    // From here on the timeline may exist, even if the response is lost.
+    // Do not reuse this folder name: the next upload may create the timeline even if its response is lost.
     this.#random = undefined;
     await completeBase(this.#options, timeline, base);
     this.#begunMs.push(clock.monotonicMs());

@@ -18,7 +18,7 @@ export class Discontinuity extends Error {
     this.kind = kind;
   }
 
-  /** Whether it may resolve by itself. */
+  /** Whether the obstacle to continuing the backup's timeline may go away by itself. */
   get isTemporary(): boolean {
     return this.kind === "late" || this.kind === "behind";
   }

@@ -40,7 +40,7 @@ export class HeldLog {
   #isTrusted = false;
   #warning = "";
 
-  /** `owner` names the cluster and the member. */
+  /** `owner` identifies the cluster and the member. It is part of the name of the directory of WAL hard links. */
   constructor(parts: HeldLogParts, owner: string) {
     this.#parts = parts;
     this.directory = `${parts.workDirectory}/${PREFIX}${owner}`;
@@ -91,7 +91,10 @@ export class HeldLog {
     this.#isTrusted = true;
   }
 
-  /** Releases the links of other members, and replaces those that overlap the member's own segments. */
+  /**
+   * Removes hard links that may lead to another WAL. It deletes the link directories of other members. In the range of
+   * `present`, this member's current segments, it recreates each link, or removes it if no segment has its name.
+   */
   async #releaseForeign(present: readonly { readonly name: string; readonly sequence: number }[]): Promise<void> {
     const { disk, walDirectory, workDirectory } = this.#parts;
     for (const name of await disk.list(workDirectory)) {
@@ -119,7 +122,7 @@ export class HeldLog {
   }
 }
 
-/** Returns false if the member has just purged the segment. */
+/** Creates a hard link to a WAL segment. Returns false if the member has just purged the segment. */
 async function link(disk: Disk, from: string, to: string): Promise<boolean> {
   try {
     await disk.link(from, to);

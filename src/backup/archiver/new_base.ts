@@ -33,11 +33,14 @@ export interface BaseParts extends ObserverParts, WalParts {
 export interface NewBase {
   /** The manifest, which is not stored yet. The base can be restored only once it is. */
   readonly manifest: Manifest;
-  /** The observation right after the copy. */
+  /** The member's status, polled right after its database was copied. */
   readonly poll: Poll;
 }
 
-/** Rejects with BackupError if the disk is too full, or if the member restarts or has no quorum. */
+/**
+ * Copies the member's database and uploads it as a base backup, except for the manifest, which is returned. Rejects
+ * with BackupError if the disk is too full, or if the member restarts or has no quorum.
+ */
 export async function uploadBase(
   parts: BaseParts,
   observer: Observer,
@@ -50,7 +53,7 @@ export async function uploadBase(
   await disk.makeDirectory(workDirectory);
   await disk.remove(path);
   await requireSpace(parts, before.status.databaseSize);
-  // Refuses the wrong data directory before anything large is copied.
+  // Opening the WAL fails if the data directory is another member's. Check that before anything large is copied.
   await (await openCursor(parts, before, Infinity)).close();
   const file = await disk.open(path, { write: true, create: true });
   try {
@@ -96,7 +99,7 @@ export async function completeLaterBase(
   manifest: Manifest,
 ): Promise<void> {
   const { objects } = timeline.parts;
-  // A reader begins at the entry after the base, which may be in the middle of a chunk.
+  // Store a pointer for the first entry after the base. A restore begins there, possibly in the middle of a chunk.
   const [chunk] = pathFrom((await timeline.log(previous.index)).chunks, manifest.index);
   if (chunk !== undefined) await pointTo(objects, timeline.name.folder, manifest.index + 1, chunk);
   // The pointer to the new base is stored before its manifest, so that a crash cannot leave a base that no pointer

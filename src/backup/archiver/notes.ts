@@ -26,7 +26,7 @@ interface Observation {
   readonly isCurrent: boolean;
   /** How many jumps of the wall clock preceded this observation. */
   readonly epoch: number;
-  /** `ms` on the monotonic clock. */
+  /** When this log index was first observed, on the monotonic clock. */
   readonly sinceMs: number;
 }
 
@@ -74,7 +74,7 @@ export class Notes {
     return { note: [index, revision, ms], epoch };
   }
 
-  /** Notes that entries are committed although the member cannot be asked. */
+  /** Records that the entries up to `index` are committed, for use when the member's status cannot be polled. */
   addCommitted(index: number): void {
     this.add(index, this.#notes.at(-1)?.revision ?? 0, false);
   }

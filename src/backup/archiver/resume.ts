@@ -18,7 +18,7 @@ import { type ChunkName, pathFrom } from "../names.ts";
 import { pointTo } from "../pointers.ts";
 import { type TimelineEnd, Writer } from "./writer.ts";
 
-/** Chunks at the end of a timeline that are compared with the WAL. */
+/** The maximum number of chunks at a timeline's end that are compared with the WAL before the backup resumes. */
 const COMPARED_MAX = 8;
 
 export type WalParts = Tools & Pick<HeldLogParts, "disk" | "walDirectory">;
@@ -111,7 +111,7 @@ export async function resume(
   }
 }
 
-/** Rejects with BackupError if the WAL is another member's. */
+/** Opens the member's WAL for reading from entry `index`. Rejects with BackupError if the WAL is another member's. */
 export async function openCursor(parts: WalParts, { status, run }: Poll, index: number): Promise<LogCursor> {
   await run.held.dropUnlessContinued();
   const cursor = await LogCursor.open(parts, [run.held.directory, parts.walDirectory], index);

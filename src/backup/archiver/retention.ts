@@ -14,7 +14,10 @@ import { readTimeline } from "../recording.ts";
 import { entryPointerName, folderOf, indexText, isManifestName, parseChunkName, parseHeartbeatName } from "../names.ts";
 import type { Timeline } from "../timeline.ts";
 
-/** Call it after a base of `live` was stored and read back. Rejects with ObjectsError and DamagedObjectError. */
+/**
+ * Deletes the timelines, bases and chunks that have expired by `cutoffMs`. `live` is the timeline being written. Call
+ * this after a base of `live` was stored and read back. Rejects with ObjectsError and DamagedObjectError.
+ */
 export async function removeExpired(archive: Archive, live: Timeline, cutoffMs: number): Promise<void> {
   await expireTimelines({ archive, live, cutoffMs, visited: new Set() }, live.name.cluster, false);
   await trim(live, cutoffMs);
@@ -28,7 +31,7 @@ async function trim(timeline: Timeline, cutoffMs: number): Promise<void> {
   for (const piece of first.pieces) await timeline.readPiece(piece);
   const verified = `${timeline.name.folder}/verified/${indexText(first.index)}`;
   const [begun, expired] = [0, first.index].map((index) => entryPointerName(timeline.name.folder, index));
-  // Listings may omit objects, so they only add to what the manifests and pointers name.
+  // Delete the objects that manifests and pointers name as well as the listed ones, since a listing may omit some.
   const older = bases.slice(0, bases.indexOf(first));
   const chunks = (await timeline.log(bases[0].index)).chunks.filter(({ last }) => last <= first.index);
   const count = await removeAll(timeline, [
@@ -97,7 +100,10 @@ async function expire(timeline: Timeline, cutoffMs: number): Promise<void> {
   }
 }
 
-/** Manifests go first, so that an interruption leaves no base that only looks complete. */
+/**
+ * Deletes the objects in `found`, and returns their number. Manifests are deleted first, so that an interruption leaves
+ * no base that looks complete but lacks pieces.
+ */
 async function removeAll(
   { parts: { objects } }: Timeline,
   found: readonly Pick<StoredObject, "name">[],

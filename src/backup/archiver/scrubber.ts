@@ -12,7 +12,10 @@ import type { Timeline } from "../timeline.ts";
 /** One check reads at most this many objects, and on average this many bytes. */
 const READS_MAX = 8;
 const READ_SIZE = 1024 * 1024;
-/** The log since the base is listed at every tenth check, and whenever a rotation begins. */
+/**
+ * The number of checks between two listings of the WAL chunks after the base backup. The chunks are also listed
+ * whenever a new pass over all objects begins.
+ */
 const LISTING_PERIOD = 10;
 
 interface Read {
@@ -33,7 +36,7 @@ export class Scrubber {
     this.base = base;
   }
 
-  /** Rejects with the error of a damaged or missing object. */
+  /** Verifies the next few objects of the backup by reading them. Rejects if an object is damaged or missing. */
   async check(lastIndex: number): Promise<void> {
     const isDone = this.#reads.length === 0;
     const pieces = await this.#listBase();

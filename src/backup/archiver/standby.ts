@@ -66,7 +66,8 @@ export class Standby {
     const hasBaseGrown = uploadedCount !== this.#uploadedCount || folder !== this.#end.folder;
     this.#uploadedCount = uploadedCount;
     if (hasBaseGrown || lastName !== this.#end.lastName) this.#stillMs = Infinity;
-    // An archiver that works off a backlog is not replaced, since another one would only upload the same entries again.
+    // Progress resets the takeover timer. An archiver that works off a backlog is not replaced, since another one would
+    // only upload the same entries again.
     if (hasBaseGrown || this.#end.restorableIndex > restorableIndex) this.#behindMs = Infinity;
   }
 }

@@ -58,7 +58,7 @@ export class Writer {
   readonly run: MemberRun;
   readonly #cursor: LogCursor;
   #end: TimelineEnd;
-  /** Committed entries after the end. */
+  /** Committed entries that were read from the WAL and are not stored in the backup yet. */
   #entries: Entry[] = [];
   #size = 0;
   /** The next entry was written by `--force-new-cluster`. */

@@ -105,7 +105,7 @@ export function headOf(one: Condition): string {
   return isConflict(one) ? `conflict: ${one.text}` : one.text;
 }
 
-/** Keelson's own errors in a Status response. */
+/** Returns the texts of those conditions that Keelson adds to the `errors` field of a Status response. */
 export function statusErrorsOf(conditions: readonly Condition[]): string[] {
   return conditions.filter(({ code }) => code in STATUS_ROWS).map(({ text }) => `keelson: ${text}`);
 }

@@ -54,7 +54,10 @@ export function retryDelayOf(details: ErrorDetails): number | undefined {
   return Number(seconds) * 1000 + Number(nanos) / 1_000_000;
 }
 
-/** A repeated field of map entries or of `Any`s: both have a name and a value, with the same field numbers. */
+/**
+ * Decodes a repeated field of map entries or of `Any` messages into [name, value] pairs. Both kinds use the same field
+ * numbers.
+ */
 function pairsOf(message: Uint8Array, field: number): [string, Uint8Array][] {
   const pairs = valuesOf(message, field, WIRE_BYTES) as Uint8Array[];
   return pairs.map((pair) => [utf8Text(bytesOf(pair, AnyField.typeUrl)), bytesOf(pair, AnyField.value)]);

@@ -3,7 +3,10 @@
  * faults and brings the next garbage collection closer; together that costs several times as much as filling it.
  */
 
-/** Smaller arrays are cheap, and larger ones are too rare to keep. Both limits are powers of two. */
+/**
+ * The smallest and the largest buffer size that is pooled, both powers of two. Smaller arrays are cheap to allocate,
+ * and larger ones are too rare to keep.
+ */
 const POOLED_SIZE_MIN = 2 * 1024;
 const POOLED_SIZE_MAX = 1024 * 1024;
 /** Bytes that a pool keeps unused. More are left to the garbage collector. */

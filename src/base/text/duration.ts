@@ -48,7 +48,10 @@ function decimal(nanoseconds: number, unit: number): string {
   return `${whole}.${digits}`;
 }
 
-/** Go's `time.ParseDuration`, in milliseconds, and the unit `d` for 24 hours. Undefined for other text. */
+/**
+ * Parses a duration into milliseconds as Go's `time.ParseDuration` does, but also accepts the unit `d` for 24 hours.
+ * Returns undefined for invalid text.
+ */
 export function parseDuration(text: string): number | undefined {
   const match = /^([+-]?)(.*)$/s.exec(text)!;
   const sign = match[1] === "-" ? -1 : 1;

@@ -1,6 +1,6 @@
 /** Parses JSON that may be malformed, and formats JSON for display. */
 
-/** Returns undefined unless the text is JSON. */
+/** Parses JSON, and returns undefined instead of throwing if the text is invalid. */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
@@ -9,7 +9,7 @@ export function parseJson(text: string): unknown {
   }
 }
 
-/** Returns undefined unless the text is a JSON object or array. */
+/** Parses a JSON object or array. Returns undefined for any other text. */
 export function parseObject(text: string): Record<string, unknown> | undefined {
   const value = parseJson(text);
   return typeof value === "object" && value !== null ? value as Record<string, unknown> : undefined;

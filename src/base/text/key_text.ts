@@ -65,7 +65,10 @@ export function urlText(bytes: Uint8Array): string {
   return latin1(bytes).replace(/[^\w.~/-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
 }
 
-/** False for a key with an empty or dot segment, which browsers and proxies rewrite in the path of a URL. */
+/**
+ * Whether a key can be the path of a URL. It cannot if it has an empty, "." or ".." segment, which browsers and proxies
+ * rewrite.
+ */
 export function fitsPath(key: string): boolean {
   return !/(?:^|\/)\.{0,2}(?:\/|$)/.test(key);
 }

@@ -5,7 +5,7 @@
 /** Unicode's spaces other than U+0020, and the characters without width. */
 const INVISIBLE = /[\u00a0\u00ad\u1680\u2000-\u200f\u2028-\u202f\u205f\u2060\u3000\ufeff]/;
 const NO_BREAK_SPACES = "\u00a0\u2007\u202f";
-/** Typesetting turns the two hyphens of a flag into an en or em dash. */
+/** Matches a command-line flag whose leading hyphens were turned into an en or em dash by typesetting. */
 const DASHED_FLAG = /^[\u2013\u2014]-?[a-z]/;
 const QUOTED = /^["'\u2018-\u201e].*["'\u2018-\u201e]$/;
 

@@ -9,7 +9,7 @@ const ESCAPE_BASE = 0xdc00;
 /** Matches an escaped byte. The flag `u` keeps it from matching the second half of a surrogate pair. */
 const ESCAPE = /([\udc80-\udcff])/u;
 
-/** The inverse of `rawBytes`. */
+/** Decodes UTF-8 without loss: each invalid byte becomes a lone surrogate, which `rawBytes` converts back. */
 export function rawText(bytes: Uint8Array): string {
   const plain = utf8Text(bytes);
   if (!plain.includes("\ufffd")) return plain;

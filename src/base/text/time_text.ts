@@ -1,6 +1,6 @@
 const SECOND_MS = 1000;
 const DAY_SECONDS = 86_400;
-/** Days of 400 years, after which the calendar repeats. */
+/** The number of days in 400 years, after which the Gregorian calendar repeats. */
 const ERA_DAYS = 146_097;
 /** Days from 1 March of the year 0 to 1970. */
 const EPOCH_DAYS = 719_468;

@@ -27,7 +27,7 @@ const HIDDEN = /^(?:#private|private |constructor|\[)/;
 /** These types are omitted, because the page on errors explains them. */
 const ELSEWHERE = ["EtcdText", "ErrorReason"];
 
-/** `files`: the texts of the declaration files, by module. */
+/** Returns the client's reference page in Markdown. `files` has the texts of the declaration files, by module. */
 export function clientPage(files: ReadonlyMap<string, string>): string {
   const byModule = new Map([...files].map(([module, text]) => [module, declarationsOf(text)]));
   const sections = Object.entries(ROOTS).map(([heading, roots]) => ({

@@ -41,7 +41,9 @@ export async function declarationFiles(entries: readonly string[]): Promise<Map<
   }
 }
 
-/** `settings` are those of a tsconfig.json, which is written to `directory`. */
+/**
+ * Writes `settings` to a tsconfig.json in `directory`, and runs the TypeScript compiler on it. Rejects if that fails.
+ */
 export async function compile(directory: string, settings: object): Promise<void> {
   const config = join(directory, "tsconfig.json");
   await writeFile(config, JSON.stringify(settings));

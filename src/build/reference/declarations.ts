@@ -10,7 +10,7 @@ export interface Declared {
 
 export interface Declaration extends Declared {
   readonly name: string;
-  /** Undefined unless it is a class or an interface. */
+  /** The properties and methods of a class or an interface. Undefined for other declarations. */
   readonly members: readonly Declared[] | undefined;
 }
 

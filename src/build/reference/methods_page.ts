@@ -11,7 +11,10 @@ const STREAMS = {
 
 const RIGHTS = { open: "no login", user: "any user", request: "by request", admin: "root" } as const;
 
-/** `contracts`: the texts of the files in proto, whose comments say what methods do. */
+/**
+ * Returns the API's reference page in Markdown. `contracts` has the texts of the .proto files, whose comments say what
+ * the methods do.
+ */
 export function methodsPage(contracts: readonly string[]): string {
   const meanings = new Map(contracts.flatMap(readMeanings));
   const services = Map.groupBy(declaredMethods.values(), ({ path }) => path.split("/")[1]);

@@ -16,7 +16,7 @@ import type { Metric } from "../../observability/prometheus/mod.ts";
 import { anything } from "./anything.ts";
 import { cell, code, table } from "./markdown.ts";
 
-/** These keep etcd's help text, but measure something else. */
+/** Descriptions of the metrics that keep etcd's name and help text, but measure something else in Keelson. */
 const DIFFERENCES: Readonly<Record<string, string>> = {
   etcd_disk_wal_write_duration_seconds: "equals the fsync duration, since one operation does both.",
   etcd_disk_backend_commit_duration_seconds: "a checkpoint's sync, which no request waits for.",

@@ -9,8 +9,8 @@ import { settingsPage } from "./settings_page.ts";
 const NOTE = "<!-- Made by `npm run generate:reference` from the tables of the code. -->\n\n";
 
 /**
- * The pages of docs/reference, by name. `contracts`: the texts of the files in proto. `declarations`: as for
- * `clientPage`.
+ * Generates the pages of docs/reference, by file name. `contracts` has the texts of the .proto files, and
+ * `declarations` the texts of the client's .d.ts files, by module.
  */
 export function referencePages(
   contracts: readonly string[],

@@ -37,7 +37,7 @@ const VARIANTS = [
     suffix: "",
     config: {
       User: `${USER}:${USER}`,
-      // server/container.ts reads these.
+      // The KEELSON_IMAGE variables tell server/container.ts the image's default arguments and etcd's directory.
       Env: [PATH, `KEELSON_IMAGE_ARGS=${DEFAULT_ARGS.join(" ")}`, `KEELSON_IMAGE_VOLUME=${ETCD_DIRECTORY}`],
       Entrypoint: ["/usr/local/bin/keelson"],
       Cmd: DEFAULT_ARGS,
@@ -135,7 +135,7 @@ async function writeLayout(folder: string, image: Image): Promise<void> {
       mediaType: "application/vnd.oci.image.index.v1+json",
       manifests: [{ ...manifest, platform: { architecture, os: "linux" }, annotations }],
     },
-    // Docker before 25 reads only this.
+    // Docker before version 25 reads only manifest.json, not the OCI index.
     "manifest.json": [{
       Config: blobPath(config.digest),
       RepoTags: [`keelson:${tag}`],

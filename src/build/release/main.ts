@@ -28,7 +28,7 @@ const OUTPUT = "dist/release";
 const CHECKSUMS = "SHA256SUMS";
 
 process.chdir(join(import.meta.dirname, "../../.."));
-// Modes of files end up in the archives.
+// Use a fixed umask, because the modes of the created files end up in the release archives.
 process.umask(0o022);
 const { values } = parseArgs({ options: { check: { type: "boolean", default: false }, only: { type: "string" } } });
 const only = values.only?.split(",") ?? TARGETS.map(({ name }) => name);

@@ -16,7 +16,7 @@ const SCOPE = "@keelson";
 const LICENCE = "LICENSE";
 const LAUNCHER = "launcher.js";
 
-/** `folder` has the executable and the licences. */
+/** Writes the npm package of one platform's executable to `output`. `folder` has the executable and the licences. */
 export async function makeNpmPackage(
   folder: string,
   output: string,
@@ -63,7 +63,10 @@ export async function writeLauncher(path: string): Promise<void> {
   await writeFile(path, `#!/usr/bin/env node\n${await outputs[0]!.text()}`, { mode: 0o755 });
 }
 
-/** Without a `manifest`, `fill` writes package.json. */
+/**
+ * Writes an npm tarball to `output`, with the files that `fill` puts into the given folder. Its package.json is made
+ * from `manifest`; without one, `fill` must write that file too.
+ */
 async function pack(
   output: string,
   name: string,

@@ -20,7 +20,7 @@ const COMPLETIONS = [
   { shell: "zsh", destination: "/usr/share/zsh/site-functions/_keelson", packager: "rpm" },
 ];
 
-/** `folder` has the executable and the licences. */
+/** Writes the .deb and .rpm packages of one architecture to `output`. `folder` has the executable and the licences. */
 export async function makePackages(
   folder: string,
   output: string,

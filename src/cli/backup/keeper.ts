@@ -17,11 +17,14 @@ export interface KeeperOptions {
   readonly stop: AbortSignal;
   /** After `stop`, keep uploading new entries for up to this long, since the member may be draining its clients. */
   readonly lingerMs: number;
-  /** Called about once a second. */
+  /** Called about once a second, with the number of the archiver's rounds that have failed so far. */
   readonly onProgress: (failureCount: number) => void;
 }
 
-/** Resolves to undefined once everything is stored after `stop`, or to the reason why that failed. */
+/**
+ * Runs the archiver, with retries after failures, until `stop` is aborted, and then uploads the remaining entries.
+ * Resolves to undefined once they are stored, or to the reason why that failed.
+ */
 export async function keepBackup(
   { archiver, log, stop, lingerMs, onProgress }: KeeperOptions,
 ): Promise<string | undefined> {

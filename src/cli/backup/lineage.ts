@@ -41,7 +41,7 @@ export async function recordRestoredFrom(dataDirectory: string, cluster: string)
   try {
     const { uid, gid } = await stat(dataDirectory);
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-    // The archiver runs as the owner of the data directory, and works in the same folder.
+    // Give the folder to the owner of the data directory, because the archiver runs as that user and works in it.
     if (process.getuid?.() === 0) await chown(dirname(path), uid, gid);
     await writeFile(resolve(path), `${cluster}\n`, { flag: "wx" });
   } catch {

@@ -23,7 +23,7 @@ export function namesFrom(console: Console): NameSource {
   return async (kind, prefix, flags) => {
     const signal = AbortSignal.timeout(COMPLETION_MS_MAX);
     try {
-      // A shell must not wait for a member that is down.
+      // Try to connect only once, because shell completion must not wait for a member that is down.
       const caller = openCaller({ ...await readSettings(flags, console), dialTimeoutMs: 0 });
       switch (kind) {
         case "key":

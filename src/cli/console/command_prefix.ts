@@ -24,7 +24,7 @@ export function commandPrefixOf(flags: FlagValues, environment: Console["environ
     const variable = variableName(CLIENT_FLAGS.find((flag) => flag.name === name)!), text = environment[variable];
     if (flags.isSet(name)) {
       const value = shownValue(name, String(flags.value(name)), "TOKEN");
-      // As the first argument, --discovery-srv would start a member.
+      // Use the short form -d, because --discovery-srv as the first argument would start a member.
       words.push(name === "discovery-srv" ? `-d ${value}` : `--${name}=${value}`);
     } else if (text) variables.push(`${variable}=${shownValue(name, text, variable)}`);
   }

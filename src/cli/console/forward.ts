@@ -39,7 +39,10 @@ export function forwardedMethods(options: ForwardOptions): Method[] {
   return methods;
 }
 
-/** Throws an RpcError for a call without a session. */
+/**
+ * Checks the console session of a browser's call, and returns the method and options with which to forward it to the
+ * cluster. Throws an RpcError for a call without a session.
+ */
 function admit(call: Call, links: Links) {
   if (!links.admits(call.metadata.get("token"))) throw NO_SESSION;
   const abort = new AbortController();

@@ -8,11 +8,14 @@ const SECRET_SIZE = 32;
  * lists.
  */
 export class Links {
-  /** Secrets are kept as digests, so that comparing them reveals nothing by its timing. */
+  /**
+   * The SHA-256 digest of the one-time code in the current link, until it is used. Secrets are kept as digests, so that
+   * comparing them reveals nothing by its timing.
+   */
   #code: string | undefined;
   readonly #sessions = new Set<string>();
 
-  /** A new code, which replaces an unused one. */
+  /** Returns a new one-time code for a link to the console. An earlier code that is still unused becomes invalid. */
   issue(): string {
     const code = newSecret();
     this.#code = hash("sha256", code);

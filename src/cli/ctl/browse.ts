@@ -27,7 +27,7 @@ export async function ls(invocation: Invocation): Promise<number> {
   if (args.length > 1) throw badArguments("ls takes one prefix");
   const prefix = rawBytes(args[0] ?? "");
   const session = await openInspection(invocation, prefix, "`get --prefix --keys-only` lists keys");
-  // With a delimiter that no key contains, there are no folders.
+  // To list recursively, use a random delimiter. No key contains it, so the member groups no keys into folders.
   const delimiter = flags.boolean("recursive") ? crypto.getRandomValues(new Uint8Array(16)) : undefined;
   const items: Item[] = [];
   for (let more = true, revision = 0n; more;) {

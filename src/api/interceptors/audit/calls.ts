@@ -73,7 +73,10 @@ class Subject {
   }
 }
 
-/** A malformed request counts as a write. Its refusal is recorded either way. */
+/**
+ * Whether the request is a write. One that cannot be decoded to find out counts as a write; the audit log records its
+ * refusal either way.
+ */
 function isChange({ effect }: DeclaredMethod, request: Uint8Array): boolean {
   try {
     return (typeof effect === "function" ? effect(request) : effect) === "write";

@@ -62,7 +62,7 @@ export class AuditRecord {
     this.#username = isChange ? usernameOf(caller) : undefined;
   }
 
-  /** `fields`: what the request is about, as JSON without braces. */
+  /** Writes the call's line to the audit log. `fields` says what the request is about, as JSON without braces. */
   write(fields: string, { code, error, revision, isHeard }: Ending): void {
     const { log, clock } = this.#options;
     // An OIDC caller may map to several users, and which one acts depends on the request. So resolve the name again.
@@ -71,7 +71,7 @@ export class AuditRecord {
     const about = fields === "" ? "" : `${fields},`;
     const revisionText = revision > 0 ? `"revision":${revision},` : "";
     const errorText = error === "" ? "" : `"error":${JSON.stringify(nameText(error))},`;
-    // One expression: a line made piece by piece takes twice as long.
+    // Build the line in one expression, because appending piece by piece takes twice as long.
     log.write(
       `"user":${JSON.stringify(username)},"proof":"${this.#caller.proof}","remote":"${this.#call.peer}",` +
         `"method":"${this.#call.path}",${about}${revisionText}"code":"${CODE_NAMES[code]}",${errorText}` +
