@@ -36,7 +36,7 @@ export class Lifecycle {
     this.#ready.promise.catch(() => {});
   }
 
-  /** See Member.whenReady. */
+  /** Resolves once this member has published its name and client URLs. Rejects if it stops or fails before that. */
   get whenReady(): Promise<void> {
     return this.#ready.promise;
   }
@@ -60,7 +60,7 @@ export class Lifecycle {
     this.#onFailure(reason);
   }
 
-  /** See Member.stop. */
+  /** Stops the member: fails pending requests and closes the files. Further calls return the same promise. */
   stop(options: StopOptions = {}): Promise<void> {
     return this.#stopping ??= this.#stop(options);
   }

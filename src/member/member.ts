@@ -171,7 +171,7 @@ export class Member implements MemberDatabase {
       .map(({ id, match }) => ({ id, index: match }));
   }
 
-  /** See `raftDetails`. */
+  /** Raft's status in etcd's format. Only a leader reports the progress of other members. */
   get raftDetails(): Readonly<Record<string, unknown>> {
     return raftDetails(this.#parts.bootstrapped.raft, this.#parts.core.replica.appliedIndex);
   }
@@ -308,7 +308,7 @@ export class Member implements MemberDatabase {
     return this.#parts.cluster.reconfiguration.add(peerUrls, isLearner, settle);
   }
 
-  /** See `Reconfiguration.admit`. */
+  /** Proposes to add a learner under an ID that the learner has chosen, without the strict reconfiguration check. */
   admitLearner(id: bigint, peerUrls: readonly string[], settle: ReconfigurationSettle): void {
     this.#parts.cluster.reconfiguration.admit(id, peerUrls, settle);
   }
@@ -351,22 +351,22 @@ export class Member implements MemberDatabase {
     return this.#parts.leading.diskWatch.stalledMs;
   }
 
-  /** See MemberDatabase. */
+  /** Opens a database snapshot that covers every entry applied so far. Rejects while this member is in quarantine. */
   openSnapshot(): Promise<PositionedSnapshot> {
     return this.#parts.integrity.openSnapshot();
   }
 
-  /** See MemberDatabase. */
+  /** Rewrites the database file to free its unused space. Reads and writes continue meanwhile. */
   defragment(): Promise<void> {
     return this.#parts.database.checkpointer.defragment();
   }
 
-  /** See MemberDatabase. */
+  /** The database's total size and the part of it that is in use. */
   get databaseSizes(): DatabaseSizes {
     return this.#parts.database.sizes();
   }
 
-  /** See MemberDatabase. */
+  /** The estimated bytes of the database file that `defragment` would free. */
   get reclaimableSize(): number {
     return this.#parts.database.checkpointer.reclaimableSize;
   }

@@ -113,7 +113,7 @@ export {
   TenantWatchers,
   type TxnPlan,
 } from "./namespaces/mod.ts";
-// Values of the core that appear in requests and responses.
+// Types and values of lower modules that appear in requests and responses.
 export { type Permission, PermissionType } from "../state/auth/mod.ts";
 export { mayCreateKeys, OldRequestError } from "../state/apply/mod.ts";
 export { LEASE_COST } from "../state/keyspace/mod.ts";

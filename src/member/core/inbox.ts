@@ -43,7 +43,7 @@ export class Inbox {
     this.#size += sizeOf(message);
   }
 
-  /** The oldest message; undefined if there is none. */
+  /** Removes and returns the oldest message, or undefined if there is none. */
   next(): Message | undefined {
     const message = this.#messages.shift();
     if (message !== undefined) this.#size -= sizeOf(message);

@@ -16,7 +16,7 @@ export type MemberError =
   /** A put was refused because the disk has no space for its checkpoint. */
   | "disk_full"
   | "memory_full"
-  /** This member has space, but too many others do not. */
+  /** This member has free disk space and memory, but too many others are full or down for a quorum to have space. */
   | "no_quorum_space"
   | "revisions_exhausted"
   | "request_too_large";
@@ -28,7 +28,7 @@ export const MEMBER_ERROR_TEXTS: Readonly<Record<MemberError, string>> = {
   timeout: "etcdserver: request timed out",
   timeout_leader_failure: "etcdserver: request timed out, possibly due to previous leader failure",
   timeout_connection_lost: "etcdserver: request timed out, possibly due to connection lost",
-  // For a proposal that waits for a leader etcd responds only with Go's own error.
+  // When a proposal times out while it waits for a leader, etcd returns Go's context error, so we use that text.
   not_taken: "context deadline exceeded",
   stopped: "etcdserver: server stopped",
   too_many_requests: "etcdserver: too many requests",

@@ -58,7 +58,10 @@ export interface AccessOptions {
   readonly signedTokens?: SignedTokens;
   /** Verifies the tokens of an OIDC provider. Default: such tokens are not accepted. */
   readonly providerTokens?: ProviderTokens;
-  /** The user that a client's certificate, in DER, names; undefined: none. Default: no certificate names a user. */
+  /**
+   * Returns the user name in a DER-encoded client certificate, or undefined if it has none. Default: no certificate
+   * names a user.
+   */
   readonly certificateUser?: (certificate: Uint8Array) => string | undefined;
   /** Whether watchers continue after losing their permission, as in etcd. Default: they are canceled. */
   readonly keepsWatches?: boolean;
@@ -71,7 +74,7 @@ export interface AccessOptions {
   readonly confinesGuests?: boolean;
 }
 
-/** The machine and the settings of a member. Durations are in milliseconds. */
+/** A member's settings and its I/O interfaces, such as the disk and the clock. Durations are in milliseconds. */
 export interface MemberOptions extends AccessOptions {
   readonly disk: Disk;
   /** The disk skips its syncs, so there is no fsync latency to report. Default: false. */
@@ -132,7 +135,7 @@ export interface MemberOptions extends AccessOptions {
   readonly snapshotsMax: number;
   /** Largest encoded request that may enter the log, in bytes. */
   readonly requestSizeMax: number;
-  /** Entries that take longer to apply are logged; 0 never. */
+  /** Returns the apply duration above which an entry is logged as slow. 0 disables the warning. */
   readonly warningApplyMs: () => number;
   /** Revisions removed in one step of a compaction (0: as many as it has time for), and the pause after it. */
   readonly compactionBatchLimit: number;

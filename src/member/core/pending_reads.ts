@@ -6,7 +6,7 @@ import { NO_DEADLINE, type Patience } from "./caller.ts";
 import type { MemberError } from "./member_error.ts";
 import type { Statistics } from "./statistics.ts";
 
-/** Called once: without an error when the read may go ahead at the applied state. */
+/** The callback of a linearizable read. It is called once, and may read the applied state if `error` is undefined. */
 export type Read = (error: MemberError | undefined) => void;
 
 export interface PendingReadsParts {
@@ -45,8 +45,9 @@ interface Confirmed {
 }
 
 /**
- * Linearizable reads that this member cannot serve alone. All that wait when a round begins share it; the next round
- * begins when this one is confirmed. A confirmed index is never older than the reads of its round.
+ * Holds the linearizable reads that need a quorum's confirmation. All waiting reads share one ReadIndex request, called
+ * a round, and the next round begins when that one is confirmed. A read never joins a round that has already begun, so
+ * the confirmed index is never older than the read.
  */
 export class PendingReads {
   readonly #parts: PendingReadsParts;
@@ -80,8 +81,8 @@ export class PendingReads {
   }
 
   /**
-   * Begins a round where one is due, or asks again where the response is overdue. The reads of a round whose leader has
-   * been replaced join the next one. (etcd fails them with "leader changed".)
+   * Sends a ReadIndex request for the waiting reads if none is in flight, or resends one whose response is overdue. If
+   * the leader has changed, the reads in flight join the new request. (etcd fails them with "leader changed".)
    */
   ask(nowMs: number, leader: bigint): void {
     if (this.#round !== undefined && this.#round.leader !== leader) {

@@ -6,12 +6,12 @@ export interface BackupMetrics {
   readonly isOnDuty: boolean;
   /** The URL of the object store. */
   readonly location: string;
-  /** The ID of the timeline that it writes; empty if there is none. */
+  /** The ID of the backup timeline that the archiver writes; empty if there is none. */
   readonly timeline: string;
   /** The time of the timeline's oldest base snapshot, and the latest time that can be restored. */
   readonly firstMs: number;
   readonly restorableMs: number;
-  /** Age of the oldest change that is not stored. */
+  /** The age of the oldest change that is not yet in the object store. */
   readonly lagMs: number;
   readonly baseMs: number;
   readonly verifiedMs: number;

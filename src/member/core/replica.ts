@@ -74,8 +74,8 @@ export class Replica {
   }
 
   /**
-   * The revision at which the newest complete state can be read: 0, the head of the store, unless an entry is half
-   * applied.
+   * The revision that a read must request to see the newest complete state. It is 0, meaning the latest, while the
+   * phase is "whole". Otherwise it is the store's last complete revision, which hides a half-applied entry.
    */
   get headRevision(): number {
     return this.#phase === "whole" ? 0 : this.keyspace.store.revision;
@@ -140,8 +140,8 @@ export class Replica {
   }
 
   /**
-   * The leader's snapshot will take the place of this state; an entry that is half applied stays so. From here on there
-   * is no way back: either `install` follows, or the end of the process.
+   * Marks the state as about to be replaced by the leader's snapshot. A half-applied entry is never finished. This
+   * cannot be undone: either `install` follows, or the process ends.
    */
   beginInstalling(): void {
     assert(this.#phase !== "installing", "snapshots are installed one after the other");
@@ -183,7 +183,7 @@ export class Replica {
   }
 }
 
-/** See ReplicaPhase. */
+/** The error for work that is given up because the member could not apply an entry that needs a lost value. */
 export class StateBroken extends WriteGivenUp {
   constructor() {
     super("this member has lost a value that an entry needs, and waits for its repair");

@@ -6,7 +6,7 @@ interface Asker<Settle> {
   readonly isGone: () => boolean;
 }
 
-/** Begins the work. It may give up once `isCancelled`, but has to call `done` in any case. */
+/** Starts a shared job. The job may stop early once `isCancelled` returns true, but must always call `done`. */
 export type Begin<Settle> = (done: Settle, isCancelled: () => boolean) => void;
 
 /**
@@ -19,7 +19,10 @@ export class SharedWork<Settle extends AnySettle> {
   readonly #waiting = new Map<number, { begin: Begin<Settle>; askers: Asker<Settle>[] }>();
   #isBusy = false;
 
-  /** Callers with the same `key` share one result. `settle` is not called once `isGone` returns true. */
+  /**
+   * Queues the job that `begin` starts, or joins a queued job with the same `key`. Passes the job's result to `settle`,
+   * unless `isGone` returns true by then.
+   */
   ask(key: number, begin: Begin<Settle>, settle: Settle, isGone: () => boolean): void {
     const found = this.#waiting.get(key);
     if (found === undefined) this.#waiting.set(key, { begin, askers: [{ settle, isGone }] });

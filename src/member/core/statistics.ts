@@ -127,7 +127,7 @@ export class Statistics implements WalObserver {
     this.walSyncSeconds = unsafeNoFsync ? new Histogram(DISK_SECONDS) : this.walWriteSeconds;
   }
 
-  /** See WalObserver. */
+  /** Records the duration of a WAL sync, including the write if both are one operation. */
   synced(durationMs: number): void {
     this.walWriteSeconds.observe(durationMs / 1000);
   }

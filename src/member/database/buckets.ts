@@ -55,7 +55,7 @@ export const MetaKey = {
 /** The buckets in the order in which etcd hashes them. */
 export const BUCKETS: readonly string[] = Object.values(Bucket);
 
-/** The state between two entries. */
+/** A point-in-time view of the replicated state, taken while no log entry is half applied. */
 export interface CapturedState {
   /** The index of the last applied entry. */
   readonly index: number;
@@ -80,7 +80,7 @@ export interface CaptureParts {
   readonly term: number;
 }
 
-/** Takes the state as it is. To be called while no entry is half applied. */
+/** Returns a point-in-time view of the replicated state. Call it only while no log entry is half applied. */
 export function captureState({ keyspace, membership, confState, index, term }: CaptureParts): CapturedState {
   const { store, lessor, alarms, auth } = keyspace;
   const { auth: authRows, authRoles, authUsers } = auth.records();

@@ -47,8 +47,8 @@ const EMPTY_META: DatabaseMeta = {
 const REMEDY = "restore the data directory from a snapshot, or remove this member and add it again with an empty one";
 
 /**
- * Writes the database of a member that has no entry yet, so that from now on etcd and its tools can open it. Rejects
- * with DataDirectoryError if there is one with a state in it, since its log is missing then.
+ * Writes the initial database of a member that has no log entry yet, so that etcd and its tools can open it. Rejects
+ * with DataDirectoryError if a database with applied entries already exists, since its WAL is then missing.
  */
 export async function createDatabase(
   options: MemberOptions,
@@ -114,7 +114,7 @@ export async function loadDatabase(
   return { checkpoint: checkpointState(target, meta, snapshot.index, storedSize), compaction };
 }
 
-/** Lets the database that was received for a snapshot take the place of the present one. */
+/** Replaces the database file with the one received for the Raft snapshot at `snapshotIndex`, and opens it. */
 async function recoverReceived(
   directory: DataDirectory,
   snapshotIndex: number,

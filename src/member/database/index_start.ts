@@ -11,9 +11,12 @@ import { IndexDamage, type IndexedState, type IndexFile } from "../../storage/in
 const INDEX_MEMORY_SHARE = 0.6;
 
 export interface IndexedRows {
-  /** The last row that the store has now. */
+  /** The revision of the last row that was restored from the index file. */
   readonly last: { readonly main: number; readonly sub: number; readonly isTombstone: boolean };
-  /** The database has `storedSize` bytes of revisions up to `revision`, whether or not the index gave all of them. */
+  /**
+   * The revision that the index file covers. The database has `storedSize` bytes of revisions up to it, even if only
+   * some of them were restored from the index file.
+   */
   readonly revision: number;
   readonly storedSize: number;
 }

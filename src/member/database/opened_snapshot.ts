@@ -10,7 +10,7 @@ export type SnapshotState = Pick<
   "revision" | "index" | "term" | "confState" | "v2Store" | "storageVersion"
 >;
 
-/** One state as a database file, for one reader. */
+/** An open snapshot of the member's state, which one reader reads as a database file. */
 export class OpenedSnapshot implements PositionedSnapshot {
   readonly size: number;
   readonly revision: number;

@@ -80,7 +80,7 @@ export type Turn = () => Promise<void>;
 /** Does not yield. It is used when no other work is waiting, as at startup. */
 const NO_TURN: Turn = () => Promise.resolve();
 
-/** Rejects with BoltError. */
+/** Reads the database's `meta` bucket. Rejects with BoltError. */
 export async function readMeta(database: BoltDatabase): Promise<DatabaseMeta> {
   const meta = new Map((await rowsOf(database, Bucket.META)).map(([key, value]) => [utf8Text(key), value]));
   const index = uint64(meta.get(MetaKey.CONSISTENT_INDEX));

@@ -39,7 +39,7 @@ export function encodeV2Store(membership: Membership): Uint8Array {
 
 class Tree {
   readonly root = node("/", 0, "", {});
-  /** Grows with every value set. */
+  /** The v2 store's modification index, which is incremented each time a value is set. */
   index = 0;
 
   constructor() {

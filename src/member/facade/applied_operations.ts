@@ -17,7 +17,7 @@ export interface AppliedOperationsParts extends Pick<Core, "log" | "replica" | "
   readonly versions: Versions;
   readonly namespaces: NamespaceGate;
   readonly onAccessChanged: () => void;
-  /** Entries that take longer to apply are logged; 0 never. */
+  /** Returns the apply duration above which an entry is logged as slow. 0 disables the warning. */
   readonly warningApplyMs: () => number;
 }
 

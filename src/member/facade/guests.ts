@@ -7,7 +7,7 @@ import type { AccessOptions } from "../core/mod.ts";
 
 const RANGES_NAMED_MAX = 20;
 
-/** Which keys are public, and whether that is likely to be a mistake. */
+/** Returns the status conditions that report what unauthenticated callers can access, and warn of likely mistakes. */
 export function guestConditions(auth: AuthStore, { guestRole: role, confinesGuests }: AccessOptions): Condition[] {
   if (role === undefined) return [];
   if (auth.isEnabled) return publicKeys(auth, role);

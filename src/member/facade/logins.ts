@@ -175,7 +175,7 @@ export class Logins {
     return new Promise((resolve) => this.#parts.requests.linearizableRead(resolve));
   }
 
-  /** `secret` is the random part of a simple token, and empty for a JWT. */
+  /** Proposes a user's login through Raft. `secret` is the random part of a simple token, and empty for a JWT. */
   #propose(name: string, secret: string, call: Patience): Promise<Outcome | MemberError> {
     const { requests, tokens } = this.#parts, schema = InternalAuthenticateRequestSchema;
     const fields = secret === "" ? {} : tokens.loginFields(name, secret);

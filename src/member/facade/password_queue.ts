@@ -25,7 +25,7 @@ export class PasswordQueue {
     this.#freeCount = concurrency;
   }
 
-  /** Runs `work` in the client's turn. Undefined: the call was canceled before that. */
+  /** Waits for a free hashing slot, and runs `work` in it. Returns undefined if the call was canceled before that. */
   async run<Result>(client: PasswordClient, work: () => Promise<Result>): Promise<Result | undefined> {
     if (client.isClosed) return undefined;
     if (this.#freeCount > 0) this.#freeCount--;

@@ -16,14 +16,17 @@ export interface PlanCheckParts extends CapacityParts {
   readonly options: CapacityParts["options"] & Pick<MemberOptions, "requestSizeMax">;
 }
 
-/** See keelson.v1.CheckPlanRequest. */
+/** A summary of the writes that a client plans to make, taken from a keelson.v1.CheckPlanRequest. */
 export interface PlanTotals {
   readonly loads: readonly KeyedLoad[];
   readonly leases: ReadonlySet<bigint>;
   readonly largestPutSize: number;
 }
 
-/** The caller must have permission to read the whole prefix, and the member must have caught up. */
+/**
+ * Predicts whether permissions, limits or alarms would refuse a client's planned writes under a prefix. The caller must
+ * have permission to read the whole prefix, and the member must have caught up with the cluster.
+ */
 export class PlanCheck {
   readonly #parts: PlanCheckParts;
 

@@ -18,7 +18,7 @@ export interface RevisionTimesParts {
   readonly revision: () => number;
   readonly disk: Disk;
   readonly path: string;
-  /** Default: REVISION_TIMES_MAX. */
+  /** The maximum number of (revision, time) notes that are kept. Default: REVISION_TIMES_MAX. */
   readonly countMax?: number;
 }
 
@@ -31,7 +31,7 @@ export interface RevisionTime {
 /** `steadyMs` is the note's time on the monotonic clock, or an upper bound for it. It is not saved in the file. */
 type Note = RevisionTime & { readonly steadyMs: number };
 
-/** The notes on both sides of a time. */
+/** The recorded (revision, time) notes just before and just after a requested time. */
 export interface RevisionsAround {
   /** The last note at or before the time; undefined if the notes begin later. */
   readonly before: RevisionTime | undefined;
@@ -65,7 +65,7 @@ export class RevisionTimes {
   #savedCount = 0;
   readonly #tasks: TaskGroup;
   #saving: Promise<void> = Promise.resolve();
-  /** The state when this process began to take notes. */
+  /** The store's revision and the time when this process began to record revision times. */
   #started: Note | undefined;
   #canSave = true;
 
@@ -78,7 +78,7 @@ export class RevisionTimes {
     const current = this.#parts.revision();
     await this.#tryOnDisk(async () => this.#notes = (await this.#load()).filter((note) => note.revision <= current));
     if (this.#tasks.isStopped) return;
-    // Changes that the file has no note of happened before this start, and it is unknown when.
+    // Revisions after the file's last note were written at some point before this start, so record an unknown time.
     if (current > (this.#notes.at(-1)?.revision ?? 0)) {
       this.#notes.push({ revision: current, ms: UNKNOWN, steadyMs: Infinity });
     }

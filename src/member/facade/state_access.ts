@@ -29,7 +29,7 @@ export class StateAccess {
     return this.#replica.keyspace.auth.isEnabled;
   }
 
-  /** A caller without a credential may do everything, so pages that need no login have nothing to hide. */
+  /** Whether a caller without a credential may do everything. Pages that need no login then have nothing to hide. */
   get isOpen(): boolean {
     return !this.isEnabled && !this.#options.confinesGuests;
   }
@@ -49,7 +49,7 @@ export class StateAccess {
     return await this.#catchUp(call) ?? this.#replica.keyspace.alarms.list(type);
   }
 
-  /** Whether the caller is authenticated. */
+  /** Returns an error if permissions apply to the caller and it is not authenticated. */
   checkUser(caller: Caller): AuthError | undefined {
     if (!this.restricts(caller)) return undefined;
     const requester = caller.identify();
@@ -62,7 +62,7 @@ export class StateAccess {
     return this.#replica.keyspace.auth.user(username)?.roles ?? [];
   }
 
-  /** Whether the caller may read a range, in RangeRequest's terms. */
+  /** Returns an error unless the caller may read the range. `key` and `rangeEnd` are as in a RangeRequest. */
   checkRead(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array): AuthError | undefined {
     const { auth } = this.#replica.keyspace;
     const requester = caller.identify((user) => auth.checkRead(user, key, rangeEnd) === undefined);
@@ -85,7 +85,7 @@ export class StateAccess {
     return failsToReduce(this.#replica.keyspace.auth.permissions(role) ?? [], granted) ? "not_reduced" : undefined;
   }
 
-  /** Whether the caller may administer. */
+  /** Returns an error unless the caller has administrator permission. */
   checkAdmin(caller: Caller): AuthError | undefined {
     return checkAdmin(this.#replica.keyspace.auth, caller);
   }

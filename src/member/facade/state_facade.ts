@@ -225,7 +225,7 @@ export class StateFacade {
    */
   identifyAgain(caller: Caller, operation: number, body: Uint8Array, admitted: Requester): Requester | AuthError {
     const requester = this.#identify(caller, operation, body), { auth } = this.#keyspace;
-    // An operation on users and roles passes no admission. Its permission is checked when it is applied.
+    // Operations on users and roles skip admission, so they need no check here. Applying checks their permission.
     if (typeof requester === "string" || !auth.isEnabled || changesAccess(operation)) return requester;
     const hasNamespaces = this.namespaces.directory.namespaces.length > 0;
     const isConcerned = ({ username }: Requester): boolean =>

@@ -48,9 +48,9 @@ export type ReadError = ApplyError | MemberError;
  */
 export type RangeSettle = (found: SmallRange | FoundRange | ReadError, held: Reservation | undefined) => void;
 
-/** How a part of a longer response is read. */
+/** Options for reading one part of a range response that is sent in several parts. */
 export interface PartOptions {
-  /** Keys that a limit leaves out are counted, too. */
+  /** Whether the result's count includes the keys beyond the request's limit. */
   readonly withCount: boolean;
   /** Reserves memory for this part and perhaps others of the response. It ends with the call, or if the read fails. */
   readonly held: Reservation;
@@ -74,7 +74,7 @@ export class StateReads {
     this.#parts = parts;
   }
 
-  /** See StateFacade.range. */
+  /** Reads a range. Unless the request is serializable, it first waits until every acknowledged write is applied. */
   range(caller: Caller, call: WaitingCall, request: RangeRequest, settle: RangeSettle): void {
     const { requests, clock } = this.#parts;
     const sinceMs = call.startMs ?? clock.monotonicMs();
@@ -93,7 +93,10 @@ export class StateReads {
     }, call);
   }
 
-  /** See StateFacade.rangePart. */
+  /**
+   * Reads a range as one part of a longer response, and counts the part's memory in `held`. `request` must not refer to
+   * a buffer that will be reused.
+   */
   rangePart(
     caller: Caller,
     call: WaitingCall,
@@ -111,7 +114,10 @@ export class StateReads {
     else this.#parts.requests.linearizableRead(open, call);
   }
 
-  /** See StateFacade.readTxn. */
+  /**
+   * Executes a read-only transaction at one revision, and counts the result's memory in `held`. `request` must not
+   * refer to a buffer that will be reused.
+   */
   txn(caller: Caller, call: WaitingCall, request: TxnRequest, held: Reservation, settle: TxnSettle): void {
     const { clock, statistics } = this.#parts;
     const sinceMs = clock.monotonicMs();

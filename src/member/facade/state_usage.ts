@@ -26,7 +26,10 @@ export interface StateUsage {
   readonly slabAllocated: number;
   readonly slabLive: number;
   readonly evicted: number;
-  /** Evictable values: see StoreSizes and Store.unwrittenSize. */
+  /**
+   * Statistics of the values that can be evicted from memory. The sizes are the bytes that are cached, that are held
+   * for reads, and that must stay in memory until a checkpoint has written them.
+   */
   readonly values: Readonly<Keyspace["store"]["valueCounts"]> & {
     readonly cachedSize: number;
     readonly loadedSize: number;

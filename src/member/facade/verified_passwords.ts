@@ -17,7 +17,10 @@ export class VerifiedPasswords {
   /** Entries by user name, oldest first. */
   readonly #verified = new Map<string, Verified>();
 
-  /** The result of `verify`, unless the same password was right a moment ago. A wrong password is hashed every time. */
+  /**
+   * Returns whether a password is correct. Skips the hashing in `verify` if the same password was recently verified for
+   * this user. A wrong password is hashed every time.
+   */
   async check(
     username: string,
     hash: Uint8Array,

@@ -23,7 +23,7 @@ export interface GuardedWatch {
   readonly reauthenticate: () => void;
 }
 
-/** One pass over the watchers of a stream. */
+/** One pass that rechecks the permissions of a stream's watchers. */
 interface Review {
   readonly steps: Generator<undefined, void>;
   /** Whether any watcher was suspended for outdated credentials, and whether any was for lack of permission. */
@@ -48,7 +48,7 @@ interface Open {
   /** Whether the last review suspended a watcher. If so, a newly granted permission also requires a review. */
   hasSuspended: boolean;
   review: Review | undefined;
-  /** Responses wait for the review. */
+  /** Whether the stream's responses are held back until its watchers' permissions have been rechecked. */
   isHeld: boolean;
 }
 
@@ -71,7 +71,7 @@ export class WatchRights {
   #guestRanges: unknown;
   /** The streams with a watcher of that user. Guests have the empty name. */
   readonly #byUser = new Map<string, Set<Open>>();
-  /** The streams that the job has yet to review or to release. */
+  /** The streams that wait for the background job to recheck their permissions or release their held responses. */
   readonly #queue = new Set<Open>();
   #hasJob = false;
   /** The timer for the suspension that ends first. */

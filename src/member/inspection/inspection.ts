@@ -37,7 +37,7 @@ export class Inspection {
     return this.#run(caller, call, (reader) => changesOf(reader, key, beforeRevision, limit));
   }
 
-  /** Rejects with CANCELED if the call ends first. */
+  /** Runs a query in steps, with the caller's read permissions. Rejects with CANCELED if the call ends first. */
   #run<T>(caller: Caller, call: WaitingCall, begin: (reader: Reader) => Steps<T>): Promise<T | ApplyError> {
     const { replica } = this.#parts, reader = new Reader(replica, caller);
     const steps = repeatWhileOutdated(replica.keyspace.auth, () => whileAllowed(reader, begin(reader)));

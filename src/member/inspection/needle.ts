@@ -7,7 +7,7 @@ export class Needle {
   /** The KMP failure table: entry i is the length that still matches after a mismatch that follows i matched bytes. */
   readonly #fallbacks: Uint16Array;
 
-  /** `text` has 1 to 65,535 bytes. */
+  /** Prepares a search for `text`, which must have 1 to 65,535 bytes. */
   constructor(text: Uint8Array) {
     this.#text = text.map((byte) => LOWER_CASE[byte]);
     this.#fallbacks = new Uint16Array(text.length + 1);

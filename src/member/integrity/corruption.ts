@@ -199,7 +199,11 @@ export class CorruptionChecks {
     return true;
   }
 
-  /** Members that differ from a quorum are corrupt. Without a quorum it cannot be told which are. */
+  /**
+   * Handles a mismatch of compaction hashes: logs it, and asks each member that differs from a quorum to repair itself.
+   * If no quorum agrees, the corrupt members cannot be identified, so it raises CORRUPT for the whole cluster, provided
+   * that `alarmsAtCompactions` is set.
+   */
   async #onDifferent(own: KeyValueHash, groups: readonly HashGroup[], quorum: number): Promise<void> {
     const { log, memberId, settings, raiseAlarm } = this.#parts;
     this.#inconclusive.count = 0;
@@ -233,7 +237,10 @@ export class CorruptionChecks {
     return response;
   }
 
-  /** A check is skipped while its previous run lasts. Different checks do not wait for one another. */
+  /**
+   * Runs `check` every `intervalMs` (0: never) while this member leads. A run is skipped if the previous one has not
+   * finished. Different checks do not wait for one another.
+   */
   #everyAsLeader(intervalMs: number, check: () => Promise<void>): void {
     const { tasks, isLeader } = this.#parts;
     let isChecking = false;

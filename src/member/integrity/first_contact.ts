@@ -100,7 +100,10 @@ export class FirstContact {
       `auth revision ${Math.max(1, auth.revision)}, ${lessor.leaseCount} leases`;
   }
 
-  /** Asks an initial member until its origin is the same, or it is removed. */
+  /**
+   * Polls an initial member until it is accepted as having started from the same data as this member, or until it is
+   * removed from the cluster.
+   */
   async #verify(id: bigint): Promise<void> {
     const { tasks, lineage, membership } = this.#parts;
     while (lineage.record.unverified.includes(idText(id))) {
@@ -109,7 +112,10 @@ export class FirstContact {
     }
   }
 
-  /** Returns true if the peer's origin differs. */
+  /**
+   * Asks a peer which data it started from, and records the result. Returns true if that differs from this member's
+   * origin, and false if it matches or the peer reports none.
+   */
   async #compare(id: bigint, invites: boolean): Promise<boolean> {
     const { tasks, ask, hasJoined, lineage, data } = this.#parts;
     const hadJoined = hasJoined();

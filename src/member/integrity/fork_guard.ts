@@ -73,12 +73,12 @@ interface Comparison {
 
 export class ForkGuard {
   readonly #parts: IntegrityParts;
-  /** See FirstContact.admits. */
+  /** Whether FirstContact, which checks that members started from the same data, allows Raft messages with a peer. */
   readonly #hasSameOrigin: (id: bigint) => boolean;
   readonly #comparisons = new Map<bigint, Comparison>();
   /** Each peer's revision at the last comparison. */
   readonly #revisions = new Map<bigint, number>();
-  /** The peers that were below the floor when they last showed their logs. */
+  /** The peers whose logs, when last seen, lacked entries that are known to be committed. */
   readonly #belowFloor = new Set<bigint>();
   #hasLoggedFloor = false;
 
@@ -128,7 +128,10 @@ export class ForkGuard {
     this.#hasLoggedFloor = floor !== undefined;
   }
 
-  /** Calls `deliver` or `drop`, now or after a comparison. The messages of one peer keep their order. */
+  /**
+   * Checks an incoming Raft message, and calls `deliver` or `drop`. The message may first have to wait until the
+   * sender's log has been compared with this member's. The messages of one peer keep their order.
+   */
   receive(message: Message, deliver: (message: Message) => void, drop?: () => void): void {
     const { options: { transport }, membership, nowMs } = this.#parts;
     const { from, term } = message;

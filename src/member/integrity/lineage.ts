@@ -24,7 +24,7 @@ export class Lineage extends RecordFile<LineageRecord> {
     this.#read = () => readJsonFile(disk, `${dataDirectory}/member/lineage`);
   }
 
-  /** Rejects with DiskError. */
+  /** Reads the lineage file into `record`, unless the file is missing or malformed. Rejects with DiskError. */
   async load(): Promise<void> {
     const { origin, unverified, hasAgreed } = await this.#read() ?? {};
     if (typeof origin !== "string" || !Array.isArray(unverified) || typeof hasAgreed !== "boolean") return;

@@ -13,7 +13,7 @@ export type Judgement =
   | { readonly kind: "same" }
   /** A quorum of peers, `members`, agrees on other data. */
   | { readonly kind: "different"; readonly members: readonly bigint[]; readonly hash: KvHash; readonly ownHash: KvHash }
-  /** All have responded and no quorum agrees, or a member cannot take part. */
+  /** All peers have responded but no quorum holds the same data, or a member cannot take part in the comparison. */
   | { readonly kind: "disputed"; readonly reason: string }
   /** Too few peers responded, or they were at other revisions. `members` lists the responders if they are a quorum. */
   | { readonly kind: "unknown"; readonly reason: string; readonly members: readonly bigint[] };
@@ -61,7 +61,10 @@ export class Majority {
     return positions.filter((other) => !areContradictory(own, other)).length >= agreeingMin(others);
   }
 
-  /** `prepare` is called before each attempt, and brings the state to where the cluster is. */
+  /**
+   * Compares a store with the other members' data, and retries a limited number of times while the result is unknown.
+   * `prepare` is called before each attempt, and returns the store once it has caught up with the cluster.
+   */
   async judge(prepare: () => Promise<PositionedStore>): Promise<Judgement> {
     const { tasks } = this.#parts;
     let seen: Sightings | undefined;
@@ -126,7 +129,7 @@ export class Majority {
     );
   }
 
-  /** Leaves out members that do not respond. */
+  /** Asks members for their applied index, revision and compact revision. Omits those that do not respond. */
   async #positionsOf(ids: readonly bigint[]): Promise<StatePosition[]> {
     const positions = await Promise.all(ids.map((id) => this.#parts.ask.position(id)));
     return positions.filter((position) => position !== undefined);

@@ -18,7 +18,7 @@ export interface PositionedStore {
   readonly position: StatePosition;
 }
 
-/** `index` is the last entry in the store; no other entry may be half applied. */
+/** Pairs a store with its current position. `index` is its last applied entry; no entry may be half applied. */
 export function positioned(store: Store, index: number): PositionedStore {
   return { store, position: { index, revision: store.revision, compactRevision: store.compactRevision } };
 }

@@ -30,7 +30,7 @@ export interface QuarantineRecord {
   readonly previousMs: number;
   /** The quarantine has ended. */
   readonly isOver: boolean;
-  /** The number under which the database of this quarantine is kept; 0: none is chosen yet. */
+  /** The number in the file name of the database copy that is kept for this quarantine; 0 if none is chosen yet. */
   readonly copy: number;
   /** The unreadable values. Set only if the quarantine is for damage, and the data is not known to differ. */
   readonly lost?: readonly LostValue[] | undefined;

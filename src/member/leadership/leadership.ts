@@ -16,7 +16,10 @@ export interface LeadershipParts extends Pick<Core, "clock" | "log" | "raft" | "
   readonly onLeading: () => void;
 }
 
-/** A confirmation by a quorum is used for this part of an election timeout. The rest is a margin for clock drift. */
+/**
+ * A quorum's confirmation of the leader stays valid for this fraction of an election timeout. The rest is a margin for
+ * clock drift.
+ */
 const CONFIRMATION_FRACTION = 1 / 2;
 
 /** Heartbeats that come so many ticks apart count as missed (etcd's value). */

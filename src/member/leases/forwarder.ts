@@ -8,7 +8,7 @@ type Kind = LeaseRequest["kind"];
 export interface ForwarderParts extends Pick<Core, "tasks" | "memberId" | "timeoutMs"> {
   readonly raft: Pick<Raft, "leader" | "term">;
   readonly electionTimeoutMs: number;
-  /** See PeerClient. Undefined: the leader gave no response. */
+  /** Sends lease renewals and TTL queries to the leader. A call resolves to undefined if there was no response. */
   readonly peerClient: {
     leaseBatch(to: bigint, kind: Kind, ids: readonly bigint[]): Promise<LeaseTime[] | "other_program" | undefined>;
     renewLease(to: bigint, id: bigint): Promise<LeaseTime | undefined>;
@@ -54,7 +54,7 @@ export class LeaseForwarder {
   /** Set when a request fails. Nothing is sent until the next tick. */
   #isPausing = false;
 
-  /** `serveHere` takes a request back when this member has become the leader. */
+  /** `serveHere` is called to serve a waiting lease request locally if this member becomes the leader. */
   constructor(parts: ForwarderParts, serveHere: (request: LeaseRequest) => void) {
     this.#parts = parts;
     this.#serveHere = serveHere;

@@ -10,7 +10,7 @@ export interface LeaseRequest {
   readonly settle: (ttl: number, error: MemberError | undefined, grantedTtl?: number) => void;
 }
 
-/** A request at a follower. */
+/** A lease request that this follower forwards to the leader. */
 export interface Forwarded {
   readonly request: LeaseRequest;
   /** Whether the request has its result. It may still be queued, or in flight a second time. */
@@ -46,7 +46,10 @@ export class Lane {
     else group.push(forwarded);
   }
 
-  /** Queues the requests of a flight again, once. The first response to either attempt counts. */
+  /**
+   * Queues the lease requests that wait for `flight`, so that they are sent to the leader again. A second call does
+   * nothing. The first response to either attempt is used.
+   */
   repeat(flight: Flight): void {
     for (const group of flight.awaited) for (const forwarded of group) this.add(forwarded);
     flight.awaited = [];
@@ -58,7 +61,7 @@ export class Lane {
     this.flights.clear();
   }
 
-  /** Removes the groups of the next `count` leases that a request still waits for. */
+  /** Dequeues the requests for up to `count` leases, grouped by lease. Drops groups whose requests have all ended. */
   take(count: number): Group[] {
     const groups: Group[] = [];
     for (const [id, group] of this.#queued) {

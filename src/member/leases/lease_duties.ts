@@ -20,9 +20,9 @@ export interface LeaseDutiesParts
    * revocation would be repeated only after 7 s.
    */
   readonly isHandingOver: () => boolean;
-  /** See Leadership.isConfirmed. */
+  /** Whether a quorum has confirmed this member as the leader within the last half election timeout. */
   readonly isConfirmed: () => boolean;
-  /** See Requests.confirmLeadership. */
+  /** Asks a quorum whether this member still leads, and passes the result to `settle`. */
   readonly confirmLeadership: (settle: (isConfirmed: boolean) => void) => void;
   /** The state holds everything that is known to be committed. */
   readonly isCaughtUp: () => boolean;
@@ -77,7 +77,10 @@ export class LeaseDuties {
     this.#parts.tasks.every(LEASE_INTERVAL_MS, () => this.#tick());
   }
 
-  /** See StateLeases.renew. */
+  /**
+   * Renews a lease, through the leader if this member does not lead. `onResult` receives the TTL in seconds (0 if there
+   * is no such lease), or an error.
+   */
   renewLease(id: bigint, onResult: RenewalSettle, call: Patience = NO_DEADLINE): void {
     const sinceMs = this.#parts.clock.monotonicMs();
     const settle: RenewalSettle = (ttl, error) => {
@@ -180,7 +183,10 @@ export class LeaseDuties {
     else this.#wait({ ...renewal, isCurrent: true });
   }
 
-  /** The lease is renewed here already, so it cannot expire while the quorum is being asked. */
+  /**
+   * Acknowledges a renewal once a quorum has confirmed that this member leads, and otherwise forwards it. The lease has
+   * already been renewed locally, so it cannot expire while the quorum is being asked.
+   */
   #acknowledge(renewal: Renewal, ttl: number): void {
     this.#whenConfirmed((isLeading) => {
       if (!isLeading) return this.#forward(renewal);

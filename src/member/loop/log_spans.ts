@@ -31,7 +31,7 @@ export class LogSpans {
     this.reset(index, term);
   }
 
-  /** The position before the first entry. Its term is known, too. */
+  /** The log index just before the first recorded entry. The term at this index is known too. */
   get firstIndex(): number {
     return this.#firstIndex;
   }

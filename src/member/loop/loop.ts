@@ -137,11 +137,11 @@ export class Loop {
   onConfState(confState: ConfState): void {
     this.#parts.leadership.onConfState(confState);
     this.#memory.offerSnapshot();
-    // The next change may be proposed now.
+    // Wake the loop, because the next membership change may be proposed now.
     this.wake();
   }
 
-  /** See LogWriter.record. */
+  /** Records a checkpoint in the WAL, between two appends, and releases the segments that are no longer needed. */
   recordSnapshot(snapshot: WalSnapshot): Promise<void> {
     const recorded = this.log.record(snapshot);
     this.wake();

@@ -21,7 +21,7 @@ export interface ProposerParts {
   readonly capacity: Capacity;
   readonly copies: Copies;
   readonly reconfiguration: Reconfiguration;
-  /** See Transport.honorsFences. */
+  /** Whether a peer supports fenced proposals, which a leader may append only in the term in which they were made. */
   readonly honorsFences: (id: bigint) => boolean;
 }
 

@@ -34,10 +34,10 @@ export interface RequestsParts {
   readonly reads: PendingReads;
   readonly ids: RequestIds;
   readonly capacity: Capacity;
-  /** The request timeout. See `expire`. */
+  /** How long a proposal or read may wait before it fails. `expire` lets some calls with a deadline wait longer. */
   readonly timeoutMs: number;
   readonly electionTimeoutMs: number;
-  /** See Proposer.addAsLeader. */
+  /** Queues a proposal that only a leader may make. The loop's next iteration drops it unless this member leads. */
   readonly addAsLeader: (data: Uint8Array) => void;
   /** Schedules an iteration of the member's loop. */
   readonly wake: () => void;
@@ -57,7 +57,10 @@ export class Requests {
     this.#parts = parts;
   }
 
-  /** See StateFacade.propose. */
+  /**
+   * Queues an operation for replication, and passes its outcome to `settle`. Refuses it at once if the member is
+   * overloaded, or if space or revisions have run out.
+   */
   readonly propose = (operation: number, body: Uint8Array, settle: Settle, source: Source = OWN_SOURCE): void => {
     const { raft, replica, proposals, capacity, wake } = this.#parts;
     if (replica.keyspace.store.revision >= REVISION_MAX && KEY_WRITES.includes(operation)) {
@@ -86,7 +89,7 @@ export class Requests {
     return this.#parts.leadership.canReadAlone;
   }
 
-  /** See Member.linearizableRead. */
+  /** Calls `read` once the applied state includes every write that was acknowledged before this call. */
   readonly linearizableRead = (read: Read, call?: Patience): void => {
     const { clock, leadership, reads, wake } = this.#parts;
     if (leadership.canReadAlone) return read(undefined);

@@ -53,7 +53,10 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
   #unusableIndex: number;
   #pausedUntilMs = -Infinity;
   #hasSpace = true;
-  /** At the last purge a follower lagged and there was no space for its segments. */
+  /**
+   * Whether the last WAL purge lacked the disk space to keep a lagging follower's segments. It prevents a repeated
+   * warning.
+   */
   #wasShort = false;
   /** An unexpected error of a read, which the next turn throws. */
   #fault: Error | undefined;
@@ -105,7 +108,7 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     return entries;
   }
 
-  /** Sends what has been read since the last turn. */
+  /** Has Raft resume sending entries to the followers whose WAL reads have finished since the last call. */
   resume(): void {
     if (this.#due.size === 0) return;
     if (this.#fault !== undefined) throw this.#fault;

@@ -38,7 +38,10 @@ export class WalFeed {
     return entries.slice(start, end);
   }
 
-  /** Replaces the block with the next, which may be empty, and then calls `onEnd`. See WalCursor.read. */
+  /**
+   * Reads the next block of WAL entries, up to `lastIndex`, in place of the current block, and then calls `onEnd`. The
+   * new block may be empty.
+   */
   read(lastIndex: number, onEnd: (error?: Error) => void): void {
     this.#entries = [];
     this.#reading = this.#cursor.read(lastIndex).then((entries) => {

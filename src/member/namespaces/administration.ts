@@ -55,7 +55,7 @@ export class NamespaceError extends Error {
   }
 }
 
-/** The caller of a change, and whether it still waits. */
+/** The caller that requests a change of a namespace, and its call, which shows whether it still waits. */
 export interface Changer {
   readonly caller: Caller;
   readonly call: { readonly isClosed: boolean };
@@ -69,8 +69,8 @@ export interface Changed {
 type Operation = MessageInitShape<typeof RequestOpSchema>;
 
 /**
- * Reads and changes definitions. Except for `visibleTo` and `catchUp`, the caller must be root. Every method rejects
- * with a NamespaceError.
+ * Reads and changes namespace definitions. Except for `visibleTo` and `catchUp`, the caller must be root. Methods
+ * report a failure by rejecting with a NamespaceError.
  */
 export class NamespaceAdministration {
   readonly #parts: NamespaceAdministrationParts;
@@ -175,7 +175,7 @@ export class NamespaceAdministration {
     return { ...changed, child: tenant };
   }
 
-  /** Returns what was deleted; undefined if the definition was being ignored. */
+  /** Deletes a namespace's definition. Returns the namespace and any warnings, or undefined if it was not in effect. */
   async delete(changer: Changer, name: Uint8Array): Promise<Changed | undefined> {
     let namespace = undefined as Namespace | undefined;
     await this.#change(changer, (directory) => {

@@ -43,7 +43,7 @@ export class Children {
     return child;
   }
 
-  /** The child is not evicted until `setIdle`. */
+  /** Marks a child tenant as in use, so that it is not evicted from memory until `setIdle` is called. Returns it. */
   keep(child: Tenant): Tenant {
     if (child.isIdle) this.#idle.delete(child);
     child.isIdle = false;

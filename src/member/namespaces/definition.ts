@@ -18,10 +18,13 @@ export const DEFINITIONS_END: Uint8Array = prefixEnd(DEFINITIONS_PREFIX);
 
 const NAME_SIZE_MAX = 256;
 const PREFIX_SIZE_MAX = 1024;
-/** A larger value is not parsed. */
+/** The maximum size of a stored namespace definition, in bytes. A larger one is invalid, and is not parsed. */
 const DEFINITION_SIZE_MAX = 8192;
 
-/** A child's name ends with the first "/" in this many bytes after the prefix. */
+/**
+ * The maximum bytes in a child tenant's name, which is the part of a key after the namespace's prefix, up to and
+ * including the first "/".
+ */
 export const CHILD_NAME_SIZE_MAX = 256;
 export const SLASH = 0x2f;
 
@@ -67,7 +70,7 @@ export function sizeProblemOf(size: number): string | undefined {
   return size > DEFINITION_SIZE_MAX ? `the value is larger than ${DEFINITION_SIZE_MAX} bytes` : undefined;
 }
 
-/** Returns the definition, or what is wrong with it. */
+/** Parses and validates a namespace definition that is stored as JSON. Returns an error message if it is invalid. */
 export function decodeDefinition(name: Uint8Array, value: Uint8Array): NamespaceDefinition | string {
   const problem = sizeProblemOf(value.length);
   if (problem !== undefined) return problem;

@@ -28,7 +28,7 @@ export interface DirectoryParts {
   readonly runJob: (job: Job) => void;
 }
 
-/** One key under the reserved prefix. */
+/** A namespace definition, as read from its key under the reserved prefix. */
 export interface StoredDefinition {
   readonly name: Uint8Array;
   readonly createRevision: number;

@@ -27,7 +27,7 @@ export const NO_LOAD = {
 
 export type Load = Readonly<typeof NO_LOAD>;
 
-/** Changes that all belong to the tenant of `key`, or to none. */
+/** The totals of a group of planned writes. All belong to the same tenant as `key`, or all to no tenant. */
 export interface KeyedLoad extends Load {
   readonly key: Uint8Array;
 }

@@ -210,7 +210,10 @@ export class NamespaceGate {
     return new AdmittedWrite(this.#shares, tenant, growth, undefined);
   }
 
-  /** No quota or rate refuses a delete. */
+  /**
+   * Checks a DeleteRange against the namespaces. Returns a refusal if it reaches into a read-only tenant, or deletes
+   * namespace definitions without the root role. Quotas and rate limits never refuse a delete.
+   */
   admitDelete(caller: Caller, call: WaitingCall, request: DeleteRangeRequest): NamespaceRefusal | undefined {
     const { directory } = this;
     const { key, rangeEnd } = request;
@@ -245,7 +248,10 @@ export class NamespaceGate {
       : yield* this.planTxn(caller, txn, hasPuts);
   }
 
-  /** The transaction counts in every tenant that it touches, or in none if one refuses it. */
+  /**
+   * Checks a transaction against the limits of every tenant that it touches. If all admit it, it counts as a write in
+   * flight in each of them. Otherwise it counts in none, and the refusal is returned.
+   */
   admitTxn(caller: Caller, call: WaitingCall, plan: TxnPlan): WriteVerdict {
     const reserved = plan.changesDefinitions ? this.#checkReserved(caller) : undefined;
     if (reserved !== undefined || !plan.isPermitted) return reserved;

@@ -1,4 +1,7 @@
-/** Older growth fades with this time constant. After a pause this long, the measurement starts again. */
+/**
+ * The time constant of the growth rate's exponential moving average. After a gap this long between samples, the
+ * measurement starts again.
+ */
 const WINDOW_MS = 60_000;
 /** Growth is spread over at least this time, so that one write is not taken for a high rate. */
 const OBSERVED_MS_MIN = 5000;
@@ -10,7 +13,7 @@ export class GrowthRate {
   #growth = 0;
   #observedMs = 0;
 
-  /** Returns bytes per millisecond. */
+  /** Records the current size, and returns the recent growth rate in bytes per millisecond. */
   sample(size: number, nowMs: number): number {
     const elapsedMs = Math.max(0, nowMs - this.#sampledMs), kept = Math.exp(-elapsedMs / WINDOW_MS);
     const isContinued = elapsedMs < WINDOW_MS;

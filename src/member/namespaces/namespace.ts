@@ -10,10 +10,13 @@ import { Tenant, type TenantOwner } from "./tenant.ts";
 export const CHILDREN_MAX = 10_000;
 const NO_CHILD = -1;
 
-/** A namespace in effect: its definition and its tenants. Keys passed to it have its prefix. */
+/** An active namespace, with its definition and its tenants. Keys passed to its methods must have its prefix. */
 export class Namespace implements TenantOwner {
   readonly prefix: Uint8Array;
-  /** The only tenant; with `each`, the tenant of the keys that belong to no child. */
+  /**
+   * The tenant for keys that belong to no child tenant. Only an `each` namespace has children (one per subfolder), so
+   * in any other namespace this is the only tenant.
+   */
   readonly rest: Tenant;
   /** Counts the rows that existed when this object was created. It is undefined once the count is complete. */
   #walk: RowWalk | undefined;
@@ -22,8 +25,9 @@ export class Namespace implements TenantOwner {
   /** The children that the definition names. */
   #named: Tenant[] = [];
   /**
-   * Bytes of children that are counted in `rest` because there were too many. No child is added while there are any: it
-   * might be one of them, and its rows would then be subtracted from a tenant that never counted them.
+   * Bytes that are counted in the shared tenant `rest` because the limit on child tenants was reached. No child is
+   * added while this is above 0: the new child might own some of these rows, which would later be subtracted from a
+   * tenant that never counted them.
    */
   #overflowSize = 0;
 
@@ -98,7 +102,10 @@ export class Namespace implements TenantOwner {
     if (this.#children !== undefined) yield* this.#children;
   }
 
-  /** With `each`, the tenants that store or watch anything or have limits of their own, in no order. */
+  /**
+   * Returns the tenants that store or watch anything or have limits of their own, in no order. The list is empty unless
+   * this is an `each` namespace, which has one tenant per subfolder.
+   */
   children(): Tenant[] {
     if (this.#children === undefined) return [];
     return [...this.tenants()].filter((one) => one.storedSize + one.watcherCount > 0 || one.ownLimits !== undefined);

@@ -34,7 +34,7 @@ export class Permissions {
     return checkAdmin(this.#keyspace.auth, caller);
   }
 
-  /** See MAINTENANCE_METADATA. */
+  /** Whether root has marked the call as a repair (MAINTENANCE_METADATA), which most namespace limits exempt. */
   isMaintenance(caller: Caller, call: WaitingCall): boolean {
     return call.metadata?.get(MAINTENANCE_METADATA) === "true" && this.checkAdmin(caller) === undefined;
   }

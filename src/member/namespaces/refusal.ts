@@ -5,7 +5,7 @@ import type { RefusalCause, Tenant } from "./tenant.ts";
 
 /** Why a request is refused. It says nothing of any tenant but the caller's. */
 export class NamespaceRefusal {
-  /** "reserved": only root may write definitions. */
+  /** The limit that refused the request, or "reserved" if a caller other than root wrote a namespace definition. */
   readonly cause: RefusalCause | "reserved";
   /** The message, such as 'namespace "acme" is limited to 5 keys'. */
   readonly text: string;

@@ -66,7 +66,10 @@ export class Tenant {
   /** The growth rate of `storedSize`, sampled whenever the shares are computed. */
   readonly growthRate: GrowthRate = new GrowthRate();
 
-  /** Writes that this member has admitted and not completed, and the most that they add. */
+  /**
+   * The number of the tenant's writes that this member has admitted and not completed. The next fields hold the most
+   * that these writes can add to its usage.
+   */
   pendingCount = 0;
   pendingSize = 0;
   pendingKeyCount = 0;
@@ -173,7 +176,7 @@ export class Tenant {
     return undefined;
   }
 
-  /** The limit of the definition that refuses a write, other than the rate. */
+  /** Returns the name of the tenant's limit that would refuse a write, if any. It does not check the rate limit. */
   limitAgainst(growth: Growth, ahead: Ahead = NO_GROWTH): "readOnly" | "bytes" | "keys" | "historyBytes" | undefined {
     if (this.limits.readOnly > 0) return "readOnly";
     const isHistoryFull = growth.cost > 0 && this.isHistoryFull(ahead.historySize);

@@ -33,7 +33,11 @@ export class AccessChangePause {
     this.#tickMs = tickMs;
   }
 
-  /** An entry was refused for its old auth revision. `isOwn`: a caller on this member waits for it. */
+  /**
+   * Records that an entry was refused for its old auth revision, and schedules a pause of changes to users and roles
+   * unless one is already scheduled or running. `isOwn` means that the entry's caller is on this member, which also
+   * starts the backoff for retries.
+   */
   onRefused(nowMs: number, isOwn: boolean): void {
     if (isOwn) this.#backoffEndMs = nowMs + BACKOFF_TICKS * this.#tickMs;
     this.#refusedMs = nowMs;

@@ -13,18 +13,24 @@ interface Circumstances {
 
 export class Attempts {
   #count = 0;
-  /** The highest attempt that was applied. */
+  /** The highest attempt number among the proposals that were applied. */
   #applied = 0;
-  /** Attempts up to this one may be among entries that this member has skipped. Repeating one could apply it twice. */
+  /**
+   * Proposal attempts up to this number may be among the committed entries that this member has skipped. They are not
+   * repeated, because that could apply a write twice.
+   */
   #skipped = 0;
-  /** Attempts up to this one may have been lost on their way, so newer writes do not wait for them. */
+  /** Proposal attempts up to this number may never have reached the leader, so newer writes do not wait for them. */
   #interrupted = 0;
   /**
-   * Attempts up to this one were lost on their way, and a later one was applied. Repeating one would reverse their
-   * order.
+   * Unapplied proposal attempts up to this number were lost on the way to the leader, and a later attempt was applied.
+   * They are not repeated, because that would reverse the order of the writes.
    */
   #overtaken = 0;
-  /** The attempts that newer writes wait for, and the circumstances in which they were selected. */
+  /**
+   * The proposals that may have to be repeated, and that newer writes therefore wait for. The list is rebuilt when the
+   * term, the leader's support for fencing or the auth revision differs from `#selectedIn`.
+   */
   #awaited: Proposal[] = [];
   #selectedIn: Circumstances = { term: 0, isFenced: true, authRevision: 0 };
 

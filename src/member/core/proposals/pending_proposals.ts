@@ -67,7 +67,7 @@ export interface Outlet {
   readonly isFenced: boolean;
   /** Further proposals wait while this many bytes of fenced proposals are in flight. */
   readonly windowSize: number;
-  /** Returns false if Raft does not take the entry now. */
+  /** Proposes an encoded entry to Raft. Returns false if Raft does not accept it now. */
   propose(data: Uint8Array): boolean;
 }
 
@@ -107,7 +107,10 @@ export class PendingProposals {
   #queue: Proposal[] = [];
   #isQueueSorted = true;
   #appliedTerm = 0;
-  /** Since when the queue has waited for earlier attempts, none of which was applied; Infinity if it does not wait. */
+  /**
+   * The time since which queued proposals have waited for earlier ones in flight, without any of those being applied.
+   * It is Infinity if the queue is not blocked.
+   */
   #blockedSinceMs = Infinity;
   #isReading = false;
   /** This member has applied every entry that was committed at this time. */
@@ -182,7 +185,10 @@ export class PendingProposals {
     }
   }
 
-  /** Returns undefined if no caller here waits for the outcome of this request. */
+  /**
+   * Returns the user and the call behind the pending proposal with this request ID, or undefined if no caller on this
+   * member waits for its outcome.
+   */
   sourceOf(member: number, sequence: number): Source | undefined {
     return this.#find(member, sequence)?.source;
   }
@@ -231,12 +237,12 @@ export class PendingProposals {
     }
   }
 
-  /** See Attempts.onSkipped. */
+  /** Records that this member skips committed entries. Proposals in flight may be among them, so none is repeated. */
   onSkipped(): void {
     this.#attempts.onSkipped();
   }
 
-  /** See Attempts.onInterrupted. */
+  /** Records that the proposals in flight may have been lost on the way to the leader. */
   onInterrupted(): void {
     this.#attempts.onInterrupted();
   }
@@ -270,7 +276,7 @@ export class PendingProposals {
       statistics.requestSeconds.observe(operation, false, nowMs - sinceMs);
       this.#end(proposal, undefined, proposal.stage === "queued" ? "not_taken" : error(sinceMs));
     }
-    // Proposals that have failed must not take the space of new ones.
+    // Remove the failed proposals from the queue, so that they do not take the space of new ones.
     for (const proposal of this.#takeQueue()) if (proposal.stage === "queued") this.#enqueue(proposal);
   }
 
@@ -331,7 +337,10 @@ export class PendingProposals {
     });
   }
 
-  /** Returns false if the proposal has to stay in the queue. */
+  /**
+   * Gives a queued proposal to Raft. Fails it instead if its caller is now refused, or if it is a retry whose call has
+   * ended. Returns false if Raft does not accept it now, so that it has to stay in the queue.
+   */
   #propose(proposal: Proposal, outlet: Outlet): boolean {
     const { keyspace, statistics } = this.#parts, isRepeat = proposal.attempt > 0;
     if (isRepeat && isAbandoned(proposal.source.call)) {
@@ -353,7 +362,8 @@ export class PendingProposals {
   }
 
   /**
-   * Makes a queued proposal a new request with the current auth revision. Returns why its caller is refused, if it is.
+   * Identifies a queued proposal's caller again, and re-encodes the proposal with a new request ID and the current auth
+   * revision. Returns an error instead if the caller is now refused.
    */
   #renew(proposal: Proposal): AuthError | undefined {
     const { ids, identifyAgain } = this.#parts, { operation, source } = proposal;

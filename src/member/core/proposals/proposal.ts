@@ -22,7 +22,10 @@ const AUTH_CHANGES: ReadonlySet<number> = new Set([
   RaftOperation.AUTH_ROLE_DELETE,
 ]);
 
-/** False for logins and for reads of users and roles, which are entries too. */
+/**
+ * Whether the operation raises the auth revision. Logins and reads of users and roles do not, although they also go
+ * through the Raft log.
+ */
 export function raisesAuthRevision(operation: number): boolean {
   return AUTH_CHANGES.has(operation);
 }
@@ -32,9 +35,12 @@ export type Settle = (outcome: Outcome | undefined, error: MemberError | undefin
 
 /** The user and the call on whose behalf a write is proposed. */
 export interface Source {
-  /** The user that its entry names. */
+  /** The user on whose behalf the write is proposed, as recorded in its log entry. */
   readonly requester: Requester;
-  /** Identified again after a change of users or roles. Undefined for a write of the member itself. */
+  /**
+   * The RPC's caller, kept so that it can be identified again after a change of users or roles. It is undefined for the
+   * member's own writes.
+   */
   readonly caller: Caller | undefined;
   /** The write is not repeated once this call has ended. */
   readonly call: Patience;
@@ -53,7 +59,7 @@ export const OWN_SOURCE: Source = { requester: NO_USER, caller: undefined, call:
 export type Stage = "queued" | "fenced" | "unfenced" | "applied" | "settled";
 
 export interface Proposal {
-  /** The sequence of its request ID. */
+  /** The sequence number in the proposal's request ID. */
   id: number;
   /** The proposal's first `id`, which gives the order of arrival. */
   readonly order: number;
@@ -63,12 +69,12 @@ export interface Proposal {
   readonly sinceMs: number;
   /** The request timeout counts from here. It begins again when the write of a call with a deadline is repeated. */
   timedFromMs: number;
-  /** The entry, and the auth revision in it. */
+  /** The proposal's encoded log entry. `authRevision` is the auth revision recorded in that entry. */
   data: Uint8Array;
   authRevision: number;
   /** The term whose leader this member followed when it last checked the caller; 0 if it had no leader. */
   checkedTerm: number;
-  /** How many of its entries were refused for their auth revision. */
+  /** How many attempts of this proposal were refused because their auth revision was outdated. */
   refusalCount: number;
   stage: Stage;
   /** The term of its last attempt, and the number that `Attempts` gave that attempt. Both are 0 before the first. */

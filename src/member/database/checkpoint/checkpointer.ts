@@ -88,7 +88,7 @@ type Cause = "due" | "refresh" | "snapshot" | "defragmentation";
 /** A caller that waits for a checkpoint. All that arrive while one runs share the next. */
 interface Request {
   readonly cause: Cause;
-  /** The file must have this entry. */
+  /** The log index that the database file must reach before this request is complete. */
   readonly index: number;
   /** The number of checkpoints that had begun before this request. */
   readonly startCount: number;
@@ -119,7 +119,7 @@ export class Checkpointer {
   #startCount = 0;
   /** The number of the last checkpoint that succeeded. */
   #doneNumber = 0;
-  /** The last rewrite: its number, its state's index, and when it ended. */
+  /** The checkpoint number, applied index and end time of the last rewrite of the database file. */
   #rewritten = { number: 0, index: 0, atMs: 0 };
 
   constructor(parts: CheckpointerParts) {
@@ -159,7 +159,7 @@ export class Checkpointer {
     this.consider(this.#nowMs);
   }
 
-  /** See MemberDatabase. */
+  /** Opens a snapshot of all applied entries: from a checkpoint, or from memory if the disk is too full for one. */
   async openSnapshot(): Promise<PositionedSnapshot> {
     const { options: { clock }, replica, directory: { database }, file, statistics } = this.#parts;
     const opened = (...source: [SnapshotBytes, SnapshotState]): PositionedSnapshot => {
@@ -186,12 +186,12 @@ export class Checkpointer {
     return this.#request("snapshot", this.#parts.replica.appliedIndex, () => {});
   }
 
-  /** Rewrites the database from the present state; durable once it resolves. Rejects as `openSnapshot`. */
+  /** Rewrites the database file from the current state. Resolves once it is durable, and rejects if that fails. */
   rewriteNow(): Promise<void> {
     return this.#request("defragmentation", 0, () => {});
   }
 
-  /** See MemberDatabase. */
+  /** Rewrites the database file to free its unused space, and logs its size before and after. */
   async defragment(): Promise<void> {
     const { options: { log }, directory: { database: { path } }, replica } = this.#parts;
     const startMs = this.#nowMs;
@@ -328,7 +328,7 @@ export class Checkpointer {
     const releasesWal = appliedIndex > file.state.recordedIndex && wal.releasableCount(appliedIndex) > 0;
     if (releasesWal && lacksReserve(sizes)) return true;
     if (appliedIndex <= this.#rewritten.index) return false;
-    // A compaction or a fuller disk can make a rewrite due although the file lacks nothing.
+    // A compaction or a fuller disk can make a rewrite due even if the database file is up to date.
     return this.#writer.wantsRewrite({ ...sizes, pendingSize: 0 }) || store.unwrittenSize > rewriteBacklogSize(sizes);
   }
 

@@ -108,7 +108,7 @@ export class CheckpointFile {
     const liveSizeMax = PAGE_OVERHEAD_MAX * (storedSize + this.#leasesSize) + SMALL_BUCKETS_SIZE;
     const overhead = Math.max(0, (this.#isPacked ? liveSize : Math.min(liveSize, liveSizeMax)) - storedSize);
     const scaled = retainedSize < storedSize ? overhead * retainedSize / storedSize : overhead;
-    // Leases and the small buckets do not shrink with the keys.
+    // The overhead has a minimum, because leases and the small buckets keep their size when keys are removed.
     return retainedSize + Math.max(scaled, this.#leasesSize, Math.min(overhead, SMALL_BUCKETS_SIZE));
   }
 
@@ -129,7 +129,10 @@ export class CheckpointFile {
     this.#state = { ...this.#state, recordedIndex: index };
   }
 
-  /** Lets compactions remove what the file lacks. The next checkpoint has to be a rewrite. */
+  /**
+   * Lets compactions remove revisions that are not yet in the database file. The next checkpoint then has to rewrite
+   * the whole file.
+   */
   stopRetaining(): void {
     this.#retained?.release();
     this.#retained = undefined;
@@ -186,7 +189,7 @@ export class CheckpointFile {
       if (capture.state.index >= this.#state.index) return undefined;
       const { revision } = capture.state;
       capture = await catchUp();
-      // The pin of `first` has kept these rows: no later compaction can have begun.
+      // The rows after `revision` still exist, because the first capture's pin blocks any later compaction.
       const growing = KeyBucket.behind(revision, store, capture.state);
       parts.push(growing);
       return { growing, others: otherBuckets(capture.state, await prepareLeases(capture.state, pace), finished) };

@@ -186,7 +186,7 @@ export class Copies {
     }
   }
 
-  /** Whether the requests of this member's clients wait before they are proposed. */
+  /** Whether client writes must wait before they are proposed, because a running database write throttles them. */
   throttleWrites(nowMs: number): boolean {
     for (const copy of this.#running) if (copy.throttleWrites(nowMs)) return true;
     return false;

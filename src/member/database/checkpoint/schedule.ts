@@ -51,7 +51,7 @@ export interface Growth {
 
 export interface DueOptions {
   readonly snapshotCount: number;
-  /** Bytes of WAL that are worth a checkpoint. */
+  /** The growth of the WAL, in bytes, that justifies a new checkpoint. */
   readonly logSize: number;
   /** Bytes of the buckets that each checkpoint writes whole. */
   readonly wholeSize: number;
@@ -90,9 +90,12 @@ export class Schedule {
   isHurried = false;
   readonly #parts: ScheduleParts;
   #checkpoint: LastWrite;
-  /** The last write of any kind, with the duration of the last refresh. */
+  /**
+   * The time and WAL size at the last write of the database file. Its `tookMs` is the duration of the last refresh,
+   * which is a write that only brings a lagging file up to date.
+   */
   #write: LastWrite;
-  /** The applied index at the last call, and when it was first seen. */
+  /** The applied index when the schedule last checked it. `#seenMs` is when it first saw that index. */
   #seenIndex = 0;
   #seenMs = 0;
   /** When an entry that the file lacks was first seen. */

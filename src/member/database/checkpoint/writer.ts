@@ -26,7 +26,7 @@ import type { Copies, Priority } from "./pace.ts";
 const REWRITE_RETRY_MS = 60_000;
 const REWRITE_RETRY_SHARE = 1 / 32;
 
-/** What was written, and the capture that the file holds then. */
+/** The result of a write of the database file, with the captured state that the file now holds. */
 export type Saved = Written & { readonly capture: Capture };
 
 /** The disk has no space for a rewrite; the next checkpoint appends. Its cause is the DiskError. */
@@ -35,11 +35,11 @@ export class RewritePutOff extends WriteGivenUp {}
 /** Coordinates a rewrite with the checkpoints that append to the old file meanwhile. */
 export interface RewriteLinks {
   priority(): Priority;
-  /** The checkpoint that is being appended, if any. It never rejects. */
+  /** Returns a promise for the end of the checkpoint that is appending to the old file, if any. It never rejects. */
   passing(): Promise<void> | undefined;
-  /** Resolves when no checkpoint is being appended. None begins until `catchUp`. */
+  /** Waits until no checkpoint is appending to the old file, and blocks new ones until `catchUp` is called. */
   stopPassing(): Promise<void>;
-  /** Captures the state for the next round. */
+  /** Captures the current state, so that the rewrite can add the changes made since its previous capture. */
   catchUp(): Promise<Capture>;
 }
 

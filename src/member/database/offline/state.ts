@@ -63,9 +63,9 @@ export class OfflineState {
   }
 
   /**
-   * The database's file must stay open as long as the state is used. Without `spill`, the values of entries that are
-   * applied stay in memory. With `index`, large values are not read until they are needed. Rejects with BoltError and
-   * DataDirectoryError where the database cannot be used.
+   * Loads the state from a database, whose file must stay open as long as the state is used. Without `spill`, the
+   * values of entries that are applied later stay in memory. With `index`, large values are not read until they are
+   * needed. Rejects with BoltError or DataDirectoryError if the database cannot be used.
    */
   static async load(database: BoltDatabase, log: Logger, spill?: SpillPlace, index?: IndexFile): Promise<OfflineState> {
     const valueFile = new OfflineValueFile(database, spill);
@@ -145,7 +145,10 @@ export class OfflineState {
     }
   }
 
-  /** See `dropDamaged`. No entry may be applied afterwards. */
+  /**
+   * Removes unreadable or suspect revisions, by deleting each key whose current value is affected and compacting all
+   * history. No entry may be applied afterwards.
+   */
   dropDamaged(isSuspect: IsSuspect): DroppedValue[] {
     this.#state.finishCompaction();
     return dropDamaged(this.#keyspace.store, isSuspect);

@@ -20,7 +20,7 @@ const SPILL_WRITE_SIZE = 1024 * 1024;
 /** Where to create the spill file, if one is needed. */
 export interface SpillPlace {
   readonly disk: Disk;
-  /** Must be unpredictable: it may be in a directory that all users write to. */
+  /** The temporary file's path. It must be unpredictable, because its directory may be writable by all users. */
   readonly path: string;
   /** Bytes of values in memory at which they are spilled. Default: SPILL_SIZE. */
   readonly size?: number | undefined;
@@ -78,8 +78,8 @@ export class OfflineValueFile implements ValueFile {
   }
 
   /**
-   * Writes the evictable values after `revision`, the newest one that the files have, and evicts. Rejects with
-   * DiskError.
+   * Appends the evictable values newer than `revision` to the temporary file, and then evicts values from memory.
+   * Values up to `revision` must already be on disk. Rejects with DiskError.
    */
   async spill(store: Store, revision: number): Promise<void> {
     const { disk, path } = this.#place!;
