@@ -26,7 +26,7 @@ export interface AutopilotSettings {
 }
 
 const DEFAULT_PEER_PORT = 2380;
-/** A larger size is taken for a mistake. */
+/** The largest accepted cluster size. A larger one is assumed to be a mistake. */
 const CLUSTER_SIZE_MAX = 15;
 
 const COMPANIONS = [

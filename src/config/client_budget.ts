@@ -20,7 +20,10 @@ export interface BudgetSettings {
   readonly limits: Required<ClientLimits>;
 }
 
-/** Throws an Error for a limit that cannot be honored. */
+/**
+ * Reads the flags that limit clients' memory, connections, calls and request rates. Throws an Error for a limit that
+ * cannot be honored.
+ */
 export function readBudget(settings: Settings): BudgetSettings {
   const limitOf = (name: string) => settings.number(name) || Infinity;
   const bytesMax = settings.number("max-buffered-bytes") || RPC_BUFFERED_BYTES_MAX;

@@ -3,7 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 
-/** An IPv4 address; undefined where there is no default route or no routing table to read. */
+/** Returns the IPv4 address of the default route's interface, or undefined if it cannot be determined. */
 export async function findDefaultHost(): Promise<string | undefined> {
   let table: string;
   try {
@@ -26,7 +26,8 @@ export function interfaceAddresses(): ReturnType<typeof networkInterfaces> {
 }
 
 /**
- * Columns of the kernel's table: interface, destination, gateway, flags, counters, metric, mask, ... in hexadecimal.
+ * Returns the interface of the default route with the lowest metric, given the text of /proc/net/route. Its columns are
+ * interface, destination, gateway, flags, two counters, metric and mask; addresses are hexadecimal.
  */
 export function defaultRouteInterface(table: string): string | undefined {
   let best: { name: string; metric: number } | undefined;

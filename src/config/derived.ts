@@ -109,7 +109,7 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
     clientSecurity: readPortSecurity(settings, "client", hosts),
     peerSecurity: readPortSecurity(settings, "peer", hosts),
 
-    /** "auto": console on a terminal, JSON elsewhere. */
+    /** The format of the server log. "auto" selects the console format on a terminal, and JSON elsewhere. */
     logFormat: (settings.isSet("log-format") && flags.logFormat) || "auto" as const,
     // As in etcd, the debug log level also enables pprof.
     enablePprof: flags.enablePprof || settings.string("log-level") === "debug",
@@ -180,7 +180,7 @@ function readRotation(flags: FlagConfig): Rotation | undefined {
   return parseRotation(flags.logRotationConfigJson);
 }
 
-/** Names of outputs that are not paths of files. */
+/** The values of `--log-outputs` that are not file paths. */
 const NO_FILES: ReadonlySet<string> = new Set(["default", "stderr", "stdout", JOURNAL]);
 
 function joinPath(directory: string, name: string): string {

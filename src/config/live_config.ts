@@ -40,7 +40,10 @@ export class LiveConfig {
     return this.#current.config.warningApplyDurationMs;
   }
 
-  /** Never rejects: a file with a mistake in it changes nothing. */
+  /**
+   * Reopens the server log, rereads the configuration, and applies the settings that can change without a restart.
+   * Never rejects: if the new configuration is invalid, the error is logged and the current one stays in use.
+   */
   async reload(): Promise<void> {
     const { start, log, readAgain } = this.#parts;
     log.reopen();

@@ -7,7 +7,9 @@ import { DURATION_FORM } from "../terminal/command_line/mod.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** A shorter period is raised to this, since it would need several timers a millisecond. */
+/**
+ * The minimum auto-compaction period. A shorter one would need several timers a millisecond, so it is raised to this.
+ */
 const PERIOD_MS_MIN = 10;
 
 /**

@@ -22,13 +22,13 @@ const LISTENERS = { peer: ["listen-peer-urls"], client: ["listen-client-urls", "
 /** Matches a host name, which may begin with a wildcard label. */
 const HOST_NAME = /^(?:\*\.)?[\w-]+(?:\.[\w-]+)*\.?$/;
 
-/** The URLs of a flag. With a secret, the defaults are https. */
+/** Parses the URLs of the flag `name`. With `--secret-file`, its default URLs use https instead of http. */
 export function urlsOf(settings: Settings, name: string): MemberUrl[] {
   const isSecure = settings.string("secret-file") !== "" && !settings.isSet(name);
   return parseUrls(settings.list(name).map((url) => isSecure ? url.replace(/^http:/, "https:") : url));
 }
 
-/** The names of `--tls-san`. */
+/** Returns the hosts that `--tls-san` lists. */
 export function extraHosts(settings: Settings): string[] {
   return settings.list("tls-san").map((host) => host.trim()).filter(Boolean);
 }

@@ -9,7 +9,7 @@ import type { Logger } from "../io/log.ts";
  * and the other half of its memory is for keys, client buffers and the page cache.
  */
 const DEFAULT_MEMORY_SHARE = 1 / 4;
-/** A smaller setting is probably a number of megabytes. */
+/** A `--value-cache-bytes` below this draws a warning, since the operator probably meant megabytes. */
 const PLAUSIBLE_SIZE_MIN = 1_000_000;
 
 export interface ValueCacheSettings {

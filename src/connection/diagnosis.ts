@@ -48,7 +48,7 @@ export async function diagnose(settings: ClientSettings): Promise<EndpointState[
 }
 
 async function stateOf(endpoint: string, settings: ClientSettings): Promise<EndpointState> {
-  // One attempt, which only the deadline below cuts short.
+  // Make one attempt without retries. Its timeout is long enough that the diagnosis deadline expires first.
   const timeouts = { dialTimeoutMs: 0, commandTimeoutMs: 2 * DIAGNOSIS_MS_MAX };
   const caller = openCaller({ ...settings, ...timeouts, endpoints: [endpoint], login: undefined });
   const serving: EndpointState = {
@@ -97,7 +97,7 @@ async function stateOf(endpoint: string, settings: ClientSettings): Promise<Endp
   }
 }
 
-/** Only a peer port serves the page with which members probe each other. */
+/** Whether `endpoint` is a peer port. Tests this by requesting /raft/probing, which a client port does not serve. */
 async function isPeerPort(endpoint: string, settings: ClientSettings): Promise<boolean> {
   const page = await readPage(settings, endpoint, "/raft/probing");
   return "text" in page && parseObject(page.text)?.OK === true;

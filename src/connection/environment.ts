@@ -16,7 +16,10 @@ export const SECRET_VARIABLE = "KEELSON_SECRET_FILE";
 /** These variables are not flags. The `watch` command reads them itself. */
 const OF_WATCH: ReadonlySet<string> = new Set(["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"]);
 
-/** --dial-timeout is ETCDCTL_DIAL_TIMEOUT. --secret-file shares its variable with members. */
+/**
+ * Returns the environment variable of a client flag, such as ETCDCTL_DIAL_TIMEOUT for --dial-timeout. --secret-file
+ * uses the same variable as the server's flag.
+ */
 export function variableName(flag: Flag): string {
   if (flag.name === "secret-file") return SECRET_VARIABLE;
   return PREFIX + flag.name.toUpperCase().replaceAll("-", "_");

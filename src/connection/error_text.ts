@@ -30,7 +30,7 @@ export async function problemsOf(error: EtcdError, settings: ClientSettings): Pr
   // Skip the generic remedy for a timeout, because probing the endpoints below gives more specific advice.
   const remedy = isTimeout && !isEtcdText(error.message) ? undefined : explanationOf(error)?.remedy;
   if (remedy !== undefined) return [{ text, remedy }];
-  // One error does not tell how each of several endpoints is doing.
+  // Probe the endpoints, because a single error does not show the state of each one.
   if (isTimeout || (error.isUnsent && endpoints.length > 1)) return await diagnosed();
   const problem = endpoints.length > 1 ? undefined : connectionProblem(error, endpoints[0], settings);
   return problem?.isGuess ? await diagnosed() : [{ text }, ...problem ? [problem] : []];

@@ -10,7 +10,7 @@ export function listsMembers(response: MemberListResponse): response is MemberLi
   return response.header !== undefined;
 }
 
-/** Throws a CommandError if a proxy has responded. */
+/** Returns `response` if it lists cluster members. Throws a CommandError if it came from a gRPC proxy instead. */
 export function requireMembers(response: MemberListResponse): MemberList {
   if (listsMembers(response)) return response;
   throw new CommandError(ExitCode.ERROR, `the endpoint ${sentenceOf(conditionOf("ENDPOINT_IS_PROXY"))}`);

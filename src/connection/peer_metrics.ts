@@ -10,7 +10,10 @@ export interface PeerView {
   readonly connections: { readonly connectedIds: readonly bigint[]; readonly uptimeMs: number | undefined };
 }
 
-/** Undefined if the page is not that of a member in a cluster. */
+/**
+ * Extracts a member's ID, cluster size, connected peers and uptime from its metrics page. Returns undefined if the page
+ * lists no known peers.
+ */
 export function peerViewOf({ text, dateMs }: Page): PeerView | undefined {
   const pairsOf = (name: string): bigint[][] => {
     const pattern = new RegExp(`^etcd_network_${name}\\{Local="([0-9a-f]+)",Remote="([0-9a-f]+)"\\} [1-9]`, "gm");

@@ -53,7 +53,7 @@ export class Session {
     return await this.checked(this.#announced(this.#call(method, request, options)), code);
   }
 
-  /** Throws a CommandError. */
+  /** Authenticates now, if the client needs to log in. Throws a CommandError if that fails. */
   async logIn(): Promise<void> {
     const { dialTimeoutMs, commandTimeoutMs } = this.settings;
     const headers = this.caller.headers(AbortSignal.timeout(Math.max(dialTimeoutMs, commandTimeoutMs)));

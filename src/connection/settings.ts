@@ -35,7 +35,7 @@ export type Login =
 /** The minimum interval of keepalive pings, as in grpc-go. Servers treat more frequent pings as a flood. */
 const KEEPALIVE_MS_MIN = 10_000;
 
-/** Throws a CommandError with etcdctl's exit code. */
+/** Reads the connection settings from flags and environment. Throws a CommandError with etcdctl's exit code. */
 export async function readSettings(flags: FlagValues, console: Console): Promise<ClientSettings> {
   const secretFile = await readSecretFile(flags, console);
   const isRoot = flags.isSet("secret-file");
@@ -97,7 +97,7 @@ export async function readSecretFile(flags: FlagValues, console: Console): Promi
   return file;
 }
 
-/** Empty without `--discovery-srv`, or if it finds no usable endpoint. */
+/** Looks up endpoints in the SRV records of `--discovery-srv`. Empty without that flag, or if none is usable. */
 async function discoverEndpoints(flags: FlagValues, console: Console): Promise<string[]> {
   const domain = flags.string("discovery-srv");
   if (domain === "") return [];

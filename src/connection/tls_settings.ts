@@ -11,7 +11,10 @@ export interface TlsSettings {
   readonly key?: string;
   /** The name for which a server's certificate must be valid. Default: the endpoint's host. */
   readonly serverName?: string;
-  /** Applies Go's rules, as etcdctl does, to a chain that the runtime has refused or that uses SHA-1. */
+  /**
+   * Verifies a server's certificate chain by Go's rules, as etcdctl does. It is called for a chain that the runtime has
+   * refused or that uses SHA-1.
+   */
   verify?(certificates: readonly Uint8Array[], host: string): Promise<void>;
 }
 

@@ -9,7 +9,7 @@ import { who } from "./session.ts";
 import { type Format, isSecretKey } from "./parts/decode_value.ts";
 
 export interface Draft {
-  /** The key as `keyText` writes it. */
+  /** The key that is being edited, in its text form (`keyText`). */
   readonly name: string;
   readonly text: string;
   readonly format: Format;
@@ -45,7 +45,7 @@ export function findDraft(name?: string): Draft | undefined {
   return drafts.peek().find((draft) => name === (draft.base && draft.name));
 }
 
-/** Replaces the draft of the same key. */
+/** Stores an unsaved edit, replacing any earlier draft of the same key. */
 export function keepDraft(draft: Draft): void {
   const previous = findDraft(draft.base && draft.name);
   store([...kept.peek().filter((other) => other !== previous), { ...draft, user: who.peek()!.user }]);

@@ -34,7 +34,7 @@ export async function begin(): Promise<void> {
   await logIn("", code).catch(learnWho);
 }
 
-/** Rejects with an EtcdError. */
+/** Opens a console session for the user `name`. Rejects with an EtcdError if the server refuses the login. */
 export async function logIn(name: string, password: string): Promise<void> {
   await leaving;
   const response = await fetch(`${API}/session`, {

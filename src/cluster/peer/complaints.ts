@@ -3,7 +3,7 @@ import { Repeats } from "../../base/repeats.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { LogFields, Logger } from "../../io/log.ts";
 
-/** The same complaint is not logged again within this time. */
+/** The minimum interval at which the same warning about the same peer is logged. */
 const PEER_COMPLAINT_MS = 60_000;
 
 /**
@@ -19,7 +19,7 @@ export class Complaints {
     this.#log = log;
   }
 
-  /** `who` and `message` together identify a complaint. */
+  /** Logs a warning, unless the same `message` was logged about the peer `who` within PEER_COMPLAINT_MS. */
   warn(who: string, message: string, fields: LogFields): void {
     const key = `${who.slice(0, PEER_LOGGED_TEXT_MAX)} ${message}`;
     if (this.#repeats.isDue(key, this.#clock.monotonicMs())) this.#log.warn(message, fields);

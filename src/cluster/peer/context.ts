@@ -25,7 +25,7 @@ export interface PeerContext {
   /** The header fields that identify this member and its cluster in every request. */
   readonly fields: readonly HttpField[];
   readonly statistics: PeerStatistics;
-  /** The one buffer in which messages are encoded: see `emptyWriter`. */
+  /** The shared buffer in which outgoing messages are encoded. `emptyWriter` resets it for the next message. */
   readonly writer: WireWriter;
   readonly connectTimeoutMs: number;
   readonly readTimeoutMs: number;

@@ -1,5 +1,6 @@
 /**
- * How a member identifies itself in the header fields of every request (frozen: etcd's), and which senders it believes.
+ * The HTTP headers with which a member identifies itself to its peers (frozen: they are etcd's), and the checks of a
+ * sender's cluster, version and member ID.
  */
 
 import type { HttpField } from "../../io/net.ts";
@@ -59,7 +60,7 @@ export function hasStreams(fields: readonly HttpField[]): boolean {
   return version !== undefined && compareMinor(version, FIRST_STREAM_VERSION) >= 0;
 }
 
-/** Returns undefined if the field holds no version. */
+/** Parses the version in the header `name`. A missing header counts as 2.0.0; an invalid one gives undefined. */
 function versionIn(fields: readonly HttpField[], name: string): Version | undefined {
   return parseVersion(fieldValue(fields, name) || UNSAID_VERSION);
 }
@@ -69,8 +70,8 @@ function compareMinor(a: Version, b: Version): number {
 }
 
 /**
- * Whether `sender` may send this member `message`. A follower passes requests on in the name of the member that made
- * them, which may be a third one. Every other message must bear the sender's own name.
+ * Whether `to` and `from` are plausible in a message that this member (`memberId`) has received from `sender`. `from`
+ * must be the sender, except in the requests that a follower forwards on behalf of a third member.
  */
 export function isCredible({ type, to, from }: Message, memberId: bigint, sender: bigint): boolean {
   if (to !== memberId || from === memberId || !isMemberId(from)) return false;

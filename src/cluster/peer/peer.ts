@@ -67,7 +67,10 @@ export class Peer {
     this.#picker.update(urls);
   }
 
-  /** See Transport.ask. */
+  /**
+   * Sends a request to this peer once the concurrency limit allows. Resolves with the response, or with undefined if
+   * none came within `timeoutMs`.
+   */
   ask(request: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
     const { client, clock, fields, readTimeoutMs: patienceMsMin } = this.#context;
     return this.#turns.run(
@@ -77,7 +80,7 @@ export class Peer {
     );
   }
 
-  /** Takes a stream that the peer has opened: see StreamWriter. */
+  /** Hands a stream that the peer has opened to the `StreamWriter` of its kind, which then sends messages on it. */
   attach(kind: StreamKind, exchange: HttpExchange): void {
     (kind === APPEND_STREAM ? this.#appendWriter : this.#messageWriter).attach(exchange);
   }

@@ -30,7 +30,7 @@ export class PeerMetrics {
   snapshotsReceived = 0;
   snapshotReceiveFailures = 0;
   snapshotsReceiving = 0;
-  /** Durations of snapshots that arrived. */
+  /** How long each successful snapshot transfer to this peer took. */
   readonly snapshotSendSeconds = new Histogram(SNAPSHOT_SECONDS);
   readonly snapshotReceiveSeconds = new Histogram(SNAPSHOT_SECONDS);
   /** The smoothed round trip, observed at each successful probe. */
@@ -43,7 +43,7 @@ const ROUND_TRIP_SECONDS = exponentialBounds(0.0001, 2, 16);
 
 export class PeerStatistics {
   readonly #metrics = new Map<bigint, PeerMetrics>();
-  /** Counters of all peers beyond the limit together. */
+  /** The counters that all further peers share once PEER_METRICS_MAX peers have their own. */
   readonly #others = new PeerMetrics();
 
   /** Returns the counters of a peer, and creates them if they are new. */

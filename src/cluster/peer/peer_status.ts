@@ -34,7 +34,7 @@ export class PeerStatus {
     return this.#sinceMs;
   }
 
-  /** Unknown while the peer cannot be reached: it may come back with another version. */
+  /** The version that the peer reported. Undefined while it is unreachable, since it may return with another one. */
   get version(): string | undefined {
     return this.#sinceMs === undefined ? undefined : this.#version;
   }
@@ -73,7 +73,7 @@ export class PeerStatus {
     if (this.#streamCount === 0) this.#deactivate(action, source, reason);
   }
 
-  /** The peer was removed. */
+  /** Marks the peer as inactive when the transport stops using it. */
   end(): void {
     this.#sinceMs = undefined;
     this.#metrics.isActive = false;

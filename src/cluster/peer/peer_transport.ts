@@ -73,12 +73,15 @@ export class PeerTransport implements Transport {
     });
   }
 
-  /** Takes over a stream that a peer has opened. `head` was already read from it and is valid until this returns. */
+  /**
+   * Serves HTTP on a connection that a peer has opened. `head` holds the bytes that were already read from it, and is
+   * valid only until this returns.
+   */
   serve(stream: ByteStream, head: Uint8Array = EMPTY_BYTES): void {
     this.#server.serve(stream, head);
   }
 
-  /** From now on, also before `start`, requests for this member's report get a response. */
+  /** Starts to serve this member's JSON report, which `source` produces, on the peer port. Works before `start`. */
   serveReports(source: ReportSource): void {
     this.#reports = source;
   }
@@ -194,7 +197,10 @@ export class PeerTransport implements Transport {
   }
 }
 
-/** A letter, a digit or one of "-._~" means the same when it is percent-encoded (RFC 9110, section 4.2.3). */
+/**
+ * Decodes percent-encoded letters, digits and "-._~" in a request target. These characters mean the same whether or not
+ * they are encoded (RFC 9110, section 4.2.3).
+ */
 function withUnreservedDecoded(target: string): string {
   return target.replace(/%[0-7][0-9a-f]/gi, (code) => /[\w.~-]/.exec(decodeURIComponent(code))?.[0] ?? code);
 }

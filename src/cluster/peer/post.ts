@@ -33,7 +33,8 @@ export interface Post {
 }
 
 /**
- * Returns whether the peer has taken the message. Never rejects: failures go to the peer's status and to the member.
+ * Sends a message to a peer in an HTTP POST, and returns whether the peer accepted it. An HTTP failure does not reject:
+ * it is recorded in the peer's status, and the peer is reported as unreachable.
  */
 export async function post(context: PeerContext, post: Post): Promise<boolean> {
   const { peerId, picker, status, path, from, contentType, body, patience, action, source } = post;

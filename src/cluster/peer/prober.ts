@@ -14,7 +14,9 @@ const PROBE_MARGIN_MS = 1000;
 const CLOCK_DRIFT_MS_MAX = 1000;
 /** Weight of a new round trip in the smoothed value. */
 const ROUND_TRIP_WEIGHT = 1 / 8;
-/** The log name of etcd's prober. etcd has one for each kind of connection; here one is enough. */
+/**
+ * The value of the log field "round-tripper-name". etcd has a prober for each kind of connection; here one is enough.
+ */
 const ROUND_TRIPPER = "ROUND_TRIPPER_RAFT_MESSAGE";
 
 /** Asks a peer for its time now and then. This measures the round trip and shows whether the clocks agree. */
@@ -25,7 +27,7 @@ export class Prober {
   readonly #picker: UrlPicker;
   readonly #tasks: TaskGroup;
   #isProbing = false;
-  /** Undefined before the first response. */
+  /** The smoothed round-trip time to the peer. Undefined before the first response. */
   #roundTripMs: number | undefined;
   #isHealthy = true;
   #isDrifting = false;
@@ -68,7 +70,7 @@ export class Prober {
     this.#observe(clock.monotonicMs() - startMs, remoteMs);
   }
 
-  /** The peer's time, in milliseconds. */
+  /** Probes the peer and returns its wall-clock time in milliseconds, or undefined if it has no URL. */
   async #ask(): Promise<number | undefined> {
     const url = this.#picker.picked;
     if (url === undefined) return undefined;

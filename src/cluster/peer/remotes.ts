@@ -17,8 +17,8 @@ interface Remote {
 }
 
 /**
- * Members that have sent something, but that this member's log does not know yet: this member is new or far behind. It
- * needs to respond to them to catch up.
+ * Tracks members that have contacted this member but are not yet in its member list, because this member is new or far
+ * behind. It must be able to respond to them in order to catch up.
  */
 export class Remotes {
   readonly #context: PeerContext;

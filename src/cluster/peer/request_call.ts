@@ -20,7 +20,7 @@ const PEER_RESPONSE_SIZE_MAX = 64 * 1024 * 1024;
 export interface RequestCall {
   readonly client: HttpClient;
   readonly clock: Clock;
-  /** URLs to ask. The next one is tried only if the one before cannot have received the request. */
+  /** The peer's URLs, tried in order. A POST goes to the next one only if the previous one cannot have received it. */
   readonly urls: readonly PeerUrl[];
   readonly request: PeerRequest;
   /** Header fields besides the content type. */
@@ -33,7 +33,10 @@ export interface RequestCall {
   readonly patienceMsMin?: number;
 }
 
-/** Returns undefined if there was no response. It may take longer than `timeoutMs`. Never rejects. */
+/**
+ * Sends a request to a peer, trying its URLs in order. Resolves with the response, or with undefined after HTTP
+ * failures or a timeout. It may take longer than `timeoutMs`.
+ */
 export async function callRequest(call: RequestCall): Promise<PeerResponse | undefined> {
   const deadlineMs = call.clock.monotonicMs() + call.timeoutMs;
   const { client, clock, urls, request: { method, path, contentType, body, authorization }, fields } = call;

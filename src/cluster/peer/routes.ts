@@ -58,7 +58,7 @@ export class Routes {
     this.#fields = [[CLUSTER_ID_FIELD, idText(context.identity.clusterId)]];
   }
 
-  /** Sets the exchange's listeners, or responds to it. */
+  /** Routes a request on the peer port to the handler for its path. Refuses requests with an Origin header. */
   handle(exchange: HttpExchange): void {
     // Only browsers send an origin. Some requests need no identity, so a web page could otherwise send them.
     if (fieldValue(exchange.headers, "origin") !== undefined) {
@@ -157,7 +157,7 @@ export class Routes {
     });
   }
 
-  /** Returns the member that posts. If it may not post, responds with the reason and returns undefined. */
+  /** Validates a peer's POST and returns the sender's ID. If it is invalid, sends an error and returns undefined. */
   #sender(exchange: HttpExchange): bigint | undefined {
     if (!this.#requireMethod(exchange, "POST") || !this.#requireCompatible(exchange, this.#fields)) return undefined;
     const sender = idFromText(fieldValue(exchange.headers, SERVER_FROM_FIELD) ?? "");
@@ -166,7 +166,7 @@ export class Routes {
     return sender;
   }
 
-  /** Remembers how to respond to a member that the log does not know yet. */
+  /** Records the peer URLs of a sender that is not yet a known peer, so that responses can be sent to it. */
   #addRemote(id: bigint, { headers }: HttpExchange): void {
     const urls = fieldValue(headers, PEER_URLS_FIELD) ?? "";
     if (urls !== "" && !this.#peers.has(id) && !this.#context.handler.isRemoved(id)) this.#remotes.add(id, urls);

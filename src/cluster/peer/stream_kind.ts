@@ -17,14 +17,14 @@ export interface StreamEncoder {
 
 export interface StreamDecoder {
   readonly isAtBoundary: boolean;
-  /** Throws CodecError. */
+  /** Decodes the next chunk of the stream and delivers the messages that it completes. Throws CodecError. */
   push(chunk: Uint8Array): void;
 }
 
 export interface StreamKind {
   /** The name in etcd's logs. */
   readonly name: string;
-  /** The path, to which the asking member's id is added. */
+  /** The URL path of the stream. The member that opens the stream appends its own ID. */
   readonly path: string;
   /** Makes the encoder of a new stream. */
   encoder(): StreamEncoder;

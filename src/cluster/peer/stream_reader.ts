@@ -31,7 +31,7 @@ export class StreamReader implements HttpCallListener {
   #dialledMs = -Infinity;
   #url: PeerUrl | undefined;
   #call: HttpCall | undefined;
-  /** Set while the stream is open. */
+  /** The decoder of the open stream; undefined while no stream is open. */
   #decoder: StreamDecoder | undefined;
   /** Status of a response that refused the stream; 0 if there is none. */
   #refusal = 0;

@@ -47,7 +47,10 @@ export class StreamWriter {
     return this.#exchange !== undefined && (this.#honorsFences || !isFenced(message));
   }
 
-  /** Uses a stream that the peer has asked for, after the response's head was sent. Ends the previous one. */
+  /**
+   * Starts to send messages on a stream that the peer has opened, and ends the previous stream. The response headers
+   * must already have been sent.
+   */
   attach(exchange: HttpExchange): void {
     const { log, clock, readTimeoutMs, handler } = this.#context;
     if (this.#release()) {

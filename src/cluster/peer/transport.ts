@@ -98,7 +98,7 @@ export interface TransportHandler {
    * want the snapshot.
    */
   receiveSnapshot(message: Message, pieces: AsyncIterable<Uint8Array>): Promise<void>;
-  /** Responds to a request of a peer, or of a stranger on the peer port. Never rejects. */
+  /** Returns the response to a non-Raft request on the peer port, whose sender need not be a member. Never rejects. */
   respond(request: PeerRequest): Promise<PeerResponse>;
   /** Something sent to this peer may have been lost. */
   reportUnreachable(id: bigint): void;

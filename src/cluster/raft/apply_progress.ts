@@ -15,7 +15,7 @@ export class ApplyProgress {
   #handedOut: number;
   /** Bytes handed out and not yet executed. */
   #size = 0;
-  /** The next page waits until more of the last one is executed. */
+  /** Whether further committed entries are held back until more of those already handed out have been applied. */
   #isPaused = false;
 
   constructor(applied: number, sizeMax: number) {
@@ -24,7 +24,7 @@ export class ApplyProgress {
     this.#sizeMax = sizeMax;
   }
 
-  /** `limit` is the last entry that may be executed now. */
+  /** Whether a batch of committed entries can be handed out now. `limit` is the last index that may be applied. */
   hasPage(limit: number): boolean {
     return !this.#isPaused && limit > this.#handedOut;
   }
@@ -62,7 +62,7 @@ export class ApplyProgress {
     this.#isPaused = false;
   }
 
-  /** The snapshot at `index` is installed. */
+  /** Advances the applied and handed-out indexes to `index`, after a snapshot at that index has been installed. */
   restore(index: number): void {
     if (this.applied < index) this.applied = index;
     if (this.#handedOut < index) this.#handedOut = index;

@@ -23,7 +23,7 @@ function adjustLeader(state: State): void {
     if (state.settings.stepDownOnRemoval) becomeFollower(state, state.term, NO_MEMBER);
     return;
   }
-  // The new quorum may be smaller, and have acknowledged more entries already.
+  // Try to commit, because the new quorum may be smaller and may already have acknowledged more entries.
   if (maybeCommit(state)) broadcastAppend(state);
   else {
     // Probe new members at once, so that they start to catch up.

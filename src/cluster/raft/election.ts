@@ -16,7 +16,8 @@ const TRANSFER_CONTEXT = utf8("CampaignTransfer");
 /** Starts an election, if this member may win one. */
 export function campaign(state: State, kind: Campaign): void {
   if (state.role === "leader" || !state.isPromotable) return;
-  // This member would count its votes under an old configuration, which other members may have left already.
+  // Do not campaign while a membership change is unapplied. This member would count its votes under an old
+  // configuration, which other members may have left already.
   if (hasUnappliedConfChange(state)) return;
   requestVotes(state, kind);
 }

@@ -53,7 +53,8 @@ function acknowledge(state: State, to: bigint, index: number): void {
 }
 
 /**
- * Tells the leader where the logs may agree: at our last entry whose term is not above the one that the leader named.
+ * Rejects an APPEND that does not match this member's log. The response hints at where the logs may agree: at the last
+ * local entry up to `index` whose term is at most `logTerm`.
  */
 function reject(state: State, { from, index, logTerm }: Message): void {
   const { log } = state;
@@ -79,7 +80,10 @@ function appendEntries(state: State, { entries }: Message): void {
   for (let i = known; i < entries.length; i++) log.append(entries[i]);
 }
 
-/** Puts a snapshot in the place of the log; false if it brings nothing that this member lacks. */
+/**
+ * Replaces the log with the leader's snapshot. Returns false instead if the log already covers the snapshot, or if the
+ * snapshot's configuration does not include this member.
+ */
 function restore(state: State, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot;
   if (index <= state.commit) return false;

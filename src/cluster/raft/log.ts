@@ -79,7 +79,7 @@ export class RaftLog {
     this.#size += entry.data.length;
   }
 
-  /** How many of `entries`, from the first one on, are here already. */
+  /** Returns how many leading elements of `entries` are already in the log, with the same index and term. */
   countMatching(entries: readonly Entry[]): number {
     let count = 0;
     while (count < entries.length && this.matches(entries[count].index, entries[count].term)) count++;

@@ -1,6 +1,6 @@
 /**
- * The outcome of an input. Only refused proposals are reported; other messages may get lost anyway, and their senders
- * do not rely on a response.
+ * Whether Raft accepted a message or proposal, or why not. Of the valid messages that it drops, only proposals are
+ * reported: the others may get lost anyway, so their senders do not rely on a response.
  */
 export type StepOutcome =
   | "accepted"

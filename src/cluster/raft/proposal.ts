@@ -86,7 +86,7 @@ export function proposeLeaveJoint(state: State): void {
 function mayAppend(state: State, size: number): boolean {
   // A leader that was removed takes no new proposals. It only replicates the entries that it already has.
   if (state.tracker.slotOf(state.id) < 0) return false;
-  // The member that takes over first has to get the whole log, which must not grow meanwhile.
+  // Refuse proposals during a leadership transfer: the transferee has to catch up, so the log must not grow.
   if (state.transferee !== NO_MEMBER) return false;
   // The limit on uncommitted bytes does not apply while there are none, nor to entries without data: a leader's first
   // entry, and the one that leaves a joint configuration.

@@ -170,7 +170,10 @@ export class Raft {
     this.step(message);
   }
 
-  /** The caller knows that the leader is gone, so this follower may vote for another member at once. */
+  /**
+   * Makes this follower forget its leader, so that it may vote for another member at once. Call it when the leader is
+   * known to be gone. It has no effect with lease-based reads.
+   */
   forgetLeader(): void {
     this.step(newMessage(MessageType.FORGET_LEADER, NO_MEMBER));
   }

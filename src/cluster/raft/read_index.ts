@@ -46,7 +46,10 @@ export function releaseReads(state: State, progress: Progress, context: Uint8Arr
   for (const { request, index } of state.reads.confirm(state.tracker.confirmedReads())) respond(state, request, index);
 }
 
-/** The context of a heartbeat, whose responses then confirm the waiting reads. Empty if none waits. */
+/**
+ * Returns the context for the next heartbeat: the queue position of the newest waiting read, or no bytes if none waits.
+ * Responses to that heartbeat confirm the reads up to this position.
+ */
 export function heartbeatContext(state: State): Uint8Array {
   const position = state.reads.lastPosition;
   return position === 0 ? EMPTY_BYTES : encodePosition(position);

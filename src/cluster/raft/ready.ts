@@ -12,7 +12,7 @@ import {
   type SoftState,
 } from "./types.ts";
 
-/** Makes each Ready, and remembers the values that the driver was told last, so that it hears only of changes. */
+/** Builds each Ready. It remembers the last hard state and soft state, so that a Ready has them only if changed. */
 export class Outbox {
   readonly #state: State;
   #hardState: HardState;
@@ -31,7 +31,7 @@ export class Outbox {
       this.#hasHardStateChanged || this.#hasSoftStateChanged;
   }
 
-  /** All work there is. The same work is not handed out again. */
+  /** Returns all pending work as one Ready. The same work is not returned again. */
   take(): Ready {
     const state = this.#state;
     const softState = this.#hasSoftStateChanged ? { leader: state.leader, role: state.role } : undefined;

@@ -80,7 +80,7 @@ function maybeSendOlder(state: State, progress: Progress, evenIfEmpty: boolean):
   const previous = progress.next - 1;
   const previousTerm = olderLog?.termOrNone(previous) ?? -1;
   if (olderLog === undefined || previousTerm < 0) return maybeSendSnapshot(state, progress);
-  // Probes carry no entries, so nothing is read until the end of the member's log is known.
+  // Read entries from storage only once probing has found the end of the member's log. Probes carry no entries.
   const { inflights } = progress;
   const mayCarry = progress.state === ProgressState.REPLICATE && !inflights.isFull &&
     inflights.bytes < OLDER_INFLIGHT_SIZE_MAX;

@@ -37,7 +37,7 @@ export class State {
   readonly tracker: ProgressTracker;
   /** The snapshot for members whose logs end before ours begins. Undefined: there is none at present. */
   snapshot: Snapshot | undefined;
-  /** See Raft.offerOlderLog. */
+  /** The stored entries that are no longer in memory. A leader sends them to lagging members instead of a snapshot. */
   olderLog: OlderLog | undefined;
 
   /** Ticks since this member heard of the leader, or, as leader, since it last checked its quorum. */
@@ -45,15 +45,15 @@ export class State {
   heartbeatElapsed = 0;
   /** Ticks without a leader after which this member campaigns; 0: not drawn yet in this term and role. */
   electionTimeout = 0;
-  /** See Raft.isReluctant. */
+  /** Whether this member avoids becoming leader: it ignores leadership transfers, and waits longer to campaign. */
   isReluctant = false;
-  /** See Raft.reportRemoved. */
+  /** Whether this member has applied its own removal from the cluster. */
   isRemoved = false;
 
   // The following fields are used only by a leader.
   /** The target of a leadership transfer in progress. Proposals are dropped meanwhile. */
   transferee = NO_MEMBER;
-  /** Up to this position there may be a membership change that is not applied yet. */
+  /** The highest log index that may hold a membership change that is not applied yet. */
   pendingConfIndex = 0;
   /** Bytes of data proposed and not yet applied. */
   uncommittedSize = 0;
@@ -145,7 +145,7 @@ export class State {
     this.messages.push(message);
   }
 
-  /** Passes on a message without a term, with the member that first sent it as the sender. */
+  /** Forwards a message to the member `to`. It keeps its original sender, and is not stamped with the current term. */
   forward(message: Message, to: bigint): void {
     assert(to !== this.id, "a member does not send to itself");
     this.messages.push({ ...message, to, from: message.from === NO_MEMBER ? this.id : message.from });

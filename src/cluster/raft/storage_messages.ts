@@ -6,8 +6,8 @@ import type { State } from "./state.ts";
 import { APPEND_THREAD, APPLY_THREAD, type Message, MessageType, newMessage, type Snapshot } from "./types.ts";
 
 /**
- * The message to step once everything handed out so far, `snapshot` included, is durable. Undefined if there is nothing
- * to report.
+ * Builds the local message that tells Raft that the entries handed out so far, and `snapshot`, are durable. The driver
+ * steps it once they are. Returns undefined if nothing awaits this acknowledgement.
  */
 export function storageAppendResponse(state: State, snapshot: Snapshot | undefined): Message | undefined {
   const { storage, log } = state;

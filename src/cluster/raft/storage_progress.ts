@@ -38,13 +38,15 @@ export class StorageProgress {
     return this.#snapshot;
   }
 
-  /** The entries after `index` were removed from the log, so copies of them on the disk do not count as durable. */
+  /**
+   * Records that the entries after `index` were removed from the log. Their copies on disk no longer count as durable.
+   */
   truncate(index: number): void {
     if (index < this.durable) this.durable = index;
     if (index < this.handedOut) this.handedOut = index;
   }
 
-  /** The entries up to `index`, as they are in the log now, are durable. */
+  /** Records that the entries up to `index`, as they are in the log now, are durable. */
   acknowledge(index: number): void {
     assert(index <= this.handedOut, "only what was handed out can become durable");
     if (index > this.durable) this.durable = index;

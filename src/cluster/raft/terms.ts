@@ -5,7 +5,10 @@ import { becomeFollower } from "./roles.ts";
 import type { State } from "./state.ts";
 import { type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
 
-/** May adopt a later term, or respond to an earlier one. Returns whether the message is still to be handled. */
+/**
+ * Compares a message's term with this member's, and returns whether the message should still be handled. A higher term
+ * may make this member a follower in that term. A message with a lower term is dropped, but may get a response.
+ */
 export function reconcileTerm(state: State, message: Message): boolean {
   const { term } = message;
   // Unfenced proposals, forwarded reads and the driver's own requests have term 0.
@@ -20,15 +23,19 @@ export function reconcileTerm(state: State, message: Message): boolean {
 }
 
 /**
- * With quorum checks, a member that hears from its leader supports no other candidate. Otherwise a member that was
- * removed or cut off for a while could depose a working leader (Raft's dissertation, section 4.2.3).
+ * Whether `checkQuorum` is on and this member has heard from its leader within the election timeout. It then supports
+ * no other candidate. Otherwise a member that was removed or cut off for a while could depose a working leader (Raft's
+ * dissertation, section 4.2.3).
  */
 function hasLease(state: State): boolean {
   const { checkQuorum, electionTicks } = state.settings;
   return checkQuorum && state.leader !== NO_MEMBER && state.electionElapsed < electionTicks;
 }
 
-/** A pre-vote names a future term, so it starts no term. */
+/**
+ * Whether a message with a higher term makes its receiver adopt that term. Pre-vote requests and granted pre-votes do
+ * not, because they name a future term.
+ */
 function startsTerm({ type, reject }: Message): boolean {
   return type !== MessageType.PRE_VOTE && (type !== MessageType.PRE_VOTE_RESPONSE || reject);
 }

@@ -23,7 +23,7 @@ function tickFollower(state: State): void {
   campaignByTimeout(state);
 }
 
-/** Different members wait for different times, so that votes are rarely split. */
+/** Picks a random election timeout, so that members campaign at different times and votes are rarely split. */
 function drawElectionTimeout(state: State): void {
   const { electionTicks, random } = state.settings;
   state.electionTimeout = electionTicks + random(electionTicks);

@@ -52,7 +52,10 @@ interface Registered {
 /** An error that a retry does not fix. */
 class RegistryError extends Error {}
 
-/** Adds this member, waits for the others, and returns all of them as `--initial-cluster` lists them. */
+/**
+ * Registers this member with the discovery service and waits for the other members to register. Returns all of them in
+ * the format of `--initial-cluster`.
+ */
 export async function joinRegistry(parts: RegistryParts, own: RegistryMember): Promise<string> {
   const { token, log } = parts;
   const ownKey = `${keysOf(token).members}/${own.id}`;

@@ -4,7 +4,7 @@ import { GrpcTransport, type TlsOptions } from "../../client/grpc/mod.ts";
 import { systemCas, verifyServer } from "../../transport/tls/mod.ts";
 import type { RegistrySettings } from "../mod.ts";
 
-/** Throws an Error that names the file that cannot be read. */
+/** Creates a client of the discovery service. If a TLS file cannot be read, throws an Error that names it. */
 export function registryClient(settings: RegistrySettings): Client {
   const { endpoints, keepaliveMs: intervalMs, keepaliveTimeoutMs: timeoutMs, dialTimeoutMs, user, password } = settings;
   const tls = settings.hasTls ? tlsOf(settings) : undefined;

@@ -28,7 +28,7 @@ const NEEDS: readonly (readonly [pattern: RegExp, needed: string])[] = [
   [/^auth-oidc-/, "auth-oidc-issuer"],
 ];
 
-/** Variables of Bitnami's image that are no flags; server/authentication reads them. */
+/** The root password variables of Bitnami's etcd image. They have no flags; server/authentication reads them. */
 const ROOT_PASSWORD_VARIABLES: readonly string[] = ["ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"];
 
 /**

@@ -46,7 +46,8 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
 };
 
 /**
- * Further groups that etcd reads, by their path in lower case. The last two are its only way to name a CRL in a file.
+ * Further sections that etcd reads from a configuration file, by lower-case path. Each maps its keys to flag names. The
+ * two "tlsinfo" sections are etcd's only way to name a CRL in a file.
  */
 export const OTHER_GROUPS: typeof GROUPS = {
   "discovery-config.client": DISCOVERY_CLIENT,

@@ -1,4 +1,7 @@
-/** The table's rows as an object: `--scrub-interval` is `scrubIntervalMs`, and `--self-repair` is `selfRepair`. */
+/**
+ * Turns the flags' values into an object with one camelCase field per flag: `--scrub-interval` becomes
+ * `scrubIntervalMs`, and `--self-repair` becomes `selfRepair`.
+ */
 
 import * as v from "valibot";
 import type { Settings } from "./settings.ts";
@@ -19,7 +22,7 @@ type FieldValue<R> = R extends { schema: infer Schema extends v.GenericSchema } 
 
 export type FlagConfig = { readonly [R in Row as FieldName<R>]: FieldValue<R> };
 
-/** Throws an Error for the first value that its row's schema refuses. */
+/** Returns an object with the validated value of each flag. Throws an Error for the first invalid value. */
 export function readFlagConfig(settings: Settings): FlagConfig {
   const fields = FLAGS.filter(({ kind }) => kind !== "ignored").map(({ name, kind, unit, schema }) => {
     const value = settings.value(name);

@@ -30,5 +30,5 @@ export { Settings } from "./settings.ts";
 export { findFlag, FLAGS, RAFT_TIMEOUT_MS_MIN } from "./table.ts";
 export { gateStage } from "./values.ts";
 
-/** Imported on demand, since only a member with a configuration file needs the YAML parser. */
+/** Imports the configuration file reader on demand, since only a member with such a file needs the YAML parser. */
 export const loadFileReader = (): Promise<typeof import("./file.ts")> => import("./file.ts");

@@ -19,7 +19,7 @@ export function isNearMiss(written: string, name: string): boolean {
   return a === b || (b.replace(/^etcd|^keelson/, "").length >= TYPO_LENGTH_MIN && isTypo(a, b));
 }
 
-/** A quick test of whether `written` can be a near miss of any name that begins with `prefix`. */
+/** A quick test of whether `written` could be a misspelling of a setting whose name begins with `prefix`. */
 export function beginsNear(written: string, prefix: string): boolean {
   const a = lettersOf(written), b = lettersOf(prefix);
   return [-1, 0, 1].some((extra) => isTypo(a.slice(0, b.length + extra), b));

@@ -73,7 +73,8 @@ export const RETIRED_FLAGS: readonly RetiredFlag[] = [
   ...Object.entries(GATES).map(([name, gate]) => ({ flag: flagOf(name, "bool"), gate })),
   { flag: flagOf("enable-v2", "bool"), removal: NO_V2_API },
   { flag: flagOf("experimental-enable-v2v3", "string"), removal: NO_V2_API },
-  // Ignoring these would start a cluster of one, which accepts writes, in place of a proxy or of a larger cluster.
+  // `--proxy` and `--discovery` are refused on the command line. Ignoring them would start a single-member cluster,
+  // which accepts writes, in place of a proxy or of a larger cluster.
   { flag: flagOf("proxy", "string"), removal: NO_V2_PROXY, isEssential: (text) => text !== "off" },
   { flag: flagOf("discovery", "string"), removal: NO_V2_DISCOVERY, isEssential: (text) => text !== "" },
   { flag: flagOf("discovery-proxy", "string"), removal: NO_V2_DISCOVERY },

@@ -65,7 +65,7 @@ export class Settings {
     return this.value(name) as boolean;
   }
 
-  /** Integers and sizes as they are, durations in milliseconds. */
+  /** Returns the value of a numeric flag. Sizes are in bytes, and durations in milliseconds. */
   number(name: string): number {
     return this.value(name) as number;
   }

@@ -37,7 +37,7 @@ export function readUnsigned(text: string, bits: number): number {
   return clamp(value);
 }
 
-/** A signed integer of 64 bits, clamped as `readUnsigned` clamps. */
+/** Parses a signed 64-bit integer, and clamps it to JavaScript's safe integer range. */
 export function readSigned(text: string): number {
   return clamp(readInteger(text, "Int"));
 }

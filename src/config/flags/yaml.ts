@@ -22,7 +22,7 @@ export class YamlValue {
     if (isAlias(node) && this.#node === undefined) throw new Error(`unknown anchor "${node.source}"`);
   }
 
-  /** Undefined for a text without a document. Throws an Error with the line of a syntax error. */
+  /** Parses the first YAML document in `text`, if there is one. Throws an Error with the line of a syntax error. */
   static parse(text: string): YamlValue | undefined {
     const [document] = parseAllDocuments(text.replace(/\r(?!\n)/g, "\n"), {
       uniqueKeys: false,

@@ -7,7 +7,7 @@ import { isOwnReason, REASONS } from "../../base/errors/reasons.ts";
 
 export interface Explanation {
   readonly cause: string;
-  /** May have several lines. */
+  /** What the user can do about the error. It may have several lines. */
   readonly remedy?: string;
 }
 

@@ -125,7 +125,7 @@ export function showCommands(): void {
 }
 
 export function CommandButton({ commands }: { readonly commands: Commands }) {
-  // The port of `keelson console` serves no API that curl or a program could call.
+  // Under `keelson console`, offer only the CLI command: its port serves no API that curl or a program could call.
   if (!who.value?.command_prefix) current = commands;
   else current = commands.keelson === undefined ? undefined : { keelson: commands.keelson };
   if (current === undefined) return null;

@@ -46,7 +46,7 @@ export interface AccessOptions {
 type RequestOrigin = Pick<HttpRequest, "host" | "peer" | "isSecure" | "isBrowser">;
 
 export class AccessControl {
-  /** Entries of `--cors` with a "*" that matches no origin. */
+  /** The entries of `--cors` that contain "*" but are not valid wildcard patterns, and so match no origin. */
   readonly unusablePatterns: readonly string[];
   /** The origins that `--cors` lists explicitly. */
   readonly #origins: ReadonlySet<string>;

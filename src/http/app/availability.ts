@@ -33,7 +33,10 @@ export interface Outage extends Pick<RpcError, "message" | "details"> {
   readonly unableMs: number;
 }
 
-/** A connection that has carried a request of Connect, gRPC-Web or /kv. Times are monotonic. */
+/**
+ * The record of a connection that has carried a request of Connect, gRPC-Web or /kv, and so may be closed during an
+ * outage. It holds the monotonic times at which its grace period ends and at which it was last served.
+ */
 interface Movable {
   readonly keptUntilMs: number;
   servedMs: number;
@@ -44,7 +47,7 @@ export class Availability {
   readonly #clock: Clock;
   /** The tracked connections. Each connection has its own `MemoryBudget` object, which serves as its key. */
   readonly #movable = new WeakMap<MemoryBudget, Movable>();
-  /** Aborted during an outage, and when the server stops. */
+  /** Ends the watches that need a leader. It is aborted when an outage begins, and when the server stops. */
   #serving = new AbortController();
   #error: RpcError | undefined;
   #outageSinceMs = 0;
@@ -55,7 +58,10 @@ export class Availability {
     stopSignal.addEventListener("abort", () => this.#serving.abort(stopSignal.reason));
   }
 
-  /** Whether a connection is retired when this outage begins. */
+  /**
+   * Whether a connection should take no further requests once this outage begins. That is so if it is tracked here, and
+   * none of its requests has been served since the member became unable to serve.
+   */
   isRetiredBy({ unableMs }: Outage, connection: MemoryBudget): boolean {
     const servedMs = this.#movable.get(connection)?.servedMs ?? Infinity;
     return servedMs <= this.#clock.monotonicMs() - unableMs;

@@ -8,7 +8,7 @@ import type { HttpField } from "../../io/net.ts";
 import { type HttpEnvironment, type HttpRequest, KEYS_PATH, textError } from "../exchange/mod.ts";
 import { type AccessControl, foreignOriginText } from "./access.ts";
 
-/** etcd sends these on every HTTP response. */
+/** The CORS header with the allowed methods. etcd sends it, and the allowed headers below, on every HTTP response. */
 const ETCD_METHODS: HttpField = ["access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE"];
 const ETCD_HEADERS = ["accept", "content-type", "authorization"];
 const ETCD_ALLOWED_HEADERS: HttpField = ["access-control-allow-headers", ETCD_HEADERS.join(", ")];

@@ -55,7 +55,7 @@ export class StartingApp {
   #route(probe: Probe): Handler<HttpEnvironment> {
     return ({ env: request }) =>
       new Promise<Response>((resolve) => {
-        // Browsers wait too: the checks of origin and host are not in place yet.
+        // Leave a browser's request waiting, because the checks of origin and host are not in place yet.
         if (request.isBrowser) return;
         const retry = (): void => {
           const response = this.#report &&

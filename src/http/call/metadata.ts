@@ -6,7 +6,7 @@ import type { Metadata } from "../../transport/rpc/call/mod.ts";
  */
 const UNUSED_NAME = /^(?:accept-|sec-|content-|(?:user-agent|cookie|referer|origin|host)$)/;
 
-/** The part of a request's metadata that its stream keeps for as long as it lasts. */
+/** The request metadata that a stream retains while it is open. It omits the names that match UNUSED_NAME. */
 export class KeptMetadata implements Metadata {
   /** Bytes of its names and values. */
   readonly size: number = 0;

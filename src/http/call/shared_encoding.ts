@@ -19,7 +19,7 @@ interface Sized {
 }
 
 export interface Encoder<Encoded extends Sized> {
-  /** The result depends only on `message`, and keeps no view of it. */
+  /** Encodes a message for the wire. The result must depend only on `message`, and keep no view of it. */
   encode(message: Uint8Array): Encoded;
 }
 
@@ -67,7 +67,10 @@ function entryOf(encoder: Encoder<Sized>, message: Uint8Array): Entry {
   return entry;
 }
 
-/** FNV-1a, cut to a small integer. A collision only repeats an encoding. */
+/**
+ * Hashes a message's length and both its ends (FNV-1a) to a small cache key. A collision only causes a message to be
+ * encoded again.
+ */
 function hashOf(message: Uint8Array): number {
   let hash = message.length;
   for (let i = 0, end = message.length - 1; i < HASHED_SIZE && i <= end; i++) {

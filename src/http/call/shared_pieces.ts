@@ -17,7 +17,7 @@ const SHARED_MESSAGE_SIZE_MAX = 4 * 1024 * 1024;
 /** Bytes that are hashed or sent in one step. A socket would copy smaller writes. */
 const STEP_SIZE = 64 * 1024;
 
-/** The streams of one format that are in the middle of equal messages. */
+/** The streams that are currently sending the same large message in the same format, and can share its encoding. */
 interface Group {
   streamCount: number;
   /** The reservation of the stream that is currently producing `bytes`. */

@@ -1,4 +1,4 @@
-/** One streamed response, from its call to its outlet. */
+/** Sends the messages of a streaming RPC to the client as one HTTP response. */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
@@ -74,7 +74,7 @@ export class StreamResponse extends DirectResponse {
     return this.#options.path;
   }
 
-  /** If this is a watch, `signal` takes the place of its `stopSignal`. */
+  /** If this stream is a watch, makes it end when `signal` is aborted. `signal` replaces the option `stopSignal`. */
   endWatchAt(signal: AbortSignal): void {
     if (WATCH_PATHS.has(this.#options.path)) this.#options.stopSignal = signal;
   }
@@ -178,7 +178,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
     if (!asCall.tryHold(size)) throw NO_BUFFER_SPACE;
   }
 
-  /** Ends `reservation` when the stream is over. */
+  /** Holds a memory reservation until the stream is over, and then releases it. */
   keep(reservation: Reservation): void {
     this.#held.keep({ close: () => reservation.end() });
   }

@@ -28,7 +28,10 @@ export const STREAM_FIELDS: readonly HttpField[] = [
   ["x-accel-buffering", "no"],
 ];
 
-/** One object serves all streams of a method and protocol. Its results depend on nothing but its arguments. */
+/**
+ * Encodes a streamed response for one protocol. One object serves all streams of a method and protocol, so it must keep
+ * no state for any one stream.
+ */
 export interface StreamFormat {
   /** The response headers, in addition to STREAM_FIELDS. */
   readonly fields: readonly HttpField[];

@@ -36,7 +36,7 @@ export function call(
   });
 }
 
-/** The HTTP response with `message`, which the method at `path` has returned. Rejects with an RpcError. */
+/** Builds the HTTP response for `message`, which the unary method at `path` has returned. Rejects with an RpcError. */
 export async function respond(
   request: HttpRequest,
   path: string,

@@ -12,7 +12,7 @@ export const UNARY_PIECE_SIZE = 64 * 1024;
 export const WHOLE_RESPONSE_SIZE_MAX = 256 * 1024;
 
 export interface UnaryFormat {
-  /** The largest message for `encode`. Default: AT_ONCE_SIZE_MAX. */
+  /** The size of the largest message that is encoded in one step, by `encode`. Default: AT_ONCE_SIZE_MAX. */
   readonly atOnceSizeMax?: number;
   /** If true, even a large response is converted completely before it is sent. */
   readonly isSentWhole?: boolean;

@@ -11,7 +11,7 @@ const URL_ORIGIN = "http://localhost";
  */
 const FETCH_FIELDS_MAX = 128;
 
-/** The header fields for a fetch `Request`. `HttpRequest.headers` has all of them. */
+/** Returns the first FETCH_FIELDS_MAX headers, for a fetch `Request`. `HttpRequest.headers` has all of them. */
 export function fetchFieldsOf({ headers }: HttpRequest): [string, string][] {
   return [...headers].slice(0, FETCH_FIELDS_MAX);
 }
@@ -32,7 +32,10 @@ class LazyRequest {
     this.#request = request;
   }
 
-  /** A URL parser would take a backslash for a slash and cut off a fragment; Go does neither. */
+  /**
+   * The request's URL, with backslashes and "#" percent-encoded. A URL parser would otherwise take a backslash for a
+   * slash and cut off a fragment; Go does neither.
+   */
   get url(): string {
     return URL_ORIGIN + this.#request.target.replace(/[\\#]/g, encodeURIComponent);
   }

@@ -2,18 +2,18 @@ import type { HttpField } from "../../io/net.ts";
 
 /** The transport of one response: HTTP/1.1, HTTP/2, or a WebSocket. */
 export interface Outlet {
-  /** Replaces the earlier listener. */
+  /** Sets the listener for this response's events, replacing any earlier one. */
   listen(listener: OutletListener): void;
   /**
    * Declares the response a stream, whose client may pause. It must precede `respond`. Returns the memory that the
    * transport holds for the stream, which the caller must charge to the client's budget from then on.
    */
   beginStream(): number;
-  /** The connection takes no further requests. */
+  /** Makes the connection that carries this response accept no further requests. */
   retireConnection(): void;
   /** Sends the status and headers. It must be called once, before any `write`. */
   respond(status: number, fields: readonly HttpField[]): void;
-  /** The next `size` bytes are one HTTP chunk or WebSocket message. Otherwise each write is one. */
+  /** Begins an HTTP chunk or WebSocket message of `size` bytes. Without this call, each write forms its own. */
   beginFrame?(size: number): void;
   /**
    * Sends body bytes, which must be non-empty and immutable, so that outlets can share them. Returns false if the
@@ -29,6 +29,6 @@ export interface Outlet {
 export interface OutletListener {
   /** The outlet accepts writes again. This may also be called when no write was blocked. */
   onDrain(): void;
-  /** The client is gone, and further writes are dropped. */
+  /** Called when the client has gone away. Further writes are dropped. */
   onGone(): void;
 }

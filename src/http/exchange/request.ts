@@ -32,7 +32,7 @@ export interface RequestSource {
   readonly clock: Clock;
   readonly body: RequestBody;
   readonly outlet: Outlet;
-  /** Present if the request may become a WebSocket. */
+  /** The underlying HTTP/1.1 exchange, if the request may be upgraded to a WebSocket. */
   readonly upgradable?: Http1Exchange;
   /** Whether a browser may have sent the request. Default: inferred from its headers. */
   readonly isBrowser?: boolean;

@@ -10,7 +10,7 @@ export interface RequestBody {
    * short.
    */
   read(take: ChunkReader): Promise<void>;
-  /** The client has left. */
+  /** Makes reading an incomplete body fail with CANCELED. It is called when the client has left. */
   cancel?(): void;
 }
 

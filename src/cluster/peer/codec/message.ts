@@ -92,13 +92,16 @@ function writeEntries(writer: WireWriter, entries: readonly Entry[]): void {
   }
 }
 
-/** Bytes of `entry` as it is written here. */
+/** Returns the number of bytes that `putEntry` writes for `entry`: the size of its protobuf encoding. */
 export function encodedEntrySize(entry: Entry): number {
   const size = entry.data.length;
   return 4 + varintSize(entry.term) + varintSize(entry.index) + (size === 0 ? 0 : 1 + varintSize(size) + size);
 }
 
-/** Writes `encodedEntrySize` bytes to `bytes[at...]`, where there is space, and returns the offset after them. */
+/**
+ * Encodes `entry` as protobuf into `bytes` at offset `at`, and returns the offset after it. The caller must provide
+ * space for `encodedEntrySize(entry)` bytes.
+ */
 export function putEntry(bytes: Uint8Array, at: number, entry: Entry): number {
   const { data } = entry;
   bytes[at++] = 0x08;
@@ -126,7 +129,10 @@ function putId(bytes: Uint8Array, at: number, tag: number, id: bigint): number {
   return writeVarint64(bytes, at, id);
 }
 
-/** Snapshots are rare, so generated code writes and reads them. It also handles lists of ids in both encodings. */
+/**
+ * Encodes a Raft snapshot as protobuf. Snapshots are rare, so generated code writes and reads them. That code also
+ * handles both packed and unpacked lists of member IDs.
+ */
 function encodeSnapshot({ index, term, confState, data }: Snapshot): Uint8Array {
   const metadata = {
     confState: confState as MessageInitShape<typeof ConfStateSchema>,
@@ -149,7 +155,10 @@ export function decodeMessage(frame: Uint8Array): Message {
   return message;
 }
 
-/** Reads the message in front of a database, as `decodeMessage` does. It is a SNAPSHOT with its `snapshot`. */
+/**
+ * Decodes the SNAPSHOT message that precedes the database in a snapshot transfer. The message may keep views of
+ * `frame`. Throws CodecError if it is malformed or has no `snapshot`.
+ */
 export function decodeSnapshotMessage(frame: Uint8Array): Message {
   const message = decoded(frame, readMessage);
   if (message.snapshot === undefined) {
@@ -196,7 +205,7 @@ function readMessage(reader: WireReader): Message {
   return message;
 }
 
-/** The entry in the reader's next `size` bytes, which the caller knows to be there. */
+/** Decodes a Raft entry from the reader's next `size` bytes. The caller must have checked that so many remain. */
 export function readEntry(reader: WireReader, size: number): Entry {
   const end = reader.end;
   reader.end = reader.position + size;
@@ -240,7 +249,7 @@ function position(value: number, what: string): number {
   return value;
 }
 
-/** Throws CodecError for a message that no member sends, but that raft would act on. */
+/** Validates a received message. Throws CodecError if no correct member would send it, but Raft would act on it. */
 export function checkMessage(message: Message): void {
   const { type, from, term } = message;
   // Raft would treat a message from one of these IDs as a response of this member's own storage.
@@ -251,7 +260,10 @@ export function checkMessage(message: Message): void {
   if (type === MessageType.APPEND) checkEntries(message);
 }
 
-/** Checks that entries follow the message's position without a gap, in terms that do not decrease. */
+/**
+ * Throws CodecError unless an APPEND's entries have consecutive indexes from `index` + 1, and non-decreasing terms
+ * between `logTerm` and `term`.
+ */
 function checkEntries({ index, logTerm, term, entries }: Message): void {
   let lastTerm = logTerm;
   for (let i = 0; i < entries.length; i++) {

@@ -33,7 +33,7 @@ export class MessageStreamDecoder {
   readonly #receive: (message: Message) => void;
   readonly #frames = new SizedFrameReader(PEER_MESSAGE_SIZE_MAX);
 
-  /** `receive` is called from inside of `push`, once for each message; link heartbeats are left out. */
+  /** Creates a decoder whose `push` calls `receive` for each decoded message, except for link heartbeats. */
   constructor(receive: (message: Message) => void) {
     this.#receive = receive;
   }
@@ -43,7 +43,10 @@ export class MessageStreamDecoder {
     return this.#frames.isEmpty;
   }
 
-  /** Reads the next bytes, and keeps none of them. Throws CodecError; messages before the fault have been received. */
+  /**
+   * Decodes the next chunk of the stream and passes each completed message to `receive`. Keeps no view of `chunk`.
+   * Throws CodecError at a malformed message, after delivering those before it.
+   */
   push(chunk: Uint8Array): void {
     for (let at = 0; at < chunk.length;) {
       at = this.#frames.read(chunk, at);

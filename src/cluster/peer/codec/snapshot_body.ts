@@ -13,16 +13,16 @@ import { SizedFrameReader } from "./frame.ts";
 import { decodeSnapshotMessage } from "./message.ts";
 import { writeFramedMessage } from "./message_stream.ts";
 
-/** Writes the part before the database. Asserts that `message` carries a snapshot. */
+/** Writes the start of a snapshot request's body: the length-prefixed `message`, which must carry a snapshot. */
 export function writeSnapshotHead(writer: WireWriter, message: Message): void {
   assert(message.snapshot !== undefined, "a database follows on a snapshot");
   writeFramedMessage(writer, message);
 }
 
-/** Separates head and database, in chunks of any size. */
+/** Splits the body of a snapshot request, as its chunks arrive, into the Raft message and the database after it. */
 export class SnapshotBodyDecoder {
   readonly #head = new SizedFrameReader(PEER_SNAPSHOT_HEAD_SIZE_MAX);
-  /** The SNAPSHOT, once all of it has arrived. A body that ends earlier is incomplete. */
+  /** The decoded SNAPSHOT message. If this is still undefined when the body ends, the body was truncated. */
   message: Message | undefined = undefined;
 
   /**

@@ -10,7 +10,7 @@ const CHUNK_TAIL_SIZE = 2;
 export class BodySender {
   readonly #source: HttpBodySource;
   readonly #output: Output;
-  /** Allocated when needed, because most bodies fit into one block. */
+  /** Two read buffers that are used alternately. Each is allocated on first use, because most bodies fit into one. */
   readonly #blocks: Uint8Array[] = [];
   #position = 0;
   #isStopped = false;
@@ -21,7 +21,10 @@ export class BodySender {
     this.#output = output;
   }
 
-  /** Returns true when the output has the whole body, false if sending was stopped. Rejects if the source does. */
+  /**
+   * Copies the body from its source to the connection's output. Resolves with true once all of it is queued there, or
+   * with false if sending was stopped. Rejects if reading the source fails.
+   */
   async run(): Promise<boolean> {
     const size = this.#source.size ?? Infinity;
     const isChunked = size === Infinity;

@@ -2,7 +2,6 @@
 
 import type { HttpField } from "../../../io/net.ts";
 
-/** An HTTP request. */
 export interface HttpRequest {
   readonly method: "GET" | "POST";
   /** Path and query, encoded: "/raft/stream/message/8e9e05c52164694d". */
@@ -51,7 +50,7 @@ export interface HttpPatience {
  */
 export interface HttpCallListener {
   onHead(status: number, headers: readonly HttpField[]): void;
-  /** `chunk` is valid only until this returns. */
+  /** Receives the next chunk of the response body. `chunk` is valid only until this returns. */
   onData(chunk: Uint8Array): void;
   /** The final event of a call whose response is complete. */
   onEnd(): void;

@@ -5,7 +5,7 @@ import type { PeerUrl } from "./peer_url.ts";
 
 /** The connection that serves a call at the moment. */
 export interface CallCarrier {
-  /** The call's `isPaused` has changed. */
+  /** Tells the connection that the call has been paused or resumed (`isPaused`). */
   pauseChanged(): void;
   abandon(): void;
 }

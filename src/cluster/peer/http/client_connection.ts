@@ -28,7 +28,7 @@ export interface ConnectionClient {
   connectionClosed(connection: ClientConnection): void;
   /** Drops the idle connections to the same address. */
   dropIdle(): void;
-  /** Repeats a call that began on an idle connection which the server had closed. The server has not seen the call. */
+  /** Retries a GET whose reused connection was lost before any byte of the response arrived. */
   repeat(call: ClientCall): void;
 }
 
@@ -47,7 +47,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
   #call: ClientCall | undefined;
   #sender: BodySender | undefined;
   #isRequestSent = false;
-  /** Number of calls before this one. */
+  /** The number of calls that this connection has completed. */
   #callCount = 0;
   /** Whether any byte of the response has arrived. */
   #hasResponded = false;
@@ -203,12 +203,15 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     return next;
   }
 
-  /** The server sent bytes that belong to no call. */
+  /** Throws the MalformedError for bytes that the server has sent without a request. */
   #refuseSurplus(): never {
     throw new MalformedError("bytes without a request");
   }
 
-  /** Ends the call. `isClean`: no byte followed the response, so the connection can serve another call. */
+  /**
+   * Ends the call successfully, and keeps the connection for reuse or drops it. `isClean` says that no stray byte
+   * followed the response, which is a condition for reuse.
+   */
   #complete(isClean: boolean): void {
     const call = this.#call!;
     this.#release();
@@ -257,7 +260,10 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     call?.fail(code, what, false, cause);
   }
 
-  /** The server closed the connection. If the connection was idle, it may have done so before the call was sent. */
+  /**
+   * Handles the loss of the connection by failing its call. A GET on a reused connection is retried instead if no
+   * response has begun, since the server may have closed the idle connection before the call was sent.
+   */
   #lose(code: string, what: string, cause?: unknown): void {
     const call = this.#call;
     const mayRepeat = call !== undefined && call.request.method === "GET" && this.#callCount > 0 && !this.#hasResponded;
@@ -271,8 +277,8 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
 
   #close(): void {
     if (this.#state === "closed") return;
-    // An idle connection has proved dead. Whatever ended it has probably ended the others, and each would cost a
-    // timeout.
+    // If a reused connection ends without any response, drop the idle connections to that address too. They are
+    // probably dead as well, and each would cost a timeout.
     if (this.#state === "head" && this.#callCount > 0 && !this.#hasResponded) this.#client.dropIdle();
     this.#state = "closed";
     this.#release();

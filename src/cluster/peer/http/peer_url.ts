@@ -3,7 +3,7 @@
 import type { ListenAddress } from "../../../io/net.ts";
 
 export interface PeerUrl {
-  /** "http" also for Unix sockets without TLS, "https" for those with it. */
+  /** "https" if the connection uses TLS, and otherwise "http". This also applies to unixs:// and unix:// URLs. */
   readonly scheme: "http" | "https";
   readonly address: ListenAddress;
   /** For the Host field: "10.0.0.1:2380", "[::1]:2380", "localhost" for a Unix socket. */

@@ -110,7 +110,7 @@ async function* framesIn(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Fram
   if (filled > 0 || target !== head) throw new Error("the snapshot ends inside a compressed block");
 }
 
-/** Converts items in order, BLOCKS_IN_FLIGHT_MAX at a time. */
+/** Runs `convert` on up to BLOCKS_IN_FLIGHT_MAX items concurrently, and yields the results in the items' order. */
 async function* overlapped<From, To>(
   items: AsyncIterable<From>,
   convert: (item: From) => Promise<To>,

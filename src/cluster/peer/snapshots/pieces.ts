@@ -21,7 +21,7 @@ export class SnapshotPieces implements AsyncIterable<Uint8Array> {
     this.#exchange = exchange;
   }
 
-  /** Takes a piece, as a copy. */
+  /** Queues a copy of the next piece of the database, and pauses the request if too many bytes are queued. */
   push(piece: Uint8Array): void {
     if (piece.length === 0 || this.#isEnded) return;
     this.#pieces.push(piece.slice());

@@ -33,7 +33,7 @@ export interface SnapshotPost {
   readonly view: SnapshotView;
 }
 
-/** Returns whether the peer has stored the snapshot safely. Never rejects. */
+/** Posts a snapshot and its database to a peer. Returns whether the peer has stored them safely. Never rejects. */
 export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost): Promise<boolean> {
   const { peerId, picker, status, metrics, message, view } = snapshot;
   const { clock, connectTimeoutMs, readTimeoutMs } = context;

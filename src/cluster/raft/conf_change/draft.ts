@@ -3,7 +3,7 @@ import { type ConfChange, ConfChangeType, type ConfState } from "../types.ts";
 export interface ConfigurationChange {
   readonly error?: undefined;
   readonly configuration: ConfState;
-  /** New members. Anything that was known of earlier members with these ids no longer holds. */
+  /** The IDs of the added members. Any state kept for an earlier member with one of these IDs is obsolete. */
   readonly added: readonly bigint[];
 }
 
@@ -43,8 +43,8 @@ export class Draft {
   }
 
   /**
-   * Makes the changes in order; changes without an effect are allowed, and those for member 0, which mark refused
-   * changes, are skipped.
+   * Applies membership changes to the draft, in order. A change may have no effect. Changes with member ID 0, which
+   * marks a refused change, are skipped.
    */
   make(changes: readonly ConfChange[]): void {
     for (const { type, memberId } of changes) {

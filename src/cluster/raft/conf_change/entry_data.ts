@@ -51,7 +51,7 @@ function readV2(reader: WireReader): ConfChangeV2 {
   return { transition, changes };
 }
 
-/** Reads up to `end`. An unknown type is kept as it is: the changer refuses it. */
+/** Decodes one membership change, which ends at offset `end`. An unknown change type is kept, and refused later. */
 function readSingle(reader: WireReader, end: number, typeTag: number, memberIdTag: number): ConfChange {
   let type: ConfChangeType = ConfChangeType.ADD_NODE;
   let memberId = 0n;

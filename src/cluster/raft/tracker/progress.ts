@@ -36,7 +36,7 @@ export class Progress {
     this.inflights = inflights;
   }
 
-  /** Starts again from nothing, as at the beginning of a term. */
+  /** Discards what the leader knows of the member, as at the start of a term, and probes it from log index `next`. */
   reset(next: number): void {
     this.#enter(ProgressState.PROBE);
     this.match = 0;
@@ -118,7 +118,7 @@ export class Progress {
     return true;
   }
 
-  /** Nothing but heartbeats may be sent. */
+  /** Whether appends to this member are paused. Heartbeats may still be sent. */
   get isPaused(): boolean {
     return this.isAppendPaused || this.state === ProgressState.SNAPSHOT;
   }

@@ -56,7 +56,7 @@ export class ProgressTracker {
     return this.#members;
   }
 
-  /** The voters' slots. */
+  /** The voters of both halves of the joint configuration, as positions in `members`. */
   get quorum(): JointQuorum {
     return this.#quorum;
   }

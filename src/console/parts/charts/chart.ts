@@ -18,7 +18,7 @@ export interface ChartOptions {
   readonly onCursor: (index: number | undefined) => void;
 }
 
-/** All charts of the page show one cursor. */
+/** The uPlot group that synchronizes the cursor across all charts of the page. */
 const SYNC = uPlot.sync("keelson");
 const HEIGHT_PX = 140;
 

@@ -46,7 +46,7 @@ export interface KeyViewProps {
 export function KeyView({ name, revision, find }: KeyViewProps) {
   const key = keyBytes(name);
   const [isLargeWanted, setLargeWanted] = useState(false);
-  // The editor stays open whatever happens to the key.
+  // The draft is kept apart from the loaded key, so that the editor stays open if the key changes or is deleted.
   const [draft, setDraft] = useState(() => revision === "" ? findDraft(name) : undefined);
   const { value: found, problem, isLoading, reload } = useLoaded(
     (signal) => read(key, BigInt(revision || 0), isLargeWanted, signal),

@@ -29,7 +29,9 @@ export class EnvelopeReader {
     this.#sizeMax = sizeMax;
   }
 
-  /** The envelopes that `chunk` completes. Throws a ConnectError for one that is too large. */
+  /**
+   * Consumes a chunk of the body and yields each message that it completes. Throws a ConnectError if one is too large.
+   */
   *read(chunk: Uint8Array): Generator<EnvelopedMessage> {
     for (let at = 0;;) {
       while (this.#headSize < ENVELOPE_HEAD_SIZE) {

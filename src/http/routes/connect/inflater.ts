@@ -34,7 +34,7 @@ export class Inflater {
 async function decompress(compressed: Uint8Array, sizeMax: number): Promise<Uint8Array> {
   try {
     const { buffer, byteOffset, length } = await compressionGzip.decompress(compressed, sizeMax);
-    // Handlers rely on `slice` making a copy, which that of node's Buffer does not.
+    // Return a plain Uint8Array: handlers rely on `slice` making a copy, and `Buffer.slice` does not.
     return new Uint8Array(buffer, byteOffset, length);
   } catch (reason) {
     // The library reports truncated input as an internal error, but it is the client's fault.

@@ -94,7 +94,7 @@ export class RpcRequest {
     }
   }
 
-  /** Encodes a message that was sent as JSON. Throws if it exceeds the limit for protobuf. */
+  /** Encodes a request that arrived as JSON into protobuf. Throws if the result exceeds `maxRequestSize`. */
   encode(message: Message): Uint8Array {
     const bytes = toBinary(this.descriptor.input, message), { maxRequestSize } = this.#options;
     if (bytes.length > maxRequestSize) throw tooLarge(maxRequestSize, bytes.length);

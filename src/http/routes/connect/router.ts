@@ -27,7 +27,7 @@ export function throughRouter(method: UnaryMethod, descriptor: DescMethod): (req
     .rpc(descriptor as DescMethodUnary, (message, { values }) => values.get(INVOKE)!(message)).handlers;
   return async (request) => {
     const { http, protocol } = request, room = request.openRoom(), bytes = await request.readMessage(room);
-    // A method takes protobuf, so a request that was sent as such is not encoded again.
+    // Methods take protobuf bytes, so only a JSON request is encoded. A protobuf request is passed on as it arrived.
     const contextValues = createContextValues()
       .set(INVOKE, (message) => invoke(request, method, protocol.isJson ? request.encode(message) : bytes, room));
     // Protobuf that is unsafe for the library is hidden from the router. The method still gets the original bytes, and

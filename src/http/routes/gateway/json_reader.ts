@@ -248,7 +248,7 @@ class Reader {
       if (half === undefined) i++;
       else if (half === "high" && surrogateAt(bytes, i + 6) === "low") i += 11;
       else {
-        // Invalid UTF-8 before the escape is reported first.
+        // Decode the text before the invalid escape, so that invalid UTF-8 in it is reported first.
         this.#text(start, bytes.subarray(start, i));
         if (i + 12 > bytes.length) throw new JsonMessageError("unexpected EOF");
         throw this.#syntaxError(start, `invalid escape code ${goQuoted(bytes.subarray(i + 6, i + 12))} in string`);

@@ -51,7 +51,7 @@ export async function forwardMessages(
     reservation.end();
     call.halfClose();
   };
-  /** Without a chunk, the body has ended. */
+  /** Parses a chunk of the body and writes its messages to the call. It is called without a chunk at the end. */
   const take = async (source: JsonValues, chunk?: Uint8Array): Promise<void> => {
     try {
       if (chunk !== undefined) source.feed(chunk);

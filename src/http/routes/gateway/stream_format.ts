@@ -15,8 +15,8 @@ export function lineFormat(output: DescMessage): StreamFormat {
     fields: RESPONSE_FIELDS,
     encode: (message) => concatBytes([RESULT_START, messageToJson(output, message, "proto_escaped"), RESULT_END]),
     /**
-     * A line is one HTTP chunk or WebSocket message however long it is, because clients such as etcd3gw parse each by
-     * itself.
+     * Encodes a large message as one line of JSON, in pieces. The line is one HTTP chunk or WebSocket message however
+     * long it is, because clients such as etcd3gw parse each chunk by itself.
      */
     *pieces(message) {
       const json = () => jsonPieces(output, message, "proto_escaped", STREAMED_PIECE_SIZE);

@@ -62,7 +62,7 @@ function fieldsOf(headers: ReadonlyMap<string, string>): HttpField[] {
   return token === undefined ? fields : [...fields, ["authorization", copyOfText(`Bearer ${token.trim()}`)]];
 }
 
-/** Sends each line as one message, without its line feed. Status and headers have no place on a WebSocket. */
+/** Sends each line of a response as one WebSocket message, without its line feed. Drops the status and headers. */
 class LineOutlet extends WebSocketOutlet {
   override beginStream(): number {
     this.connection.awaitsClient = false;

@@ -18,7 +18,7 @@ export class JsonSyntaxError extends Error {
   }
 }
 
-// States: the kind of token that may come next.
+// The scanner's states. Each says what kind of input may come next.
 const VALUE = 0;
 const VALUE_OR_CLOSE = 1;
 const KEY = 2;
@@ -37,7 +37,7 @@ const EXPONENT_SIGN = 14;
 const EXPONENT_DIGITS = 15;
 const WORD = 16;
 
-// The construct that encloses the current position.
+// The part of an enclosing JSON object or array that the scanner is in.
 const OBJECT_KEY = 0;
 const OBJECT_VALUE = 1;
 const ARRAY_VALUE = 2;
@@ -127,7 +127,7 @@ export class JsonValues {
     try {
       return this.#isValueBefore(0x20);
     } catch (error) {
-      // A space inside a word or number is an error of its own, but here the input simply ended too early.
+      // Ignore a syntax error that the added space causes in a literal or number: the input simply ended too early.
       if (error instanceof JsonSyntaxError) return false;
       throw error;
     }
@@ -161,7 +161,7 @@ export class JsonValues {
     this.#position = i;
   }
 
-  /** Reads one byte. Returns true if the value ended before it. */
+  /** Advances the scanner by one byte. Returns true if the top-level JSON value ended just before that byte. */
   #isValueBefore(byte: number): boolean {
     switch (this.#state) {
       case VALUE_OR_CLOSE:

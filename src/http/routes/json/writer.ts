@@ -112,7 +112,7 @@ interface FieldPlan {
   readonly index: number;
   readonly isList: boolean;
   readonly isPackable: boolean;
-  /** Whether zero is left out, because the encoding cannot tell it from an absent field. */
+  /** Whether the JSON omits this field when it is zero, because protobuf cannot tell zero from an absent field. */
   readonly omitsZero: boolean;
   readonly zero: string;
   readonly kind: ScalarType | "enum" | "message";
