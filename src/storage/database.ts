@@ -24,7 +24,7 @@ import { parentOf } from "../io/path.ts";
 export const TEMPORARY_PREFIX = "tmp";
 export const TEMPORARY_NAME = `${TEMPORARY_PREFIX}-db`;
 export const DATABASE_NAME = "db";
-/** Bytes that are read at a time for sealing. */
+/** The size of each read while `seal` computes the checksums of a database file that has none. */
 const SEAL_BLOCK_SIZE = 1024 * 1024;
 
 /** Callbacks that pace a database write between its steps. */
@@ -332,7 +332,7 @@ export class DatabaseView {
     return this.#snapshot.read(target, position);
   }
 
-  /** Closing twice is the same as once. */
+  /** Releases the database file, which is closed once it has no other user. A second call does nothing. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;

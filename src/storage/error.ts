@@ -8,7 +8,7 @@ export class DataDirectoryError extends Error {
 
 /** The error that a read of a damaged value fails with. */
 export class DamagedValueError extends DataDirectoryError {
-  /** The file, the key and the cause, without the advice. */
+  /** The part of the message that names the file, the key and the cause, without the advice to the operator. */
   readonly finding: string;
 
   constructor(finding: string, advice: string) {

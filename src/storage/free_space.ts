@@ -121,7 +121,8 @@ export async function trim(file: File): Promise<void> {
 export async function removeUnfinished(disk: Disk, path: string): Promise<void> {
   const isLarge = ((await disk.stat(path))?.size ?? 0) > WRITE_BACK_SIZE;
   const canWait = isLarge && await freeSpace(disk, path).then(({ freeSize, reserveSize }) => freeSize > reserveSize);
-  // If it cannot be opened, `remove` frees it at once or says what is wrong.
+  // Keep the file open, so that its space can be freed later. If it cannot be opened, `remove` frees the space at once
+  // or reports the error.
   const file = canWait ? await disk.open(path, { write: true }).catch(() => undefined) : undefined;
   try {
     await disk.remove(path);

@@ -47,7 +47,7 @@ export interface IndexedState {
   readonly finishedCompactRevision: number;
 }
 
-/** Where the next block goes, and the checksum that it continues. */
+/** The end of an index file: the offset for the next block, and the running checksum that the block continues. */
 interface IndexEnd {
   readonly seed: number;
   readonly position: number;

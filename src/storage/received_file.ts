@@ -57,7 +57,10 @@ export async function writeReceived(
   return size;
 }
 
-/** A block is valid until the next one is requested. */
+/**
+ * Regroups a byte stream into blocks of BLOCK_SIZE bytes; the last may be shorter. A block is valid until the next one
+ * is requested.
+ */
 async function* blocksOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
   const block = new Uint8Array(BLOCK_SIZE);
   let used = 0;

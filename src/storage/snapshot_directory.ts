@@ -36,7 +36,7 @@ export class SnapshotDirectory {
   readonly #disk: Disk;
   readonly #log: Logger;
   #receivedCount = 0;
-  /** The paths of complete databases. */
+  /** The path of each completely received database file, by the Raft snapshot or repair that it is for. */
   readonly #received = new Map<Owner, string>();
   #isRepairExpected = false;
   #namesAtStart: readonly string[] = [];
@@ -115,7 +115,7 @@ export class SnapshotDirectory {
     }
   }
 
-  /** Removes the owner's database, if it has one. */
+  /** Removes the database file that was received for `owner`, a Raft snapshot or a repair, if there is one. */
   discard(owner: Owner): void {
     const path = this.#received.get(owner);
     this.#received.delete(owner);

@@ -38,7 +38,7 @@ export class Leaf {
   count = 0;
   /** The number of entries that are not tombstones. */
   live = 0;
-  /** Where the last entry was inserted, for #splitLeaf. */
+  /** The slot of the latest insertion. `#splitLeaf` uses it to detect that keys are being inserted in order. */
   lastInserted = -1;
   /**
    * The common prefix of the leaf's keys. A negative `prefixSize` counts the searches that remain until the prefix and
@@ -226,7 +226,7 @@ export class KeyIndex {
   insertSearched(bytes: Uint8Array, start: number, size: number, row: number): void {
     if (this.leaf.count === INDEX_NODE_KEYS) {
       this.#splitLeaf();
-      // The split may have moved the place of the key.
+      // Search again, because the split may have changed the leaf and slot in which the key belongs.
       const again = this.find(bytes, start, size);
       assert(again === 0, "a key that is inserted is not in the index");
     }
@@ -301,7 +301,7 @@ export class KeyIndex {
     return compareRanges(history.keyBytes, history.keyStart, history.keySize, key, 0, key.length);
   }
 
-  /** Estimate of the bytes held. */
+  /** The estimated bytes of memory that the tree's nodes take. */
   get size(): number {
     return this.#leafCount * (INDEX_NODE_KEYS * 12 + 240) + this.#innerCount * (INDEX_NODE_KEYS * 100 + 240);
   }
@@ -394,7 +394,7 @@ export class KeyIndex {
     return this.found = false;
   }
 
-  /** Moves the remembered place to the start of the next leaf. */
+  /** Moves the search position (`leaf`, `slot` and the path from the root) to the start of the next leaf. */
   #advance(): void {
     let depth = this.#height - 1;
     while (this.#slots[depth] === this.#path[depth].count - 1) depth--;
@@ -616,7 +616,7 @@ export class KeyIndex {
   }
 }
 
-/** The row of the first entry from a slot on; Infinity if there is none. */
+/** Returns the row id of the first index entry at or after `firstSlot` of the leaf `first`, or Infinity if none. */
 function rowFrom(first: Leaf, firstSlot: number): number {
   for (let leaf: Leaf | undefined = first, slot = firstSlot; leaf !== undefined; leaf = leaf.next, slot = 0) {
     if (slot < leaf.count) return Math.abs(leaf.rows[slot]);

@@ -38,7 +38,7 @@ export class Pin {
     return this.#isValid;
   }
 
-  /** Releasing twice is the same as once. */
+  /** Releases the pin, so that it no longer delays compaction. A second call does nothing. */
   release(): void {
     if (this.position >= 0) this.#pins.remove(this);
   }

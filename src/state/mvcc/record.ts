@@ -167,8 +167,8 @@ export function recordSizeAt(bytes: Uint8Array, offset: number): number {
 }
 
 /**
- * The fields of one record, read in place. Make one and use it again. Its fields hold until the store is next changed
- * or a job stepped, because records move.
+ * A reusable decoder that locates the fields of a stored KeyValue without copying it. The fields are valid until the
+ * store next changes or one of its jobs runs a step, because records can then move in memory.
  */
 export class RecordView {
   bytes: Uint8Array;

@@ -94,7 +94,7 @@ export class RevisionCursor {
     return windows.find(({ start, values }) => start <= end && values.wait !== undefined)?.values.wait;
   }
 
-  /** After `prepare`: why a value near this row could not be read. */
+  /** The error, if `prepare` failed to read the value of the current row or of a row that was loaded with it. */
   get error(): Error | undefined {
     return this.#windows.at(0)?.values.error;
   }
@@ -123,7 +123,7 @@ export class RevisionCursor {
     return true;
   }
 
-  /** Copies the row's key in the bucket. */
+  /** Writes the current row's key in etcd's `key` bucket, which is its encoded revision, to `target` at `offset`. */
   copyKey(target: Uint8Array, offset: number): void {
     const { history } = this.#state;
     const position = history.get(this.#row);

@@ -4,7 +4,7 @@ import { compareRanges, isFromKey, successor } from "../../base/bytes.ts";
 import type { StoreState } from "./state.ts";
 import { NO_ROW } from "./types.ts";
 
-/** Units of a job's budget for one row. */
+/** The cost of visiting one row, in units of a step's work budget. */
 const ROW_COST = 2;
 
 /**

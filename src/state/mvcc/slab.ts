@@ -67,7 +67,7 @@ export class Slabs {
    * reserved.
    */
   readonly buffers: Uint8Array[] = [];
-  /** Where the bytes of the last `reserve` are. */
+  /** The slab number and offset of the bytes that the last call of `reserve` allocated. */
   slab = 0;
   offset = 0;
   /** Called when a slab is freed, before its number is used again. */

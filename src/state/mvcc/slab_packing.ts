@@ -25,7 +25,7 @@ export class SlabPacking {
     this.isDone = !this.#victims.includes(1);
   }
 
-  /** Returns what is left of the budget. */
+  /** Moves live records out of partly dead slabs for about `budget` units of work. Returns the remaining budget. */
   step(budget: number): number {
     const { history } = this.#state;
     let left = budget;

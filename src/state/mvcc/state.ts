@@ -53,7 +53,10 @@ export class StoreState {
     this.index = new KeyIndex(this.history);
   }
 
-  /** `current` is the newest revision the reader may see; 0 and negative revisions stand for it. */
+  /**
+   * Returns why `revision` cannot be read, or undefined if it can. `current` is the newest revision that the reader may
+   * see. A `revision` of 0 or less means `current`.
+   */
   checkRevision(revision: number, current: number): RevisionError | undefined {
     if (revision > current) return "future";
     if ((revision <= 0 ? current : revision) < this.compactRevision) return "compacted";
@@ -140,7 +143,7 @@ export class StoreState {
     if (this.hashes.length > COMPACTION_HASHES_MAX) this.hashes.shift();
   }
 
-  /** Row flags of a put. */
+  /** Returns the flags for a put's row: whether it creates its key, has a lease, and has an evictable value. */
   putFlags(version: number, lease: bigint, valueSize: number): number {
     return (version === 1 ? CREATE : 0) | (lease === 0n ? 0 : HAS_LEASE) |
       (valueSize < EVICTABLE_SIZE_MIN ? 0 : EVICTABLE);

@@ -66,7 +66,7 @@ export class Store {
   /** Compactions scheduled and not finished, oldest first. */
   readonly #compactions: CompactionJob[] = [];
 
-  /** Stores may share a pool of slabs. */
+  /** Creates an empty store that takes the buffers for its records from `pool`. Several stores may share a pool. */
   constructor(pool: SlabPool = new SlabPool()) {
     this.#state = new StoreState(pool);
     this.#write = new WriteTransaction(this.#state);
@@ -113,7 +113,7 @@ export class Store {
     return slabs.live - history.cache.copiedSize + history.files.size + history.rowCount * DATABASE_ROW_OVERHEAD;
   }
 
-  /** `storedSize` without tombstones, which the quota does not charge. */
+  /** The bytes that count towards the storage quota: `storedSize` without the tombstones. */
   get chargedSize(): number {
     const { count, size } = this.#state.history.tombstones;
     return this.storedSize - size - count * DATABASE_ROW_OVERHEAD;
@@ -163,7 +163,7 @@ export class Store {
     return this.#state.liveRow(key, revision <= 0 ? this.#state.revision : revision);
   }
 
-  /** Bytes of a row's record in that form. */
+  /** Returns the number of bytes that a row's record takes when it is encoded in `form`. */
   recordSize(row: number, form: RecordForm): number {
     return this.#state.recordSize(row, form);
   }
@@ -301,7 +301,10 @@ export class Store {
     return found;
   }
 
-  /** Opens a range; `withCount` false leaves `count` uncounted, which makes pages at old revisions cheaper. */
+  /**
+   * Returns a job that reads a key range, or why its revision cannot be read. If `withCount` is false, the job does not
+   * compute the range's total `count`, which makes paginated reads at old revisions cheaper.
+   */
   openRange(query: RangeQuery, withCount = true): RangeJob | RevisionError {
     const current = this.#state.revision;
     const error = this.#state.checkRevision(query.revision, current);
@@ -310,7 +313,10 @@ export class Store {
     return new RangeJob(this.#state, query, query.revision <= 0 ? current : query.revision, current, withCount);
   }
 
-  /** See `liveRows`. */
+  /**
+   * Returns the rows of the live keys in [key, rangeEnd) in a single step. It stops at `rowsMax` rows, or after
+   * `entriesMax` keys including deleted ones.
+   */
   liveRows(key: Uint8Array, rangeEnd: Uint8Array, rowsMax: number, entriesMax: number): number[] {
     return liveRows(this.#state, key, rangeEnd, rowsMax, entriesMax);
   }
@@ -340,7 +346,7 @@ export class Store {
     return this.#keptRow(this.#state.history.rowAtOrAfter(main));
   }
 
-  /** The committed row after `row`, or endRow; as `rowAtOrAfter`. */
+  /** Returns the committed row after `row`, or `endRow`. It skips rows that a scheduled compaction will remove. */
   nextRow(row: number): number {
     return this.#keptRow(this.#state.history.rowFrom(row + 1));
   }
@@ -350,8 +356,8 @@ export class Store {
     let row = from;
     while (row < committedEnd) {
       const position = history.get(row);
-      // A caller may ask for rows of the compacted revision itself. The compaction removes those that the same
-      // transaction has written over.
+      // Skip the rows that the compaction removes. A caller may ask for rows of the compact revision itself, and such a
+      // row is removed if its own transaction overwrote it.
       if (history.chunk.mainAt(position) > compactRevision || history.chunk.endsAt(position) > compactRevision) {
         return row;
       }
@@ -379,8 +385,8 @@ export class Store {
   // --- compaction, hash, pins
 
   /**
-   * Makes revisions below `revision` unreadable at once and returns the job that removes them. "compacted" where that
-   * has been done already, "future" above the head.
+   * Makes revisions below `revision` unreadable at once, and returns the job that removes them. Returns "compacted" if
+   * the store is already compacted that far, and "future" if `revision` is above the current revision.
    */
   compact(revision: number, options?: CompactOptions): CompactionJob | RevisionError {
     const state = this.#state;
@@ -418,8 +424,8 @@ export class Store {
   }
 
   /**
-   * As `hashRows`, but from the checksums that values were written with: it reads no file, so damage there does not
-   * change it.
+   * Returns a job that hashes all readable rows up to `revision`, using the checksums recorded when their values were
+   * written. Unlike `hashRows` it reads no file, so damage on disk does not change the hash.
    */
   hashWritten(revision: number): HashJob | RevisionError {
     return this.#hash(revision, "hashWritten");
@@ -508,7 +514,10 @@ export class Store {
     return this.#state.history.cache.unwrittenSize;
   }
 
-  /** Rows of which a read has failed. They count until they are compacted, or a new file has them. */
+  /**
+   * The number of rows whose values could not be read from disk. A row counts until it is compacted or written to a new
+   * database file.
+   */
   get damagedCount(): number {
     return this.#state.history.files.damaged.size;
   }
@@ -563,7 +572,10 @@ export class Store {
     return new RowBatches(this.#state, cursor, locations, numbers);
   }
 
-  /** See ValueFiles.add. The store releases the file. */
+  /**
+   * Registers a new database file from which evicted values are read. It has all rows so far, except those that a
+   * compaction at `compactRevision` removes. The store releases the file when it no longer needs it.
+   */
   addFile(file: ValueFile, locations: ValueLocations, compactRevision: number): void {
     const { history: { files, cache }, finishedCompactRevision } = this.#state;
     files.add(file, locations, compactRevision);
@@ -608,7 +620,7 @@ export class Store {
     return this.#state.history.files.retire(this.#state.pins);
   }
 
-  /** Reading an evicted value throws CompactedError from now on. */
+  /** Releases the database files. Reading an evicted value throws CompactedError from now on. */
   closeFiles(): void {
     this.#state.history.files.close();
   }
@@ -645,14 +657,17 @@ export class Store {
   }
 
   /**
-   * Until `endBulkRestore`, which builds the key index in one long step, rows are restored faster and nothing else may
-   * be done with the store. It must be empty.
+   * Starts a fast restore of an empty store through `restoreBatch`. Nothing else may use the store until
+   * `endBulkRestore`, which builds the key index in one long step.
    */
   beginBulkRestore(): void {
     this.#restore.beginBulk();
   }
 
-  /** `compactRevision`: the database's last compaction, finished or not. The keys that it removes are dropped. */
+  /**
+   * Ends a bulk restore and builds the key index. `compactRevision` is the revision of the database's last compaction,
+   * finished or not. The keys that this compaction removes are dropped.
+   */
   endBulkRestore(compactRevision: number): void {
     this.#restore.endBulk(compactRevision);
   }

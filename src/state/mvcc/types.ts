@@ -36,9 +36,12 @@ export type RecordForm = 0 | 1 | 2;
  * its caller is walking.
  */
 export interface RowObserver {
-  /** `replacedRow` was live until `row` was written, or is NO_ROW. The sizes are those of their values. */
+  /**
+   * Called after a put has written `row`. `replacedRow` is the key's live row before the put, or NO_ROW. `size` and
+   * `replacedSize` are the sizes of the two rows' values.
+   */
   onPut(key: Uint8Array, row: number, size: number, replacedRow: number, replacedSize: number): void;
-  /** `row` is the tombstone of `deletedRow`, whose key is `bytes[start, end)`. */
+  /** Called when the key `bytes[start, end)` is deleted. `row` is its tombstone, `deletedRow` its last live row. */
   onDeleted(bytes: Uint8Array, start: number, end: number, row: number, deletedRow: number): void;
   /** Compaction is about to remove `row`. */
   onCompacting(row: number): void;

@@ -109,17 +109,20 @@ export class WriteTransaction {
     return new DeleteJob(this.#state, key, rangeEnd, this.#main, this.firstRow);
   }
 
-  /** As Store.checkRevision, the transaction's own writes counting as the newest revision. */
+  /** Returns why `revision` cannot be read, or undefined. The transaction's writes count as the newest revision. */
   checkRevision(revision: number): RevisionError | undefined {
     return this.#state.checkRevision(revision, this.revision);
   }
 
-  /** As Store.getRow; revision 0 sees the transaction's own writes. */
+  /** Returns the key's live row at `revision`, or NO_ROW. Revision 0 sees the transaction's own writes. */
   getRow(key: Uint8Array, revision: number): number {
     return this.#state.liveRow(key, revision <= 0 ? this.revision : revision);
   }
 
-  /** As Store.openRange; revision 0 sees the transaction's own writes. */
+  /**
+   * Returns a job that reads a key range, or why its revision cannot be read. Revision 0 sees the transaction's own
+   * writes.
+   */
   openRange(query: RangeQuery): RangeJob | RevisionError {
     const error = this.checkRevision(query.revision);
     if (error !== undefined) return error;

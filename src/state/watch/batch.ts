@@ -20,11 +20,11 @@ const WATCH_LARGE_BATCH_SIZE = 16 << 20;
  * bytes do not change while the block is queued.
  */
 export class Block {
-  /** The header's revision. */
+  /** The revision to report in the response header. */
   readonly revision: number;
   readonly events: Uint8Array;
   readonly eventCount: number;
-  /** A watcher that does not get this block has to continue from here. */
+  /** The first revision that the block covers. A watcher that is not sent the block must resume from it. */
   readonly firstRevision: number;
   /** This is set if some values had to be read from the disk. The block is sent once the copy is complete. */
   readonly copy: DeferredCopy | undefined;
@@ -163,7 +163,7 @@ export class Batch extends EventSums {
   /** The CPU time spent on this batch so far, expressed as the number of bytes that could be encoded in that time. */
   encodedSize = 0;
   readonly #compactRevision: number;
-  /** See row_runs.ts. */
+  /** The row ids of the batch's events, run-length encoded as described in row_runs.ts. */
   readonly #rows: number[] = [];
   #lastRow = NO_ROW;
   #revisionCount = 0;
@@ -226,7 +226,7 @@ export class Batch extends EventSums {
     return marks[Math.min(partitionPoint(marks, (mark) => mark.main < minRevision), marks.length - 1)];
   }
 
-  /** Events left after filtering. */
+  /** Returns the number of events that pass the filters in `selection`, counted from `mark` if it is given. */
   eventCount(selection: number, mark: BatchPosition | undefined): number {
     return this.selectedCount(selection) - (mark === undefined ? 0 : mark.before.selectedCount(selection));
   }
@@ -250,7 +250,10 @@ export class Batch extends EventSums {
     return true;
   }
 
-  /** The selected events, encoded once for each selection. `revision` is the same in every call. */
+  /**
+   * Returns the encoded events that pass the filters in `selection`, from `mark` on if it is given. The result is
+   * cached for each selection, so `revision`, which is for the response header, must be the same in every call.
+   */
   block(
     history: WatchedStore,
     selection: number,
@@ -308,7 +311,8 @@ export class Batch extends EventSums {
     if (start <= size * 3 || copy?.isComplete === false) {
       return new Block(revision, events.subarray(start), this.eventCount(selection, mark), mark.main, copy);
     }
-    // Copying into newly allocated memory takes about four times as long as encoding the same bytes.
+    // Count the copy at four times its size: copying into newly allocated memory takes about four times as long as
+    // encoding the same bytes.
     this.encodedSize += size * 4;
     return new Block(revision, events.slice(start), this.eventCount(selection, mark), mark.main);
   }

@@ -8,7 +8,7 @@ import type { Client, Watcher } from "./watcher.ts";
  */
 const LEVEL_ROWS = [1 << 12, 1 << 16, 1 << 20, Infinity];
 
-/** Brings watchers that are behind to the head. */
+/** Sends unsynced watchers the events that they have missed, until they reach the store's current revision. */
 export class CatchUp {
   readonly #registry: Registry;
   readonly #sweeps: readonly Sweep[];
@@ -96,7 +96,7 @@ export class CatchUp {
         continue;
       }
       this.#resuming.shift();
-      // Other watchers were parked in between, and the outbox has space again.
+      // Resume the client again if more of its watchers were parked meanwhile and its outbox has space again.
       if (!client.outbox.isWaitedFor && !client.parked.isEmpty) this.resume(client);
     }
     return left;

@@ -45,7 +45,10 @@ export function spanOf(bytes: Uint8Array): Span {
   return { size: bytes.length, copy: (start, end, target, offset) => target.set(bytes.subarray(start, end), offset) };
 }
 
-/** The bytes of `writeEvent` without a copy of the values, for an event that is sent in several parts. */
+/**
+ * Returns an encoded event as a list of spans, which copy their bytes from the store on demand. An event that is sent
+ * in several parts thus needs no copy of its whole values.
+ */
 export function eventSpans(history: WatchedStore, row: number, previous: number): Span[] {
   const recordSpan = (of: number, skipped: number): Span => ({
     size: history.recordSize(of, RECORD_FULL) - skipped,

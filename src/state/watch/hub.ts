@@ -73,15 +73,15 @@ export class WatchHub {
   // --- for the member's loop
 
   /**
-   * The rows [firstRow, endRow) of one transaction have become visible: every synced watcher gets them queued. Whatever
-   * exceeds `budget` is left to `step`.
+   * Queues the events of one committed transaction, the rows [firstRow, endRow), for the synced watchers of their keys.
+   * Work that exceeds `budget` is left to `step`.
    */
   publish(firstRow: number, endRow: number, budget = JOB_STEP_BUDGET): void {
     this.#publication.add(firstRow, endRow);
     if (this.#publication.hasWork) this.#publication.step(this.#restart === undefined ? budget : 0);
   }
 
-  /** There is work left: `step` is to be called. */
+  /** Whether the hub has pending work, for which the caller must call `step`. */
   get hasWork(): boolean {
     return this.#publication.hasWork || this.#restart !== undefined || this.#chores.length > 0 ||
       this.#catchUp.hasWork;
@@ -178,7 +178,7 @@ export class WatchHub {
     this.#run(this.#dropAll(client));
   }
 
-  /** Adds a watcher of a key, of all keys from one on, or of [key, range). */
+  /** Adds a watcher. Depending on `range`, it watches `key` alone, all keys from `key` on, or [key, range). */
   addWatcher(
     client: Client,
     key: Uint8Array,

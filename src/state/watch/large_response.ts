@@ -17,7 +17,7 @@ export interface Recipient {
    * gap.
    */
   isAborted: boolean;
-  /** Its client may not read these keys at present: its responses are withheld. */
+  /** Whether the watcher's responses are withheld, because its client currently may not read the watched keys. */
   readonly isSuspended: boolean;
 }
 
@@ -88,8 +88,8 @@ export class LargeResponse {
   }
 
   /**
-   * Whether all its rows are still there. A compaction at its first revision removes the previous values of the keys,
-   * and rows that the same transaction has written over.
+   * Returns whether the store still has all rows that this response needs. Even a compaction at the response's first
+   * revision removes some rows: the keys' previous values, and rows that the same transaction overwrote.
    */
   checkIntact(): boolean {
     const { compactRevision } = this.#history;
@@ -147,8 +147,8 @@ export class LargeResponse {
   }
 
   /**
-   * A message of the next `count` events. The next message begins at `end`; it may be asked for while this one is still
-   * being read.
+   * Consumes the next `count` events and returns a message that encodes them on demand. The following message begins at
+   * `end`, and may be requested while this one is still being read.
    */
   #take(count: number, end: RowReader, header: Uint8Array, completeRevision: number, size: number): WatchBody {
     const { id, selection } = this.#recipient;

@@ -58,7 +58,7 @@ export interface OutboxOptions {
 
 /** The callbacks by which an outbox reports to the hub. */
 export interface OutboxEvents<R> {
-  /** Half of the outbox is free again, and watchers have been waiting for that. */
+  /** Called when half of the outbox is free again, if watchers have been waiting for space in it. */
   readonly onRoom: () => void;
   /**
    * Called if a watcher's next response lost its rows to a compaction. Returns the cancel message, or undefined if the
@@ -239,7 +239,8 @@ export class Outbox<R extends Recipient> {
   /** Whether events may be queued. A closed outbox accepts and discards everything. */
   get hasRoom(): boolean {
     if (this.isFull || this.isWaitedFor) return false;
-    // Above the common limit, an empty outbox still takes one response. So clients that keep up continue.
+    // Even above the limit that all outboxes share, an empty outbox accepts one response, so that clients that keep up
+    // still get events.
     return this.#size === 0 || this.#commonSize < WATCH_QUEUED_SIZE_MAX;
   }
 
@@ -252,7 +253,7 @@ export class Outbox<R extends Recipient> {
     if (!this.isReady) this.#output.addReady(this);
   }
 
-  /** A response without events. */
+  /** Encodes a WatchResponse that has no events, such as a cancellation. It does not queue the response. */
   controlMessage(id: number | bigint, revision: number, fields: ControlFields): Uint8Array {
     return controlResponse(this.#options.header(revision), id, fields);
   }

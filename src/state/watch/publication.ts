@@ -18,7 +18,7 @@ export class Publication {
   revision: number;
   readonly #registry: Registry;
   readonly #output: Output;
-  /** The rows [#row, #endRow) are committed and not gathered yet. */
+  /** The rows [#row, #endRow) are committed, but have not been matched against the watched keys yet. */
   #row = NO_ROW;
   #endRow = NO_ROW;
   /** The last interest for which `#row` was gathered, or undefined if that row has not been started. */
@@ -62,7 +62,7 @@ export class Publication {
     this.#endRow = endRow;
   }
 
-  /** Works for about `budget` units and returns what is left of it. */
+  /** Queues committed events for synced watchers, for about `budget` units of work. Returns the remaining budget. */
   step(budget: number): number {
     let left = budget;
     if (this.#pin !== undefined) this.#checkCompaction();
@@ -149,7 +149,7 @@ export class Publication {
         next = watcher.next;
         left--;
         const isDelivered = registry.deliver(watcher, batch, main, this.#cache);
-        // `#checkCompaction` may start this revision again; a watcher must not get its events twice.
+        // Advance the watcher past this revision, so that it gets no duplicates if `#checkCompaction` restarts it.
         if (isDelivered) watcher.minRevision = Math.max(watcher.minRevision, main + 1);
         else {
           registry.unsync(watcher);

@@ -52,7 +52,7 @@ export class Registry {
     this.slowCount--;
   }
 
-  /** Takes a synced watcher out of its list. */
+  /** Removes a watcher from the synced watchers of its key or range, and counts it as unsynced. */
   unsync(watcher: Watcher): void {
     assert(watcher.state === WatcherState.SYNCED, "only a synced watcher falls behind");
     watcher.interest.synced.remove(watcher);

@@ -41,7 +41,7 @@ export function writeWatchId(id: number | bigint, target: Uint8Array, offset: nu
   return typeof id === "number" ? writeVarint(target, offset + 1, id) : writeVarint64(target, offset + 1, id);
 }
 
-/** Says that another part of the same response follows. */
+/** Writes `fragment = true`, which tells the client that more of the response follows. Returns the next offset. */
 export function writeFragmentMark(target: Uint8Array, offset: number): number {
   target[offset] = WatchResponseTag.fragment;
   target[offset + 1] = 1;

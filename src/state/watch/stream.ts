@@ -27,7 +27,10 @@ export interface WatchStreamOptions extends OutboxOptions {
 /** The result of checking a watcher's access: its events are sent, they are withheld for now, or it is cancelled. */
 export type Verdict = "allow" | "suspend" | { readonly cancelReason: string };
 
-/** `suspendedMs`: for how long the watcher has been suspended; 0 if it is not. */
+/**
+ * Decides whether a watcher of the given key range may still receive events. `suspendedMs` is how long the watcher has
+ * been suspended, or 0 if it is not suspended.
+ */
 export type Judge = (key: Uint8Array, rangeEnd: Uint8Array, suspendedMs: number) => Verdict;
 
 const EMPTY_RANGE = "mvcc: watcher range is empty";

@@ -35,7 +35,10 @@ export class Sweep {
   #position = 0;
   /** A watcher can join the running sweep if its `minRevision` is at least this. */
   #floor = 0;
-  /** The next row to visit, and the last interest that it was gathered for; undefined: none yet. */
+  /**
+   * `#row` is the next row to visit. If its visit was interrupted, `#after` is the last watched key or range for which
+   * its event was collected.
+   */
   #row = 0;
   #after: Interest | undefined = undefined;
   #compactRevision = -1;
@@ -51,7 +54,7 @@ export class Sweep {
   readonly #full: SweptInterest[] = [];
   /** The batches of this many leading items of `#interests` must be delivered too, to free memory. */
   #flushEnd = 0;
-  /** The interest that is being flushed, and its watcher that is next. */
+  /** The watched key or range whose batch of events is being delivered, and the next watcher to receive the batch. */
   #flushed: SweptInterest | undefined = undefined;
   #nextWatcher: Watcher | undefined = undefined;
   #flushRevision = 0;
@@ -89,7 +92,10 @@ export class Sweep {
     else (this.#joining.first === watcher ? this.#joining : this.#late).remove(watcher);
   }
 
-  /** Works for about `budget` units and returns what is left of it. */
+  /**
+   * Continues the scan of the history and delivers its events to the sweep's watchers, for about `budget` units of
+   * work. Returns the remaining budget.
+   */
   step(budget: number): number {
     if (!this.#isRunning) {
       if (this.#late.isEmpty) return budget;
@@ -161,7 +167,8 @@ export class Sweep {
       this.#interests.push(swept);
     }
     swept.minRevision = Math.min(swept.minRevision, watcher.minRevision);
-    // This watcher wants prev_kv, whose sizes the batch does not count: a new batch has to begin.
+    // If a watcher wants prev_kv but the current batch does not count its sizes, end the batch so that a new one
+    // begins.
     const { batch } = swept;
     if (batch !== undefined && !batch.countsPrevious && watcher.interest.previousCount > 0) this.#full.push(swept);
     watcher.state = WatcherState.SWEPT;
@@ -200,7 +207,10 @@ export class Sweep {
     swept.batch = undefined;
   }
 
-  /** Flushes, visits the next row, or finishes an interest at the head: whatever is due first. */
+  /**
+   * Does the sweep's next piece of work: delivers a batch of events that is due, or else visits the next row, or, at
+   * the end of the history, marks a watcher as synced. Returns the remaining budget.
+   */
   #advance(budget: number): number {
     if (this.#flushed !== undefined) return this.#flush(budget);
     if (this.#interests.length === 0) {
@@ -268,7 +278,7 @@ export class Sweep {
     this.#flushRevision = this.#registry.history.revision;
   }
 
-  /** Gives an interest's rows to its watchers. */
+  /** Delivers the events collected for the key or range `#flushed` to its watchers. Returns the remaining budget. */
   #flush(budget: number): number {
     const swept = this.#flushed!;
     const { batch } = swept;
@@ -306,7 +316,10 @@ export class Sweep {
     }
   }
 
-  /** The head is reached: an interest's watchers get the last rows and then are synced, one at a time. */
+  /**
+   * Finishes a watched key or range once the sweep has reached the current revision. It starts the delivery of any
+   * remaining events. If none remain, each call marks one watcher as synced.
+   */
   #finish(swept: SweptInterest): void {
     if (swept.batch !== undefined) return this.#beginFlush(swept);
     const watcher = swept.watchers.first!;
@@ -315,7 +328,10 @@ export class Sweep {
     this.#registry.sync(watcher);
   }
 
-  /** After a compaction, removed rows must be neither visited nor encoded. */
+  /**
+   * Handles a compaction since the last step, whose removed rows must be neither visited nor encoded. It schedules a
+   * flush of all batches, and skips ahead to the compact revision if the sweep is behind it.
+   */
   #checkCompaction(): void {
     const { compactRevision } = this.#registry.history;
     if (compactRevision === this.#compactRevision) return;

@@ -31,7 +31,7 @@ export interface WatchedStore extends ValueSource {
   /** Copies the bytes [start, end) of a row's framed record. Throws CompactedError if the row is gone. */
   copyRecordPart(row: number, start: number, end: number, target: Uint8Array, offset: number): void;
   readHead(row: number, view: RecordView): void;
-  /** The revision must be readable. */
+  /** Keeps compaction from removing the rows that a read at `revision` sees. The revision must be readable. */
   pin(revision: number): HistoryPin;
 }
 

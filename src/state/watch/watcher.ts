@@ -49,7 +49,7 @@ export class Watcher {
    * `Publication` or `Sweep` that serves the watcher tracks its exact progress.
    */
   declare minRevision: number;
-  // Neighbours in the one list it is in.
+  // The links of the doubly linked `WatcherList` that the watcher is in.
   declare next: Watcher | undefined;
   declare previous: Watcher | undefined;
   declare private bits: number;
@@ -161,7 +161,7 @@ export class WatcherList {
     watcher.previous = undefined;
   }
 
-  /** Gives all watchers to an empty list, at once. */
+  /** Moves all watchers to `list`, which must be empty, in constant time. */
   moveTo(list: WatcherList): void {
     assert(list.isEmpty, "no watcher is lost by a move");
     list.first = this.first;
@@ -172,7 +172,7 @@ export class WatcherList {
 export interface Suspension {
   /** When the watcher was suspended, in monotonic milliseconds. */
   readonly sinceMs: number;
-  /** The first revision that was withheld; undefined: none so far. */
+  /** The first revision whose events were withheld from the suspended watcher, or undefined if none were. */
   missedFrom: number | undefined;
 }
 
@@ -216,7 +216,7 @@ export class Client {
     if (watcher.wantsProgress) this.progressCount--;
   }
 
-  /** Whether the revision that a watcher begins with has been reached. */
+  /** Returns false if the watcher was created with a future start revision that `revision` has not reached yet. */
   hasStarted(watcher: Watcher, revision: number): boolean {
     return (this.#waiting?.get(watcher) ?? 0) <= revision;
   }
@@ -270,7 +270,7 @@ export class SweptInterest {
   minRevision: number;
   /** The index in the sweep's list of interests, or -1 after removal. */
   position: number;
-  /** The same interest in another sweep. */
+  /** The next item in a linked list of the states that different sweeps keep for the same watched key or range. */
   next: SweptInterest | undefined;
 
   constructor(interest: Interest, level: number, minRevision: number, position: number) {

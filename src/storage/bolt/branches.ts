@@ -89,7 +89,10 @@ export class Branches {
     }
   }
 
-  /** Writes the full branches. False if the output has no space; then it is to be called again. */
+  /**
+   * Adds the pending child to its parent branch, and writes out each branch that overflows as a result. Returns false
+   * if the output buffer is full, in which case the caller must call it again.
+   */
   settle(): boolean {
     for (let carry = this.#carry; carry !== undefined; carry = this.#carry) {
       const { level, page, keySize, key } = carry;
@@ -134,7 +137,10 @@ export class Branches {
     return false;
   }
 
-  /** Each branch takes at least three children, however large their keys are: two to keep, and one to pass on. */
+  /**
+   * Whether the unfinished branch at `level` can take another child. A branch accepts at least three children, however
+   * large their keys are: two to keep, and one to pass on to the next branch.
+   */
   #hasRoom(level: number, keySize: number): boolean {
     const branch = this.#levels[level];
     return branch.pages.length < 3 || branch.size + ELEMENT_SIZE + keySize <= this.#pageSize;

@@ -164,7 +164,10 @@ interface Level {
   next: number;
 }
 
-/** Goes from leaf to leaf. It ends even in a damaged file: keys have to rise, so no leaf is visited twice. */
+/**
+ * Iterates over a bucket's leaves in key order. It terminates even in a damaged file: it checks that keys ascend, so no
+ * leaf is visited twice.
+ */
 export class Walk {
   readonly node: Node;
   /** The number of pages in the nodes visited so far. */
@@ -178,7 +181,7 @@ export class Walk {
   /** The key at whose leaf the walk begins. It is cleared once that leaf is reached. */
   #from: Uint8Array | undefined;
 
-  /** The key read last. Between leaves it is in #scratch. */
+  /** The last key read, kept to check that keys ascend. It is copied to `#scratch` before the next leaf is opened. */
   #keyBytes: Uint8Array = EMPTY_BYTES;
   #keyStart = 0;
   #keySize = 0;

@@ -21,7 +21,10 @@ import { StoredRows } from "./stored_rows.ts";
  */
 export type ChecksumState = "verified" | "absent" | "damaged";
 
-/** One state (transaction) of a file. It stays readable as long as the file is open, whatever is appended. */
+/**
+ * A read-only view of a bbolt file as of one transaction. It stays readable as long as the file is open, even if later
+ * transactions are appended.
+ */
 export class BoltDatabase {
   readonly file: File;
   readonly pageSize: number;

@@ -43,7 +43,10 @@ function lastChunkOf(size: number): number {
   return Math.ceil(size / CHUNK_SIZE) - 1;
 }
 
-/** Two multiplicative hashes. A CRC over CRCs would be linear, so that differences in two chunks could cancel out. */
+/**
+ * Combines the checksums of the chunks up to `last` into a 64-bit digest, made of two multiplicative hashes. A CRC over
+ * CRCs would be linear, so that differences in two chunks could cancel out.
+ */
 function digestOf(checksums: Checksums, last: number, lastChecksum: number): bigint {
   let low = 0x811c9dc5 | 0;
   let high = 0x27d4eb2f;

@@ -75,7 +75,7 @@ export function readUint64(view: DataView, offset: number): number {
   return view.getUint32(offset, true) + view.getUint32(offset + 4, true) * 0x100000000;
 }
 
-/** `value` is a safe integer. */
+/** Writes `value`, which must be a safe integer, as a little-endian uint64. */
 export function writeUint64(view: DataView, offset: number, value: number): void {
   view.setUint32(offset, value >>> 0, true);
   view.setUint32(offset + 4, Math.floor(value / 0x100000000), true);

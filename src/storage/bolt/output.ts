@@ -24,7 +24,7 @@ export class Output {
   readonly #checksums: ChecksumBuilder;
   /** Position in the file of the start of the buffer. */
   #position: number;
-  /** The other buffer; a small file never needs it. */
+  /** The second buffer, which is swapped with `bytes` on a flush. A small file never needs it. */
   #other: Uint8Array | undefined;
   #writing: Promise<void> = Promise.resolve();
 

@@ -49,7 +49,7 @@ class LeafOrder {
     this.#end = position + size;
   }
 
-  /** Bytes that are worth reading from `position` on. */
+  /** Returns how many bytes to read ahead from `position`, based on how sequential the leaves have been so far. */
   aheadSize(position: number): number {
     return position < this.#end ? 0 : Math.max(0, AHEAD_SHARE * this.#size - (position - this.#end));
   }

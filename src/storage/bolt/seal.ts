@@ -17,7 +17,7 @@ import { ChecksumBuilder } from "./checksums.ts";
 import type { BoltDatabase } from "./database.ts";
 import { decodeMeta, encodeMeta, FIRST_PAGE, PAGE_SIZE_MIN } from "./format.ts";
 
-/** bbolt initializes a file with the transaction ids 0 and 1. */
+/** The lowest transaction id at which a file can be sealed. bbolt uses the ids 0 and 1 to initialize a file. */
 const TXID_MIN = 2;
 
 export interface SealWrite {

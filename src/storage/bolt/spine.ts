@@ -18,7 +18,7 @@ export interface Spine {
   readonly rows: readonly BoltRow[];
   /** The unchanged children of each branch on the right edge, from the lowest branch up to the root. */
   readonly levels: readonly Level[];
-  /** Key of the last row that stays where it is. */
+  /** The bucket's last key if its last leaf is kept unchanged, and otherwise empty. */
   readonly lastKey: Uint8Array;
   /** Pages of the nodes that are rewritten. */
   readonly pages: number;
@@ -57,7 +57,7 @@ export async function readSpine(source: PageSource, bucket: BoltBucket): Promise
   const size = node.end - node.start;
   const isRewritten = size === source.pageSize && !isFilled(usedOf(node), source.pageSize);
   if (!isRewritten && levels.length === 0) levels.push({ pages: [node.page], keys: [node.key(0).slice()] });
-  // The last child of a branch is written again, so the old one is dropped. Only a last leaf that is full stays.
+  // Drop the last child of each branch, because it will be rewritten. The exception is a full last leaf, which is kept.
   for (let i = isRewritten ? 0 : 1; i < levels.length; i++) {
     levels[i].pages.pop();
     levels[i].keys.pop();

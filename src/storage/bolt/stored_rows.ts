@@ -7,7 +7,7 @@ import type { Walk } from "./bucket.ts";
 import { KEY_SIZE_MAX } from "./format.ts";
 import type { RowCursor } from "./rows.ts";
 
-/** Nested buckets are skipped. Throws BoltError and DiskError. */
+/** A cursor over the rows of a bucket in a bbolt file. It skips nested buckets. Throws BoltError and DiskError. */
 export class StoredRows implements RowCursor {
   keySize = 0;
   valueSize = 0;

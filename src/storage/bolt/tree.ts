@@ -89,7 +89,7 @@ export class Tree implements BranchWriter {
   readonly #leaves = new LeafPlan();
   #cursor: RowCursor;
   #branches: Branches;
-  /** Undefined in the first pass. */
+  /** The destination of the pages. It is undefined during the first pass, which only counts them. */
   #output: Output | undefined;
 
   // The state of the first pass: the leaf being filled, and the total size of all rows.
@@ -125,7 +125,7 @@ export class Tree implements BranchWriter {
     return BUCKET_HEADER_SIZE + (this.isInline ? PAGE_HEADER_SIZE + this.#rowsSize : 0);
   }
 
-  /** A step of the first pass; true when it is done. */
+  /** Runs one step of the first pass, which counts the pages that the rows need. Returns true when it is done. */
   plan(): boolean {
     const cursor = this.#cursor;
     for (let i = 0; i < BOLT_STEP_ROWS_MAX; i++) {
@@ -178,7 +178,10 @@ export class Tree implements BranchWriter {
     return this.#options.prepare?.(BOLT_STEP_SIZE + SHARED_LEAF_SIZE_MAX);
   }
 
-  /** A step of the second pass: DONE at the end, FULL if the output has no space. */
+  /**
+   * Runs one step of the second pass, which writes the pages. Returns DONE at the end, FULL if `output` has no space,
+   * and otherwise MORE.
+   */
   write(output: Output): number {
     if (this.#output === undefined) this.#rewind(output);
     if (this.isInline) {

@@ -76,7 +76,7 @@ export class BoltWriter {
   /** Once `plan` has returned true, these are the numbers of used and unused pages in the new state. */
   livePages = 0;
   deadPages = 0;
-  /** The metas are being written. */
+  /** Whether the write of the meta pages, which commits the transaction, has begun. */
   isCommitting = false;
 
   readonly #base: Base;
@@ -139,7 +139,7 @@ export class BoltWriter {
     return this.#database;
   }
 
-  /** One step of the first pass; true when it is done. */
+  /** Runs one step of the first pass, which counts the pages to write. Returns true when the pass is done. */
   plan(): boolean {
     if (this.#planned < this.#parts.length) {
       if (this.#parts[this.#planned].tree.plan()) this.#planned++;
@@ -196,7 +196,7 @@ export class BoltWriter {
     return part === undefined || isUnchanged(part) ? undefined : part.tree.prepare(this.#openOutput());
   }
 
-  /** One step of the second pass; true when the new state is durable. */
+  /** Runs one step of writing the pages, checksums and meta pages. Returns true once the new state is durable. */
   async step(): Promise<boolean> {
     assert(this.#highWater > 0, "the first pass is done");
     if (this.#written <= this.#parts.length) await this.#writeTrees();

@@ -4,7 +4,7 @@ export class WalError extends Error {
   readonly file: string;
   /** Byte offset in `file`. */
   readonly offset: number;
-  /** The fault alone, without its place and the advice. */
+  /** The part of the message that says what is wrong, without the file, the offset and the advice to the operator. */
   readonly found: string;
 
   constructor(file: string, offset: number, found: string, advice: string, options?: ErrorOptions) {

@@ -2,7 +2,7 @@ import type { Disk } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { parseSegmentName } from "./segment.ts";
 
-/** A reader of segments that the member itself no longer needs. */
+/** Lets a reader of the WAL delay the purging of segments that the member itself no longer needs. */
 export interface SegmentRetention {
   /** Returns the index of the first entry that must be kept, or Infinity if none must. Never rejects. */
   firstRetainedIndex(): Promise<number>;

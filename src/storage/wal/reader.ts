@@ -52,7 +52,7 @@ export class LogReader {
   /** Entries not yet committed, in order without gaps; those before #pendingHead have been handed out. */
   #pending: Entry[] = [];
   #pendingHead = 0;
-  /** Everything up to here has been handed out, or is part of the start position. */
+  /** The index of the last committed entry passed to the visitor. Initially it is the index of the start position. */
   #committed: number;
   /** The term of entry `#committed`. It is 0 at the start position, whose term `#snapshot` checks. */
   #committedTerm = 0;
@@ -202,7 +202,10 @@ export class LogReader {
     this.#lastTerm = 0;
   }
 
-  /** Entries from `index` on were never committed and are replaced (Raft paper, figure 7). */
+  /**
+   * Drops the pending entries from `index` on, which were never committed and are being overwritten (Raft paper, figure
+   * 7).
+   */
   #override(index: number): void {
     const kept = this.#pending.length - (this.lastIndex - index + 1);
     this.#pending.length = kept;

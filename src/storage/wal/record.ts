@@ -175,7 +175,7 @@ export class RecordWriter {
       bytes.set(tail, at);
       at += tail.length;
     }
-    // The buffer is used again, so these bytes may hold old data.
+    // Zero the padding, because the buffer is reused and may hold old data.
     for (const end = at + padding; at < end; at++) bytes[at] = 0;
     this.length = at;
   }
@@ -198,7 +198,7 @@ function encodeMetadata(metadata: WalMetadata): Uint8Array {
   return data;
 }
 
-/** `auto_leave` is written even when false, as etcd does. */
+/** Encodes the data of a WAL snapshot record. Like etcd, it writes `auto_leave` even when it is false. */
 function encodeSnapshot(snapshot: WalSnapshot): Uint8Array {
   const writer = new WireWriter();
   writer.tag(1, WIRE_VARINT);
@@ -343,7 +343,10 @@ function once(seen: number, tag: number): number {
   return seen | bit;
 }
 
-/** Terms and indexes count up from zero and never reach 2^53. Larger ones are damage. */
+/**
+ * Returns a decoded term or index, or throws RecordError if it is too large. Terms and indexes count up from zero and
+ * never reach 2^53, so such a value is damage.
+ */
 function position(value: number, what: string): number {
   if (value >= CLAMP_MAX) throw new RecordError(`impossible ${what}`);
   return value;

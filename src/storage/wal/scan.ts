@@ -33,7 +33,7 @@ export async function findSnapshot(disk: Disk, directory: string): Promise<WalSn
   return undefined;
 }
 
-/** One segment's commit index and snapshots, as far as its records can be followed. */
+/** Scans one WAL segment for its commit index and snapshot records, up to the first record that it cannot parse. */
 class SegmentScan {
   /** The greatest commit index found. It never decreases in a WAL, but a torn record could make it seem to. */
   commit = 0;

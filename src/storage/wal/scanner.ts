@@ -50,7 +50,7 @@ export class RecordScanner {
     for (;;) {
       start = this.#decode(start, end, base);
       if (this.#stop !== Stop.MORE || base + end === size || base + start >= until) break;
-      // What remains is the beginning of one record. It moves to the front.
+      // The undecoded bytes are the beginning of one record. Move them to the front of the buffer before reading more.
       const rest = end - start;
       if (this.#needed > this.bytes.length) {
         const grown = new Uint8Array(this.#needed);

@@ -198,7 +198,7 @@ function findLaterWrite(tail: Uint8Array, dataEnd: number, nextIndex: number): n
 class WriteShape {
   #last: "states" | "entries" | "end" = "states";
 
-  /** False if a record of this type cannot follow in the same write. */
+  /** Notes the type of the next record. Returns false if it cannot follow the earlier records in the same write. */
   add(type: number): boolean {
     if (type === RecordType.STATE) {
       if (this.#last === "entries") this.#last = "end";

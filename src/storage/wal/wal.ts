@@ -134,12 +134,12 @@ export class Wal {
   #offset: number;
   #hardState: HardState;
   #lastIndex: number;
-  /** The next cut is not tried before this offset. */
+  /** The offset that the current segment must reach before the WAL tries to switch to a new segment. */
   #cutOffset: number;
   /** The offset up to which zeros were written ahead in the last segment. See ZERO_AHEAD_SIZE. */
   #zeroedOffset = 0;
   #writtenSize = 0;
-  /** The preallocated next segment. Rejections are held as values until a cut needs it. */
+  /** The preallocated next segment, or the error of its allocation, which is handled when the segment is needed. */
   #next: Promise<File | DiskError>;
   /** The number of segments preallocated so far. It is used to alternate between two temporary file names. */
   #nextCount = 0;
@@ -459,12 +459,13 @@ export class Wal {
   }
 
   /**
-   * The preallocated segment, or undefined if there is no space for one: then the present one grows beyond its size.
+   * Returns the preallocated next segment, or undefined if the disk has no space for one. The current segment then
+   * grows beyond its normal size.
    */
   async #takeNext(end: number): Promise<File | undefined> {
     let next = await this.#next;
     if (next instanceof DiskError) {
-      // Tries once more, now that no append needs space at the same time.
+      // Retry the failed allocation once, now that no append needs disk space at the same time.
       next = await (this.#next = this.#allocateNext());
     }
     if (!(next instanceof DiskError)) return next;
@@ -473,7 +474,7 @@ export class Wal {
     return undefined;
   }
 
-  /** Continues in the next segment: the present one is complete, and durable. */
+  /** Makes the file `next` the WAL's current segment. The previous segment must be complete and durable. */
   async #cut(next: File): Promise<void> {
     const { directory, log } = this.#options;
     const { name } = this.#tail;

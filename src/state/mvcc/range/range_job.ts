@@ -13,7 +13,7 @@ import type { LoadKind } from "../values/loads.ts";
 import { VALUE_WINDOW_SIZE, ValueWindow } from "../values/value_window.ts";
 import { RowSearch } from "./row_search.ts";
 
-/** "unreadable": a value by which the rows are sorted could not be read. */
+/** The outcome of a step of a RangeJob. "unreadable" means that a value needed for sorting could not be read. */
 export type RangeState = "running" | "done" | "compacted" | "unreadable";
 
 /** Reserves and releases bytes in the memory budget of the client that requested the range. */

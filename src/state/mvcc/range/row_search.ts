@@ -42,7 +42,7 @@ const LONG_LIST_ROWS = 2048;
 const NO_ROWS = new Float64Array(0);
 
 export class RowSearch {
-  /** When done: the result is the first `rowCount` of these. */
+  /** The ids of the rows found. Once the search is done, the first `rowCount` of them are the result. */
   rows: Float64Array = NO_ROWS;
   rowCount = 0;
   /** The number of keys in the range, ignoring limit and filters. It is valid once the search is done. */
@@ -59,7 +59,7 @@ export class RowSearch {
   /** The walk may stop after this many rows. It is the limit plus one, unless a sort or a filter needs all rows. */
   readonly #rowsWanted: number;
   #phase = COLLECT;
-  /** The range: copied from the query once the search outlives its first step. */
+  /** The bounds of the key range. They are copied from the query if the search takes more than one step. */
   #key: Uint8Array;
   #rangeEnd: Uint8Array;
   /** The key after which an interrupted walk continues. */
@@ -154,7 +154,10 @@ export class RowSearch {
     return budget;
   }
 
-  /** Takes the live rows that are not visited yet, until the result has `rowsMax`. */
+  /**
+   * Continues the walk over the index and adds the matching live rows to the result, until the range ends, the result
+   * has `rowsMax` rows, or the budget is spent. Returns the remaining budget.
+   */
   #walk(budget: number, rowsMax: number): number {
     const state = this.#state;
     const { index, history } = state;

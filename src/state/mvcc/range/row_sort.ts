@@ -15,7 +15,7 @@ export class RowSort {
   readonly #state: StoreState;
   readonly #rows: Float64Array;
   readonly #target: number;
-  // The numbers by which rows are compared.
+  // The sort key of each row: its version, create revision or mod revision.
   readonly #numbers: Float64Array;
   readonly #sort: MergeSort;
   readonly #view = new RecordView();
@@ -35,21 +35,21 @@ export class RowSort {
     );
   }
 
-  /** Bytes of memory, the sorted rows included. */
+  /** The bytes of memory that the sort needs, including the array for its result. */
   get heldSize(): number {
     // Each row also has a position, a slot in the merge sort's scratch array, and a slot in the result.
     return this.#numbers.byteLength +
       this.#rows.length * (2 * Int32Array.BYTES_PER_ELEMENT + Float64Array.BYTES_PER_ELEMENT);
   }
 
-  /** Works for about `budget` units; returns whether the order is found. */
+  /** Continues the sort for about `budget` units of work. Returns true once the rows are sorted. */
   step(budget: number): boolean {
     let left = budget;
     for (; this.#prepared < this.#numbers.length; this.#prepared++) {
       if (left-- <= 0) return false;
       this.#numbers[this.#prepared] = this.#numberOf(this.#rows[this.#prepared]);
     }
-    // A comparison of numbers takes a sixteenth of a unit.
+    // One unit of the budget pays for 16 comparisons of numbers.
     return this.#sort.step(Math.max(left, 1) * 16);
   }
 

@@ -27,7 +27,7 @@ export class ValueSort {
   /** The units of work that remain for the current step. */
   #budget = 0;
 
-  /** `rows` is overwritten. */
+  /** Prepares to sort `rows` by value. The sort overwrites that array. */
   constructor(state: StoreState, rows: Float64Array, isDescending: boolean) {
     this.#state = state;
     this.#rows = rows;
@@ -43,7 +43,7 @@ export class ValueSort {
     return this.#rows.byteLength + Math.max(this.#windowsSize, this.#leftWindow.size + this.#rightWindow.size);
   }
 
-  /** Works for about `budget` units; returns whether it has ended. */
+  /** Continues the sort for about `budget` units of work. Returns true once it has finished or failed. */
   step(budget: number): boolean {
     this.#budget = budget;
     const next = this.#steps.next();

@@ -74,7 +74,7 @@ export class RowBatches {
     this.#orderKey = this.#isNewFile ? EMPTY_BYTES : undefined;
   }
 
-  /** The next payload, valid until the next call; undefined after the last. */
+  /** Encodes the next payload of the index file, which is valid until the next call. Returns undefined at the end. */
   next(): Uint8Array | undefined {
     let recordsSize = 0;
     let descriptorsSize = 0;
@@ -91,7 +91,10 @@ export class RowBatches {
     return bytes.subarray(0, countOffset + ROW_COUNT_SIZE);
   }
 
-  /** Returns the size of the record. */
+  /**
+   * Writes the current row's record at offset `at` of the batch, and its descriptor at offset `descriptor` of
+   * `#descriptors`. Returns the size of the record.
+   */
   #writeRow(at: number, descriptor: number): number {
     const { history, view } = this.#state;
     const cursor = this.#cursor, locations = this.#locations, descriptors = this.#descriptors;

@@ -34,7 +34,7 @@ export class RowRestore {
     this.#state = state;
   }
 
-  /** See Store.beginBulkRestore. */
+  /** Starts a bulk restore, which takes rows through `addBatch` and builds the key index at the end. */
   beginBulk(): void {
     assert(this.#state.history.rowCount === 0, "a bulk restore begins with an empty store");
     this.#links = new RowLinks(this.#state);
@@ -45,7 +45,7 @@ export class RowRestore {
     this.#links = undefined;
   }
 
-  /** See Store.restoreRow. */
+  /** Appends one revision from a database and returns its row id. `Store.restoreRow` describes the parameters. */
   addRow(
     main: number,
     sub: number,
@@ -83,7 +83,7 @@ export class RowRestore {
     return row;
   }
 
-  /** See Store.restoreBatch. */
+  /** Restores one payload of the index file (row_batch.ts), and returns the number of rows that it added. */
   addBatch(batch: Uint8Array): number {
     const links = this.#links;
     assert(links !== undefined, "batches are restored in bulk");

@@ -22,7 +22,7 @@ export class DeferredCopy {
   /** The error that kept the holes from being filled. */
   error: Error | undefined = undefined;
   readonly #source: ValueSource;
-  /** The holes: their rows, and where they begin. */
+  /** The rows whose records must still be read from disk, and the offsets in `bytes` that are reserved for them. */
   readonly #rows: number[] = [];
   readonly #offsets: number[] = [];
   #load: Load | undefined = undefined;
@@ -34,7 +34,7 @@ export class DeferredCopy {
     this.bytes = bytes;
   }
 
-  /** Copies whole records, one after the other, and starts the reads. */
+  /** Copies the records of `rows` into one new buffer, and starts the disk reads for those that are not in memory. */
   static of(source: ValueSource, rows: readonly number[], kind: LoadKind): DeferredCopy {
     const size = rows.reduce((sum, row) => sum + source.recordSize(row, RECORD_FULL), 0);
     const copy = new DeferredCopy(source, new Uint8Array(size));
@@ -56,7 +56,11 @@ export class DeferredCopy {
     return this.#loading === undefined && this.error === undefined;
   }
 
-  /** As Store.copyRecord, into `bytes`. The record's first byte is written at once, so the caller may replace it. */
+  /**
+   * Copies a row's record to `target`, which must be `bytes`, and returns the offset after it. If the value is needed
+   * but not in memory, it reserves the space for a later read to fill. The record's first byte is always written at
+   * once, so the caller may replace it.
+   */
   copyRecord(row: number, form: RecordForm, target: Uint8Array, offset: number): number {
     const source = this.#source;
     const hasValue = form === RECORD_FULL || form === RECORD_EVENT;

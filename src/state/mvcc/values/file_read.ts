@@ -16,7 +16,7 @@ const FREED_SIZE_MIN = 32 * 1024;
 
 const buffers = new BufferPool();
 
-/** The memory of one load's reads. Other loads may come to share its records. */
+/** A reference-counted buffer for the disk reads of one `Load`. Other loads of the same rows share it. */
 export class LoadBuffer {
   readonly bytes: Uint8Array;
   #userCount = 0;

@@ -35,7 +35,7 @@ const SCAN_READS_MAX = 8;
 export type LoadKind = "point" | "scan" | "verify";
 
 export class Load {
-  /** Bytes of the evictable KeyValues among its rows. */
+  /** The total size in bytes of the evictable KeyValues that this load holds. */
   size = 0;
   /** Only `Loads` may change these fields. */
   readonly rows: HeldRow[] = [];
@@ -63,7 +63,10 @@ export class Load {
     return this.rows.find(({ error }) => error !== undefined)?.error;
   }
 
-  /** Views of its records become invalid, and a pending callback is not called. Releasing twice is the same as once. */
+  /**
+   * Stops holding the rows' values in memory. Views of their records become invalid, and a pending `onDone` callback is
+   * not called. A second call does nothing.
+   */
   release(): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
@@ -90,7 +93,7 @@ export class Loads {
     this.#history = history;
   }
 
-  /** See Store.isResident. */
+  /** Whether copying a row needs no disk read, because its value is in memory or a load has finished reading it. */
   isResident(row: number): boolean {
     const position = this.#history.find(row);
     if (position < 0 || this.#history.chunk.isInMemory(position)) return true;
@@ -98,7 +101,10 @@ export class Loads {
     return held !== undefined && held.read === undefined;
   }
 
-  /** See Store.load. */
+  /**
+   * Reads the rows' values from disk if needed, and keeps them in memory until the returned load is released. If the
+   * load is not done on return, `onDone` is called when it is, unless it has been released.
+   */
   load(rows: ArrayLike<number>, kind: LoadKind, onDone: () => void): Load {
     const load = new Load(this.#onRelease);
     const missing: HeldRow[] = [];
@@ -139,7 +145,7 @@ export class Loads {
     if (this.#held.get(row)?.buffer === undefined) this.counts.hits++;
   }
 
-  /** A record is about to leave the cache. Loads that hold it get a copy. */
+  /** Copies a record that is about to leave the cache, if a load still depends on the cached bytes. */
   onEvicting(row: number, bytes: Uint8Array, start: number, size: number): void {
     const held = this.#held.get(row);
     if (held === undefined || held.buffer !== undefined || held.read !== undefined) return;
@@ -179,7 +185,7 @@ export class Loads {
     }
   }
 
-  /** The reads for these rows, in file order. */
+  /** Returns the file reads that fetch the rows' values, in file order. Neighbouring rows share one read. */
   #plan(rows: HeldRow[], isCheck: boolean): FileRead[] {
     const reads: FileRead[] = [];
     if (rows.length === 0) return reads;
@@ -229,7 +235,10 @@ export class Loads {
     });
   }
 
-  /** Verifies the rows that are still wanted. */
+  /**
+   * Completes a file read. For each row that a load still holds, it verifies the checksum and records any failure.
+   * Unless the read was only a check, intact records become available to the loads and may enter the cache.
+   */
   #finish(read: FileRead, error: Error | undefined): void {
     const history = this.#history;
     const { buffer, source } = read;

@@ -34,7 +34,7 @@ const HEADROOM_SHARE = 1 / 16;
 /** A value above this fraction of the cache's limit is not cached when it is read back from the disk. */
 const COPY_SHARE_MAX = 1 / 2;
 
-/** Gets a record just before it leaves memory. */
+/** A callback that receives a row's record just before the cache evicts it. */
 type EvictionListener = (row: number, bytes: Uint8Array, start: number, size: number) => void;
 
 export class ValueCache {
@@ -99,7 +99,7 @@ export class ValueCache {
     return this.size + size <= this.sizeMax * (1 - HEADROOM_SHARE);
   }
 
-  /** A new row's record was appended to a slab of FRESH_VALUES. */
+  /** Adds a new row's record, just appended to `slab`, to the cache. It counts as not yet written to the database. */
   onWritten(row: number, slab: number, size: number): void {
     const segment = this.#segmentOf(slab);
     if (segment.writtenCount === segment.count) this.#unwritten.push(segment);
@@ -124,7 +124,10 @@ export class ValueCache {
     this.#unwritten.length = keptCount;
   }
 
-  /** An evictable row's key was written again. Watchers may still need its value as `prev_kv`. */
+  /**
+   * Records that a cached row is no longer the newest of its key. It marks the row HOT to delay its eviction, because
+   * watchers may still need its value as `prev_kv`.
+   */
   onOutdated(chunk: HistoryChunk, position: number): void {
     if (!chunk.isInMemory(position)) return;
     const slab = chunk.valueSlabAt(position);

@@ -45,7 +45,7 @@ export interface ValueFile {
 
 export class SourceFile {
   readonly file: ValueFile;
-  /** A compaction replaces the list when it has removed many of its rows. */
+  /** The offsets and checksums of the file's evictable rows. A compaction that removes many of them replaces it. */
   locations: ValueLocations;
   /** The file lacks the rows that a compaction at this revision removes; -1: none. */
   readonly compactRevision: number;
@@ -130,7 +130,7 @@ export class ValueFiles {
     };
   }
 
-  /** From now on evicted values count as compacted. Reads that have begun complete. */
+  /** Releases all files. Reads in progress complete, but later reads of evicted values fail with CompactedError. */
   close(): void {
     this.#isClosed = true;
     this.prune(Infinity);
