@@ -35,7 +35,7 @@ export class FileProgress {
     };
   }
 
-  /** Runs `work`, which reads about `total` bytes. */
+  /** Runs `work`, which reads about `total` bytes, and meanwhile shows a progress bar with the label `what`. */
   reading<T>(what: string, total: number, work: () => Promise<T>): Promise<T> {
     return this.#run("read", what, total, work);
   }

@@ -9,7 +9,10 @@ export interface OutputFile {
   readonly mode: number;
 }
 
-/** All are written before any is renamed, so a full disk does not leave new files beside old ones. */
+/**
+ * Creates or replaces each of `files`. All are written under temporary names before any is renamed, so that a full disk
+ * does not leave new files beside old ones.
+ */
 export function replaceAll(files: readonly OutputFile[]): void {
   // Under Wine, Bun cannot write to a relative path.
   const temporary = (path: string): string => toNamespacedPath(`${path}.${process.pid}.new`);

@@ -3,7 +3,10 @@
 /** The signals that stop the process, with their POSIX numbers. */
 const STOP_SIGNALS = { SIGINT: 2, SIGTERM: 15 } as const;
 
-/** Call it before any command registers handlers of its own. */
+/**
+ * Makes the process ignore SIGUSR1 and SIGUSR2, and exit on a stop signal even if it runs as PID 1. Call it before any
+ * command registers signal handlers of its own.
+ */
 export function handleProcessSignals(): void {
   // Ignore SIGUSR1 and SIGUSR2, because log rotation scripts commonly send them to daemons.
   if (process.platform !== "win32") {

@@ -9,7 +9,10 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const isSuspect = (text: string | undefined): boolean => text?.includes("\ufffd") === true;
 
-/** `argv` is the name of the program, then its arguments. Throws an Error if bytes may have been lost. */
+/**
+ * Returns the arguments and environment variables with their original non-UTF-8 bytes, which the runtime has replaced
+ * with U+FFFD. `argv` starts with the program's name. Throws an Error if bytes may have been lost.
+ */
 export function recoverBytes(
   argv: readonly string[],
   environment: Environment,

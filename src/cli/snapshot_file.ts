@@ -70,7 +70,7 @@ export class SnapshotFile {
     this.#filling = this.#spare.pop() ?? new Uint8Array(SNAPSHOT_WRITE_SIZE);
   }
 
-  /** Compares the digest at the end with what came before it, and makes the file durable. */
+  /** Verifies the received snapshot against its trailing SHA-256, then writes the rest and syncs the file. */
   async finish(): Promise<void> {
     if (this.#last.length !== DIGEST_SIZE || this.size % 512 !== DIGEST_SIZE) {
       throw new CommandError(ExitCode.INTERRUPTED, `sha256 checksum not found [bytes: ${this.size}]`);

@@ -36,7 +36,7 @@ export interface KeyWrite {
   readonly key: Uint8Array;
   /** The key as it was read; undefined if it was absent. Its lease may be unknown. */
   readonly current: { readonly mod_revision: bigint; readonly lease?: bigint } | undefined;
-  /** Undefined deletes the key. */
+  /** The value to write, or undefined to delete the key. */
   readonly value: Uint8Array | undefined;
   /** The lease to attach, or 0n for none. By default the key keeps its lease. */
   readonly lease?: bigint | undefined;

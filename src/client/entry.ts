@@ -30,7 +30,7 @@ function fieldOf(name: string, bytes: Uint8Array): object {
 
 /** A key with its value, as it was at one revision. Plain data: it compares, spreads and clones by its contents. */
 export class Entry {
-  /** A byte that is not UTF-8 is held as a lone surrogate, so that passing this string addresses the same key. */
+  /** The key as a string. A non-UTF-8 byte becomes a lone surrogate, so the string still addresses the same key. */
   readonly key: string;
   /** The key's exact bytes. */
   readonly keyBytes: Uint8Array;

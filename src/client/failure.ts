@@ -2,7 +2,7 @@
 
 import { EtcdError, isWrongProtocol } from "./error.ts";
 
-/** Node, Bun and Deno name the system's reason for a failed request. Browsers only say that it has failed. */
+/** Whether `fetch` reports why a request has failed. Node, Bun and Deno do; browsers do not. */
 export const TELLS_REASONS: boolean =
   (globalThis as { process?: { versions?: { node?: string } } }).process?.versions?.node !== undefined;
 

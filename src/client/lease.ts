@@ -189,7 +189,7 @@ export class Lease implements AsyncDisposable {
     return this.#keyUsers.enter(name, signal);
   }
 
-  /** @internal Whether a candidate holds or awaits `name` with this lease. */
+  /** @internal Whether this client holds or waits for the lock or election `name` with this lease. */
   hasLine(name: string): boolean {
     return this.#candidates.isTaken(name);
   }

@@ -9,7 +9,7 @@ import { callUnary, type Headers } from "./transport.ts";
 import { unlessAborted } from "./waiting.ts";
 
 export interface LoginOptions {
-  /** Logs in with `password`, and again when the token has expired. */
+  /** The user name. The client logs in with it and `password`, and again when its token has expired. */
   readonly user?: string;
   readonly password?: string;
   /**

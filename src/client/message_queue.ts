@@ -23,7 +23,7 @@ export class MessageQueue implements CallListener {
   #wake: (() => void) | undefined;
   #isPaused = false;
 
-  /** Sends `request`. Throws an EtcdError if `signal` is aborted already. */
+  /** Starts a call to `path`, and sends its only request. Throws an EtcdError if `signal` is aborted already. */
   constructor(
     transport: Transport,
     path: string,
@@ -74,7 +74,7 @@ export class MessageQueue implements CallListener {
     return message;
   }
 
-  /** To be called when no more responses are wanted, however the call has ended. */
+  /** Cancels the call and removes its abort listener. The reader must call this, even if the call has ended. */
   close(): void {
     unlisten(this.#signal, this.#onAbort);
     this.#call.cancel();

@@ -242,7 +242,7 @@ export class Observed<Value = Entry>
     return () => void this.#listeners.delete(own);
   };
 
-  /** Returns a copy, which is the same object until the next change. It needs no `this`. */
+  /** A function that returns a copy of the map: the same object until the next change. It needs no `this`. */
   get getSnapshot(): () => Snapshot<Value> {
     return this.#getSnapshot;
   }

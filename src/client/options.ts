@@ -38,7 +38,7 @@ export class OptionSet {
     return new OptionSet({ ...this.#rules, ...rules }, { ...this.#mistakes, ...mistakes });
   }
 
-  /** Throws a TypeError. An option that is undefined or null counts as absent. */
+  /** Validates an options object, and throws a TypeError if it is invalid. Undefined and null options are ignored. */
   check(options: unknown): void {
     if (options === undefined) return;
     if (!isRecord(options)) throw wrongType("the options", "an object", options);

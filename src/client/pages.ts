@@ -10,7 +10,7 @@ import { type KeyRange, prefixRange, toBytes } from "./range.ts";
 
 /** Without `pageSize`, the first page has few keys, since values may be large. Later pages approach PAGE_SIZE bytes. */
 const FIRST_PAGE_COUNT = 32, PAGE_COUNT_MAX = 1024, PAGE_SIZE = 2 * 1024 * 1024;
-/** Keys per request of `children`. Most of a large folder is skipped. */
+/** The number of keys that `children` requests per page. The next page skips the rest of the last folder seen. */
 const NAMES_PAGE_COUNT = 256;
 
 export interface ScanOptions extends ReadOptions {

@@ -47,7 +47,7 @@ const RANGE = new OptionSet({ from: ANY, to: ANY }, {
   [`${OTHER_FORMS} until till upTo through before stop lt lte too limit except exclude filter inclusive`]: FORMS,
 });
 
-/** Throws a TypeError. */
+/** Converts a prefix, key or range to etcd's `key` and `range_end`. Throws a TypeError if `keys` is invalid. */
 export function rangeOf(keys: Keys): KeyRange {
   if (typeof keys === "string" || isUint8Array(keys)) return prefixRange(toBytes(keys));
   if (!isRecord(keys) || !("key" in keys || "from" in keys)) {

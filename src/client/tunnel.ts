@@ -33,7 +33,7 @@ export function fetchThroughTunnel(url: URL, { headers, body, signal }: TunnelRe
     let output: ReadableStreamDefaultController<Uint8Array> | undefined;
     const stream = new ReadableStream<Uint8Array>({
       start: (controller) => void (output = controller),
-      // Called only when the reader has taken everything.
+      // Asks the server for more data. The stream calls this only when its reader has consumed all queued chunks.
       pull() {
         if (unacknowledged < TUNNEL_WINDOW_SIZE || socket.readyState !== WebSocket.OPEN) return;
         unacknowledged = 0;

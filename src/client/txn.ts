@@ -198,7 +198,8 @@ export class Txn {
   }
 
   /**
-   * Rejects with an EtcdError, or with the error of an async branch. Retried only if no server can have received it.
+   * Runs the transaction. Rejects with an EtcdError, or with the error of an async branch. The request is retried only
+   * if no server can have received it.
    */
   async commit(options?: CallOptions): Promise<TxnResult> {
     CALL.check(options);

@@ -38,7 +38,7 @@ export type OptionalUpdater = (
   current: Entry | undefined,
 ) => Bytes | typeof SKIP | typeof DELETE | Promise<Bytes | typeof SKIP | typeof DELETE>;
 
-/** The ID of a lease, the TTL of a new one, or undefined to keep the key's. */
+/** The lease for an updated key: a lease ID, the TTL of a new lease, or undefined to keep the current lease. */
 export type LeaseChoice = bigint | { readonly TTL: bigint } | undefined;
 
 /** Runs a client's updates. Updates of the same key are queued, since all but one would conflict. */

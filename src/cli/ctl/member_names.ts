@@ -3,7 +3,10 @@ import { requireMembers, type Session } from "../../connection/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { parseMemberId } from "./numbers.ts";
 
-/** Shorter hexadecimal words, such as "a" or "db1", are far more likely to be names than IDs. */
+/**
+ * Matches an argument that is taken as a member ID without a lookup in the member list. Shorter hexadecimal words, such
+ * as "a" or "db1", are far more likely to be names than IDs.
+ */
 const LIKELY_ID = /^[0-9a-f]{12,16}$/i;
 
 /**

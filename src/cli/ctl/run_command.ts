@@ -88,7 +88,7 @@ function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
     try {
       process.kill(pid, signal);
     } catch {
-      // It has exited, or belongs to another user.
+      // The process has exited, or belongs to another user.
     }
   }
 }

@@ -64,7 +64,7 @@ function wantedBy(args: readonly string[], flags: FlagValues, console: Console):
   return { create, command };
 }
 
-/** Returns when the server has ended the watch. */
+/** Runs one watch until the server ends it. Prints each response, and runs the user's command, if any, per event. */
 async function follow(
   session: Session,
   { create, command }: Wanted,

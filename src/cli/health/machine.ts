@@ -23,7 +23,10 @@ const FREE_SHARE_MIN = 0.1;
 const TMPFS = 0x01021994;
 const REMOTE_FILE_SYSTEMS: Readonly<Record<number, string>> = { 0x6969: "NFS", 0xff534d42: "CIFS", 0xfe534d42: "SMB" };
 
-/** Writes a small file into `directory` for up to DISK_PROBE_MS_MAX, and removes it. */
+/**
+ * Checks the volume of `directory`, and returns the findings. To measure fsync latency, it writes and syncs a small
+ * temporary file there for up to DISK_PROBE_MS_MAX.
+ */
 export function diskConditions(directory: string): Condition[] {
   const path = resolve(directory, `.keelson-doctor-${randomBytes(4).toString("hex")}`);
   const times: number[] = [];

@@ -18,7 +18,10 @@ const DATE_PRECISION_MS = 1000;
 const FSYNCS = "etcd_disk_wal_fsync_duration_seconds";
 const ROUND_TRIPS = "etcd_network_peer_round_trip_time_seconds";
 
-/** `onPage` gets the member's metrics, if they can be read. */
+/**
+ * Reads a member's latencies, features and clock offset from its /metrics response, and the remaining validity of its
+ * certificate. Passes the metrics page to `onPage` if it can be read.
+ */
 export async function measure(
   endpoint: string,
   settings: ClientSettings,

@@ -20,7 +20,7 @@ const PROJECTED_DATA_SIZE_MIN = 50e6;
  * about a second.
  */
 const FRONT_CONNECTIONS_MIN = 500;
-/** Bytes that a front thread takes under load. */
+/** The memory in bytes that a front thread, which serves client connections, takes under load. */
 const FRONT_MEMORY_SIZE = 50e6;
 
 /** A member's memory and data sizes in bytes, from its metrics. */

@@ -51,7 +51,7 @@ export interface SurveyedMember extends MemberHealth {
 
 export interface Survey extends ClusterHealth {
   readonly members: readonly SurveyedMember[];
-  /** Undefined if there are no `members`. */
+  /** The ID of the surveyed cluster; undefined if `members` is empty. */
   readonly clusterId?: bigint;
   /** Autopilot events, the newest first. Undefined if no member has an autopilot, or none has responded. */
   readonly autopilotEvents?: readonly ClusterEvent[];

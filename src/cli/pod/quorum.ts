@@ -102,7 +102,10 @@ async function readPeers(settings: ClientSettings, endpoint: string): Promise<Pe
   return "problem" in page ? undefined : peerViewOf(page);
 }
 
-/** False only if DNS says that there is no such host. A DNS server that fails proves nothing. */
+/**
+ * Whether the endpoint's host may exist. False only if DNS says that there is no such host, since a failure of the DNS
+ * server proves nothing.
+ */
 function mayExist(endpoint: string): Promise<boolean> {
   const host = URL.parse(endpoint.includes("://") ? endpoint : `http://${endpoint}`)?.hostname;
   if (!host || host.startsWith("[") || endpoint.startsWith("unix")) return Promise.resolve(true);

@@ -24,7 +24,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOTFOUND: "no such host",
 };
 
-/** Why listening at `text` fails, in Go's words. */
+/** Formats a failure to listen on the address `text` as Go does: "listen tcp ADDRESS: REASON". */
 export function listenProblem(text: string, error: Error & { readonly code?: string }): string {
   return `listen tcp ${text}: ${REASONS[error.code ?? ""] ?? error.message}`;
 }

@@ -43,7 +43,10 @@ export function proxyStatus(client: Client): ServerStatus {
   };
 }
 
-/** The proxy has no credentials of its own, so these refusals show that the cluster responds. */
+/**
+ * The error reasons that a health check counts as success. The proxy has no credentials of its own, so these refusals
+ * show that the cluster responds.
+ */
 const RESPONSES: ReadonlySet<string | undefined> = new Set(["PERMISSION_DENIED", "USER_NAME_IS_EMPTY"]);
 
 const METRICS_TYPE = { "content-type": "text/plain; version=0.0.4" };

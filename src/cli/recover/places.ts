@@ -26,7 +26,7 @@ import {
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 import { exchangeWalInPlace } from "./wal_in_place.ts";
 
-/** Whether the old data goes inside its directory or beside it, and under which name. */
+/** Where `recover` keeps the old data and WAL: inside their directories or beside them, and under which name. */
 export interface Layout {
   /** The timestamp in the directory names, such as "20261217T104500Z". */
   readonly time: string;
@@ -104,7 +104,7 @@ export function placesAt(dataDirectory: string, walDirectory: string, layout: La
   };
 }
 
-/** The new directories take the places of the old ones. */
+/** Swaps the recovered WAL and data directories with the member's old ones, the WAL first. */
 export async function exchange(places: Places): Promise<void> {
   const { layout, dataDirectory, walDirectory, walName, lostData, lostWal } = places;
   if (walName !== "") await moveDurably(join(lostData, "member", "wal"), join(lostData, walName));
@@ -115,7 +115,7 @@ export async function exchange(places: Places): Promise<void> {
   await exchangeData(places);
 }
 
-/** The last step of `exchange`. */
+/** Swaps the recovered data with the old data in the data directory. This is the last step of `exchange`. */
 export async function exchangeData(places: Places): Promise<void> {
   const { layout, dataDirectory, walName, lostData } = places;
   // All other files, such as WAL segments that await backup, belong to the old cluster and are moved aside.

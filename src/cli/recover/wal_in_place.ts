@@ -12,7 +12,10 @@ import { parseSegmentName, segmentName } from "../../storage/wal/mod.ts";
 
 const FIRST = segmentName(0, 0);
 
-/** `other` is a directory inside `directory` that holds the new WAL. Afterwards it holds the old one. */
+/**
+ * Replaces the WAL in `directory` without renaming that directory. `other` is a subdirectory that holds the new WAL
+ * before the call, and the old one afterwards.
+ */
 export async function exchangeWalInPlace(directory: string, other: string): Promise<void> {
   const waiting = join(directory, "recovered.tmp");
   await systemDisk.rename(join(other, FIRST), waiting);

@@ -74,7 +74,10 @@ export function prefixName(prefix: Uint8Array): string {
   return prefix.length === 0 ? "all keys" : keyText(prefix);
 }
 
-/** A line for a POSIX shell that reaches the same cluster as the same user. */
+/**
+ * Builds a `keelson` command line for a POSIX shell from `words` and this invocation's connection flags, so that it
+ * reaches the same cluster as the same user. Secrets are left out.
+ */
 export function commandLine({ flags, console }: Invocation, words: readonly string[]): string {
   const connection = CLIENT_FLAGS.flatMap(({ name, kind }) => {
     // Omit flags that come from the environment, because a command refuses a flag whose variable is also set.

@@ -72,7 +72,10 @@ async function isBinary(file: File): Promise<boolean> {
   return utf8Text(start) === EXPORT.name;
 }
 
-/** Replaces `path` only with a complete file. Rejects with CommandError, DiskError, and what `pages` throws. */
+/**
+ * Writes the keys of `pages` to an export file, which replaces `path` only once it is complete. Rejects with
+ * CommandError, DiskError, and what `pages` throws.
+ */
 export async function writeExport(
   disk: Disk,
   path: string,
@@ -122,13 +125,16 @@ export interface OpenExport {
   readonly prefix: Uint8Array;
   /** Undefined for JSON and YAML files, which record no revision. */
   readonly revision?: number;
-  /** Set if the file is not in a format of `export`. Its prefix is then empty. */
+  /** The parsed file, if its format is not one that `keelson export` writes. `prefix` is then empty. */
   readonly foreign?: Foreign;
   /** Yields the entries in key order. */
   pages(): AsyncIterable<readonly Stored[]> | Iterable<readonly Stored[]>;
 }
 
-/** A binary export is recognized whatever its name. Rejects with a CommandError or DiskError. */
+/**
+ * Opens a binary, JSON or YAML export for reading its keys. A binary export is recognized by its contents, whatever the
+ * file's name. Rejects with a CommandError or DiskError.
+ */
 export async function openExport(file: File): Promise<OpenExport> {
   const format = textFormatOf(file.path);
   if (format === undefined || await isBinary(file)) {

@@ -22,7 +22,7 @@ export interface Foreign {
   readonly keys: readonly Stored[];
   /** Why the file may not hold what the user expects. Writing then needs --force. */
   readonly doubts: readonly string[];
-  /** Nothing marks the format, so the file may be any other text, such as `404: Not Found`. */
+  /** True if nothing in the file identifies its format, so it may be unrelated text, such as `404: Not Found`. */
   readonly isFormatGuessed?: boolean;
 }
 

@@ -70,7 +70,7 @@ export function* inFrames<Item>(items: readonly Item[], sizeOf: (item: Item) => 
   if (group.length > 0) yield group;
 }
 
-/** Its methods throw a CommandError for a damaged file, or a DiskError. */
+/** Reads the frames of an export or plan file. Methods throw a CommandError for a damaged file, or a DiskError. */
 export class FrameReader {
   /** The file offset after the last frame that was read. */
   position = 0;
@@ -82,7 +82,9 @@ export class FrameReader {
     this.#kind = kind;
   }
 
-  /** The file is known to be complete only when the iteration ends. */
+  /**
+   * Yields each frame's payload after checking its CRC. The file is known to be complete only when the iteration ends.
+   */
   async *payloads(): AsyncGenerator<Uint8Array> {
     const fileSize = await this.#file.size(), wanted = magicOf(this.#kind);
     const magic = await this.read(Math.min(wanted.length, fileSize), fileSize);

@@ -26,7 +26,7 @@ export interface Origin {
   /** The flags that select the same state at any later time. */
   readonly words: readonly string[];
   readonly caveat?: string | undefined;
-  /** Releases the files of an offline state. */
+  /** Releases the files that were opened to read the keys from a backup or a snapshot. */
   readonly close?: () => Promise<void>;
 }
 

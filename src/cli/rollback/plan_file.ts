@@ -48,7 +48,7 @@ export class PlanFile implements Spool {
   readonly path: string;
   readonly #disk: Disk;
   #file: File;
-  /** Undefined once the frames are complete. */
+  /** Writes the plan's header and changes to the file. Undefined once all of them are written. */
   #frames: FrameWriter | undefined;
   #count = 0;
   #sent: Uint8Array = new Uint8Array(0);
@@ -77,7 +77,7 @@ export class PlanFile implements Spool {
     }
   }
 
-  /** Checks the whole file. It stays locked until it is closed. */
+  /** Opens an existing plan file, and verifies all its frames. The file stays locked until it is closed. */
   static async open(disk: Disk, path: string): Promise<PlanFile> {
     const file = await disk.open(path, { write: true, awaitsUnlock: true });
     try {
@@ -126,7 +126,10 @@ export class PlanFile implements Spool {
     await this.#file.write(this.#sent, this.#sentPosition);
   }
 
-  /** Gives a complete file its name, and makes it durable. A file without a name cannot be linked, so it is copied. */
+  /**
+   * Saves the finished plan durably at `path`. Until now it was in a temporary file without a name. Such a file cannot
+   * be hard-linked, so it is copied.
+   */
   async keep(): Promise<void> {
     const named = await createFirst(this.#disk, [this.path]), unnamed = this.#file;
     try {

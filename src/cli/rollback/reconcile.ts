@@ -36,7 +36,10 @@ interface Run {
   readonly say: (text: string) => void;
 }
 
-/** Returns the exit code. With `-w json`, the text goes to standard error and one object to standard output. */
+/**
+ * Runs a rollback or an import, from planning its changes to writing them, and returns the exit code. With `-w json`,
+ * the text goes to standard error and one JSON object to standard output.
+ */
 export async function reconcile(invocation: Invocation, session: Session, task: Task): Promise<number> {
   const { flags, console } = invocation;
   const line = new LiveLine(console), files = new PlanFiles(invocation, session);

@@ -32,7 +32,10 @@ const DIRECTORIES = process.platform === "win32" ? [tmpdir(), "."] : ["/var/tmp"
 
 export interface Task {
   plan(files: PlanFiles, listeners: ReplanOptions, onTitle: (title: string) => void): Promise<Plan>;
-  /** Why the arguments are probably a mistake. Absent for a plan file, whose prefix the user has accepted. */
+  /**
+   * Returns reasons why the command's arguments are probably a mistake. A task that runs a saved plan file lacks this
+   * method, since the user has already accepted the plan's prefix.
+   */
   doubts?(plan: Plan): readonly string[];
   /** The command to suggest for restoring the namespace definitions too, if the source has any. */
   readonly reservedWords?: readonly string[];
@@ -110,7 +113,7 @@ export interface SourceTask extends WriteOptions {
   readonly keepsOtherKeys: boolean;
   /** Whether the source is a file or a backup. If such a source has no keys, it is probably the wrong one. */
   readonly isFile: boolean;
-  /** The source may be an error message that was saved in place of a download. */
+  /** True if the file's format was guessed. The file may then be an error message saved in place of a download. */
   readonly isFormatGuessed?: boolean;
   /** The prefix is from the file, not from the command line. */
   readonly hasOwnPrefix?: boolean;

@@ -22,7 +22,7 @@ import type { File } from "../../io/disk.ts";
 import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 import { type Entry, type TextFormat, TextReader } from "./text_reader.ts";
 
-/** A text is parsed in memory, which takes up to a hundred times its size. */
+/** The maximum size in bytes of a JSON or YAML export. Parsing one takes up to a hundred times its size in memory. */
 const TEXT_SIZE_MAX = 16_000_000;
 const TOO_LARGE = `JSON and YAML exports are limited to ${formatSize(TEXT_SIZE_MAX)}`;
 
@@ -65,7 +65,8 @@ export async function writeText(
 }
 
 /**
- * Whether the beginning of a longer file is a valid export, up to its last whole entry as `writeText` lays them out.
+ * Whether `head`, the beginning of a longer file, parses as an export once it is cut after its last whole entry. The
+ * cut relies on the indentation that `writeText` produces.
  */
 export function beginsExport(format: TextFormat, head: string): boolean {
   const [entries = ""] = (format === "JSON" ? /^[^]*(?=,\n {4}")/ : /^[^]*\n(?= {2}[^\s:])/).exec(head) ?? [];

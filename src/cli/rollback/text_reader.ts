@@ -34,7 +34,7 @@ function isJsonText(source: string): boolean {
   return !/[\\\n]/.test(source) || (source.startsWith('"') && !/[\\\n]/.test(source.replace(JSON_ESCAPES, "")));
 }
 
-/** The nodes of one document. Its methods throw a CommandError. */
+/** Parses one JSON or YAML document, and reads its syntax tree. Methods throw a CommandError for invalid input. */
 export class TextReader {
   readonly root: Node | null;
   readonly #path: string;
@@ -119,7 +119,7 @@ export class TextReader {
     return node.tag === YAML_TAGS.binary ? this.base64(node, what) : utf8(this.text(node, what));
   }
 
-  /** Sorts the keys, and refuses an empty or repeated one at its node. */
+  /** Returns the entries sorted by key. For an empty or repeated key, throws an error with its place in the file. */
   inOrder(entries: readonly Entry[]): Stored[] {
     const seen = new Set<string>();
     for (const [node, { key }] of entries) {

@@ -9,8 +9,8 @@ import type { BoltDatabase, BucketSource, RowCursor, RowVisitor } from "../../st
 import { findKey, isTombstoneKey, mainRevision } from "./schema.ts";
 
 /**
- * The revision of a compaction that the file's rows do not reflect yet, or `wanted` if that is later. Rejects with
- * BoltError.
+ * Returns the revision to which the database still has to be compacted: the later of its scheduled compaction and
+ * `wanted`. Returns undefined if it is already compacted that far. Rejects with BoltError.
  */
 export async function pendingCompaction(database: BoltDatabase, wanted = -1n): Promise<bigint | undefined> {
   const read = async (name: string): Promise<bigint> => {
@@ -32,7 +32,7 @@ export async function compactedRows(
   revision: bigint,
 ): Promise<BucketSource> {
   const newest = new Map<string, number>();
-  /** The positions of the rows that stay, among the first `count`. */
+  /** The positions of the rows that are kept because they cannot be parsed. */
   const kept: number[] = [];
   const place = { start: 0, end: 0 };
   let count = 0;

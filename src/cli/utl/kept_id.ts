@@ -27,7 +27,10 @@ export function hasSameFounders(buckets: Buckets, memberIds: readonly bigint[], 
     .every(({ id }) => memberIds.includes(id));
 }
 
-/** A restore replaces these rows, so a damaged one must not stop it. */
+/**
+ * Parses a row of the `members` bucket, or returns undefined if it is damaged. A restore replaces these rows, so a
+ * damaged one must not stop it.
+ */
 function readMember(row: Uint8Array): ClusterMember | undefined {
   try {
     return memberFromJson(utf8Text(row));

@@ -20,7 +20,7 @@ import { revisionKey } from "./schema.ts";
 
 /** The buckets of a database, to be changed before they are written. Their source must stay open until then. */
 export class Buckets {
-  /** Bytes of the file from which the rows are read; 0 if their sizes are known without reading. */
+  /** The size of the source file, for the progress bar; 0 if the rows' sizes are known without reading them. */
   readonly #sourceSize: number;
   readonly #sources: Map<string, BucketSource>;
   /** The greatest key of the bucket `key`. */

@@ -46,8 +46,8 @@ export async function salvageState(database: BoltDatabase, options: SourceWalOpt
 }
 
 /**
- * Throws a CommandError if the member has found damage. The file's checksums may not show it: etcd removes them, and a
- * later member computes new ones over the damaged bytes.
+ * Throws a CommandError if the quarantine record beside the database lists damaged values. The database's checksums may
+ * not show the damage: etcd removes them, and a later member computes new ones over the damaged bytes.
  */
 export async function refuseRecordedDamage({ file: { path } }: BoltDatabase): Promise<void> {
   if (!(await readQuarantine(systemDisk, dirname(path))).lost?.length) return;

@@ -53,13 +53,19 @@ export interface WalChoice {
 /** The WAL entries that come after the database's consistent index. */
 interface Remainder {
   readonly memberId: bigint;
-  /** Includes entries that are not known to be committed: the commit index lags behind what clients were told. */
+  /**
+   * The entries to apply, even those not known to be committed, since the commit index lags behind what clients were
+   * told.
+   */
   readonly entries: readonly Entry[];
   /** The reason why the WAL could not be used to its end, so that entries may be missing. */
   readonly problem?: string;
 }
 
-/** `applyWal` for a restore. */
+/**
+ * Returns the state of a database that is being restored, with its WAL applied as --source-wal-dir and --skip-wal
+ * direct; undefined if there is nothing to apply. The caller closes the state.
+ */
 export function applySourceWal(
   database: BoltDatabase,
   { flags, log, interruption, plan }: SourceWalOptions,
@@ -164,7 +170,7 @@ export async function applyWal(
   }
 }
 
-/** Stops at an entry that needs a damaged value, and returns that error. */
+/** Applies `entries` to `state` in order. Stops at an entry that needs a damaged value, and returns that error. */
 async function applyAll(
   state: OfflineState,
   entries: readonly Entry[],

@@ -34,7 +34,10 @@ export interface Attempts<Result> {
   /** Decides at which endpoint, if any, to retry a failed call that a server may have received. */
   repeatsAt(error: EtcdError): "same" | "next" | undefined;
   readonly isRepeatable: boolean;
-  /** False if a member without a quorum would serve or refuse the call at once. Default: true. */
+  /**
+   * Whether a non-repeatable call waits for a member with a quorum before it is sent. False for a call that a member
+   * without a quorum would serve or refuse at once. Default: true.
+   */
   readonly needsQuorum?: boolean;
   /** The write's slot in the client's write queue. If the call fails, its caller must release it with `turn.pass`. */
   readonly turn?: Turn;

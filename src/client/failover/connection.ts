@@ -175,7 +175,10 @@ export class Connection implements Transport, Link {
     this.checkedMs = this.#supervisor.now();
   }
 
-  /** Does nothing if a probe is under way. */
+  /**
+   * Sends a health check on this connection, stores the result in `lastProbe`, and calls `onResult`. Does nothing if a
+   * probe is already under way.
+   */
   async probe(onResult: () => void): Promise<void> {
     if (this.askedMs < Infinity) return;
     this.askedMs = this.#supervisor.now();

@@ -96,7 +96,10 @@ function othersOf(link: Link, { endpoints }: View): Link[] {
   return endpoints.filter((other) => other !== link);
 }
 
-/** The other endpoints, and the connections on trial, that have served a probe since the suspicion began. */
+/**
+ * Returns the connections that could replace the suspect `link`: those to other endpoints, and trial connections, that
+ * have passed a health check since `link` became suspect.
+ */
 export function servingRivals(link: Suspect, view: View): Link[] {
   return [...othersOf(link, view), ...view.links.filter(({ role }) => role === "trial")]
     .filter((rival) => stateOf(rival, link.suspicion.sinceMs) === "serving");

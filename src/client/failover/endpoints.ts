@@ -124,7 +124,7 @@ export class Endpoints implements Supervisor {
     return unlessAborted(waiter.settled, signal, this.closed).finally(() => --waiter.count || waiter.settle());
   }
 
-  /** Leaves `from` for the next endpoint, unless another call has done so already. */
+  /** Records a failure of the endpoint `from` and switches to the next, unless another call has switched already. */
   moveOn(from: Transport, error?: EtcdError): void {
     if (this.#current !== from) return;
     this.#current.noteFailure(error?.reason === "NO_LEADER" ? "refusing" : "unreachable");
@@ -136,7 +136,10 @@ export class Endpoints implements Supervisor {
     if (this.#current.isConnected && !this.#current.isTrusted) this.#current.suspect();
   }
 
-  /** All endpoints, beginning `offset` places after the current one. Sorted by `RANKS`. */
+  /**
+   * Returns all endpoints in the order in which to try them, the healthiest first. Equally healthy ones are in
+   * round-robin order, beginning `offset` places after the current endpoint.
+   */
   #inTurn(offset: number): Connection[] {
     const all = this.#endpoints, start = all.indexOf(this.#current) + offset, nowMs = this.now();
     const rank = (link: Connection) => Math.max(RANKS[link.lastProbe.outcome], isLate(link, nowMs) ? RANKS.late : 0);

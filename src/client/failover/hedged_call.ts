@@ -36,7 +36,7 @@ export function openHedged(
       onProgress: () => win().onProgress?.(),
       onMessage: (message) => win().onMessage(message),
       onEnd(error) {
-        // A busy member may refuse the copy, and still complete the first attempt.
+        // Ignore an interruption of the hedged copy: a busy member may refuse it, and still complete the first attempt.
         const isIgnored = isCopy && call.hedge && error && isInterruption(error);
         if (!isIgnored) win().onEnd(error);
       },

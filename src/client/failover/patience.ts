@@ -4,7 +4,7 @@ import { ELECTION_MS, IDLE_MS, type Link, MARGIN, type OpenCall, RECENT_MS, SUSP
 
 /** How long a non-repeatable call waits for a silent member, which may only have paused and still complete it. */
 const PATIENCE_MS = 15_000;
-/** The methods that respond within seconds. Others, such as a defragmentation, may take any time. */
+/** Matches the paths of RPCs that respond within seconds. Others, such as Defragment, may take any time. */
 export const PROMPT = /\.(KV|Lease|Auth|Watch)\/(?!Compact)/;
 
 export function usualLatencyMs({ lastProbe }: Link, nowMs: number): number {

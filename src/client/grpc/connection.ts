@@ -90,7 +90,10 @@ export class Http2ClientConnection {
   readonly #isAlwaysWatched: boolean;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #hasHeard = false;
-  /** Nothing has arrived since the last call began. Pings continue, or short deadlines would hide a dead connection. */
+  /**
+   * True if nothing has arrived since the last call began. Keepalive pings then continue even after the call has ended,
+   * since calls with short deadlines would otherwise hide a dead connection.
+   */
   #isResponseDue = false;
   #isClosed = false;
   /** Callers of `established` that wait. */
@@ -154,7 +157,10 @@ export class Http2ClientConnection {
     return this.isUsable && this.#backgroundId === 0 && this.#streamsMax - this.#streams.size >= BACKGROUND_STREAMS_MIN;
   }
 
-  /** As `open`, but the connection stays idle: it keeps no process alive, sends no pings, and closes after a GOAWAY. */
+  /**
+   * Opens a stream that does not count as a call in progress. A connection with only this stream is idle: it keeps no
+   * process alive, sends no pings, and closes after a GOAWAY.
+   */
   openInBackground(path: string, listener: StreamListener): Http2ClientStream {
     this.#backgroundId = this.#nextId;
     const stream = this.open(path, [], listener);

@@ -9,7 +9,7 @@ export interface StreamListener {
   onHeaders(headers: ReadonlyMap<string, string>, isLast: boolean): void;
   /** The bytes are valid only during the call. */
   onData(bytes: Uint8Array): void;
-  /** The server has read a part of a large request. */
+  /** Called when the server has read a part of a large request. */
   onTaken?(): void;
   onClose(cause: StreamEnd): void;
 }

@@ -8,7 +8,7 @@ import { type Held, hold, type HoldOptions } from "./held.ts";
 import { firstOf, observeLeader } from "./lock.ts";
 
 export interface LeaderOptions extends CallOptions {
-  /** Also yields undefined, whenever there is no leader. */
+  /** If true, `observe` also yields undefined whenever the election has no leader. */
   readonly hasVacancies: boolean;
 }
 
@@ -27,7 +27,7 @@ export interface Election {
 export interface ClientElection extends Election {
   /** The leader's entry, or undefined if there is none. */
   leader(options?: CallOptions): Promise<Entry | undefined>;
-  /** With `hasVacancies`, it also reports that there is no leader. */
+  /** Yields the leader's entry now and on each change. With `hasVacancies`, yields undefined if none leads. */
   observe(options: LeaderOptions): AsyncGenerator<Entry | undefined, void, undefined>;
   /** The leader's entry, now and whenever it changes. */
   observe(options?: CallOptions): AsyncGenerator<Entry, void, undefined>;

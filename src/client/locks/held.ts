@@ -61,7 +61,7 @@ export class Held implements AsyncDisposable {
     return this.#candidacy.lost;
   }
 
-  /** Changes the value that others see. */
+  /** Changes the value of the lock's or leader's key, which other clients see. */
   async proclaim(value: Bytes, options?: CallOptions): Promise<void> {
     CALL.check(options);
     await this.#candidacy.proclaim(toBytes(value, "value"), options);

@@ -27,7 +27,10 @@ export function repeatable<Request, Response>(
   return { path, request, response, isRepeatable: true };
 }
 
-/** Lets a bundler leave out a service that a program does not use, with its messages. */
+/**
+ * Returns `methods()`. Generated code marks this call as pure, so that a bundler can leave out a service that a program
+ * does not use, with its messages.
+ */
 export function removable<Service>(methods: () => Service): Service {
   return methods();
 }

@@ -19,7 +19,7 @@ import { type Conflict, type Outcome, requestSizeOf, Writer } from "./writer.ts"
 const IN_FLIGHT_MAX = 8;
 
 export interface ApplyOptions {
-  /** Stops after the transactions in flight, and rejects. */
+  /** Aborts the writing of the plan. The transactions in flight finish first, and then the call rejects. */
   readonly signal?: AbortSignal;
   readonly onConflict?: (conflict: Conflict) => void;
   /** Called after each batch, also after one that failed. */

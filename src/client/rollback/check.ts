@@ -23,9 +23,9 @@ const UNCHECKED =
 
 /** The results of the check, as sentences for the user. */
 export interface Findings {
-  /** The plan would fail, or stop all other clients. */
+  /** Reasons why writing the plan would fail, or would stop all other clients. */
   readonly obstacles: readonly string[];
-  /** The plan would succeed, but its prefix is probably not the intended one. */
+  /** Reasons why the plan's prefix is probably not the intended one, although the plan would succeed. */
   readonly doubts: readonly string[];
   /** Consequences for other tenants, and what could not be checked. */
   readonly warnings: readonly string[];

@@ -4,7 +4,7 @@ import { compareBytes, equalBytes, startsWith } from "../../base/bytes.ts";
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import { sizeOf, type Stored, type Versioned } from "./source.ts";
 
-/** At least one of `before` and `after` is set. */
+/** A planned create, update or delete of one key. At least one of `before` and `after` is set. */
 export interface Change {
   readonly key: Uint8Array;
   /** The key's state at the plan's base revision. */

@@ -12,7 +12,7 @@ export type RollbackErrorKind =
   | "no_times"
   /** The member cannot tell the revision of that time. */
   | "unknown_time"
-  /** Without a file, the changes do not fit in memory. */
+  /** The plan's changes are kept in memory instead of in a plan file, and exceed the size limit for that. */
   | "memory"
   | "permission"
   | "quota"

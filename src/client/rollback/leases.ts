@@ -31,7 +31,10 @@ export class Leases {
     this.#policy = policy;
   }
 
-  /** Applies the rule. A change that is left without effect is dropped. */
+  /**
+   * Decides by the lease policy whether each change is written, written without its lease, or skipped. A change that
+   * has no effect without its lease is dropped.
+   */
   async resolve(all: readonly Change[], signal?: AbortSignal): Promise<Resolved> {
     const expired = await this.#expiredAmong(
       new Set(all.map(({ before, after }) => after?.lease === before?.lease ? 0n : after?.lease ?? 0n)),

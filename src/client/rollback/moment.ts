@@ -10,7 +10,7 @@ import { callFirst, type Cluster } from "./requests.ts";
 const CLOCK_SKEW_MS = 2000;
 
 export interface Moment {
-  /** The newest revision that a member had recorded by that time: never a later state. */
+  /** The newest revision that a member had recorded by the requested time. It is never from after that time. */
   readonly revision: number;
   /** A warning for the user, if the cluster may have been at a later revision at that time. */
   readonly caveat: string | undefined;

@@ -53,7 +53,7 @@ export interface Summary {
   heldSkipped: number;
   /** Keys that currently have a lease, and are deleted or detached from it at the user's request. */
   leaseTaken: number;
-  /** Keelson's own keys that differ, and are left alone. */
+  /** The number of Keelson's reserved keys that differ between source and cluster. The plan leaves them alone. */
   reserved: number;
   /** When a plan is continued or undone: keys that are already in the wanted state. */
   alreadyDone: number;
@@ -72,7 +72,10 @@ export interface Plan {
   readonly spool: Spool;
 }
 
-/** Rejects with RollbackError, EtcdError, and what the source and the spool throw. */
+/**
+ * Compares the cluster's keys under the prefix with `source`, and returns the plan of changes, without writing to the
+ * cluster. Rejects with RollbackError, EtcdError, and what the source and the spool throw.
+ */
 export async function planRollback(cluster: Cluster, source: Source, options: PlanOptions): Promise<Plan> {
   const { prefix, signal } = options;
   const baseRevision = options.baseRevision ?? await currentRevision(cluster, prefix);

@@ -24,7 +24,7 @@ export class PrefixCheck {
     this.#prefix = prefix;
   }
 
-  /** Rejects with EtcdError. */
+  /** Creates a check of `prefix`, and reads from the cluster which tenants it covers. Rejects with EtcdError. */
   static async in(cluster: Cluster, prefix: Uint8Array): Promise<PrefixCheck> {
     const check = new PrefixCheck(prefix);
     if (prefix.length === 0) return check;
@@ -41,7 +41,7 @@ export class PrefixCheck {
   add(key: Uint8Array): void {
     const prefix = this.#prefix, tenant = this.#layout?.tenantOf(key);
     if (tenant !== undefined) this.#covered.add(tenant);
-    // "/team1" also matches "/team10/config".
+    // Remember a key that the prefix may match by accident, as "/team1" matches "/team10/config".
     if (this.#isOpenEnded && key.indexOf(SLASH, prefix.length) > prefix.length) this.#sibling ??= keyText(key);
   }
 

@@ -30,7 +30,10 @@ export interface ReplanOptions extends Omit<PlanOptions, "prefix" | "keepsOtherK
  */
 export type Deletions = (prefix: Uint8Array, after: number, upTo: number) => Promise<ReadonlySet<string> | undefined>;
 
-/** "done": the key is in the wanted state. "ignored": the earlier plan has nothing to do with its state. */
+/**
+ * How a key is treated when an earlier plan is continued or undone. "done": the key is already in the wanted state.
+ * "ignored": the earlier plan has nothing to do with the key's state.
+ */
 type Verdict = "write" | "done" | "ignored" | "conflict" | "uncertain";
 
 /**

@@ -124,12 +124,15 @@ export function tenantLimitOf(error: unknown): TenantLimit | undefined {
   return limit === "bytes" || limit === "keys" ? limit : undefined;
 }
 
-/** The request or its response exceeds a size limit of the server or the client. */
+/** Whether `error` says that a request or its response exceeds a size limit of the server or the client. */
 export function isTooLarge(error: unknown): boolean {
   return hasReason(error, "REQUEST_IS_TOO_LARGE", "MESSAGE_TOO_LARGE", "RESPONSE_TOO_LARGE");
 }
 
-/** The server has too little memory for this client at the moment. Unlike a rate limit, a smaller response helps. */
+/**
+ * Whether `error` says that the server has too little memory for this client at the moment. Unlike with a rate limit,
+ * asking for a smaller response helps.
+ */
 export function isOutOfBuffers(error: unknown): boolean {
   return hasReason(error, "BUFFER_LIMIT_EXCEEDED", "RESPONSE_DROPPED");
 }

@@ -7,7 +7,7 @@ import { sizeOf } from "./source.ts";
 export interface Spool {
   /** Appends changes, which must come in key order. Their bytes may be views of a larger page. */
   append(changes: readonly Change[]): Promise<void> | void;
-  /** Yields the changes with their `index`. */
+  /** Yields the stored changes in pages. Each has its position in the plan set as `index`. */
   read(): AsyncIterable<readonly Change[]> | Iterable<readonly Change[]>;
   /** Whether this or an earlier execution of the plan may have written the change. */
   wasSent(change: Change): boolean;

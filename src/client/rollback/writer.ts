@@ -68,7 +68,7 @@ export function requestSizeOf({ key, after }: Change): number {
 
 export class Writer {
   readonly outcome: Outcome;
-  /** Changes that are written, or counted in `outcome` for another reason. */
+  /** The number of changes that need no more work: they were written, or are otherwise counted in `outcome`. */
   settledCount = 0;
   readonly #cluster: Cluster;
   readonly #options: WriterOptions;
@@ -127,7 +127,10 @@ export class Writer {
     }
   }
 
-  /** Returns what remains to be written. */
+  /**
+   * Tries to write `batch` in one conditional transaction, and returns the changes that remain to be written. If the
+   * batch exceeds a request limit, this writes its first half and returns the second.
+   */
   async #attempt(batch: readonly Change[], signal: AbortSignal | undefined): Promise<readonly Change[]> {
     const { spool, leases } = this.#options.plan;
     assert(batch.every((change) => spool.wasSent(change)), "a change is recorded before it is sent");
@@ -215,8 +218,9 @@ export class Writer {
   }
 
   /**
-   * A value within a few bytes of the request limit fits into a Put but into no transaction. The key is checked before
-   * the Put, and the history afterwards shows whether a write came between the two.
+   * Writes one change without a transaction, because a value within a few bytes of the request limit fits only into a
+   * plain Put. The key is checked before the Put, and the history afterwards shows whether a write came between the
+   * two.
    */
   async #writeUnguarded(change: Change, signal: AbortSignal | undefined): Promise<void> {
     const { key, before, after } = change;

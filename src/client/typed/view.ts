@@ -45,7 +45,7 @@ export class View<Input, Output = Input> {
     this.#turns = new Turns(caller);
   }
 
-  /** Resolves to undefined if the key does not exist. */
+  /** Reads the value of `name`. Resolves to undefined if the key does not exist. */
   async get(name: string, options?: ReadOptions): Promise<Output | undefined> {
     const entry = await this.#keys.get(this.#keyOf(name), options);
     return entry && await this.#caller.waitFor(this.#valueOf(entry), options?.signal);
@@ -61,7 +61,7 @@ export class View<Input, Output = Input> {
     return new Map(entries.map(({ key }, i) => [key.slice(this.prefix.length), values[i]]));
   }
 
-  /** Resolves to the revision of the new value. */
+  /** Checks `value` with the schema, writes it as JSON, and resolves to the revision of the write. */
   async put(name: string, value: Input, options?: WriteOptions): Promise<number> {
     const key = this.#keyOf(name), { text, output } = this.#encoded(key, value);
     return await this.#turns.send(key, options, (checked) => {
@@ -71,9 +71,9 @@ export class View<Input, Output = Input> {
   }
 
   /**
-   * As the client's `update`. `change` gets the value as it is stored, once the schema has accepted it, and returns the
-   * whole new one. Resolves to the schema's output for that. Rejects with a ValueError if JavaScript would round a
-   * stored number.
+   * Replaces the value with the result of `change`, which runs again if another client changes the key in between.
+   * `change` gets the value as it is stored, once the schema has accepted it. Resolves to the schema's output for the
+   * new value. Rejects with a ValueError if JavaScript would round a stored number.
    */
   update(
     name: string,
@@ -116,7 +116,7 @@ export class View<Input, Output = Input> {
     return result;
   }
 
-  /** Resolves to whether the key existed. */
+  /** Deletes the key of `name`, and resolves to whether it existed. */
   async delete(name: string, options?: CallOptions): Promise<boolean> {
     const key = this.#keyOf(name);
     return await this.#turns.send(key, options, () => this.#keys.delete(key, options));

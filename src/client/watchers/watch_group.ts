@@ -86,7 +86,7 @@ export class WatchGroup implements WatcherOwner {
     }
   }
 
-  /** Keeps a stream open. Rejects with the EtcdError that ends it. */
+  /** Opens a watch stream and puts this group's watchers on it. Rejects with the EtcdError that ends the stream. */
   #hold(transport: Transport, headers: Headers, onAlive: () => void): Promise<never> {
     return new Promise((_, reject) => {
       const stream = this.#stream = openWatchStream(transport, headers, {

@@ -91,7 +91,7 @@ export class WatchRoutes {
     return undefined;
   }
 
-  /** Everything up to `revision` has been sent to all watchers. */
+  /** Tells each watcher on the stream that the server has sent all its events up to `revision`. */
   progress(revision: bigint): void {
     for (const watcher of this.#ids.keys()) watcher.onProgress(this, revision);
   }

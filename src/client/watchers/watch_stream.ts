@@ -41,7 +41,7 @@ export interface WatchStreamListener {
   onAlive(): void;
   /** Calls `Change`, and retries through outages and rate limits. Rejects with any other EtcdError. */
   change(request: Init<WatchChangeRequest>, signal: AbortSignal, onAttempt: () => void): Promise<unknown>;
-  /** These watchers, and all later ones, need another stream. */
+  /** Called with watchers that this stream cannot take. They, and all later watchers, need another stream. */
   onRejected(watchers: readonly (Watcher | undefined)[]): void;
   /** Called last, when the stream is lost or refused. */
   onEnd(error: EtcdError): void;
@@ -163,7 +163,10 @@ class ConnectWatchStream implements WatchStream, CallListener {
   #address: { stream_id: Uint8Array; sequence: bigint; member_id?: bigint } | undefined;
   /** The call of `Change` that is under way, and when its last attempt began. */
   #change: { readonly ended: AbortController; sentMs: number } | undefined;
-  /** A watcher was refused at a limit, perhaps because the server still counted those of a canceled stream. */
+  /**
+   * True during the retry after a watcher was refused at a watcher limit. The server may still have been counting the
+   * watchers of a canceled stream.
+   */
   #isRetrying = false;
   #heardMs = 0;
   /** The timer that opens the stream or, once it is open, detects silence. */

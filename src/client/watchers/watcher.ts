@@ -133,18 +133,21 @@ export class Watcher {
     if (revision > reached) this.#reached = revision;
   }
 
-  /** The store has reached `revision`, and all events up to it have arrived. */
+  /** Records that all events up to `revision` have arrived, so that the watcher would resume after it. */
   #advance(revision: bigint): void {
     this.next = revision + 1n;
     if (revision > this.#reached) this.#reached = revision;
   }
 
-  /** Everything up to `revision` has arrived. */
+  /** Records that the stream `source` has delivered all events up to `revision`, unless the watcher has left it. */
   onProgress(source: object, revision: bigint): void {
     if (source === this.#source && revision >= this.next) this.#advance(revision);
   }
 
-  /** Takes a response whose message had `size` bytes. */
+  /**
+   * Queues a response of `size` bytes from the stream `source` for the reader. Drops repeated events, and holds back
+   * the events of a fragmented revision until it is complete.
+   */
   onResponse(source: object, response: WatchResponse, size: number): void {
     if (source !== this.#source) return;
     if (response.events.length === 0) {

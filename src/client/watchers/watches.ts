@@ -28,7 +28,7 @@ export class Watches implements WatcherOwner {
     listen(closed, () => this.#groupOf.forEach((_, watcher) => watcher.close(abortError(closed))));
   }
 
-  /** The watcher's reader must close it. */
+  /** Creates a watcher and puts it on a stream. The caller must close the watcher. */
   open(create: Init<WatchCreateRequest>, options: WatcherOptions = {}): Watcher {
     const watcher = new Watcher(this, create, options);
     if (!watcher.hasEnded) this.follow(watcher);

@@ -24,7 +24,7 @@ export interface View {
   readonly silent: readonly Silence[];
   /** The entries of `--cluster-peers`. Undefined if the flag is a single DNS name for all members. */
   readonly listed: readonly Listing[] | undefined;
-  /** The peer URLs of those peers that `--cluster-peers` leads to. Others were found only through the member list. */
+  /** The peer URLs of the peers found through `--cluster-peers`, as opposed to only through the member list. */
   readonly discovered: ReadonlySet<string>;
   /** The timelines of the backup, in the order in which they began. Empty until it has been read. */
   readonly archived: readonly ArchivedTimeline[];
@@ -44,7 +44,7 @@ export interface View {
 
 export interface Listing {
   readonly address: string;
-  /** The name of the member that responded there last; undefined if none has yet. */
+  /** The name of the member that last responded at `address`; undefined if none has yet. */
   readonly name: string | undefined;
 }
 
@@ -55,7 +55,7 @@ export interface ArchivedTimeline extends KnownIncarnation {
   readonly log: FailoverLog;
   /** The highest revision that a readable object mentions. */
   readonly revision: number;
-  /** All timelines of its cluster can be read, and show that it has never held a key. */
+  /** True if all backup timelines of this timeline's cluster are readable, and show that it never held a key. */
   readonly isKeyless?: boolean;
   /** The peer URLs of the cluster's members when the timeline was last written. Release 0.2.0 recorded none. */
   readonly peerUrls?: readonly string[] | undefined;
@@ -85,12 +85,12 @@ export interface Contact {
 export type Action =
   /** There is nothing to do or to report. */
   | { readonly kind: "none" }
-  /** Something is due, but cannot be done safely yet. */
+  /** Do nothing for now: an action is needed, but is not safe yet. */
   | { readonly kind: "wait" }
   /** Build a founding plan from these fields and a new random cluster token, and promise to follow it. */
   | { readonly kind: "propose"; readonly founders: readonly Founder[]; readonly restores: boolean }
   | { readonly kind: "promise"; readonly plan: Plan }
-  /** Forget the promised plan. */
+  /** Withdraw this member's promise to follow a plan for founding the cluster. */
   | { readonly kind: "withdraw" }
   /** Enter the stage "starting" with this plan, irrevocably. Then bootstrap the cluster, or restore it. */
   | { readonly kind: "found"; readonly plan: Plan }
@@ -112,7 +112,10 @@ export type Action =
   | { readonly kind: "update"; readonly id: string; readonly peerUrl: string }
   | { readonly kind: "transfer"; readonly id: string };
 
-/** `reason` is for operators. It holds no times or counters, so it stays the same while the situation does. */
+/**
+ * The autopilot's next action, with a `reason` for operators. The reason holds no times or counters, so it stays the
+ * same while the situation does.
+ */
 export type Decision = Action & {
   readonly reason: string;
   /** The conditions from which the `reason` of a wait or a hold is derived. */

@@ -55,7 +55,8 @@ function clusterIds(reports: readonly ClusterReport[]): string[] {
 }
 
 /**
- * Why the leader will not add this member soon, as far as that is visible from here. `home[0]` is the newest report.
+ * Returns a decision to wait until the leader adds this member, with any obstacle that this member can see. `home`
+ * holds the reports of the cluster to join, the newest first.
  */
 function waitToJoin(view: View, home: readonly ClusterReport[]): Decision {
   const { own, peers } = view, [{ clusterId, members }] = home;

@@ -9,7 +9,10 @@ export function isBeyondOrdinals(name: string, size: number, names: readonly str
   return ordinal >= size && names.some((other) => other.split(".")[0] === `${stem}-0`);
 }
 
-/** Undefined if the name does not end in a number, or ends in an address, as ip-10-0-0-7 does. */
+/**
+ * Splits a pod name such as "db-2" into its stem and ordinal, ignoring any domain after it. Returns undefined if the
+ * name does not end in a number, or ends in an IP address, as ip-10-0-0-7 does.
+ */
 export function ordinalOf(name: string): { readonly stem: string; readonly ordinal: number } | undefined {
   const [, stem, ordinal] = /^([^.]*)-(\d+)(?:\.|$)/.exec(name) ?? [];
   return stem === undefined || /\d-\d+-\d+$/.test(stem) ? undefined : { stem, ordinal: Number(ordinal) };

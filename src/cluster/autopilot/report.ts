@@ -28,7 +28,7 @@ export interface Report {
   readonly wasMember: boolean;
   readonly backup: BackupState;
   readonly restoresIfEmpty: boolean;
-  /** Present in the stage "member". */
+  /** The member's view of its cluster. Present when `stage` is "member". */
   readonly cluster?: ClusterReport | undefined;
   /** Present once the member has opened its data. */
   readonly data?: DataReport | undefined;
@@ -52,9 +52,9 @@ export type BackupState = "none" | "unknown" | "empty" | "present";
 export interface Plan {
   /** A random cluster token, so that two clusters that are founded at the same addresses differ. */
   readonly token: string;
-  /** The first one is the coordinator, which alone decides whether the plan is executed. */
+  /** The new cluster's members. The first is the coordinator, which alone decides whether the plan is executed. */
   readonly founders: readonly Founder[];
-  /** The coordinator restores the backup as a single member, and the others join it. */
+  /** If true, the first founder restores the backup as a single member, and the other founders join it. */
   readonly restores: boolean;
 }
 
@@ -68,7 +68,7 @@ export interface ClusterReport {
   /** Whether the member has caught up since its start, is not quarantined, and has a working disk. */
   readonly isReady: boolean;
   readonly appliedIndex: number;
-  /** Empty until a member that joins has heard from the leader. */
+  /** The cluster's member list. On a joining member, it is empty until that member has heard from the leader. */
   readonly members: readonly ListedMember[];
   /** IDs of removed members. The list may be partial, but includes the requesting member if that was removed. */
   readonly removed: readonly string[];

@@ -60,7 +60,10 @@ function isToLeave({ priority, hasStalled }: Report): boolean {
   return priority === 0 && !hasStalled;
 }
 
-/** Learners that run without `--cluster-peers` are the operator's, and are left alone while they are connected. */
+/**
+ * Decides whether to promote a learner, remove one, or wait for learners to catch up. Learners that run without
+ * `--cluster-peers` are managed by the operator, and are left alone while they are connected.
+ */
 export function settleLearners(roster: Roster): Decision | undefined {
   const { learners, applicants } = roster;
   for (const learner of learners) {

@@ -29,7 +29,7 @@ export interface Roster {
   readonly seats: readonly Seat[];
   readonly voters: readonly Seat[];
   readonly learners: readonly Seat[];
-  /** Empty disks that ask to be added, and have not been. */
+  /** The reports of peers without data that ask to join this cluster, and have not been added yet. */
   readonly applicants: readonly Report[];
 }
 

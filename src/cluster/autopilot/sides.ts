@@ -25,7 +25,7 @@ export interface Sides {
   readonly own: DataDisk;
   /** Disks that are held (kept out of Raft and of service). They never count as evidence against another disk. */
   readonly held: readonly DataDisk[];
-  /** Disks with this member's ID. */
+  /** Other disks that report the same member ID as this member. */
   readonly copies: readonly DataDisk[];
   /** The other members of this incarnation, unless their logs are known to have forked from this member's. */
   readonly ownSide: readonly DataDisk[];
@@ -46,7 +46,8 @@ export function sidesOf(view: View): Sides {
 }
 
 function sideOf(other: DataDisk, own: DataDisk, view: View): "held" | "copies" | "ownSide" | "otherSide" | "none" {
-  // Clusters may share a DNS name, and reuse each other's IP addresses, so neither alone makes them compete.
+  // A peer with another cluster ID competes only if `--cluster-peers` leads to it and its cluster is related to ours or
+  // shares an address. Neither alone is enough: clusters may share a DNS name, and reuse each other's IP addresses.
   const competes = other.history.clusterId === own.history.clusterId ||
     (view.discovered.has(other.peerUrl) && (areRelated(other, own) || overlap(addressesOf(other), addressesOf(own))));
   if (!competes) return "none";
@@ -56,7 +57,10 @@ function sideOf(other: DataDisk, own: DataDisk, view: View): "held" | "copies" |
   return areForked(other.log, own.log) ? "otherSide" : "ownSide";
 }
 
-/** Undefined for an empty disk, and for a member that is still opening its data. */
+/**
+ * Describes a member's data from its report, and fills in what older releases do not report. Returns undefined for an
+ * empty disk, and for a member that is still opening its data.
+ */
 export function diskOf({ name, peerUrl, cluster, data }: Report): DataDisk | undefined {
   if (data !== undefined) {
     // Release 0.2.0 has no failover log, so only its last entry is known.

@@ -283,7 +283,7 @@ function setAside(sides: Sides, reason: string): Decision {
   return hold(sides, "HELD_RESTORED_BEHIND", describe(sides.ownSide));
 }
 
-/** Asserts the invariants of mod.ts that a verdict could break. */
+/** Returns `verdict`, after asserting that a decision to set data aside or hold it keeps the invariants of mod.ts. */
 function checked(verdict: Decision, { own, ownSide, otherSide, view }: Sides): Decision {
   if (verdict.kind === "set_aside") {
     const isContained = isUnused(own) || ownSide.length > 0 || otherSide.some((other) => hasAllWrites(other, own));

@@ -75,7 +75,7 @@ export function areForked(a: FailoverLog, b: FailoverLog): boolean {
  */
 function contradicts(log: FailoverLog, { ranges, commit }: FailoverLog): boolean {
   let next = 0;
-  /** The last entry that `other` has committed in an earlier term. */
+  /** The last index that the second log has committed in a term before that of `range`; -1 if there is none. */
   let committed = -1;
   return log.ranges.some((range) => {
     for (; next < ranges.length && ranges[next].term < range.term; next++) {

@@ -11,7 +11,7 @@ import { compareLogs, type FailoverLog, lacksCommitted, lastCommitted, type LogP
 /** Beyond this limit, the witness that was updated least recently is forgotten. */
 const WITNESSES_MAX = 32;
 
-/** A peer or the backup, and what it has shown of its log. */
+/** A peer or the backup, with a summary of its Raft log, as evidence of which entries are committed. */
 export interface Witness {
   /** The name that messages to operators show. */
   readonly name: string;

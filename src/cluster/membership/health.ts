@@ -36,7 +36,10 @@ export interface Measurements {
   readonly clockOffsetMs?: number;
   /** The time until the member's certificate expires; negative once it has expired. */
   readonly certificateRemainingMs?: number;
-  /** Only with --backup-to. In a cluster, one member stores the backup and the others report nothing restorable. */
+  /**
+   * The state of the member's backup, if it has --backup-to. In a cluster, one member stores the backup and the others
+   * report nothing restorable.
+   */
   readonly backup?: { readonly lagMs: number; readonly isRestorable: boolean };
   /** "unsupported": the member is etcd, or a release of Keelson without namespaces. */
   readonly namespaces?:

@@ -16,7 +16,10 @@ export interface LinkEnd {
 
 export type Link = "up" | "cut" | "unknown";
 
-/** After a start, peers may still be dialing a member that has already connected to them. */
+/**
+ * For this long after a member starts, a connection that only one side reports does not count as a cut link. Peers may
+ * still be dialing a member that has already connected to them.
+ */
 const SETTLING_MS = 10_000;
 
 /**

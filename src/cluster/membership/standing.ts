@@ -16,7 +16,7 @@ export interface IncarnationRecord {
   readonly hold?: Hold | undefined;
 }
 
-/** Why data must not be served. */
+/** The reason why a member is held, that is, must not serve its data. */
 export type Hold = Pick<Condition, "code" | "facts">;
 
 export function isHold(value: unknown): value is Hold {
@@ -28,7 +28,7 @@ export type Resolution = "keep" | "discard";
 
 export interface ListedMember {
   readonly id: string;
-  /** Empty until a member that joined has started. */
+  /** The member's name. It is empty for a member that was added but has not started yet. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly isLearner: boolean;
@@ -41,7 +41,7 @@ export interface ListedMember {
 export interface Standing extends IncarnationRecord {
   readonly memberId: string;
   readonly term: number;
-  /** Missing in release 0.2.0. */
+  /** A summary of the member's Raft log, with one range of entries per term. Release 0.2.0 does not send it. */
   readonly log?: FailoverLog | undefined;
   /** The position of the last entry in the member's log. */
   readonly last: LogPosition;
@@ -58,7 +58,7 @@ export interface Standing extends IncarnationRecord {
 export interface OpenedData {
   readonly file: {
     readonly record: IncarnationRecord;
-    /** Resolves once the change is durable. */
+    /** Updates `record` with the fields that `change` returns, and resolves once they are durable. */
     update(change: (record: IncarnationRecord) => Partial<IncarnationRecord>): Promise<void>;
     takeResolution(): Promise<Resolution | undefined>;
   };
@@ -77,6 +77,6 @@ export interface OpenedData {
   /** The peers whose logs are known to have forked from this member's. */
   readonly forkedPeers: Set<bigint>;
   standing(): Standing;
-  /** The last entry that a member has acknowledged to this one; undefined unless this one leads. */
+  /** Returns the last log index that the member `id` has acknowledged; undefined unless this member is the leader. */
   acknowledgedBy(id: string): number | undefined;
 }

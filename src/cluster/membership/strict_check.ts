@@ -23,7 +23,10 @@ export function canRemoveVoter(members: readonly ClusterMember[], id: bigint): b
   return startedCount(left) >= quorumOf(left.length);
 }
 
-/** The learner counts as one that has started: it has caught up. */
+/**
+ * Whether the started voters would be a quorum after a learner's promotion. The learner counts as started, since it has
+ * caught up.
+ */
 export function canPromoteLearner(members: readonly ClusterMember[]): boolean {
   const voters = votersOf(members);
   return startedCount(voters) + 1 >= quorumOf(voters.length + 1);

@@ -13,8 +13,8 @@ export class Bodies {
   #size = 0;
 
   /**
-   * Calls `whole` once, with the body, or with the reason why it is not taken. If the request breaks off, `whole` is
-   * not called.
+   * Buffers a request's body, and calls `whole` once, with the body or with the reason why it is rejected. If the
+   * request breaks off, `whole` is not called.
    */
   gather(exchange: HttpExchange, sizeMax: number, whole: (body: Uint8Array | BodyError) => void): void {
     let chunks: Uint8Array[] = [];

@@ -156,7 +156,7 @@ export const KEY_COMMANDS: readonly Command[] = [{
   run: async (invocation) => (await import("../locks.ts")).elect(invocation),
 }];
 
-/** These use `keelson.v1.Inspect`, which etcd does not have. */
+/** The commands `ls` and `history`. They use the service `keelson.v1.Inspect`, which etcd does not have. */
 export const BROWSE_COMMANDS: readonly Command[] = [{
   name: "ls",
   group: KEY_VALUE,

@@ -124,7 +124,7 @@ export async function deleteNamespace(invocation: Invocation): Promise<number> {
   return ExitCode.SUCCESS;
 }
 
-/** Returns how many keys were deleted. */
+/** Deletes the keys of the namespace `name`, and returns their number. Without --yes, it asks the user first. */
 async function deleteKeys({ flags, console }: Invocation, session: Session, name: Uint8Array): Promise<number> {
   const read = async () => (await callService(session, Namespaces.get, { name, children_limit: 1 })).namespace!;
   const namespace = await read();
@@ -140,7 +140,7 @@ async function deleteKeys({ flags, console }: Invocation, session: Session, name
   return Number((await session.call(KV.deleteRange, range, maintenance())).deleted);
 }
 
-/** Throws a CommandError unless the user agrees. */
+/** Asks whether to delete the namespace's `count` keys, and throws a CommandError unless the user agrees. */
 async function confirm(console: Console, { prefix, each }: Namespace, count: number): Promise<void> {
   const what = `${keyCountText(count)} with the prefix ${keyText(prefix)}${each ? ", of all its children" : ""}`;
   if (!console.isInputTerminal) throw badArguments(`this would delete ${what}; pass --yes to confirm`);

@@ -9,7 +9,7 @@ import { badArguments, CommandError, ExitCode } from "../../../terminal/command_
 /** Permission.Type of authpb. */
 const READ_WRITE = 2;
 
-/** Throws a CommandError if no role can have this name. */
+/** Converts a namespace's name to the name of its role. Throws a CommandError if it is "root" or is not UTF-8. */
 export function roleName(name: Uint8Array): string {
   const role = utf8Text(name);
   if (!equalBytes(utf8(role), name)) throw badArguments("--role needs a name that is valid UTF-8");

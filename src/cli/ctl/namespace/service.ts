@@ -8,7 +8,10 @@ import { CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
 /** Matches the prefix that a session, like etcdctl, puts before the message of an error that etcd does not define. */
 const RPC_ERROR = /^rpc error: code = \w+ desc = (?:keelson: )?/;
 
-/** If the chosen endpoint lacks the service, tries each of the others. Throws a CommandError. */
+/**
+ * Calls a method of `keelson.v1.Namespaces`. If the session's endpoint lacks the service, tries each configured
+ * endpoint in turn. Throws a CommandError.
+ */
 export async function callService<Request, Response>(
   session: Session,
   method: Method<Request, Response>,

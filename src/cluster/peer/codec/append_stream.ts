@@ -180,7 +180,8 @@ class NextEntriesReader {
   commit = 0;
 
   /**
-   * Reads `chunk` from `at` on, up to the end of the form; returns the offset after what it read. Throws CodecError.
+   * Reads `chunk` from `at` on, up to the end of the current NEXT_ENTRIES item, and sets `frame` if the item is
+   * complete. Returns the offset after what it read. Throws CodecError.
    */
   read(chunk: Uint8Array, at: number): number {
     this.frame = undefined;
@@ -234,7 +235,10 @@ class NextEntriesReader {
   }
 }
 
-/** Reads only the lower half of each integer: NextEntriesReader has checked that the upper half is zero. */
+/**
+ * Decodes the Raft entries of a NEXT_ENTRIES item. It reads only the lower half of each 8-byte size, since
+ * NextEntriesReader has checked that the upper half is zero.
+ */
 function readEntries(reader: WireReader): Entry[] {
   const { bytes } = reader;
   const entries: Entry[] = [];

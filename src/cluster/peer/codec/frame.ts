@@ -60,7 +60,7 @@ export class FrameBuffer {
   #bytes = EMPTY_BYTES;
   #length = 0;
 
-  /** Takes `chunk[start, end)`, a part of a frame of at most `sizeMax` bytes; more of the frame will follow. */
+  /** Buffers `chunk[start, end)`, a part of a frame of at most `sizeMax` bytes; more of the frame will follow. */
   add(chunk: Uint8Array, start: number, end: number, sizeMax: number): void {
     const length = this.#length + end - start;
     if (length > this.#bytes.length) {
