@@ -67,7 +67,10 @@ export function print(descriptor: 1 | 2, text: string | Uint8Array): boolean {
   return true;
 }
 
-/** `program`: the name of the tool. `openLog` is called at most once, when the first line is logged. */
+/**
+ * Creates the `Console` of this process for the tool named `program`. `openLog` is called at most once, when a command
+ * first asks for its log.
+ */
 export function processConsole(
   environment: Console["environment"],
   program: string,

@@ -14,7 +14,7 @@ export class SecretLine {
   /** The input that followed the end of the line. */
   rest = "";
 
-  /** Returns whether the line is complete, or given up with Ctrl-C. */
+  /** Applies typed keys to the line. Returns whether it is unfinished, complete, or interrupted with Ctrl-C. */
   type(typed: string): "typing" | "complete" | "interrupted" {
     const keys = [...typed];
     for (const [index, key] of keys.entries()) {

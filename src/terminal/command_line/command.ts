@@ -14,7 +14,7 @@ export const ExitCode = {
   BAD_ARGUMENTS: 128,
 } as const;
 
-/** Why a command ended: printed as "Error: ..." by `execute`. */
+/** An error that ends a command with the exit code `code`. `execute` prints it as "Error: ...". */
 export class CommandError extends Error {
   readonly code: number;
 
@@ -27,7 +27,7 @@ export class CommandError extends Error {
 
 export type CommandLog = Logger & { fatal(message: string, fields?: LogFields): void };
 
-/** Where a command writes, and what it may know of the process. */
+/** A command's interface to its process: the standard streams, environment variables, log and signals. */
 export interface Console {
   /** The name of the tool: "etcdctl", "etcdutl" or "keelson". */
   readonly program: string;
@@ -72,11 +72,11 @@ export interface Command {
    */
   readonly bytesFrom?: number;
   readonly summary: string;
-  /** Command lines without the program's name: the first thing that its help shows. */
+  /** Example command lines, without the program's name. The command's help begins with them. */
   readonly examples?: readonly string[];
-  /** Shown in its own help instead of the summary. */
+  /** A longer text that the command's own help shows instead of `summary`. */
   readonly description?: string;
-  /** The heading under which the help of its parent lists it. */
+  /** The heading under which this command is listed in the help of its parent command. */
   readonly group?: string;
   /** A hidden command is meant for programs, and is neither listed nor suggested. */
   readonly isHidden?: boolean;

@@ -7,7 +7,7 @@ import { DURATION_FORM, parseWithUnit, UNIT_FORMS } from "./units.ts";
 
 export type FlagKind = "bool" | "duration" | "int" | "int64" | "uint64" | "string" | "strings";
 
-/** Integers are exact; durations are milliseconds. */
+/** The parsed value of a flag. Integers lose no precision, and durations are in milliseconds. */
 export type FlagValue = boolean | number | bigint | string | readonly string[];
 
 /** The shell completion of a value: names that are fetched from a member, file names, or a fixed list. */

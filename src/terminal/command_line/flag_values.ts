@@ -26,7 +26,7 @@ export class FlagValues {
     return undefined;
   }
 
-  /** Sets a flag to a value of its kind. Lists given several times are joined. */
+  /** Sets a flag to `value`, which must match the flag's kind. A repeated list flag appends to its earlier values. */
   set(flag: Flag, value: FlagValue): void {
     const earlier = this.#values.get(flag.name);
     const isList = flag.kind === "strings" && earlier !== undefined;

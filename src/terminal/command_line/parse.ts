@@ -8,7 +8,7 @@ import type { Command } from "./command.ts";
 import { type Flag, FlagError, NOT_UTF8, readFlagValue } from "./flag.ts";
 import { FlagValues } from "./flag_values.ts";
 
-/** A command line that is refused; the text is Go's. */
+/** The error for an invalid command line. Its message is worded as in etcd's Go tools. */
 export class UsageError extends Error {
   constructor(message: string) {
     super(message);

@@ -8,7 +8,7 @@ const LINE_WIDTH = 80;
 /** A flag's description begins at this column at the latest. After a longer name, it begins on the next line. */
 const USAGE_COLUMN_MAX = 36;
 
-/** The text of `--help`. Paragraphs that begin with a space stay as they are. */
+/** Returns the `--help` text of the last command in `path`. Paragraphs that begin with a space are not rewrapped. */
 export function helpText(path: readonly Command[]): string {
   const command = path[path.length - 1];
   const examples = (command.examples ?? []).map((example) => `  $ ${path[0].name} ${example}\n`);

@@ -51,7 +51,7 @@ export interface Responses {
   leases: { readonly response: LeaseLeasesResponse };
 
   memberAdd: { readonly response: MemberAddResponse };
-  /** `verb`: "removed from", "updated in", "promoted in". */
+  /** The result of changing member `id`. `verb` is printed: "removed from", "updated in" or "promoted in". */
   memberChange: { readonly response: MemberListResponse; readonly id: bigint; readonly verb: string };
   memberList: { readonly response: MemberListResponse };
 

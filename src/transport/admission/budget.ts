@@ -91,7 +91,7 @@ export interface Wait {
 }
 
 export class Budget extends Pools {
-  /** The share of a new connection from `remoteAddress`, until it is closed. */
+  /** Creates the `BudgetShare` that counts the memory and calls of a new connection from `remoteAddress`. */
   share(remoteAddress: string): BudgetShare {
     const address = this.address(remoteAddress);
     address.shareCount++;
@@ -99,7 +99,10 @@ export class Budget extends Pools {
     return new BudgetShare(this, address);
   }
 
-  /** As `BudgetShare.unreadInput`, for a connection that has no share yet. */
+  /**
+   * Returns a counter that charges unprocessed input to `remoteAddress`, for a connection that has no `BudgetShare`
+   * yet. If the input is evicted to free memory, `onEvict` has to drop it.
+   */
   unreadInputAt(remoteAddress: string, onEvict: () => void): UnreadInput {
     return new UnreadInput(() => this.unread.hold(this.address(remoteAddress), onEvict));
   }
@@ -109,7 +112,7 @@ export class Budget extends Pools {
 export class BudgetShare implements MemoryBudget {
   /** The last credential on this connection. Its user is looked up again only when it changes. */
   credential: unknown = undefined;
-  /** Called for each change that `setUser` makes. */
+  /** Called when `setUser` changes the user to whom this connection is charged. */
   onUser: ((name: string | undefined) => void) | undefined = undefined;
   /** Called for each change that `setTenant` makes. */
   onTenant: ((id: string | undefined) => void) | undefined = undefined;
@@ -129,7 +132,10 @@ export class BudgetShare implements MemoryBudget {
   /** Bytes of lasting memory, as for watchers. It includes `#borrowed`, which counts in the same pool. */
   #lasting = 0;
   #borrowed = 0;
-  /** The part of `#lasting` that does not count against the client's share: see `#isWithinAllowance`. */
+  /**
+   * The bytes of long-lived memory (`#lasting`) that do not count against the client's limit, because they fit into the
+   * allowance that each connection gets. See `#isWithinAllowance`.
+   */
   #exemptLasting = 0;
   #transit = 0;
   #overdraft = 0;
@@ -162,7 +168,10 @@ export class BudgetShare implements MemoryBudget {
     return this.reservedSize + this.remoteBodyCount > 0;
   }
 
-  /** Whether requests of this connection wait for memory while another connection has the overdraft. */
+  /**
+   * Whether requests of this connection wait for memory, and the connection does not have the overdraft: the right of
+   * one request at a time to exceed the budget.
+   */
   get awaitsOverdraft(): boolean {
     return this.#requests.has(this) && this.#requests.holder !== this;
   }
@@ -228,7 +237,7 @@ export class BudgetShare implements MemoryBudget {
     return true;
   }
 
-  /** Whether `tryReserve` would succeed. */
+  /** Whether `size` more bytes for open calls fit within the memory limits, so that `tryReserve` would succeed. */
   hasRoomFor(size: number): boolean {
     const { allowanceSize, allowancePool, sharedPool } = this.#budget;
     const used = this.#used + size;
@@ -528,7 +537,7 @@ export class BudgetShare implements MemoryBudget {
 
   // --- Closing, and the accounts.
 
-  /** The connection is gone. What is still held for it stays counted until it is released. */
+  /** Detaches a closed connection from its accounts. Memory still held for it stays counted until it is released. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

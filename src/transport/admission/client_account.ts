@@ -19,7 +19,7 @@ export class ClientAccount {
   readonly connections: Amount;
   /** The number of open `BudgetShare`s that are charged to this account. */
   shareCount = 0;
-  /** Connections on which this client has called. */
+  /** The number of open connections on which this client has made a call. `clientConnectionsMax` limits it. */
   usedConnectionCount = 0;
   callCount = 0;
   /**
@@ -70,7 +70,10 @@ export class ClientAccount {
   }
 }
 
-/** The accounts of one kind of clients, kept while they hold anything or have recent requests. */
+/**
+ * The accounts of all clients of one kind (addresses, users or tenants), by name. An account is kept while it has
+ * connections, memory or recent requests.
+ */
 export class ClientAccounts {
   readonly #accounts = new Map<string, ClientAccount>();
   /** The number of accounts at which `prune` next removes the idle ones. */

@@ -34,7 +34,7 @@ const RESERVE_LEFT_FRACTIONS = { unknown: 1 / 4, browser: 3 / 4 };
 /** After a guest is refused, the member reports the condition GUESTS_REFUSED for this long. */
 const REPORTED_MS = 60_000;
 
-/** The flag whose limit keeps a guest out. */
+/** A limit at which a guest (an unauthenticated caller) can be refused, named by the flag that sets it. */
 export type GuestLimit =
   | "--max-buffered-bytes"
   | "--max-connections"

@@ -5,8 +5,9 @@ import { Scheduler } from "./scheduler.ts";
 import { TimeAccount } from "./time_account.ts";
 
 /**
- * Bun continues five handshakes per event-loop iteration, the newest first. If more than that began, the older ones
- * would starve until their timeout. The fifth is left for the connections that this thread dials.
+ * The maximum number of incoming TLS handshakes that begin per event-loop iteration. Bun advances five per iteration,
+ * the newest first. If more than that began, the older ones would starve until their timeout. The fifth is left for
+ * this thread's outgoing connections.
  */
 export const HANDSHAKES_PER_ITERATION = 4;
 /**
@@ -39,7 +40,10 @@ class Lane {
   }
 }
 
-/** The queue's record of one client address, or of one listener for the lane "others". */
+/**
+ * The waiting TLS handshakes and the CPU time account of one client address. In the queue's lane "others" (see LANES),
+ * one source stands for a whole listener.
+ */
 export class HandshakeSource {
   readonly lane: LaneName;
   readonly time: TimeAccount;
@@ -76,11 +80,11 @@ export class HandshakeQueue {
   /** The last source that arrived after this iteration's quota of handshakes was used up. It is in no lane yet. */
   #newest: HandshakeSource | undefined = undefined;
   #turnsLeft = HANDSHAKES_PER_ITERATION;
-  /** The handshakes that the runtime has continued in this iteration. */
+  /** How many times the runtime has read input for a TLS handshake in this event-loop iteration. */
   #readCount = 0;
   #isIterationDeferred = false;
 
-  /** As `Scheduler.of`: all listeners of a thread share the queue. */
+  /** Returns the handshake queue for `clock`, creating it on first use. All listeners of a thread thus share one. */
   static of(clock: Clock): HandshakeQueue {
     let queue = queues.get(clock);
     if (queue === undefined) queues.set(clock, queue = new HandshakeQueue(clock));

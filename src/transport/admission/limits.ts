@@ -18,12 +18,12 @@ export const STALL_MS = 10_000;
 export const Fraction = {
   /** Requests that are admitted although the client's memory for requests is used up: see `BudgetShare.mayBorrow`. */
   BORROWED: 0.6,
-  /** Watchers and their streams. */
+  /** The fraction for long-lived memory: that of watchers and their streams. */
   LASTING: 2 / 3,
   /** Large requests and responses, and responses that are copied without a reservation: see `MemoryBudget.isTight`. */
   LARGE: 0.7,
   /** Requests and responses of up to SMALL_SIZE_MAX (budget.ts). */
   SMALL: 0.72,
-  /** The bookkeeping and the queues of open calls. */
+  /** The fraction for the memory of open calls: their bookkeeping and their queues. */
   CALLS: 3 / 4,
 } as const;

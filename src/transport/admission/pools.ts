@@ -77,7 +77,7 @@ export interface ClientLimits {
   readonly clientBytesMax?: number;
   /** Bytes that the result of one call may take beyond the whole budget. Default: 0. */
   readonly resultExcessMax?: number;
-  /** Whether callers may be guests. Default: false. */
+  /** Whether unauthenticated callers are served as guests (`--auth-guest-role`). Default: false. */
   readonly hasGuests?: boolean;
 }
 
@@ -103,7 +103,7 @@ const STAGE_COUNT = 4;
  */
 const LASTING_CELL = 10;
 
-/** An amount with a limit. `hasRoom` decides how much of it one client may take. */
+/** A usage counter for a limited resource, such as memory. `hasRoom` decides how much of it one client may take. */
 export class Pool extends Amount {
   readonly limit: number;
 
@@ -211,7 +211,7 @@ export class Pools {
     return { limit: limit - TRANSIT_FRACTION * this.lasting.used, used };
   }
 
-  /** What all clients together may still take as lasting memory. */
+  /** The bytes that all clients together may still reserve for long-lived state, such as watchers. */
   get lastingLeftSize(): number {
     return LASTING_POOL_FRACTION * this.sharedPool.limit - this.sharedPool.used + this.transitPool.used;
   }
@@ -236,7 +236,10 @@ export class Pools {
     return this.queues.reduce((sum, { count }) => sum + count.used, 0);
   }
 
-  /** Call about once a second. Returns true if calls have waited for STALL_MS behind one that does not finish. */
+  /**
+   * Returns true if calls have waited for memory for STALL_MS behind a call that does not finish. Call it about once a
+   * second.
+   */
   pollStuck(nowMs: number): boolean {
     return Math.max(...this.queues.map((queue) => queue.pollStuckMs(nowMs))) >= STALL_MS;
   }
@@ -306,7 +309,7 @@ export class Pools {
     }
     const address = this.#addresses.get(clientAddress(remoteAddress));
     const { connections } = this;
-    // Counted first: otherwise two threads could both take the last connection.
+    // Count the connection before checking the limit. Otherwise two threads could both take the last slot.
     address.connections.add(1);
     connections.add(1);
     if (mayConnect(address.connections.used - 1, connections.limit - connections.used + 1)) return true;

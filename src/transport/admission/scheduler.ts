@@ -35,7 +35,10 @@ export const PENDING_MS_MAX = 2;
  * those writes do not complete, but the client's pings and reads must still be served.
  */
 export const HOLD_MS_MAX = 50;
-/** `forEach` runs this many tasks at once, which covers the calls of most lost connections. */
+/**
+ * `Scheduler.forEach` handles up to this many items synchronously, and schedules longer lists in steps. That is enough
+ * for the open calls of most lost connections.
+ */
 const TASKS_AT_ONCE_MAX = 16;
 
 export interface ClientJob extends Job {
@@ -43,7 +46,10 @@ export interface ClientJob extends Job {
   readonly isInput?: true;
 }
 
-/** `Scheduler.wait` and `Scheduler.pace` for one account. */
+/**
+ * Lets async work for one client yield the thread. `wait` resolves in the client's next turn. `pace` does the same, but
+ * returns undefined if the client may keep running.
+ */
 export interface Pacing {
   wait(): Promise<void>;
   pace(): Promise<void> | undefined;
@@ -70,7 +76,7 @@ export class Scheduler {
   /** Whether the account that ran last competes with another. Time slices are short then. */
   #isContended = false;
 
-  // The present iteration.
+  // The next fields describe the current event-loop iteration.
   #iteration = 0;
   #chargedMs = 0;
   /** Deferred callbacks that have not run. The last one ends the iteration. */
@@ -81,7 +87,10 @@ export class Scheduler {
   /** When the last iteration ended, if it left client work queued. */
   #backlogSinceMs: number | undefined = undefined;
 
-  /** A thread has one clock, and so has a simulated process. All code that shares a clock shares its scheduler. */
+  /**
+   * Returns the scheduler for `clock`, creating it on first use. Each thread or simulated process has one clock, and
+   * thus one scheduler.
+   */
   static of(clock: Clock): Scheduler {
     let scheduler = schedulers.get(clock);
     if (scheduler === undefined) schedulers.set(clock, scheduler = new Scheduler(clock));
@@ -137,7 +146,7 @@ export class Scheduler {
     return new Promise((resolve) => this.later(account, resolve));
   }
 
-  /** As `wait`, but only if the account has used up its credit. */
+  /** Returns undefined if the account may keep using the CPU, or else a promise that resolves in its next turn. */
   pace(account: TimeAccount | undefined): Promise<void> | undefined {
     return account !== undefined && this.tryRun(account) ? undefined : this.wait(account);
   }
@@ -161,13 +170,16 @@ export class Scheduler {
     this.#reviewHeld();
   }
 
-  /** While committed entries wait to be applied, queued input of accounts with writes in flight is held back. */
+  /**
+   * Records whether committed entries are waiting to be applied. While they are, the scheduler holds back the queued
+   * input of clients that have writes in flight.
+   */
   setApplyBehind(isBehind: boolean): void {
     this.#isApplyBehind = isBehind;
     this.#reviewHeld();
   }
 
-  /** Stops charging: what runs from `nowMs` on is no client's work. */
+  /** Charges the running client for its CPU time up to `nowMs`, and stops charging it for what runs afterwards. */
   leave(nowMs: number): void {
     this.#chargeUntil(nowMs);
     this.#current = undefined;

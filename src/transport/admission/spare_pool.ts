@@ -32,7 +32,10 @@ const CELLS = { unsent: 9, unread: 12 };
 
 /** The memory that one stream or connection holds in a `SparePool`. */
 export interface Holding {
-  /** Counts memory until `end`. All holders of one `owner`, such as the buffer of a shared encoding, count it once. */
+  /**
+   * Charges `size` bytes to the pool until `end` is called. `owner` identifies the memory, such as the buffer of a
+   * shared encoding, so that it counts once however many streams hold it.
+   */
   keep(owner: object, size: number): void;
   /** Records that the client has read some of the held bytes. */
   noteProgress(): void;
@@ -70,7 +73,7 @@ export class SparePool {
   readonly #pools: Pools;
   readonly #items = new Map<object, Item>();
   readonly #holders = new Set<Holder>();
-  /** A logical clock, which orders holders even within a burst. */
+  /** A logical clock that orders the holders of memory by their last progress, even within one burst of activity. */
   #step = 0;
   /** The time that `trim` was last given. */
   #nowMs = 0;
@@ -82,7 +85,11 @@ export class SparePool {
     this.size = new Amount(tally, CELLS[kind], TALLY_UNIT_SIZE);
   }
 
-  /** `onEvict` has to drop what is held, and end the stream or connection. It is never called from within `keep`. */
+  /**
+   * Registers a stream or connection of `client`, and returns the handle through which it charges memory to this pool.
+   * If the pool evicts it, `onEvict` has to drop that memory and end the stream or connection. `onEvict` is never
+   * called from within `Holding.keep`.
+   */
   hold(client: ClientAccount, onEvict: () => void): Holding {
     const holder: Holder = { client, items: [], onEvict, step: ++this.#step, movedMs: this.#nowMs };
     this.#holders.add(holder);

@@ -24,7 +24,7 @@ export class TenantVote {
    */
   #firstLead = 1;
 
-  /** Counts a request, and returns whether the connection has to move to `tenant`. */
+  /** Counts a request for `tenant`. Returns true if that tenant now replaces the one charged for the connection. */
   add(tenant: NamedTenant | undefined): boolean {
     if (tenant === this.tenant) {
       if (this.#lead < LOYALTY_MAX && tenant !== undefined) this.#lead++;

@@ -3,11 +3,11 @@ import type { Job } from "../../base/steps.ts";
 
 /** The CPU time (credit) that an account earns in each round of the round robin. */
 export const QUANTUM_MS = 0.5;
-/** The most credit that an account can save up. */
+/** The maximum unused CPU time (credit) that an account can accumulate. */
 export const CREDIT_MS_MAX = 2;
 /** The most that an account can owe. A garbage collection is charged to whichever account it interrupts. */
 export const DEBT_MS_MAX = 16;
-/** An account competes with its siblings for this long after one of them was active. */
+/** An account counts as competing for CPU time for this long after another account with the same parent was active. */
 export const CONTENTION_MS = 100;
 
 /**
@@ -31,7 +31,10 @@ export class TimeAccount {
 
   // The next fields are used by leaf accounts.
   readonly jobs = new RingBuffer<Job>();
-  /** New input overtakes the jobs, so that a small request does not wait for every long one on its connection. */
+  /**
+   * The job that reads the connection's new input. It bypasses the queue `jobs`, so that a small request does not wait
+   * for every long one on its connection.
+   */
   #input: Job | undefined = undefined;
   #tookInput = false;
 
@@ -83,7 +86,7 @@ export class TimeAccount {
     this.parent?.addPending(ms);
   }
 
-  /** Whether more than one child wants time. */
+  /** Whether several child accounts compete for CPU time: they have queued work, or were recently active. */
   isContended(nowMs: number): boolean {
     return this.#backlogCount > 1 || nowMs < this.#contendedUntilMs;
   }
@@ -103,7 +106,7 @@ export class TimeAccount {
     return child.creditMs;
   }
 
-  /** The backlogged leaf whose turn it is. This account must be backlogged. */
+  /** Advances the round robin, and returns the leaf account whose job runs next. This account must have queued work. */
   nextLeaf(): TimeAccount {
     for (let head = this.#head; head !== undefined; head = this.#head = head.#next) {
       if (!this.#isHeadCredited) {
@@ -131,7 +134,7 @@ export class TimeAccount {
     return input!;
   }
 
-  /** Leaves the round robin if nothing is queued. */
+  /** Removes this account from its parent's round robin if it has no queued work. */
   retireIfIdle(): void {
     if (!this.isBacklogged) this.#unlink();
   }

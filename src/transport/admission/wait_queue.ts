@@ -16,7 +16,7 @@ const FIRST_CELL = 5, FIRST_COUNTER = 5;
 export interface Waiter {
   /** True if the waiter already holds some memory, as a request body of unknown length does. */
   readonly isPartlyGranted: boolean;
-  /** Takes the memory if its client has space for it. */
+  /** Reserves the awaited memory if it fits within the client's limits. Returns whether it did. */
   tryGrant(): boolean;
   /** Takes the memory regardless of limits, as the queue's overdraft. */
   grantOverdraft(): void;
@@ -36,7 +36,7 @@ export interface Waiter {
 export class WaitQueue {
   /** The number of waiters on all threads. */
   readonly count: Amount;
-  /** The connection whose reservation has the overdraft. */
+  /** The connection whose reservation is currently allowed to exceed the budget (the overdraft). */
   #holder: object | undefined = undefined;
   readonly #waiters = new Map<object, Set<Waiter>>();
   readonly #counters: BigInt64Array;
@@ -111,7 +111,10 @@ export class WaitQueue {
     queueMicrotask(this.#pass);
   }
 
-  /** For how long calls have waited, on any thread, without the overdraft changing hands. Call it regularly. */
+  /**
+   * Returns for how long calls on any thread have waited for memory without progress. Progress means that the overdraft
+   * (the right to exceed the budget) passes to another reservation. Call it regularly.
+   */
   pollStuckMs(nowMs: number): number {
     const overdraftCount = Atomics.load(this.#counters, this.#counter);
     if (this.count.used === 0) this.#movedMs = Infinity;

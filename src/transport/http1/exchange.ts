@@ -13,13 +13,13 @@ export interface ExchangeConnection {
   readonly output: Output;
   pauseBody(): void;
   resumeBody(): void;
-  /** The response begins. Returns whether the connection may serve another request after it. */
+  /** Tells the connection that the response begins. Returns whether it may serve another request afterwards. */
   beginResponse(framing: Framing): boolean;
-  /** The response is a stream, which may last for days. */
+  /** Tells the connection that the response is a stream, which may last for days. */
   beginStream(): void;
   /** Switches protocols (status 101). All further input is then treated as the body of this request. */
   upgrade(): void;
-  /** The response is complete. */
+  /** Called when the handler has completed the response. */
   onResponded(): void;
   retire(): void;
   drop(): void;
@@ -88,7 +88,7 @@ export class Http1Exchange implements HttpExchange {
     this.#drainListener?.();
   }
 
-  /** The connection is gone. */
+  /** Closes the exchange because its connection was lost, and calls the handler's abort listener. */
   lose(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -109,7 +109,10 @@ export class Http1Exchange implements HttpExchange {
     return this.#isClosed;
   }
 
-  /** Requests are served one after the other, so everything that waits on the connection belongs to this response. */
+  /**
+   * The unsent bytes of this response. Requests are served one after the other, so that is all unsent output of the
+   * connection.
+   */
   get pendingSize(): number {
     return this.#isClosed ? 0 : this.#connection.output.pendingSize;
   }
@@ -145,7 +148,7 @@ export class Http1Exchange implements HttpExchange {
     if (!this.#isClosed) this.#connection.resumeBody();
   }
 
-  /** The connection ends after this response. */
+  /** Makes the connection close after this response. */
   retireConnection(): void {
     if (!this.#isClosed) this.#connection.retire();
   }

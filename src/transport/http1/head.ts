@@ -48,7 +48,7 @@ const ABSOLUTE_TARGET = /^[a-z][a-z0-9+.-]*:\/\/(?:[^/?#]*@)?([^/?#@]*)([/?].*)?
 /** The bytes that Go allows in a Host field. It does not check their order. */
 const HOST = /^[\w!$%&'()*+,\-.:;=[\]~]*$/;
 
-/** Throws MalformedError. */
+/** Parses a request line and its header fields. Throws MalformedError. */
 export function parseRequestHead(block: Uint8Array): RequestHead {
   const lines = new Lines(block), { method, target, isVersion10 } = lines.next(requestLines), headers = lines.fields();
   const { path, authority } = splitTarget(target, hostOf(headers, isVersion10));
@@ -65,7 +65,7 @@ export function checkRequestLine(block: Uint8Array): void {
   new Lines(block).next(requestLines);
 }
 
-/** The head of a response to a GET or a POST. Throws MalformedError. */
+/** Parses the status line and header fields of a response to a GET or a POST. Throws MalformedError. */
 export function parseResponseHead(block: Uint8Array): ResponseHead {
   const lines = new Lines(block), { status, isVersion10 } = lines.next(statusLines), headers = lines.fields();
   const isBodiless = status < 200 || status === 204 || status === 304;
@@ -80,7 +80,7 @@ export function parseResponseHead(block: Uint8Array): ResponseHead {
   };
 }
 
-/** Throws MalformedError. */
+/** Parses the trailer fields that follow a chunked body. Throws MalformedError. */
 export function parseTrailers(block: Uint8Array): HttpField[] {
   return new Lines(block).fields();
 }
@@ -130,7 +130,7 @@ class Lines {
     return cache.get(bytes, start, end);
   }
 
-  /** All lines up to the empty one. */
+  /** Parses the remaining lines as header fields, up to the empty line that ends the block. */
   fields(): HttpField[] {
     const bytes = this.#bytes, fields: HttpField[] = [];
     while (bytes[this.#position] !== CR && bytes[this.#position] !== LF) {
@@ -140,7 +140,7 @@ class Lines {
   }
 }
 
-/** Throws MalformedError if the field is repeated. */
+/** Returns the value of the header `name`, if present. Throws MalformedError if the header is repeated. */
 function onlyValue(headers: readonly HttpField[], name: string): string | undefined {
   let value: string | undefined;
   for (const field of headers) {

@@ -2,7 +2,7 @@
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 
-/** A larger block is rejected with 431, or fails the call. */
+/** The maximum size of a header block. A request with a larger one gets 431, and such a response fails its call. */
 export const HTTP1_HEAD_SIZE_MAX = 64 * 1024;
 
 /** The input is not HTTP/1.1, or not of the kind that we accept. `status` is the status to respond with. */
@@ -20,11 +20,11 @@ export const TAB = 9, LF = 10, CR = 13, SPACE = 32;
 const DELETE = 127;
 
 /**
- * Gathers lines up to an empty one, in pieces of any size. It refuses control characters, so TLS is refused at its
- * first byte.
+ * Collects a header block, up to its empty line, from input that arrives in pieces of any size. It refuses control
+ * characters, so a TLS handshake on a plaintext connection fails at its first byte.
  */
 export class HeadReader {
-  /** A line may end without a carriage return. */
+  /** Whether a line may end in a bare LF instead of CRLF. */
   readonly isLenient: boolean;
   #held = EMPTY_BYTES;
   #heldSize = 0;
@@ -68,7 +68,10 @@ export class HeadReader {
     return -1;
   }
 
-  /** The whole block, after `read` has returned `end` for these arguments. It is valid as long as `bytes` are. */
+  /**
+   * Returns the complete header block and empties the reader. Call it after `read(bytes, at)` has returned `end`. The
+   * result may be a view of `bytes`, and is valid as long as they are.
+   */
   take(bytes: Uint8Array, at: number, end: number): Uint8Array {
     if (this.isEmpty) return bytes.subarray(at, end);
     this.#hold(bytes.subarray(at, end));

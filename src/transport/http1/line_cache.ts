@@ -5,7 +5,7 @@ import { Buffer } from "node:buffer";
  * other.
  */
 const SLOT_COUNT = 256;
-/** A longer line is parsed every time. */
+/** The maximum size of a cached header line. A longer line is parsed every time. */
 const LINE_SIZE_MAX = 512;
 
 /** Caches parsed header lines. Clients repeat most lines, and comparing bytes is cheaper than creating strings. */
@@ -13,7 +13,10 @@ export class LineCache<Meaning> {
   readonly #parse: (line: string) => Meaning;
   readonly #slots: ({ readonly line: string; readonly meaning: Meaning } | undefined)[] = new Array(SLOT_COUNT);
 
-  /** `parse` gets a line as Latin-1 text. Its result is shared, so it must not change. */
+  /**
+   * Creates a cache of the results of `parse`, which gets a line as Latin-1 text. The results are shared, so callers
+   * must not modify them.
+   */
   constructor(parse: (line: string) => Meaning) {
     this.#parse = parse;
   }

@@ -39,9 +39,9 @@ const HEX_DIGITS = new TextEncoder().encode("0123456789abcdef");
 export interface OutputListener {
   /** The pending bytes have fallen to the size that was passed to `awaitDrain`. */
   onDrained(): void;
-  /** Everything was sent, including the end of the stream. */
+  /** Called when all output has been sent, including the end of the stream. */
   onEnded(): void;
-  /** The stream has taken nothing for too long. */
+  /** Called when the socket has accepted no output for `Output.stallMs`. */
   onStalled(): void;
 }
 
@@ -80,7 +80,7 @@ export class OutputGroup {
 }
 
 export class Output {
-  /** Bytes that the stream has taken. */
+  /** The total number of bytes that the socket has accepted. */
   sentSize = 0;
   /**
    * If set, output that waits for a blocked client is charged to the memory budget, through the `Holding` that this
@@ -104,7 +104,7 @@ export class Output {
 
   #isBlocked = false;
   #state: "open" | "ending" | "ended" | "closed" = "open";
-  /** The size that `awaitDrain` named; negative if no writer waits. */
+  /** `onDrained` is called once the unsent bytes have fallen to this size. It is negative if no writer waits. */
   #drainSize = -1;
 
   constructor(stream: ByteStream, group: OutputGroup, listener: OutputListener) {
@@ -125,7 +125,7 @@ export class Output {
     return this.#queuedSize + this.#size;
   }
 
-  /** The other side has to read before the stream takes more. */
+  /** Whether the socket accepts no more output until the remote side reads. */
   get isBlocked(): boolean {
     return this.#isBlocked;
   }
@@ -159,14 +159,14 @@ export class Output {
     this.#size = at;
   }
 
-  /** Sends a copy. */
+  /** Copies `bytes` into the output buffer, without chunk framing. */
   bytes(bytes: Uint8Array): void {
     this.#closeChunk();
     this.#reserve(bytes.length).set(bytes, this.#size);
     this.#size += bytes.length;
   }
 
-  /** Sends a copy, as a chunk or a part of one. */
+  /** Copies `bytes` into the output buffer with chunked transfer encoding. Consecutive calls may share one chunk. */
   chunk(bytes: Uint8Array): void {
     const size = bytes.length + CHUNK_TAIL_SIZE;
     if (this.#chunkStart < 0 || this.#size + size > this.#buffer!.length) {
@@ -213,7 +213,7 @@ export class Output {
     this.#flushLater();
   }
 
-  /** False tells a writer to stop until `onDrained`. */
+  /** Returns true if the writer may continue, or false if so much is unsent that it has to wait for `onDrained`. */
   continueOrAwaitDrain(): boolean {
     if (this.pendingSize <= HTTP1_HIGH_WATER) return true;
     this.#drainSize = LOW_WATER;
@@ -237,7 +237,7 @@ export class Output {
     this.flush();
   }
 
-  /** The stream is gone. */
+  /** Discards all unsent output and stops the stall timer. Call it when the connection has closed. */
   close(): void {
     this.#state = "closed";
     this.#isBlocked = false;

@@ -32,7 +32,7 @@ export interface Http1Rules {
   readonly lingerMs: number;
 }
 
-/** The idle and stall times are etcd's. */
+/** The HTTP/1.1 limits and timeouts for peer connections. The idle and stall timeouts are the same as etcd's. */
 export const PEER_RULES: Http1Rules = {
   isLenient: false,
   connectionsMax: 1024,
@@ -47,7 +47,8 @@ export const PEER_RULES: Http1Rules = {
 };
 
 /**
- * As in etcd, a client may be idle or pause in a stream for as long as it likes. The listener limits the connections.
+ * The HTTP/1.1 limits and timeouts for client connections. As in etcd, a client may be idle or pause in a stream
+ * indefinitely. The number of connections is limited by the listener instead.
  */
 export const CLIENT_RULES: Http1Rules = {
   isLenient: true,

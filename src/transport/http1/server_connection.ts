@@ -80,7 +80,7 @@ export class ServerConnection
   #lingerMs: number;
   #discardedSize = 0;
   #readSize = 0;
-  /** The client has closed its half. */
+  /** Whether the client has half-closed the connection, and so sends nothing more. */
   #hasEnded = false;
   /** Whether input is waiting for the scheduler, or has just been allowed to run. */
   #turn: "none" | "awaited" | "granted" = "none";
@@ -450,7 +450,7 @@ export class ServerConnection
     return exchange;
   }
 
-  /** The request and its response are complete. */
+  /** Prepares for the next request after a complete exchange, or ends the connection if it cannot be reused. */
   #next(): void {
     const { output } = this;
     this.#state = "response";

@@ -7,7 +7,7 @@ import { hex } from "../../base/bytes.ts";
 import { DerError, DerReader, type DerValue, readSerialNumber, Tag } from "../../base/tls/der.ts";
 
 export interface Certificate {
-  /** Hexadecimal, as `readSerialNumber` writes it. */
+  /** The serial number in hexadecimal, without leading zero bytes. */
   readonly serialNumber: string;
   /** The subject's common name; empty where it has none. */
   readonly commonName: string;
@@ -17,7 +17,7 @@ export interface Certificate {
   readonly emails: readonly string[];
   /** The IP SANs, such as "10.0.0.1" or "2001:db8::1". */
   readonly addresses: readonly string[];
-  /** Milliseconds since 1970. */
+  /** The start of the validity period, in milliseconds since 1970. */
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
 }
@@ -58,7 +58,7 @@ export function readCertificate(der: Uint8Array): Certificate {
   return certificateOf(readCertificateBody(der));
 }
 
-/** Throws a DerError. */
+/** Parses the signed part (TBSCertificate) of a DER certificate. Throws a DerError if it is malformed. */
 export function readCertificateBody(der: Uint8Array): CertificateBody {
   const body = new DerReader(der).enter(Tag.SEQUENCE).enter(Tag.SEQUENCE);
   const isVersion3 = body.takeIf(VERSION)?.at(-1) === 2;
@@ -76,7 +76,7 @@ export function readCertificateBody(der: Uint8Array): CertificateBody {
   return { isVersion3, serialNumber, signatureAlgorithm, issuer, notBeforeMs, notAfterMs, subject, extensions };
 }
 
-/** Throws a DerError. */
+/** Extracts a certificate's serial number, names and validity period. Throws a DerError if a name is malformed. */
 export function certificateOf(body: CertificateBody): Certificate {
   const { serialNumber, notBeforeMs, notAfterMs, subject, extensions } = body;
   const names = readAlternativeNames(extensions.get(SUBJECT_ALTERNATIVE_NAME));
@@ -167,7 +167,7 @@ function readTime({ tag, content }: DerValue): number {
     : /^(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(text);
   if (match === null) throw new DerError(`${JSON.stringify(text)} is no time`);
   const [year, month, day, hour, minute, second] = match.slice(1).map(Number);
-  // RFC 5280, section 4.1.2.5.1.
+  // The two-digit year of a UTCTime stands for 1950 to 2049 (RFC 5280, section 4.1.2.5.1).
   const century = tag === Tag.GENERALIZED_TIME ? 0 : year < 50 ? 2000 : 1900;
   return Date.UTC(century + year, month - 1, day, hour, minute, second);
 }

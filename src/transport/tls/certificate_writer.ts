@@ -47,7 +47,10 @@ export function signCertificate(fields: CertificateFields, key: KeyObject, hash:
   return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`;
 }
 
-/** Go matches an issuer with its CA byte by byte, so the type of string, `tag`, is part of a name. */
+/**
+ * Encodes a distinguished name with one attribute in DER. `tag` is the ASN.1 string type of `text`. It matters because
+ * Go compares a certificate's issuer with the CA's subject byte by byte.
+ */
 export function distinguishedName(attribute: keyof typeof ATTRIBUTES, tag: number, text: string): Uint8Array {
   return sequence(value(Tag.SET, sequence(objectId(ATTRIBUTES[attribute]), value(tag, Buffer.from(text)))));
 }
@@ -75,7 +78,7 @@ export function authorityKeyId(publicKey: KeyObject): Uint8Array {
   return extension("551d23", sequence(value(Field.KEY_ID, keyId(publicKey))));
 }
 
-/** One extension for these names and IP addresses, or none if there are none. */
+/** Encodes the subjectAltName extension for these host names and IP addresses. Without hosts, the list is empty. */
 export function alternativeNames(hosts: readonly string[]): Uint8Array[] {
   const names = hosts.map((host) =>
     isIP(host) === 0 ? value(Field.DNS_NAME, Buffer.from(host)) : value(Field.IP_ADDRESS, addressBytes(host))

@@ -79,12 +79,15 @@ export class ChainCertificate {
   readonly #der: Uint8Array;
   /** Extended key usages; empty if it has none and so allows all. */
   readonly #usages: string[] = [];
-  /** Parsed on first use: most CAs of a system bundle never verify anything. */
+  /**
+   * The runtime's form of this certificate. It is parsed on first use, since most CAs of a system bundle never verify
+   * anything.
+   */
   #parsed: X509Certificate | undefined;
   /** The certificates whose keys are known to have signed it. */
   readonly #signers = new WeakSet<ChainCertificate>();
 
-  /** Throws a DerError. */
+  /** Parses a DER certificate. Throws a DerError if it is malformed. */
   constructor(der: Uint8Array) {
     const body = readCertificateBody(der);
     const { extensions } = body;
@@ -145,7 +148,7 @@ function sequenceOf(extension: Extension | undefined): DerReader | undefined {
   return extension && new DerReader(extension.value).enter(Tag.SEQUENCE);
 }
 
-/** A keyUsage without any bit restricts nothing, as in Go. */
+/** Whether keyUsage permits signing certificates. As in Go, it also does if it is absent or has no bit set. */
 function allowsSigning(keyUsage: Extension | undefined): boolean {
   if (keyUsage === undefined) return true;
   const bits = new DerReader(keyUsage.value).take(Tag.BIT_STRING).subarray(1);

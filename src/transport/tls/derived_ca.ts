@@ -15,7 +15,7 @@ export type Realm = "client" | "peer";
 
 export interface CertificateRequest {
   readonly commonName: string;
-  /** Names and IP addresses. */
+  /** The host names and IP addresses that become the certificate's SANs. */
   readonly hosts: readonly string[];
   readonly usages: readonly ("server" | "client")[];
   readonly lifetimeMs: number;
@@ -81,7 +81,7 @@ export class DerivedCa {
     });
   }
 
-  /** A certificate with a new random key. */
+  /** Generates a random key, and returns it with a certificate for it that this CA has signed. */
   async issue({ commonName, hosts, usages, lifetimeMs }: CertificateRequest, nowMs: number): Promise<MadeCertificate> {
     const { publicKey, key } = await generateKeys("P-256");
     const certificate = this.#sign({

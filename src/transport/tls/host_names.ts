@@ -4,8 +4,8 @@ import { isIP } from "node:net";
 import { type Certificate, normalAddress } from "./certificate.ts";
 
 /**
- * `host` is a name or an address, which may stand in brackets. Common names do not count. "*" stands for the whole
- * first label of a name, and for nothing else.
+ * Whether one of the certificate's SANs matches `host`: a DNS name, or an IP address with or without brackets. The
+ * common name is ignored. "*" is a wildcard only as the whole first label of a name.
  */
 export function isForHost({ dnsNames, addresses }: Certificate, host: string): boolean {
   const bare = /^\[(.+)\]$/.exec(host)?.[1] ?? host;

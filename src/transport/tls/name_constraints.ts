@@ -35,7 +35,7 @@ const FORMS: ReadonlyMap<number, Form> = new Map<number, Form>([
   [NameTag.EMAIL, { label: "email address", names: ({ emails }) => emails, isWithin: isInMailDomain }],
 ]);
 
-/** `fields` is the content of the extension's sequence. Throws a DerError. */
+/** Parses a nameConstraints extension from the content of its DER sequence. Throws a DerError if it is malformed. */
 export function readNameConstraints(fields: DerReader): NameConstraints {
   const permitted = readSubtrees(fields, PERMITTED);
   const excluded = readSubtrees(fields, EXCLUDED);
@@ -101,7 +101,7 @@ function isInMailDomain(address: string, base: Uint8Array): boolean {
   return isInDomain(address.slice(address.lastIndexOf("@") + 1), base);
 }
 
-/** `base` is an address followed by its mask. */
+/** Whether the IP address lies in the subnet `base`, which is encoded as a network address followed by its mask. */
 function isInNetwork(address: string, base: Uint8Array): boolean {
   const size = base.length / 2;
   const network = addressText(base.subarray(0, size));

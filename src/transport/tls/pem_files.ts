@@ -6,10 +6,10 @@ import { type Certificate, readCertificate } from "./certificate.ts";
 import { type OnBroken, WatchedFiles } from "./watched_files.ts";
 
 export interface KeyPair {
-  /** PEM; intermediate CAs may follow the certificate. */
+  /** The certificate in PEM, optionally followed by intermediate CAs. */
   readonly certificate: string;
   readonly key: string;
-  /** The first certificate. */
+  /** The parsed leaf certificate, which is the first one in `certificate`. */
   readonly own: Certificate;
 }
 

@@ -18,7 +18,7 @@ export function readRevocationList(file: Uint8Array): ReadonlySet<string> {
   return revoked;
 }
 
-/** etcd takes only DER. CAs publish PEM too, so both are accepted. */
+/** Returns the DER bytes of a CRL file in DER or PEM. etcd accepts only DER, but CAs publish PEM too. */
 function derOf(file: Uint8Array): Uint8Array {
   if (file[0] === Tag.SEQUENCE) return file;
   const text = new TextDecoder("latin1").decode(file);

@@ -26,7 +26,7 @@ export function newSecret(): string {
   return `${PREFIX}${digits}-${checksumOf(digits)}`;
 }
 
-/** Throws an Error that names the line and never quotes it. */
+/** Parses the cluster secrets in a secret file. The Error for an invalid line gives its number, never its content. */
 export function readSecrets(file: Uint8Array): Secrets {
   // Windows PowerShell's `>` writes UTF-16.
   const text = new TextDecoder(file[0] === 0xff && file[1] === 0xfe ? "utf-16le" : "utf-8").decode(file);
@@ -50,14 +50,19 @@ export function readSecrets(file: Uint8Array): Secrets {
   return Array.from(secrets, (digits) => Uint8Array.fromHex(digits));
 }
 
-/** A secret that was given in the place of its path must be refused before anything logs the path. */
+/**
+ * Returns an error message if `path` contains a secret instead of naming a file. Call it before anything logs the path.
+ */
 export function secretPathProblem(path: string): string | undefined {
   return /keelson1-[0-9a-f]{32}/.test(path)
     ? "--secret-file takes the path of a file, not the secret itself"
     : undefined;
 }
 
-/** Throws an Error that names the flag and the file. */
+/**
+ * Loads the secret file at `path`, and tracks changes to it. Throws an Error that names `--secret-file` if the file
+ * cannot be used.
+ */
 export function watchSecrets(path: string, onBroken: OnBroken): WatchedFiles<Secrets> {
   const problem = secretPathProblem(path);
   if (problem !== undefined) throw new Error(problem);

@@ -14,7 +14,7 @@ import { type Secrets, watchSecrets } from "./secret.ts";
 const LIFETIME_MS = 24 * 3_600_000;
 const RENEWAL_AGE_MS = LIFETIME_MS / 3;
 
-/** How often the file and the clock are checked. */
+/** How often the secret file and the certificate's age are checked, to decide whether to renew the certificate. */
 const CHECK_INTERVAL_MS = 500;
 
 /** The subject of the certificate. It must be plain data, because it is sent to the front threads. */
@@ -73,7 +73,10 @@ export class SecretCredentials {
     this.#secrets = isPipe ? { current: watched.loaded } : watched;
   }
 
-  /** Throws an Error that names the file if it cannot be used. Does not keep the process alive. */
+  /**
+   * Issues a certificate from the secret file and starts the renewal timer, which does not keep the process alive.
+   * Rejects with an Error that names the file if it cannot be used.
+   */
   static async open(identity: SecretIdentity, role: SecretRole, log: Log): Promise<SecretCredentials> {
     const credentials = new SecretCredentials(identity, role, log);
     credentials.#issued = await credentials.#issue(credentials.#secrets.current, Date.now());

@@ -102,7 +102,7 @@ export class Security {
   /** The parsed form of the CA bundle that was used last. */
   #trust: { readonly bundle: string; readonly anchors: TrustAnchors } | undefined;
   #filesFingerprint = "";
-  /** As `TlsClient.serverName`. */
+  /** The name that servers' certificates must hold on outgoing connections. If undefined, it is the dialed host. */
   #serverName: string | undefined;
   /** Cached server settings by certificate. The network layer detects changes by comparing object identity. */
   readonly #made = new WeakMap<KeyPair, MadeSettings>();
@@ -188,7 +188,7 @@ export class Security {
       }),
       admit: (security, remoteAddress) => {
         const own = this.#check(security);
-        // A Unix socket has no address, and no other machine can reach it.
+        // Skip the address check for a Unix socket: it has no address, and no other machine can reach it.
         const host = hostOfPeer(remoteAddress);
         if (own === undefined || !checksAddresses || host === undefined) return;
         return checkAddress(own, host);
@@ -318,7 +318,8 @@ export class Security {
   get #requiresCertificate(): boolean {
     const { requiresCertificate, commonNames, hostNames } = this.options;
     if (requiresCertificate || this.#caBundle !== undefined) return true;
-    // A list of allowed names would mean nothing if a client could leave its certificate out.
+    // With a cluster secret, peers need a certificate. Clients need one if there is a list of allowed names, which they
+    // could otherwise evade by presenting none.
     return this.#derived !== undefined && (this.#endpoint === "peer" || commonNames.length + hostNames.length > 0);
   }
 

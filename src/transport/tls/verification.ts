@@ -171,7 +171,7 @@ function likeliestFirst(parents: readonly ChainCertificate[], { issuerKeyId }: C
   return parents.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
-/** The checks that need no other certificate. */
+/** Checks one certificate's validity period and critical extensions, and returns the problem, if any. */
 function problemOfOwn(certificate: ChainCertificate, nowMs: number): Problem | undefined {
   if (certificate.hasUnknownCriticalExtension) return bad("x509: unhandled critical extension");
   const { notBeforeMs, notAfterMs } = certificate.holder;
@@ -199,7 +199,10 @@ function problemOfIssuer(
   return undefined;
 }
 
-/** The checks of a complete path: a CA restricts everything below it. */
+/**
+ * Checks a complete chain (leaf first) against its name constraints, extended key usages and policy constraints, and
+ * returns the first problem, if any. A CA's restrictions apply to all certificates below it.
+ */
 function problemOfPath(path: readonly ChainCertificate[], request: ChainRequest): Problem | undefined {
   for (const [index, { nameConstraints }] of path.entries()) {
     if (nameConstraints === undefined) continue;

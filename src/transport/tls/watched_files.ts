@@ -18,7 +18,10 @@ export class WatchedFiles<T> {
    */
   #told = "";
 
-  /** Throws what `read` throws, and a system error with its path where a file cannot be read. */
+  /**
+   * Loads the files and parses them with `read`. Throws what `read` throws, or a system error with the path of an
+   * unreadable file.
+   */
   constructor(paths: readonly string[], read: (files: readonly Uint8Array[]) => T, onBroken: OnBroken) {
     this.paths = paths;
     this.#read = read;
@@ -43,7 +46,7 @@ export class WatchedFiles<T> {
     return this.#current;
   }
 
-  /** As `current`, without looking at the files again. */
+  /** The value that was last parsed from the files. Unlike `current`, this does not check them for changes. */
   get loaded(): T {
     return this.#current;
   }

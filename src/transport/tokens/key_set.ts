@@ -18,7 +18,7 @@ export function readKeySet(text: string): readonly VerificationKey[] {
   return keys;
 }
 
-/** Throws a JwtKeyError that does not quote the text. */
+/** Parses `text` as a JSON object. On failure, throws a JwtKeyError that does not quote the text. */
 export function readObject(text: string): Record<string, unknown> {
   const document = parseJson(text);
   if (document === undefined) throw new JwtKeyError("not JSON");

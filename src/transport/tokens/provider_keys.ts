@@ -26,7 +26,7 @@ export class ProviderKeys {
   #endedMs = -Infinity;
   #hasFailed = false;
 
-  /** Begins to read at once, so that the log soon says whether the provider can be reached. */
+  /** Starts loading the identity provider's keys at once, so that the server log soon shows whether it is reachable. */
   constructor(parts: ProviderKeysParts) {
     this.#parts = parts;
     void this.refresh();

@@ -50,7 +50,7 @@ export interface RequestId {
 
 /** The user who requested an operation. */
 interface Requester {
-  /** Empty unless access control was enabled. */
+  /** The user's name. It is empty unless authentication was enabled when the request was proposed. */
   readonly username: string;
   /** The auth revision at which the user's permissions were checked before the request was proposed. */
   readonly authRevision: number;

@@ -10,7 +10,7 @@ export interface V2Request {
   readonly value: string;
 }
 
-/** Throws WireError. */
+/** Decodes the method, path and value of an etcd v2 request. Throws WireError if it is malformed. */
 export function decodeV2Request(bytes: Uint8Array): V2Request {
   let method = "";
   let path = "";

@@ -69,7 +69,7 @@ export interface WatchStreamOptions {
   createCount: number;
 }
 
-/** The fields of a keelson.v1.WatchRequest other than its creates, which are only counted. */
+/** Decodes the stream-wide options of a keelson.v1.WatchRequest, and counts its requests to create watchers. */
 export function watchStreamOptionsIn(request: Uint8Array): WatchStreamOptions {
   const reader = new WireReader(request);
   const options: WatchStreamOptions = { streamId: EMPTY_BYTES, frequentHeartbeats: false, createCount: 0 };

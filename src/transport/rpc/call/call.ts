@@ -91,7 +91,7 @@ export interface Call {
   readonly peer: string;
   /** The client's verified TLS certificate in DER, if any. It is undefined for calls through the JSON gateway. */
   readonly certificate: Uint8Array | undefined;
-  /** Milliseconds on the monotonic clock (`performance.now()`), Infinity without a deadline. */
+  /** The call's deadline in milliseconds on the monotonic clock (`performance.now()`), or Infinity if it has none. */
   readonly deadlineMs: number;
   /**
    * The monotonic time at which the handler was called, if the transport has it. Reading the clock costs 2% of a get.
@@ -148,25 +148,28 @@ export interface UnaryCall extends Call {
 
 /** A call with a stream in either direction. Listeners are set synchronously in `handle`, before the first message. */
 export interface StreamCall extends Call {
-  /** `message` is valid only until the listener returns. */
+  /** Sets the listener for the client's messages. `message` is valid only until the listener returns. */
   onMessage(listener: (message: Uint8Array) => void): void;
-  /** The client has sent its last message. */
+  /** Sets the listener that runs when the client has sent its last message. */
   onHalfClose(listener: () => void): void;
   /** Stops the delivery of messages until `resume`; the client's flow-control window fills meanwhile. */
   pause(): void;
   resume(): void;
   /**
-   * Queues one message, copied before this returns. False: more than the high-water mark waits; hold back until
-   * `onDrain`.
+   * Queues a copy of `message` for the client. Returns false if the queue is above its high-water mark. The handler
+   * should then wait for `onDrain` before it sends more.
    */
   send(message: Uint8Array): boolean;
-  /** As `send`, for a large message; further sends queue behind it. */
+  /**
+   * Queues a large message whose bytes are produced on demand. Later messages queue behind it. Returns false if the
+   * handler should wait for `onDrain`.
+   */
   sendBody(body: MessageBody): boolean;
   /**
    * Call this before building a message. If it returns true, the message would only be queued, so wait for `onDrain`.
    */
   deferIfCrowded?(): boolean;
-  /** The queue has fallen below the low-water mark after a send returned false. */
+  /** Sets the listener that runs when the handler may send again, after a full send queue has made it wait. */
   onDrain(listener: () => void): void;
   /** Bytes accepted by `send` and not yet handed to the connection. */
   readonly queuedSize: number;
@@ -202,7 +205,7 @@ interface MethodName {
 type MethodHandler =
   | {
     readonly kind: "unary";
-    /** `request` is valid only until `handle` returns (for an async one: until its first await). */
+    /** Serves one call. `request` is valid only until `handle` returns or, if it is async, until its first await. */
     handle(call: UnaryCall, request: Uint8Array): void | Promise<void>;
   }
   | {

@@ -11,7 +11,7 @@ const CALL_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
 export class CallMetrics {
   startedCount = 0;
-  /** Messages, and the bytes in them. */
+  /** The number of messages received. The next fields hold their total bytes, and the same for sent messages. */
   receivedCount = 0;
   receivedSize = 0;
   sentCount = 0;
@@ -22,7 +22,7 @@ export class CallMetrics {
   readonly seconds: Histogram | undefined;
   readonly #clock: Clock | undefined;
 
-  /** With a clock, durations are measured. */
+  /** Creates the counters. A histogram of call durations is kept only if `clock` is given. */
   constructor(clock?: Clock) {
     this.#clock = clock;
     this.seconds = clock && new Histogram(CALL_SECONDS);
@@ -50,5 +50,5 @@ export class CallMetrics {
   }
 }
 
-/** For calls that are not counted. */
+/** Placeholder counters for calls that are left out of the metrics. */
 export const UNCOUNTED = new CallMetrics();

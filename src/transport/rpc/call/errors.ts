@@ -67,7 +67,10 @@ export function errorWithDetails(code: Code, message: string, details: ErrorDeta
   return new RpcError(code, message, status.finish());
 }
 
-/** The reason of any error, etcd's too, and whether its request may have been applied. */
+/**
+ * Returns an error's machine-readable reason, and whether its request may have been applied. They come from its
+ * `ErrorInfo` or, if it has none (as with etcd's errors), from its code and message.
+ */
 export function factsOf({ code, message, details }: RpcError): ErrorFacts {
   return errorInfoOf(detailsOf(details)) ?? factsOfText(Object.keys(Code)[code], message);
 }

@@ -44,7 +44,7 @@ export interface StreamReceiver {
    * Returning false pauses delivery until the next call of `deliverTo`.
    */
   take(message: LocalMessage): boolean;
-  /** The call is over, and all its messages were taken or dropped. */
+  /** Called when the call has ended and all its messages were delivered or dropped. `error` is undefined for OK. */
   end(error: RpcError | undefined): void;
 }
 
@@ -54,7 +54,7 @@ export interface LocalCallOptions {
   readonly peer?: string;
   /** The client's TLS certificate. Default: none. */
   readonly certificate?: Uint8Array;
-  /** On the monotonic clock. Default: Infinity. */
+  /** The call's deadline on the monotonic clock. Default: Infinity. */
   readonly deadlineMs?: number;
   /** The budget to which the call's memory is charged. Default: none, for calls made by this process itself. */
   readonly budget?: MemoryBudget;
@@ -154,7 +154,7 @@ abstract class LocalCall implements Call {
     };
   }
 
-  /** The call is over without a cancellation. */
+  /** Marks the call as ended and counts `code` in the metrics, without running the cancellation listeners. */
   protected close(code: Code): void {
     this.#isClosed = true;
     this.metrics.end(code, this.#begun);
@@ -211,7 +211,7 @@ export class LocalUnaryCall extends LocalCall implements UnaryCall {
  * `deliverTo` or `receive`, `cancel`).
  */
 export class LocalStreamCall extends LocalCall implements StreamCall {
-  // From the caller to the handler.
+  // The next fields handle requests, which flow from the caller to the handler.
   #messageListener: ((message: Uint8Array) => void) | undefined;
   #halfCloseListener: (() => void) | undefined;
   #isPaused = false;
@@ -220,15 +220,15 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
   #requests: Uint8Array[] = [];
   #writers: (() => void)[] = [];
 
-  // From the handler to the caller.
+  // The next fields handle responses, which flow from the handler to the caller.
   #responses: LocalMessage[] = [];
   #queuedSize = 0;
   #mustDrain = false;
-  /** `deferIfCrowded` has told the handler to hold back until there is a receiver. */
+  /** Whether the handler waits for the caller to ask for a response, because `deferIfCrowded` has returned true. */
   #isAwaited = false;
   #drainListener: (() => void) | undefined;
   #end: RpcError | "ok" | undefined;
-  /** Set while the caller takes messages. None is queued then. */
+  /** The caller's receiver, while it accepts responses. They are then delivered directly instead of being queued. */
   #receiver: StreamReceiver | undefined;
 
   // --- the handler's side ---
@@ -313,7 +313,7 @@ export class LocalStreamCall extends LocalCall implements StreamCall {
     return new Promise((resolve) => this.#writers.push(resolve));
   }
 
-  /** The caller has sent its last message. */
+  /** Tells the handler, after any queued requests, that the caller has sent its last message. */
   halfClose(): void {
     this.#isHalfClosed = true;
     this.#deliver();

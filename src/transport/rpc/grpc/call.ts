@@ -37,7 +37,7 @@ export const GRPC_MESSAGES_PER_TURN = 256;
 const PREFIX_SIZE = 5;
 const IS_COMPRESSED = 1;
 
-/** The prefix being written; streams copy it before they return. */
+/** A scratch buffer for the prefix of an outgoing gRPC message. Calls can share it, since a write copies it at once. */
 const prefix = new Uint8Array(PREFIX_SIZE);
 
 function setPrefix(flags: number, size: number): void {
@@ -123,9 +123,9 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
     this.#begun = this.request.metrics.begin();
   }
 
-  /** A whole message, valid until this returns. */
+  /** Handles one complete request message. Its bytes are valid only until this returns. */
   protected abstract takeMessage(message: Uint8Array): void;
-  /** The client has sent its last message. `isPartial`: the last one is not whole. */
+  /** Handles the end of the client's input. `isPartial` is true if the input ended in the middle of a message. */
   protected abstract takeEnd(isPartial: boolean): void;
 
   // --- From the stream.

@@ -5,7 +5,7 @@ const SLOT_COUNT = 512;
 
 /** An entry of the timer wheel. Only `Deadlines` may change its links. */
 export interface DeadlineEntry {
-  /** On the monotonic clock. */
+  /** The time at which the entry expires, on the monotonic clock. */
   readonly deadlineMs: number;
   deadlineNext: DeadlineEntry | undefined;
   deadlinePrevious: DeadlineEntry | undefined;

@@ -107,7 +107,7 @@ export class GrpcRequest {
   readonly method: Method | undefined;
   readonly metrics: CallMetrics;
   readonly rejection: Rejection | undefined;
-  /** Infinity without a timeout. */
+  /** The timeout from the `grpc-timeout` header, or Infinity if there is none. */
   readonly timeoutMs: number;
   /** Messages with the compressed flag are gzip. */
   readonly isGzip: boolean;

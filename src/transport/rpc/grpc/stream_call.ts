@@ -75,7 +75,8 @@ export class GrpcStreamCall extends GrpcCall implements StreamCall {
   }
 
   /**
-   * A listener has thrown. The handler is told, because it may keep state for the call, such as watchers in the store.
+   * Fails the call after one of its listeners has thrown. The handler gets a cancellation, because it may keep state
+   * for the call, such as watchers in the store.
    */
   protected override fault(cause: RpcError): void {
     this.abort(cause);

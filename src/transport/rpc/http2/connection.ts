@@ -98,7 +98,7 @@ export class Http2Connection implements ByteStreamListener {
     this.#stateSinceMs = clock.monotonicMs();
   }
 
-  /** `initialBytes` were read from the socket already. */
+  /** Sends the server's SETTINGS and starts reading, beginning with the `initialBytes` that were already received. */
   start(initialBytes: Uint8Array): void {
     const { headerListSizeMax, concurrentStreamsMax } = this.#shared;
     const settings: [number, number][] = [

@@ -32,7 +32,7 @@ const usualBuffer = new Uint8Array(4096);
 export class HpackEncoder {
   #tableSizeMax = DEFAULT_HEADER_TABLE_SIZE;
   #tableSize = 0;
-  /** Ordinal of insertion of each field in the client's table. */
+  /** Maps each field that was added to the client's HPACK dynamic table to its position in insertion order, from 0. */
   readonly #inserted = new Map<string, number>();
   /** Cached blocks by template ID. An insertion shifts the table's indexes, and so clears this cache. */
   #blocks: (Uint8Array | undefined)[] = [];

@@ -172,7 +172,7 @@ export class Http2Exchange implements HttpExchange {
     return true;
   }
 
-  /** As `Http2Stream.tryWriteNow`. */
+  /** Sends `chunk` only if it fits one frame and need not be queued. Returns whether it was sent. */
   tryWriteNow(chunk: Uint8Array): boolean {
     return !this.isClosed && this.#stream.tryWriteNow(chunk);
   }

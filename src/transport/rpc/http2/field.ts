@@ -63,7 +63,7 @@ const FIELD_OVERHEAD = 32;
 
 export class HeaderField {
   readonly name: string;
-  /** One UTF-16 unit per byte. */
+  /** The field's value as Latin-1 text: each character stands for one byte. */
   readonly value: string;
   readonly kind: FieldKind;
   /** Size in a header table and in a header list. */
@@ -95,7 +95,7 @@ export class HeaderField {
   }
 }
 
-/** A field without value, to make fields from with `withValue`. */
+/** Creates a header field with an empty value, as a template for `withValue`. `isValid` refers to the name. */
 export function fieldNamed(name: string, isValid: boolean): HeaderField {
   const isPseudo = name.charCodeAt(0) === 0x3a;
   const kind = kinds.get(name) ?? OTHER_FIELD;
@@ -162,7 +162,7 @@ export class HeaderList {
   add(field: HeaderField, sizeMax: number): void {
     this.size += field.size;
     if (this.size > sizeMax) {
-      // The rest is decoded to keep the header table right, but not stored.
+      // Fields beyond the size limit are not stored. They are still decoded, to keep the HPACK table in sync.
       this.isTooLarge = true;
       return;
     }

@@ -81,7 +81,7 @@ export class FrameHandler {
     this.#block = new HeaderBlock(streams.budget.unreadInput(() => streams.connection.evict()));
   }
 
-  /** No more frames will come. */
+  /** Discards any incomplete header block. Call it when no more frames will arrive. */
   close(): void {
     this.#block.clear();
   }

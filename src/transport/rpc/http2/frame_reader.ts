@@ -10,7 +10,7 @@ const HTTP2_READ_AHEAD_SIZE = 16 * 1024;
 
 /** Splits the input of a connection into frames, and yields when the client's time slice ends. */
 export class FrameReader {
-  /** Input is left over for `readRest`. */
+  /** Whether received input has been set aside for `readRest` to process later. */
   isDeferred = false;
   readonly #handler: FrameHandler;
   readonly #budget: BudgetShare;
@@ -109,7 +109,10 @@ export class FrameReader {
     return position;
   }
 
-  /** The buffer grows as bytes arrive, whatever length a frame announces. */
+  /**
+   * Grows the buffer of unprocessed input to at least `size` bytes. It grows as bytes arrive, regardless of the length
+   * that a frame announces.
+   */
   #makeRoom(size: number): void {
     if (this.#rest.length >= size) return;
     const grown = uninitializedBytes(Math.max(size, this.#rest.length * 2));

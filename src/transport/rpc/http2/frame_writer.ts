@@ -53,7 +53,7 @@ export class FrameWriter {
    */
   #unsent: Holding | undefined = undefined;
 
-  /** `flush` is called at the end of an event that has written something. */
+  /** Creates the frame writer for `socket`. After frames were buffered, `flush` is called in a microtask. */
   constructor(
     socket: ByteStream,
     buffers: BufferPool,
@@ -284,7 +284,7 @@ export class FrameWriter {
     if (this.#outSize >= fullSize) this.write();
   }
 
-  /** The socket has taken the last write. */
+  /** Releases the buffer of the last write. Call it when the socket has accepted all of that write. */
   taken(): void {
     if (this.#inFlight === undefined) return;
     this.#buffers.give(this.#inFlight);
@@ -293,7 +293,7 @@ export class FrameWriter {
     this.#charge(0);
   }
 
-  /** The socket is gone. */
+  /** Discards all unsent output and releases its memory. Call it when the socket has closed. */
   close(): void {
     this.#isClosed = true;
     this.#inFlight = undefined;

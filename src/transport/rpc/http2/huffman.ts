@@ -12,7 +12,7 @@ import { HUFFMAN_CODE_LENGTHS as CODE_LENGTHS } from "../common/mod.ts";
 
 const END_OF_STRING = 256;
 const ROOT = 0;
-/** Reached by the end-of-string code, which must not occur (RFC 7541, section 5.2). */
+/** The decoder's error state. The end-of-string code leads to it, since RFC 7541, section 5.2 forbids that code. */
 const FAILED = 256;
 const EMITS = 0x100;
 

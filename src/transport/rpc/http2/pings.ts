@@ -137,13 +137,16 @@ export class Pings {
     return keepaliveIntervalMs <= 0 || untilMs - this.#lastReadMs < keepaliveIntervalMs;
   }
 
-  /** The connection has ended. */
+  /** Drops any delayed acknowledgment of a ping. Call it when the connection has ended. */
   close(): void {
     this.#isProbeHeld = false;
   }
 }
 
-/** One timer for the probes of all connections, as long as any waits for its response. */
+/**
+ * The timer, shared by all connections, that sends delayed acknowledgments of bandwidth probes (the pings with which
+ * gRPC clients estimate bandwidth). It stops when no acknowledgment is pending.
+ */
 export class ProbeTimer {
   readonly #clock: Clock;
   readonly #waiting: Pings[] = [];
@@ -153,7 +156,10 @@ export class ProbeTimer {
     this.#clock = clock;
   }
 
-  /** `tickProbe` is called from now on, until it returns false. */
+  /**
+   * Registers a connection that has delayed a ping's acknowledgment. The timer calls `pings.tickProbe` on each tick
+   * until that returns false.
+   */
   add(pings: Pings): void {
     this.#waiting.push(pings);
     this.#timer ??= this.#clock.every(HTTP2_PROBE_TICK_MS, () => this.#tick());

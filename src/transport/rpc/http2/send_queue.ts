@@ -37,7 +37,7 @@ export abstract class SendQueue {
   isInTurn = false;
   /** The first item is a body whose next bytes have not come yet. */
   isAwaitingBody = false;
-  /** Nothing more is sent or received. */
+  /** Whether the stream has closed, so that nothing more is sent or received on it. */
   isClosed = false;
   /** Bytes that have left the queue. */
   sentSize = 0;
@@ -73,7 +73,7 @@ export abstract class SendQueue {
     return false;
   }
 
-  /** A slice of the queue was sent. */
+  /** Called after the stream has had a turn to send some of its queued bytes. */
   abstract onSent(): void;
 
   /** Called when a body that had no bytes available becomes readable. */

@@ -109,7 +109,7 @@ export class Http2Server implements ConnectionOwner {
     for (const connection of [...this.#connections]) connection.retireIf(isChosen);
   }
 
-  /** Drops everything at once. */
+  /** Closes all connections immediately, without waiting for their calls. */
   destroy(): void {
     this.#isDraining = true;
     for (const connection of [...this.#connections]) connection.destroy();

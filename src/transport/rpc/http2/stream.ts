@@ -57,9 +57,9 @@ export interface StreamHandler {
    * That is before `end` if the handler has paused the stream or yields. The rest is delivered again later.
    */
   onData(source: Uint8Array, start: number, end: number): number;
-  /** The request is complete. */
+  /** Called when the client has sent the whole request. */
   onEnd(): void;
-  /** The queue has fallen below the low-water mark after a write returned false. */
+  /** Called when the send queue has fallen below its low-water mark after a write returned false. */
   onDrain(): void;
   /**
    * Reports that the stream ends early. On "stopping" and "exhausted" the handler may still end it with a response. On
@@ -164,19 +164,22 @@ export class Http2Stream extends SendQueue {
     return this.#table.size === 1;
   }
 
-  /** As `StreamTable.retire`. */
+  /**
+   * Sends GOAWAY on this stream's connection and lets open streams finish. Does nothing while the connection has a
+   * bidirectional gRPC stream, which that would abort.
+   */
   drainConnection(): void {
     this.#table.retire();
   }
 
   // Sending.
 
-  /** The interim response for which a client with `expect: 100-continue` waits before it sends the body. */
+  /** Sends "100 Continue", for which a client with `expect: 100-continue` waits before it sends the body. */
   sendContinue(): void {
     this.#table.writer.headers(this.id, [[":status", "100"]], false);
   }
 
-  /** Response headers, at most once, before any data. */
+  /** Sends the response headers. Call it at most once, before any data. */
   sendHeaders(headers: HeaderTemplate | readonly HttpField[]): void {
     if (this.isClosed) return;
     this.areHeadersSent = true;

@@ -111,14 +111,14 @@ class CoreLane extends Lane implements CallLane {
   nowMs = 0;
   readonly #relay: CoreRelay;
   readonly #bodies = new IdMap<{ readonly id: number; readonly body: MessageBody; readonly isCall: boolean }>();
-  /** Streams that wait for space in the ring. */
+  /** The streaming calls that wait for space in the ring buffer that leads to the front thread. */
   readonly #waiting = new RingBuffer<CoreStreamCall>();
   #hasTurn = false;
 
   #lastBodyId = 0;
   #metadataCost = 0;
   #part: RequestPart & { readonly callId: number } | undefined = undefined;
-  /** Bytes of handled records that the front has not been told of. */
+  /** The bytes of records from the front thread that this thread has handled but not yet acknowledged. */
   #takenSize = 0;
   #reading: Reading = "at once";
 

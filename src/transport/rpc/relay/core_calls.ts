@@ -35,7 +35,10 @@ export interface CallLane extends Lane, Pick<Call, "peer" | "metadata" | "certif
   partOf(callId: number): RequestPart | undefined;
   /** Offers a large response to the front thread. With `isCall`, it counts as an open call until it is closed. */
   sendBody(callId: number, body: MessageBody, isCall: boolean): void;
-  /** As `StreamCall.deferIfCrowded`. */
+  /**
+   * Returns true if output to the front thread is backed up. `call` is then queued, and its handler should wait for
+   * `onDrain` before it builds a message.
+   */
   deferIfCrowded(call: CoreStreamCall): boolean;
 }
 
@@ -96,7 +99,7 @@ export abstract class CoreCall implements Call {
     this.cancel(cause);
   }
 
-  /** The call has ended for its client: the handler is told. */
+  /** Closes a call that has already ended for its client, and runs the handler's cancellation listeners. */
   cancel(cause: RpcError): void {
     if (this.isClosed) return;
     this.close(cause.code);
@@ -144,7 +147,7 @@ export class CoreUnaryCall extends CoreCall implements UnaryCall {
 }
 
 export class CoreStreamCall extends CoreCall implements StreamCall {
-  // From the client.
+  // The next fields handle requests from the client.
   #messageListener: ((message: Uint8Array) => void) | undefined = undefined;
   #halfCloseListener: (() => void) | undefined = undefined;
   #isPaused = false;
@@ -158,7 +161,7 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
    */
   #takenCost = 0;
 
-  // To the client.
+  // The next fields handle responses to the client.
   #drainListener: (() => void) | undefined = undefined;
   /** The flow-control window, in bytes, that responses have used, and that the front thread has not returned yet. */
   #sentCost = 0;
@@ -293,7 +296,10 @@ export class CoreStreamCall extends CoreCall implements StreamCall {
     this.#run(() => this.#halfCloseListener?.());
   }
 
-  /** If a listener throws, the handler is told: it may keep state for the call, such as watchers in the store. */
+  /**
+   * Runs `step`, which is code of the handler, and fails the call if it throws or rejects. The handler then gets a
+   * cancellation, because it may keep state for the call, such as watchers in the store.
+   */
   #run(step: () => void | Promise<void>): void {
     try {
       const pending = step();

@@ -26,10 +26,10 @@ import { Lane } from "./lane.ts";
 import { Link, type LinkEnd } from "./link.ts";
 import { decodeStatus, encodeStatus, metadataCost, nextId, PartFlag, ToCore, ToFront } from "./records.ts";
 
-/** What a front has to know of a method. */
+/** The properties of an RPC method that a front thread needs to relay its calls to the core thread. */
 export type MethodShape = Pick<Method, "path" | "kind" | "mayBlock">;
 
-/** The connection of a client, as its lane sees it. */
+/** A client's connection, as the relay needs it: its address, and a way to pause and resume reading. */
 export interface FrontClient {
   readonly remoteAddress: string;
   /** Stops reading from the client until `release`. */
@@ -61,7 +61,10 @@ export class FrontRelay {
     });
   }
 
-  /** Opens the lane for all calls whose budget is `share`. The caller closes it. */
+  /**
+   * Opens a lane (an ordered channel to the core thread) for a client's connection. All calls whose budget is `share`
+   * use it. The caller has to close it.
+   */
   connect(client: FrontClient, share: BudgetShare): FrontLane {
     const lane = new FrontLane(this, this.#lastId = nextId(this.#lastId, this.lanes), share, client);
     this.lanes.add(lane);
@@ -69,7 +72,10 @@ export class FrontRelay {
     return lane;
   }
 
-  /** As `FrontLane.afterCoreTurn`, for the lane of `share`. */
+  /**
+   * Calls `onDone` once the core thread has handled everything relayed so far for the connection that owns `share`, or
+   * that connection has closed.
+   */
   afterCoreTurn(share: BudgetShare, onDone: () => void): void {
     const lane = this.#laneOfShare.get(share);
     assert(lane !== undefined, "a connection has a lane before it is served");
@@ -276,7 +282,7 @@ export class FrontLane extends Lane {
     return true;
   }
 
-  /** The call is gone if its client has cancelled it meanwhile. */
+  /** Passes a record from the core thread to the call `id`. Drops it if the client has cancelled that call. */
   #takeForCall(kind: number, id: number, number: number, bytes: Uint8Array): void {
     const found = this.#calls.get(id);
     if (kind === ToFront.BODY) {

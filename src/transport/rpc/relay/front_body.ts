@@ -17,10 +17,10 @@ export class FrontBody implements MessageBody {
   readonly #lane: Lane;
   readonly #open: IdMap<FrontBody>;
   readonly #pieces: Uint8Array[] = [];
-  /** Bytes of the first piece that were read. */
+  /** The read offset within the first buffer of `#pieces`. */
   #position = 0;
   #unfetchedSize: number;
-  /** Bytes of the pieces that are here or on their way. */
+  /** The bytes of the response that are buffered on this thread, or are being fetched from the core thread. */
   #heldSize = 0;
   #isFetching = false;
   #failure: RpcError | undefined = undefined;

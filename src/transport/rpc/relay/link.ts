@@ -11,7 +11,7 @@ import { RingBuffer } from "../../../base/ring_buffer.ts";
 import type { Waker } from "../../../io/threads.ts";
 import { Ring, ringMemory } from "./ring.ts";
 
-/** Bytes of a ring, a power of two. Each front has one in either direction. */
+/** The size of a ring buffer between threads, a power of two. Each front thread has one in either direction. */
 const RELAY_RING_SIZE = 1024 * 1024;
 /** A batch of this size is written to the ring immediately, without waiting for the next flush. */
 const RELAY_BATCH_SIZE = 64 * 1024;
@@ -28,7 +28,7 @@ const FRAME_SIZE_MIN = 128;
 const NO_LANE = -1;
 export const NO_ROOM = -1;
 
-/** The shared memory of one end. It can be sent to another thread. */
+/** The shared memory that one thread uses for its end of a link between threads. It can be sent to another thread. */
 export interface LinkEnd {
   readonly input: SharedArrayBuffer;
   readonly output: SharedArrayBuffer;
@@ -46,7 +46,7 @@ export function linkEnds(ringSize: number = RELAY_RING_SIZE): [LinkEnd, LinkEnd]
   ];
 }
 
-/** A lane that waits for space. */
+/** A connection's channel to the other thread (a lane) whose output waits for space in the shared ring buffer. */
 export interface Sender {
   /** Writes at most one frame, of at most `sizeMax` bytes. Returns whether it has more. */
   sendFrame(sizeMax: number): boolean;

@@ -21,7 +21,7 @@ export const ToCore = {
    * when it changes, since most clients send the same with every call.
    */
   METADATA: 0,
-  /** The certificate of the following calls; empty for none. */
+  /** Sets the client's TLS certificate for the following calls. The record is empty if the client has none. */
   CERTIFICATE: 1,
   MESSAGE: 2,
   HALF_CLOSE: 3,
@@ -63,7 +63,7 @@ export const ToFront = {
   FAIL: 4,
   /** Returns `number` bytes of flow-control window, for requests that the handler has taken. */
   CREDIT: 5,
-  /** The response to a FETCH: the bytes, or a status. */
+  /** Carries the part of a large response that a FETCH requested. On failure, PIECE_FAILED carries a status instead. */
   PIECE: 6,
   PIECE_FAILED: 7,
   /** Another `number` bytes of the lane's records have been handled. */
@@ -115,5 +115,8 @@ export function decodeStatus(textSize: number, bytes: Uint8Array): [code: Code, 
   return [bytes[0] as Code, utf8Text(bytes.subarray(1, end)), end < bytes.length ? bytes.slice(end) : undefined];
 }
 
-/** The bits in the number of `ToCore.PART`. */
+/**
+ * The bit flags in a `ToCore.PART` record, which pass a call's `RequestPart.isFollowUp` and `RequestPart.isRenewal` to
+ * the core thread.
+ */
 export const PartFlag = { FOLLOW_UP: 1, RENEWAL: 2 } as const;
