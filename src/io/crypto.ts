@@ -8,7 +8,7 @@ export interface Crypto {
 
 /** A digest that is computed incrementally. */
 export interface DigestStream {
-  /** `data` may be reused once this returns. */
+  /** Adds `data` to the digest. The caller may reuse the buffer once this returns. */
   update(data: Uint8Array): void;
   /** The digest of all that was given. Called once, at the end. */
   digest(): Uint8Array;

@@ -53,18 +53,20 @@ export interface File {
   /** Reads durable bytes synchronously. The thread blocks on the disk unless they are in the page cache. */
   readNow(target: Uint8Array, position: number): number;
   /**
-   * As `readNow`, but only from the page cache, so it never waits. The count is short where only the start is cached.
-   * Undefined: nothing is cached, or the system cannot tell. A miss may start the kernel's own read in the background.
+   * Reads durable bytes from the page cache only, so it never waits for the disk. Returns the byte count, which is
+   * short if only the start is cached, or undefined if nothing is cached or the system cannot tell. A miss may start
+   * the kernel's own read in the background.
    */
   readCached(target: Uint8Array, position: number): number | undefined;
   /**
-   * As `read`, for bytes that are durable. It does not queue behind the file's writes and syncs, and such reads
-   * complete in any order. However slow they are, they leave threads for the other operations.
+   * Reads durable bytes asynchronously, and resolves to their count. Unlike `read`, it does not queue behind the file's
+   * writes and syncs, and such reads complete in any order. However slow they are, they leave I/O threads free for
+   * other operations.
    */
   readLater(target: Uint8Array, position: number): Promise<number>;
   /**
-   * As `readLater`, but from the device where the system allows it: the page cache neither hides damage nor loses other
-   * pages. `position` should be a multiple of 4096.
+   * Reads durable bytes directly from the device, if the system allows it. The page cache then cannot hide corruption,
+   * and the read evicts no cached pages. `position` should be a multiple of 4096. Otherwise it is like `readLater`.
    */
   readonly readUncached?: ((target: Uint8Array, position: number) => Promise<number>) | undefined;
   /**
@@ -97,8 +99,8 @@ export interface File {
   tryLock(): Promise<boolean>;
   close(): Promise<void>;
   /**
-   * As `close`, for a file whose removal is durable. If nothing else has it open or names it, its space is freed in
-   * steps that do not delay the syncs of other files, about a gigabyte per second.
+   * Closes a file that has been durably removed. If no other descriptor or hard link refers to it, its space is freed
+   * in steps that do not delay the syncs of other files, about a gigabyte per second.
    */
   readonly discard?: (() => Promise<void>) | undefined;
 }

@@ -32,8 +32,8 @@ export interface ByteStream {
    */
   listen(listener: ByteStreamListener): void;
   /**
-   * Hands over bytes. True: they were taken and the caller may reuse the buffer. False: the stream holds on to the
-   * buffer, and nothing more may be written, until `onDrain`.
+   * Sends bytes to the peer. Returns true if they were accepted and the caller may reuse the buffer. After false, the
+   * stream keeps the buffer, and nothing more may be written, until `onDrain`.
    */
   write(bytes: Uint8Array): boolean;
   /**
@@ -48,7 +48,9 @@ export interface ByteStream {
    * follows.
    */
   destroy(): void;
-  /** Before `destroy`: makes the peer see an error in place of an orderly end, where the stream can do that (TCP). */
+  /**
+   * Makes the peer see a connection reset instead of an orderly end, if the stream can (TCP). Call before `destroy`.
+   */
   reset?(): void;
   /**
    * Gives up on an unreachable other side after 20 s of silence instead of 165 s, where the stream can do that (TCP).
@@ -156,7 +158,7 @@ export interface TlsServer {
    * it.
    */
   admit(security: StreamSecurity, remoteAddress: string): void | Promise<void>;
-  /** Called for every connection that ended before it became a stream. */
+  /** Called for every connection that ended before its TLS handshake and admission had succeeded. */
   refused(remoteAddress: string, serverName: string, reason: TlsError): void;
 }
 
@@ -167,7 +169,7 @@ export interface TlsClient {
   /** Accepts any certificate. */
   readonly skipsVerification: boolean;
   settings(): TlsSettings;
-  /** As `TlsServer.admit`, for the server's certificate. */
+  /** Decides whether to accept the server's certificate. Throws, or rejects, with the reason to refuse it. */
   admit(security: StreamSecurity): void | Promise<void>;
 }
 
@@ -224,7 +226,10 @@ export interface StreamAcceptor {
    * network's. `mayBeBrowser` inspects the ClientHello. Without this method the handshake starts at once.
    */
   scheduleHandshake?(remoteAddress: string, clock: Clock, begin: Handshake, mayBeBrowser: () => boolean): boolean;
-  /** Takes the place of `TlsServer.protocols` for one connection, where the runtime can do that (Bun). */
+  /**
+   * Returns the ALPN protocols to offer on one connection, or undefined for those of `TlsServer.protocols`. Only Bun
+   * supports this.
+   */
   protocolsOf?(remoteAddress: string): readonly string[] | undefined;
   /** Takes a new stream. Listen to it, now or later, or destroy it. */
   onStream(stream: ByteStream): void;
@@ -276,16 +281,16 @@ export interface HttpExchange {
   readonly path: string;
   /** The fields without pseudo header fields, in the order received. */
   readonly headers: readonly HttpField[];
-  /** As ByteStream.remoteAddress. */
+  /** The client's address: "127.0.0.1:41234", "[::1]:41234", or "@" on a Unix socket. */
   readonly remoteAddress: string;
   /** As ByteStream.security. Use this to check for TLS, because `scheme` is only the client's claim. */
   readonly security?: StreamSecurity;
   /** True once the response was sent, or the exchange was reset or lost. Writes to it are then dropped. */
   readonly isClosed: boolean;
 
-  /** The request body. `chunk` is valid only until the listener returns. */
+  /** Sets the listener for chunks of the request body. `chunk` is valid only until the listener returns. */
   onData(listener: (chunk: Uint8Array) => void): void;
-  /** The request body is complete. */
+  /** Sets the listener that is called when the request body is complete. */
   onEnd(listener: () => void): void;
   /** Stops the delivery of the request body until `resume`; the client's flow-control window fills meanwhile. */
   pause(): void;

@@ -25,7 +25,7 @@ export interface StoredObject {
   readonly size: number;
 }
 
-/** Names are paths with slashes. All methods reject with ObjectsError. */
+/** An object store, such as an S3 bucket. Object names are paths with slashes. All methods reject with ObjectsError. */
 export interface Objects {
   /** The object store's URL, as the user gave it. */
   readonly address: string;

@@ -18,7 +18,7 @@ export const WINDOWS_PATHS: PathSyntax = { separator: /[/\\]/g, root: /^(?:\/\/[
 
 let installed = POSIX_PATHS;
 
-/** Called by the system's disk when it is loaded. */
+/** Sets the default path syntax of this file's functions. On Windows, the real disk's module calls it when it loads. */
 export function installPathSyntax(syntax: PathSyntax): void {
   installed = syntax;
 }

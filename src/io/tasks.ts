@@ -22,7 +22,7 @@ export class TaskGroup implements Clock {
     return this.signal.aborted;
   }
 
-  /** `reason` is what sleeps reject with, and what `throwIfStopped` throws. */
+  /** Stops the group and cancels its timers. Its sleeps reject with `reason`, and `throwIfStopped` throws it. */
   stop(reason: Error = new Error("stopped")): void {
     this.#controller.abort(reason);
     for (const timer of this.#timers) timer.cancel();

@@ -17,7 +17,7 @@ export interface TokenClaims {
   readonly authRevision: number;
   /** The expiry in wall-clock milliseconds, or Infinity if the token never expires. */
   readonly untilMs: number;
-  /** See `sign`. */
+  /** The token's `keelson` claim, which ties it to this cluster and to the user's password. */
   readonly binding?: unknown;
 }
 
@@ -31,7 +31,7 @@ export interface ProviderTokens {
   verify(token: string): Promise<Person | undefined>;
 }
 
-/** A caller whom the provider knows. */
+/** The identity of a caller, taken from a verified token of the OIDC identity provider. */
 export interface Person {
   /** The user name for the person, followed by those for its groups, which apply only if the first does not exist. */
   readonly usernames: readonly string[];
@@ -39,7 +39,7 @@ export interface Person {
   readonly untilMs: number;
 }
 
-/** This member has a key to verify tokens with, and none to sign them. */
+/** Thrown when a member is asked to sign a token, but has only a key for verifying tokens. */
 export class VerifyOnlyError extends Error {
   constructor() {
     super("auth: token signing attempted with verify-only key");
@@ -47,5 +47,8 @@ export class VerifyOnlyError extends Error {
   }
 }
 
-/** A token fits none of the provider's known keys, and its current ones cannot be read. The token may be valid. */
+/**
+ * Thrown if a token matches none of the identity provider's cached signing keys, and the current keys cannot be
+ * fetched. The token may be valid.
+ */
 export class ProviderUnavailableError extends Error {}

@@ -28,7 +28,10 @@ export interface Foundation extends Pick<OpenedState, "options" | "keyspace" | "
   readonly tokenTable: TokenTable;
   /** Called when the member cannot continue. */
   readonly onFatal: (reason: Error) => void;
-  /** See Member.onOutOfService. */
+  /**
+   * Called each time that this member stops serving clients, because it enters quarantine or falls behind the leader
+   * for lack of disk space or memory.
+   */
   readonly onOutOfService: () => void;
 }
 

@@ -1,4 +1,4 @@
-/** The one list of a member's conditions. Every view of its health reads this, and nothing else. */
+/** Collects a member's health conditions, such as a missing leader or an alarm, in one list for all health reports. */
 
 import { type Condition, condition, conditionOf } from "../base/conditions/condition.ts";
 import { formatSize } from "../base/text/size.ts";

@@ -32,9 +32,9 @@ import { UnusedCertificates } from "./unused_certificates.ts";
  */
 export interface ClientUrls {
   readonly network: Network;
-  /** `--listen-client-urls` */
+  /** The URLs on which to listen for clients (`--listen-client-urls`). */
   readonly urls: readonly ListenUrl[];
-  /** `--listen-client-http-urls` */
+  /** Further URLs to listen on, which serve HTTP but not native gRPC (`--listen-client-http-urls`). */
   readonly httpUrls: readonly ListenUrl[];
   /** Whether `urls` serve only gRPC. Default: true if there are `httpUrls`. */
   readonly isGrpcApart?: boolean;
@@ -186,7 +186,9 @@ export class ClientServer {
     this.#early.release(acceptor);
   }
 
-  /** Until `start`, tells probes what the member waits for: see `StartReport`. */
+  /**
+   * Sets what probes are told until `start`: the conditions that delay the member's start, and the body of /metrics.
+   */
   reportWaiting(conditions: readonly Condition[], metrics?: string): void {
     this.#early.report({ conditions, metrics });
   }

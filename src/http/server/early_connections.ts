@@ -59,7 +59,7 @@ export class EarlyConnections implements Acceptor {
     trial.onData(head);
   }
 
-  /** Passes the waiting connections on. */
+  /** Hands the connections that have waited for the member's start to `acceptor`, with the input read so far. */
   release(acceptor: Acceptor): void {
     for (const trial of this.#trials.values()) acceptor.serve(trial.version, trial.stream, trial.withdraw());
     this.#trials.clear();
@@ -132,7 +132,10 @@ class TrialStream implements ByteStream, ByteStreamListener {
     if (output.length > 0) this.stream.write(output);
   }
 
-  /** Ends the trial, and returns all input. The caller has to listen to `stream`. */
+  /**
+   * Detaches the connection from the HTTP engine that looked for a health probe, and returns all input read so far. The
+   * caller has to listen to `stream` from now on.
+   */
   withdraw(): Uint8Array {
     this.#dismissEngine();
     this.#unread.set(0);
@@ -146,7 +149,7 @@ class TrialStream implements ByteStream, ByteStreamListener {
     if (engine !== undefined) queueMicrotask(() => engine.onClose());
   }
 
-  // --- From the connection.
+  // --- Events of the client's connection (ByteStreamListener).
 
   onData(bytes: Uint8Array): void {
     const tried = bytes.subarray(0, Math.max(0, TRIAL_SIZE_MAX - this.#input.length));
@@ -170,7 +173,7 @@ class TrialStream implements ByteStream, ByteStreamListener {
     this.#onClosed();
   }
 
-  // --- From the engine.
+  // --- Methods that the HTTP engine calls (ByteStream).
 
   listen(listener: ByteStreamListener): void {
     this.#engine = listener;

@@ -12,7 +12,10 @@ export function withLane(relay: FrontRelay, stream: ByteStream, share: BudgetSha
   return held;
 }
 
-/** A stream that two parties can pause: its listener, and the relay. It is read only while both allow that. */
+/**
+ * A stream that two parties can pause: its listener, and the relay that forwards its calls to the core thread. It is
+ * read only while neither has paused it.
+ */
 class HeldStream implements ByteStream, FrontClient {
   readonly remoteAddress: string;
   readonly security: StreamSecurity | undefined;

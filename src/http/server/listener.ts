@@ -106,7 +106,7 @@ export interface ListenerOptions {
   readonly network: Network;
   /** The TLS configuration. Without one, the listener serves only cleartext. */
   readonly security?: ListenerSecurity;
-  /** With `security`: clients may speak cleartext as well. Default: false. */
+  /** Whether a listener with TLS (`security`) also accepts cleartext connections. Default: false. */
   readonly allowsCleartext?: boolean;
 }
 
@@ -155,7 +155,7 @@ export class Listener implements StreamAcceptor {
     this.#limit = limit;
   }
 
-  /** Opens the socket. Connections are closed until `accept`. Throws ListenError. */
+  /** Opens the listening socket. Until `accept` is called, it closes every incoming connection. Throws ListenError. */
   static async open(url: ListenUrl, options: ListenerOptions): Promise<Listener> {
     const { traffic, network, security } = options;
     const listener = new Listener(url, options);
@@ -197,7 +197,10 @@ export class Listener implements StreamAcceptor {
     return this.#limit.tryConnect(remoteAddress) || this.#tryKeepRefused(remoteAddress);
   }
 
-  /** Whether a connection beyond the limit is kept, to tell its client why. */
+  /**
+   * Tries to keep a connection that exceeds the connection limit, so that its client can be told why it is refused.
+   * Returns whether the connection is kept.
+   */
   #tryKeepRefused(remoteAddress: string): boolean {
     // Kept connections are tracked by remote address. A Unix socket keeps none, since its clients cannot be told apart.
     const isTold = this.traffic !== "grpc" && this.url.path === "" && !this.#refused.has(remoteAddress) &&
@@ -223,7 +226,10 @@ export class Listener implements StreamAcceptor {
     return true;
   }
 
-  /** A browser beyond the limit gets HTTP/1.1, on which it can be told why. A gRPC client offers only HTTP/2. */
+  /**
+   * Returns an ALPN list that prefers HTTP/1.1 if the connection exceeds the connection limit, or else undefined. Over
+   * HTTP/1.1, a browser can be told why it is refused. A gRPC client offers only HTTP/2.
+   */
   protocolsOf(remoteAddress: string): readonly string[] | undefined {
     return this.#refused.has(remoteAddress) ? PROTOCOLS[this.traffic].toReversed() : undefined;
   }
@@ -257,7 +263,10 @@ export class Listener implements StreamAcceptor {
   }
 }
 
-/** Looks at the first bytes of one connection and hands it over, or ends it where its protocol is not served. */
+/**
+ * Detects a connection's HTTP version from its first bytes, and hands the connection to the acceptor. Ends it instead
+ * if the listener does not serve that protocol.
+ */
 class Sniffer implements ByteStreamListener {
   readonly stream: ByteStream;
   readonly #traffic: Traffic;

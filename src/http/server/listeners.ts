@@ -45,7 +45,10 @@ interface Schemes {
   isCleartext: boolean;
 }
 
-/** One socket serves all URLs with its address, whatever their schemes. */
+/**
+ * Groups URLs by address, since one socket serves them whatever their schemes. Maps the first URL of each address to
+ * whether its socket serves TLS, cleartext or both.
+ */
 function byAddress(urls: readonly ListenUrl[]): Map<ListenUrl, Schemes> {
   const found = new Map<string, readonly [ListenUrl, Schemes]>();
   for (const url of urls) {

@@ -25,8 +25,9 @@ export interface OperationsUrls {
 }
 
 /**
- * At the limit a new connection replaces the oldest. Otherwise idle ones would fail the liveness probe. With TLS, a
- * connection cannot be closed before its handshake has ended or timed out.
+ * Returns the connection limiter of the metrics port. At the limit, a new connection replaces the oldest, since idle
+ * connections would otherwise make the liveness probe fail. With TLS, a connection cannot be closed before its
+ * handshake has ended or timed out.
  */
 function newestConnections(log: Logger | undefined): ConnectionCounter {
   const streams = new Map<string, ByteStream>();
@@ -77,7 +78,9 @@ export class OperationsServer {
     return this.#listeners.map(({ address }) => address);
   }
 
-  /** As `ClientServer.reportWaiting`. */
+  /**
+   * Sets what probes are told until `start`: the conditions that delay the member's start, and the body of /metrics.
+   */
   reportWaiting(conditions: readonly Condition[], metrics?: string): void {
     this.#early.report({ conditions, metrics });
   }

@@ -33,7 +33,9 @@ export class HttpClient {
     this.#environment = environment;
   }
 
-  /** Resolves with a complete response of any status. An error never quotes the response. */
+  /**
+   * Sends a request, and resolves to the complete response, whatever its status. An error never quotes the response.
+   */
   async send(url: URL, request: HttpRequest): Promise<HttpResponse> {
     const { method, body, timeoutMs, idleMsMax = 2 * timeoutMs, sizeMax = Infinity } = request;
     const { promise, resolve, reject } = Promise.withResolvers<HttpResponse>();
@@ -50,7 +52,7 @@ export class HttpClient {
       });
       response.on("end", () => {
         const joined = Buffer.concat(chunks);
-        // A plain array, because `slice` of a Buffer does not copy.
+        // Return a plain Uint8Array instead of the Buffer, because a Buffer's `slice` does not copy.
         const whole = new Uint8Array(joined.buffer, joined.byteOffset, joined.length);
         resolve({ status: response.statusCode!, headers: response.headers, body: whole });
       });

@@ -21,7 +21,10 @@ export function proxyFor(url: URL, environment: Environment): string | undefined
   return proxy.href;
 }
 
-/** An exception is `*`, a CIDR range, or an IP address or domain with an optional port. */
+/**
+ * Returns whether `url` matches an entry of NO_PROXY. The entry is `*`, a CIDR range, or an IP address or domain with
+ * an optional port.
+ */
 function matches(exception: string, url: URL): boolean {
   if (exception === "*") return true;
   const host = url.hostname.replace(/^\[|\]$/g, "");

@@ -20,7 +20,10 @@ export class AzureObjects implements Objects {
   readonly #retrier: Retrier;
   #container: AzureContainer | undefined;
 
-  /** `address` is `azblob://container/folder`. docs/object-stores.md lists the variables of `environment`. */
+  /**
+   * Creates a client for `address`, which is `azblob://container/folder`. docs/object-stores.md lists the environment
+   * variables that configure it.
+   */
   constructor(address: string, environment: Environment, retries: Partial<RetryPolicy> = {}) {
     this.address = address;
     ({ bucket: this.#name, prefix: this.#prefix } = parseAddress(address));
@@ -49,7 +52,7 @@ export class AzureObjects implements Objects {
     return this.#request((container) => container.remove(this.#prefix + name));
   }
 
-  /** A page may be empty although others follow. */
+  /** Yields the pages of a blob listing. A page may be empty although others follow. */
   async *#pages(query: ListingQuery): AsyncGenerator<ListingPage, undefined> {
     const usedMarkers = new Set<string | undefined>();
     let marker: string | undefined;

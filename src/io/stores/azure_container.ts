@@ -51,7 +51,10 @@ export class AzureContainer {
   /** This is undefined if an account key or a SAS token authorizes the requests. */
   readonly #tokens: CredentialCache<AzureToken> | undefined;
 
-  /** Sends no request. Throws ObjectsError. An empty variable counts as unset. */
+  /**
+   * Configures a client for the container `name` from environment variables, without sending a request. An empty
+   * variable counts as unset. Throws ObjectsError if the configuration is invalid.
+   */
   constructor(name: string, env: Environment) {
     this.#name = name;
     this.#transport = new Transport(env, "AZURE_CA_BUNDLE");

@@ -31,7 +31,7 @@ const SCOPE = "https://storage.azure.com/.default";
 const MANAGED = "the managed identity";
 const NO_CREDENTIALS = "no credentials for Azure: set AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY or " +
   "AZURE_STORAGE_SAS_TOKEN, or give the pod or machine an identity";
-/** The metadata service responds with these while it is being updated. */
+/** The HTTP statuses with which Azure's instance metadata service responds while it is being updated. */
 const UPDATING_STATUSES = [404, 410];
 
 /**
@@ -40,7 +40,9 @@ const UPDATING_STATUSES = [404, 410];
  */
 const current = new AsyncLocalStorage<Loading>();
 
-/** Rejects with ObjectsError. */
+/**
+ * Fetches an Entra ID access token from the first credential source that `env` configures. Rejects with ObjectsError.
+ */
 export async function loadToken(env: Environment, transport: Transport): Promise<AzureToken> {
   const loading: Loading = { transport };
   const [source, open] = sourceOf(env);

@@ -16,14 +16,17 @@ export class CredentialCache<Credentials extends { readonly expiration?: Date }>
     this.#nowMs = nowMs;
   }
 
-  /** Rejects with what `load` rejects with. */
+  /**
+   * Returns the cached credentials, after renewing them if that is due. Rejects with the error of `load` if loading
+   * fails and no valid credentials remain.
+   */
   get(): Promise<Credentials> {
     const valid = this.#valid();
     if (valid !== undefined && this.#nowMs() < this.#renewAtMs) return Promise.resolve(valid);
     return this.#renewal ??= this.#renew().finally(() => this.#renewal = undefined);
   }
 
-  /** The store has rejected the credentials, so the next request loads them again. */
+  /** Makes the next `get` load the credentials again. Called when the object store has rejected them. */
   invalidate(): void {
     this.#renewAtMs = 0;
   }

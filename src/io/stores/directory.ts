@@ -44,7 +44,7 @@ export class DirectoryObjects implements Objects {
       const path = `${this.#root}/${name}`;
       if (!await this.#exists(path)) return undefined;
       const file = await this.#disk.open(path).catch((error) => {
-        // Another process has just removed it.
+        // Another process may have removed the file since the check above.
         if (error instanceof DiskError && error.code === "ENOENT") return undefined;
         throw error;
       });
@@ -81,7 +81,10 @@ export class DirectoryObjects implements Objects {
     return checked(() => this.#disk.remove(`${this.#root}/${name}`));
   }
 
-  /** Selects by name first: a `stat` per file is what makes a large folder slow. */
+  /**
+   * Lists, recursively and in order, the first `countMax` objects in `folder` whose names begin with `prefix` and sort
+   * after `after`. It filters by name first, because a `stat` per file is what makes a large folder slow.
+   */
   async #listFolder(folder: string, prefix: string, after: string, countMax: number): Promise<StoredObject[]> {
     const candidates = (await this.#names(folder)).map((name) => folder + name).filter((name) =>
       name.startsWith(prefix) && (`${name}/` > after || after.startsWith(`${name}/`))
@@ -108,11 +111,14 @@ export class DirectoryObjects implements Objects {
   async #names(folder: string): Promise<string[]> {
     const path = `${this.#root}/${folder}`.replace(/(^\/|[^/])\/+$/, "$1");
     if (!await this.#exists(path)) return [];
-    // The root of a volume has lost+found, which only root may read.
+    // Skip lost+found, which is in the top directory of a volume and which only the root user may read.
     return (await this.#disk.list(path)).filter((name) => !name.startsWith(PART_PREFIX) && name !== "lost+found");
   }
 
-  /** Rejects if the root itself is missing: an unmounted volume is not an empty store. */
+  /**
+   * Returns whether `path` exists. Rejects if the object store's root directory is missing, so that an unmounted volume
+   * is not mistaken for an empty store.
+   */
   async #exists(path: string): Promise<boolean> {
     if (await this.#disk.stat(path) !== undefined) return true;
     if (await this.#disk.stat(this.#root) !== undefined) return false;

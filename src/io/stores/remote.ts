@@ -7,7 +7,7 @@ export interface ListingPage {
   /** The objects, named by their full keys. */
   readonly objects: StoredObject[];
   readonly commonPrefixes: string[];
-  /** Undefined on the last page. */
+  /** The continuation token that requests the next page of the listing; undefined on the last page. */
   readonly nextToken: string | undefined;
 }
 
@@ -20,7 +20,7 @@ export function parseAddress(address: string): { bucket: string; prefix: string 
   return { bucket, prefix: folder === "" ? "" : `${percentDecoded(folder)}/` };
 }
 
-/** Puts the address before the message of an ObjectsError. */
+/** Runs `request`, and prefixes the message of any ObjectsError from it with the object store's `address`. */
 export async function withAddress<T>(address: string, request: () => Promise<T>): Promise<T> {
   try {
     return await request();
@@ -54,7 +54,7 @@ export async function selectListed(
   return [...found.values()].sort((a, b) => a.name < b.name ? -1 : 1).slice(0, countMax);
 }
 
-/** The result of `Objects.folders` for the full key `parent`. */
+/** Collects the sorted names of the direct subfolders of the key prefix `parent` from the pages of a listing. */
 export async function selectFolders(pages: AsyncIterable<ListingPage>, parent: string): Promise<string[]> {
   const found = new Set<string>();
   for await (const { commonPrefixes } of pages) {

@@ -14,11 +14,13 @@ export interface RetryPolicy {
   readonly pauseMsMax: number;
   /** No attempt starts later than this after the first failure. */
   readonly durationMsMax: number;
-  /** Gets the reason for the first retry of an outage, and then at most one per `durationMsMax`. */
+  /** Called with the error message at the first retry of an outage, and then at most once per `durationMsMax`. */
   readonly onRetry?: ((reason: string) => void) | undefined;
 }
 
-/** Rides out an outage of about a minute, such as the restart of a self-hosted store. */
+/**
+ * The default policy retries through an outage of about a minute, such as the restart of a self-hosted object store.
+ */
 const DEFAULT_RETRIES: RetryPolicy = {
   attemptsMax: 16,
   firstContactAttemptsMax: 4,

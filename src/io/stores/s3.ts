@@ -26,7 +26,10 @@ export class S3Objects implements Objects {
   /** This is undefined until `#probeKeyOrder` has found out. */
   #listsInKeyOrder: boolean | undefined;
 
-  /** `address` is `s3://bucket/folder`. docs/object-stores.md lists the variables of `environment`. */
+  /**
+   * Creates a client for `address`, which is `s3://bucket/folder`. docs/object-stores.md lists the environment
+   * variables that configure it.
+   */
   constructor(address: string, environment: Environment, retries: Partial<RetryPolicy> = {}) {
     const { bucket, prefix } = parseAddress(address);
     this.address = address;
@@ -82,7 +85,8 @@ export class S3Objects implements Objects {
    * object, which a bucket with Object Lock would keep.
    */
   async #createAndProbe(name: string, data: Uint8Array): Promise<boolean> {
-    // Backblaze B2 rejects the header with 501, others with 400. Any other cause of a 400 recurs without the header.
+    // Backblaze B2 rejects If-None-Match with status 501, and some other stores with 400. If a 400 has another cause,
+    // the upload without the header fails too, and reports it.
     const put = () => this.#put(name, data, { "if-none-match": "*" }, [400, 412, 501]);
     const first = await put();
     if (first === 400 || first === 501) {

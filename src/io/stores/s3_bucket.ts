@@ -26,7 +26,7 @@ const FULL_CODES = ["XMinioStorageFull", "XMinioAdminBucketQuotaExceeded", "Quot
 
 export interface S3Request {
   readonly method: "GET" | "PUT" | "DELETE";
-  /** "" addresses the bucket. */
+  /** The object's key, or "" for a request to the bucket itself. */
   readonly key: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
@@ -52,7 +52,9 @@ export class S3Bucket {
     this.#credentials = new CredentialCache(() => loadCredentials(environment, settings, this.#transport));
   }
 
-  /** Sends no request. Rejects with ObjectsError. */
+  /**
+   * Reads the S3 settings and creates a client for the bucket, without sending a request. Rejects with ObjectsError.
+   */
   static async open(name: string, environment: Environment, retrier: Retrier): Promise<S3Bucket> {
     return new S3Bucket(name, await readS3Settings(environment), environment, retrier);
   }

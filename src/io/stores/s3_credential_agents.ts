@@ -15,7 +15,10 @@ export interface S3Credentials {
   readonly expiration?: Date;
 }
 
-/** Short, because a machine outside EC2 learns only by this timeout that it has no instance role. */
+/**
+ * The timeout of a request to EC2's metadata service. It is short, because a machine outside EC2 learns only by this
+ * timeout that it has no instance role.
+ */
 const METADATA_REQUEST_MS_MAX = 1000;
 
 const CONTAINER_AGENT = "http://169.254.170.2";

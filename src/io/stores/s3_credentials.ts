@@ -20,7 +20,10 @@ import { CREDENTIALS_MS_MAX, isTransientStatus, NeverReached, type Transport } f
 const NO_CREDENTIALS = "no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, " +
   "or give the pod, container or EC2 instance a role";
 const SESSION_NAME = "keelson-backup";
-/** The library would otherwise write plain text into the JSON log. Its errors reach the caller anyway. */
+/**
+ * A logger that discards the output of AWS's library, which would otherwise write plain text into the JSON server log.
+ * The library's errors reach the caller anyway.
+ */
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 /** Failures that STS reports with status 400, although they may be transient. */
 const TRANSIENT_CODE = /<Code>(?:Throttling|RequestLimitExceeded|IDPCommunicationError)/;
@@ -39,7 +42,7 @@ interface LibraryRequest {
   readonly body?: string | Uint8Array;
 }
 
-/** Rejects with ObjectsError. */
+/** Loads S3 credentials from the first source that is configured. Rejects with ObjectsError. */
 export function loadCredentials(env: Environment, settings: S3Settings, transport: Transport): Promise<S3Credentials> {
   return new Sources(env, settings, transport).load();
 }
@@ -108,7 +111,10 @@ class Sources {
     return await (await library()).fromTokenFile({ ...options, logger: SILENT, clientConfig: this.#sts })();
   }
 
-  /** `dependents` are the profiles whose `source_profile` has led here. */
+  /**
+   * Loads the credentials of the AWS profile `name`. `dependents` is the chain of profiles whose `source_profile`
+   * settings have led to this one.
+   */
   async #fromProfile(name: string, dependents: readonly string[]): Promise<S3Credentials> {
     const profile = await readProfile(name, this.#env);
     const { role_arn: role, source_profile: sourceProfile, credential_source: source } = profile;
@@ -151,7 +157,7 @@ class Sources {
     return keys;
   }
 
-  /** The configuration of the library's clients. */
+  /** The configuration for the STS and SSO clients of AWS's library. */
   get #client() {
     return {
       // Ignore AWS_ENDPOINT_URL. It names the object store, which would otherwise receive tokens meant for STS or SSO.
@@ -176,7 +182,8 @@ class Sources {
   }
 
   async #handle({ protocol, hostname, port, path, query, method, headers, body }: LibraryRequest) {
-    // SSO's two clients share one configuration, so their endpoints are replaced here. They sign no request.
+    // The library's SSO and SSO OIDC clients share one configuration, so their custom endpoints are applied here, per
+    // request. They sign no request, so changing the host is safe.
     const service = hostname.startsWith("portal.sso") ? "sso" : hostname.startsWith("oidc") ? "sso_oidc" : "";
     const origin = this.#endpointOf(service) ?? `${protocol}//${hostname}${port === undefined ? "" : `:${port}`}`;
     const url = new URL(origin.replace(/\/$/, "") + path);

@@ -14,7 +14,7 @@ export interface S3Settings {
   /** A custom endpoint, or undefined for Amazon S3. */
   readonly endpoint: URL | undefined;
   readonly addressingStyle: "auto" | "path" | "virtual";
-  /** Variants of Amazon's endpoints. */
+  /** Whether to use Amazon's FIPS endpoints, and its dual-stack (IPv4 and IPv6) endpoints. */
   readonly usesFips: boolean;
   readonly usesDualStack: boolean;
   /**
@@ -35,7 +35,10 @@ export const REGION_PATTERN = /^[\w-]+$/;
 const CREDENTIAL_KEYS = ["aws_access_key_id", "role_arn", "credential_process", "sso_account_id", "login_session"];
 const ENCRYPTION_KINDS = ["AES256", "aws:kms", "aws:kms:dsse"];
 
-/** An empty variable counts as unset, because templates and manifests produce those. Rejects with ObjectsError. */
+/**
+ * Reads the S3 settings from environment variables and the active AWS profile. An empty variable counts as unset,
+ * because templates and manifests produce those. Rejects with ObjectsError.
+ */
 export async function readS3Settings(env: Environment): Promise<S3Settings> {
   const profileName = env.AWS_PROFILE || env.AWS_DEFAULT_PROFILE || undefined;
   const profile = await readProfile(profileName ?? "default", env);
@@ -110,7 +113,7 @@ export function profileFiles(env: Environment): { filepath: string; configFilepa
   };
 }
 
-/** A container's user may have no entry in /etc/passwd. */
+/** Returns the user's home directory, or "/" if it is unknown. A container's user may have no entry in /etc/passwd. */
 function homeOfUser(): string {
   try {
     return homedir();

@@ -15,8 +15,8 @@ export function textIn(xml: string, name: string): string {
 }
 
 /**
- * Throws unless the page is whole and says whether another follows. A listing that silently ends early would make a
- * restore stop short of the newest state, and retention misjudge what is still needed.
+ * Parses a ListObjectsV2 response. Throws unless the page is whole and says whether another follows. A listing that
+ * silently ends early would make a restore stop short of the newest state, and retention misjudge what is still needed.
  */
 export function parseListingPage(xml: string, prefix: string): ListingPage {
   if (!/<ListBucketResult[\s>]/.test(xml) || !/<\/ListBucketResult>\s*$/.test(xml)) {
@@ -48,8 +48,9 @@ function elements(xml: string, name: string): string[] {
 }
 
 /**
- * Keys are requested URL-encoded. Amazon encodes a space as a plus, others keep a plus as it is, and some encode
- * nothing. Only the user's folder can contain such characters, so the prefix shows which reading is right.
+ * Decodes an object key from a listing. Keys are requested URL-encoded. Amazon encodes a space as a plus, others keep a
+ * plus as it is, and some encode nothing. Only the user's folder can contain such characters, so the prefix shows which
+ * reading is right.
  */
 function decodeKey(text: string, prefix: string): string {
   const key = [percentDecoded(text.replaceAll("+", " ")), percentDecoded(text), text]

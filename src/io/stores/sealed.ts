@@ -19,7 +19,7 @@ export class SealedObjects implements Objects {
   readonly #objects: Objects;
   readonly #key: Uint8Array;
 
-  /** `key` has 32 bytes. */
+  /** Wraps the object store `objects` so that its objects are encrypted with `key`, an AES key of 32 bytes. */
   constructor(objects: Objects, key: Uint8Array) {
     this.address = objects.address;
     this.#objects = objects;

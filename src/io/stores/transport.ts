@@ -21,7 +21,10 @@ export const UNUSED_PROXY = { host: "http://localhost", port: 0 };
 const WRONG_PROTOCOL =
   /^(?:HPE_INVALID_(?:CONSTANT|VERSION|STATUS)|EPROTO|ERR_SSL_.*(?:VERSION|PROTOCOL|HANDSHAKE_FAILURE|ALERT_CERT))/;
 
-/** A server that has never responded is more likely mistyped than down, and gets few attempts. */
+/**
+ * The error of a request to a server that has never responded. Such a request gets few retries, because a mistyped
+ * address is more likely than an outage.
+ */
 export class NeverReached extends ObjectsError {}
 
 export class Transport {
@@ -42,7 +45,7 @@ export class Transport {
     this.#http = new HttpClient(readCa(caVariable, environment[caVariable] || caPath), environment);
   }
 
-  /** Resolves with a response of any status. Rejects with ObjectsError. */
+  /** Sends an HTTP request, and resolves to the response, whatever its status. Rejects with ObjectsError. */
   send(url: URL, request: HttpRequest): Promise<HttpResponse> {
     return this.#send(this.#http, url, request);
   }
@@ -91,7 +94,10 @@ export function timeLimitsOf(body: Uint8Array | undefined): Pick<HttpRequest, "t
   return { timeoutMs: REQUEST_MS_MAX, idleMsMax: IDLE_MS_MAX + (body?.length ?? 0) / UPLOAD_BYTES_PER_MS_MIN };
 }
 
-/** As in AWS's tools, a bundle replaces the default CAs. */
+/**
+ * Returns the trusted CAs as PEM. As in AWS's tools, a bundle at `path` replaces the default CAs. `variable` names the
+ * bundle's setting in errors.
+ */
 function readCa(variable: string, path: string | undefined): string {
   if (path === undefined) {
     // The system's CAs, and the runtime's for machines that have none. The latter include NODE_EXTRA_CA_CERTS.

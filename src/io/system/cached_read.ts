@@ -9,7 +9,10 @@ const PREADV2: Readonly<Record<string, number>> = { x64: 327, arm64: 286 };
 /** RWF_NOWAIT */
 const CACHED_ONLY = 8;
 
-/** `path` names the C library. Undefined on an unknown architecture. */
+/**
+ * Opens the C library at `path`, and returns a function that reads a file from the page cache only. Returns undefined
+ * on an unknown CPU architecture.
+ */
 export async function openCachedRead(path: string): Promise<CachedRead | undefined> {
   const number = PREADV2[process.arch];
   if (number === undefined) return undefined;

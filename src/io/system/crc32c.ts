@@ -36,7 +36,7 @@ const SIZE_MIN = process.versions["bun"] === undefined ? 4096 : 32;
 
 let installing: Promise<boolean> | undefined;
 
-/** Resolves to whether this thread uses the instruction from now on. Never rejects. */
+/** Makes this thread compute CRC-32C with the CPU's instruction. Resolves to whether that succeeded. Never rejects. */
 export function installCrc32cInstruction(): Promise<boolean> {
   installing ??= loadCrc32cInstruction(process.platform, process.arch, openCodeLibrary)
     .then((accelerator) => accelerator !== undefined && accelerateCrc32c(accelerator));
@@ -47,7 +47,10 @@ export function openCodeLibrary(): Promise<CodeLibrary> {
   return openLibrary(LIBC, SYMBOLS);
 }
 
-/** Undefined if the system or the CPU does not support it. */
+/**
+ * Loads machine code that computes CRC-32C with the CPU's instruction. Returns undefined if the system or the CPU does
+ * not support it.
+ */
 export async function loadCrc32cInstruction(
   platform: string,
   architecture: string,
@@ -75,8 +78,9 @@ async function supportedListing(architecture: string, libc: CodeLibrary): Promis
 }
 
 /**
- * The page is never writable and executable at once, and stays mapped. On ARM the kernel synchronizes the instruction
- * cache when a page first becomes executable.
+ * Copies the machine code of `listing` into a new memory page, and returns it as a function. The page is never writable
+ * and executable at once, and stays mapped. On ARM the kernel synchronizes the instruction cache when a page first
+ * becomes executable.
  */
 async function load(libc: CodeLibrary, listing: string, signature: Signature): ReturnType<typeof functionAt> {
   const code = codeOf(listing);

@@ -5,10 +5,10 @@ import process from "node:process";
 
 let reported: number | undefined;
 
-/** Infinity if there is no limit, or the system does not tell it. */
+/** Returns this process's limit on open files, or Infinity if there is none or the system does not report it. */
 export function descriptorLimit(): number {
   try {
-    // An operator can change it while the process runs.
+    // Read the limit on every call, because an operator can change it while the process runs.
     const limit = Number(/^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1]);
     if (limit > 0) return limit;
   } catch {
@@ -17,7 +17,7 @@ export function descriptorLimit(): number {
   return reported ??= reportedLimit();
 }
 
-/** The runtime's report has the result of getrlimit, and takes milliseconds. */
+/** Reads the open-file limit (getrlimit) from the runtime's diagnostic report, which takes milliseconds to generate. */
 function reportedLimit(): number {
   try {
     const { userLimits } = process.report.getReport() as { userLimits?: { open_files?: { soft: number | string } } };

@@ -107,7 +107,7 @@ class SystemFile implements File {
     this.path = path;
   }
 
-  /** Operations on one file take effect in the order issued, so a second one waits for the first. */
+  /** Runs `operation` after this file's earlier queued operations, so that they take effect in the order issued. */
   #inOrder<T>(operation: () => Promise<T>): Promise<T> {
     if (this.#isClosed) return Promise.reject(new DiskError("EBADF", "use", this.path, "file is closed"));
     const result = this.#inFlight === 0 ? operation() : this.#last.then(operation);
@@ -139,7 +139,7 @@ class SystemFile implements File {
     // A result of 0 counts as a cache miss, not as the end of the file: Linux 5.9 and 5.10 return 0 for both.
     if (result > 0) return result;
     if (UNSUPPORTED.includes(-result)) this.#canReadCached = false;
-    // The caller's ordinary read reports any other error.
+    // Any other error counts as a cache miss too. The caller falls back to an ordinary read, which reports the error.
     return undefined;
   }
 

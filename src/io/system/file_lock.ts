@@ -13,7 +13,10 @@ import { EACCES, EAGAIN, type Libc, UNSUPPORTED } from "./libc.ts";
 
 const BEYOND_DATA = 1n << 62n;
 
-/** "mandatory": the lock is held, and the file system enforces it. A number is an errno. */
+/**
+ * The result of locking a file. With "advisory" or "mandatory" the lock is held, and with "mandatory" the file system
+ * also enforces it. "busy" means that the file is already locked. A number is an errno.
+ */
 export type LockOutcome = "advisory" | "mandatory" | "busy" | number;
 
 /** If locking fails, the caller must close the descriptor, which releases any lock that was partly taken. */

@@ -32,7 +32,10 @@ export async function freeGradually(fd: number): Promise<void> {
   }
 }
 
-/** An operator may be copying the file. Linux grants a write lease only if no other descriptor has it open. */
+/**
+ * Returns whether `fd` is known to be the file's only open descriptor; an operator may be copying the file. It tests
+ * this with a write lease, which Linux grants only in that case.
+ */
 async function isOnlyUser(fd: number): Promise<boolean> {
   if (process.platform !== "linux") return false;
   const { fcntl } = await (leases ??= openLeases());

@@ -14,7 +14,7 @@ export async function openJournal(socket = SOCKET): Promise<SendToJournal> {
     const text = Object.entries(fields).map(([name, value]) => `${name}=${value}\n`).join("");
     return libc.trySendToUnixSocket(socket, utf8(text)) === 0;
   };
-  // An entry without fields is ignored: it only shows whether the journal listens.
+  // Send an empty entry to test whether journald is listening. It ignores entries without fields.
   if (![0, EAGAIN].includes(libc.trySendToUnixSocket(socket, utf8("")))) {
     throw new Error(`can't find journal (nothing is listening on ${socket})`);
   }

@@ -11,7 +11,10 @@ import { addressReader, type Library, openLibrary, type Signature } from "./libr
 import { DriveFlusher, MAC_LIBRARY, MAC_SYMBOLS, preallocate } from "./macos/calls.ts";
 import { openWindowsCalls, type WindowsCalls } from "./windows/calls.ts";
 
-/** Errors are returned as the system's numbers (errno), 0 for success. ENOSYS: this system cannot do it. */
+/**
+ * System calls that are made through the C library. Errors are returned as errno values, with 0 for success. ENOSYS
+ * means that this system does not support the call.
+ */
 export interface Libc {
   /** Reserves `[0, size)` and extends the file to it. */
   fallocate(fd: number, size: number): number;
@@ -20,8 +23,8 @@ export interface Libc {
   /** Calls flock with LOCK_EX | LOCK_NB, or with LOCK_UN. Unlocking is needed only if `lockDescription` conflicts. */
   flock(fd: number, action: "lock" | "unlock"): number;
   /**
-   * A write lock of the open file description from `start` on (fcntl F_OFD_SETLK): what etcd takes on its WAL on Linux.
-   * EINVAL where the kernel has none.
+   * Takes an open file description write lock (fcntl F_OFD_SETLK) from offset `start` on, as etcd does on its WAL on
+   * Linux. Returns EINVAL if the kernel has no such locks.
    */
   lockDescription(fd: number, start: bigint): number;
   /**
@@ -44,7 +47,7 @@ export interface Libc {
   /** Changes the backlog of a listening socket, by calling listen again. */
   setBacklog?(fd: number, count: number): number;
   readonly readCached?: CachedRead;
-  /** posix_fadvise */
+  /** Advises the kernel to load a range of the file into the page cache, or to drop it from there (posix_fadvise). */
   advise?(fd: number, advice: Advice, position: number, size: number): void;
   /** Swaps two paths atomically, with renameat2(RENAME_EXCHANGE). */
   exchangeNames(a: string, b: string): number;
@@ -141,7 +144,7 @@ const MISSING_ELSEWHERE: Omit<Libc, "flock"> = {
 
 let loading: Promise<Libc | undefined> | undefined;
 
-/** Returns undefined if there is no such library. The caller then does without. */
+/** Loads the system's C library, once. Resolves to undefined if there is none, and the caller must work without it. */
 export function loadLibc(): Promise<Libc | undefined> {
   loading ??= openLibc(process.platform);
   return loading;

@@ -71,7 +71,7 @@ export async function requireExecutableMemory(): Promise<void> {
   );
 }
 
-/** Reads the 32-bit number at an address that a function has returned. */
+/** Returns a function that reads the 32-bit integer at a pointer which a C function has returned. */
 export async function addressReader(): Promise<(address: unknown) => number> {
   const deno = denoNamespace();
   if (deno !== undefined) return (address) => new deno.UnsafePointerView(address).getInt32();
@@ -80,7 +80,8 @@ export async function addressReader(): Promise<(address: unknown) => number> {
 }
 
 /**
- * Finds the address of an array's first byte, for a structure that points to it. It is valid until the next allocation.
+ * Returns a function that gives the address of an array's first byte, for a C structure that points to the array. The
+ * address is valid until the next allocation.
  */
 export async function addressTaker(): Promise<(bytes: Uint8Array) => number> {
   const deno = denoNamespace();

@@ -26,7 +26,7 @@ export function typedWord(word: string): string {
   return /^[\w=:.\\/~-]+$/.test(word) ? word : `"${word}"`;
 }
 
-/** Values by the flag's name. */
+/** The flags of a command line that is shown to the user, by name. `true` stands for a flag without a value. */
 export type TypedFlags = Readonly<Record<string, string | true>>;
 
 /**

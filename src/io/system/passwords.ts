@@ -31,7 +31,7 @@ export function passwordThreadsMax(cpuLimit: number, memoryLimit: number): numbe
   return Math.max(1, Math.floor(Math.min(cpuLimit, memoryLimit / MEMORY_PER_THREAD)));
 }
 
-/** Starts a thread for each call that finds none idle. */
+/** Hashes and verifies passwords with bcrypt on worker threads. A call starts a new thread if none is idle. */
 export class SystemPasswords implements PasswordHasher {
   readonly concurrency: number;
   /** A stack of idle threads. The most recently used is reused first, so that the others can time out. */
@@ -56,7 +56,7 @@ export class SystemPasswords implements PasswordHasher {
   }
 }
 
-/** One worker. It does not keep the process running. */
+/** A worker thread that hashes passwords. It does not keep the process running. */
 class Thread {
   readonly #worker: Worker;
   #pending: Pending | undefined;

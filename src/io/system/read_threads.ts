@@ -17,7 +17,7 @@ export class ReadThreads {
     this.#freeCount = Math.max(1, Math.min(READ_THREADS_MAX, poolSize - RESERVED_THREADS));
   }
 
-  /** Starts reads in the order of the calls. */
+  /** Runs `read` once the limit on concurrent reads allows it. Waiting reads start in the order of the calls. */
   async run<T>(read: () => Promise<T>): Promise<T> {
     if (this.#freeCount > 0) this.#freeCount--;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -32,7 +32,8 @@ export class ReadThreads {
 }
 
 /**
- * Bun has a thread per core unless a variable says otherwise, as it does in a server (restart.ts). Deno's pool grows.
+ * Returns the size of the runtime's I/O thread pool. Bun has a thread per core unless an environment variable sets the
+ * number, as it does in a server (restart.ts). Deno's pool grows on demand.
  */
 function poolSize(): number {
   if (process.versions["bun"] === undefined) return Infinity;

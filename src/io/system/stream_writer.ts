@@ -18,7 +18,10 @@ export class StreamWriter {
   /** The private non-blocking descriptor, if there is one. */
   readonly #own: number | undefined;
   readonly #isSocket: boolean;
-  /** Loaded only where needed. Until then, and on systems without it, a write may wait. */
+  /**
+   * The C library, for non-blocking writes if there is no private descriptor. Until it is loaded, and on systems
+   * without it, such a write may block.
+   */
   #libc: Libc | undefined;
 
   /** The caller still owns `descriptor`, and `close` leaves it open. */
@@ -32,7 +35,9 @@ export class StreamWriter {
     if (this.#own === undefined) void loadLibc().then((libc) => this.#libc = libc);
   }
 
-  /** Returns the number of bytes written, 0 while the reader takes no more. Throws for any other failure. */
+  /**
+   * Writes as many bytes as the reader accepts, and returns their number, which may be 0. Throws if the write fails.
+   */
   write(bytes: Uint8Array): number {
     if (this.#isSocket && this.#libc?.trySend !== undefined) {
       const sent = this.#libc.trySend(this.#descriptor, bytes);

@@ -27,6 +27,9 @@ function decompress(data: Uint8Array, sizeMax: number): Promise<Uint8Array> {
   });
 }
 
-/** Undefined where the runtime has no zstd, and on Deno, which runs it on the calling thread. */
+/**
+ * zstd compression on the runtime's thread pool. Undefined where the runtime has no zstd, and on Deno, which runs it on
+ * the calling thread.
+ */
 export const backgroundZstd: BackgroundCompression | undefined =
   typeof zlib.zstdCompress === "function" && !("Deno" in globalThis) ? { compress, decompress } : undefined;

@@ -63,7 +63,7 @@ export class OwnMembership {
     this.#leave();
   }
 
-  /** Another member says that this one was removed. */
+  /** Begins to shut this member down, because a peer has reported that it was removed from the cluster. */
   onToldOfRemoval(): void {
     this.#isToldOfRemoval = true;
     this.#leave();

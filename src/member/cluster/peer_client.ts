@@ -71,7 +71,7 @@ export type PromotionResponse =
   | "invalid_auth_token";
 
 export interface PeerClientParts {
-  /** Undefined for a member that is alone. */
+  /** The transport to peers; undefined for a member that can never have peers. */
   readonly transport: Transport | undefined;
   readonly memberId: bigint;
   readonly requestTimeoutMs: number;
@@ -154,7 +154,10 @@ export class PeerClient {
     return asPosition(readJson(await this.#ask(to, { ...NO_BODY, path: POSITION_PATH }, REPORT_TIMEOUT_MS)));
   }
 
-  /** See IntegrityRequests.origin. */
+  /**
+   * Fetches a peer's report of its initial state and Raft log. With `invites`, the peer fetches this member's report in
+   * return. Resolves to "other_program" if the peer runs etcd, and to undefined if the request fails.
+   */
   async origin(to: bigint, invites: boolean): Promise<OriginReport | "other_program" | undefined> {
     const body = invites ? utf8(idText(this.#parts.memberId)) : EMPTY_BYTES;
     const request = { method: "POST", path: ORIGIN_PATH, contentType: "text/plain", body } as const;

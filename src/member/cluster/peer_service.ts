@@ -71,9 +71,12 @@ export interface PeerServiceParts
    * Renews a lease for a peer. Returns its TTL, 0 if it does not exist, or undefined if this member is not the leader.
    */
   readonly renewLease: (id: bigint) => Promise<number | undefined>;
-  /** See LeaseDuties.serveBatch. */
+  /** Serves a peer's batch of lease renewals or TTL queries. Resolves to undefined if this member is not the leader. */
   readonly serveBatch: (kind: BatchKind, ids: readonly bigint[]) => Promise<LeaseTime[] | undefined>;
-  /** See LeaseDuties.whenQueryable. */
+  /**
+   * Waits until a lease's TTL may be read: all committed entries are applied and, if this member leads, a quorum has
+   * confirmed its leadership. Resolves to undefined then, or to the reason for a failure.
+   */
   readonly whenQueryable: () => Promise<"not_leader" | "timeout" | undefined>;
   /** Whether the token is that of an administrator; undefined: that could not be found out. */
   readonly isAdministrator: (token: string | undefined) => Promise<boolean | undefined>;
@@ -82,11 +85,17 @@ export interface PeerServiceParts
   /** Like `hashKv`, but covers all readable rows (`Store.hashRows`). */
   readonly hashRows: (revision: number, settle: KvHashSettle) => void;
   readonly position: () => Promise<StatePosition>;
-  /** See FirstContact.report. */
+  /**
+   * Returns the report of this member's initial state and Raft log. If `inviter` is set, this member also fetches that
+   * peer's report.
+   */
   readonly origin: (inviter: bigint | undefined) => OriginReport;
   /** Handles a peer's report that this member's data differs. */
   readonly repair: () => Promise<RepairResponse>;
-  /** See SnapshotSender. */
+  /**
+   * Sends the database to a peer that has requested it for a repair. Resolves to the database's last log index, or to
+   * undefined if the transfer failed.
+   */
   readonly sendDatabase: (to: bigint) => Promise<number | undefined>;
   /** Whether this member's data is known to be wrong. Requests about the data are then refused. */
   readonly isInQuarantine: () => boolean;
@@ -221,7 +230,7 @@ export class PeerService {
         if (error === "member_not_learner" || error === "learner_not_ready") {
           return resolve(textResponse(412, PROMOTION_TEXTS[error]));
         }
-        // The asking member learns no details, and asks again.
+        // Any other error becomes a status 500 without details. The member that forwarded the promotion then retries.
         resolve(jsonResponse(`{"message":"Internal Server Error"}`, 500));
       })
     );
@@ -236,7 +245,10 @@ export class PeerService {
     return { status: 200, contentType: BYTES_TYPE, body: encodeBatch(numbers) };
   }
 
-  /** Unlike etcd, this does not wait for committed entries to be applied, unless the lease is unknown. */
+  /**
+   * Serves a lease renewal that a peer has forwarded. Unlike etcd, this does not wait for committed entries to be
+   * applied, unless the lease is unknown.
+   */
   async #renewLease(peerRequest: PeerRequest): Promise<PeerResponse> {
     const request = readRequest(LeaseKeepAliveRequestSchema, peerRequest);
     if ("status" in request) return request;

@@ -14,13 +14,13 @@ export const PROMOTE_PATH = "/members/promote/";
 export const LEASE_BATCH_PATHS = { renewal: "/keelson/v1/renewals", query: "/keelson/v1/lease-times" } as const;
 export const STATE_PATH = "/keelson/state";
 export const SERIES_PATH = "/keelson/series";
-/** The body is a RevisionAtRequest. */
+/** The peer endpoint that looks up the revision at a given time. The request body is a RevisionAtRequest. */
 export const REVISION_AT_PATH = "/keelson/v1/revision-at";
-/** Request and response each carry their sender's CapacityReport. */
+/** The peer endpoint at which two members exchange their CapacityReports, in the request and in the response. */
 export const CAPACITY_PATH = "/keelson/v1/capacity";
-/** See member/tokens/exchange.ts. */
+/** The peer endpoint that returns the changes to a member's table of auth tokens (member/tokens/exchange.ts). */
 export const TOKENS_PATH = "/keelson/v1/tokens";
-/** The body is a WatchChangeRequest. */
+/** The peer endpoint that applies a client's WatchChangeRequest on the member that holds the watch stream. */
 export const WATCH_CHANGE_PATH = "/keelson/v1/watch-change";
 export const DAY_QUERY = "?day";
 /** The paths to hash the current rows, to tell a member that its data differs, and to request a whole database. */

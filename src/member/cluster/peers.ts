@@ -15,7 +15,7 @@ import { SnapshotSender } from "./snapshot_sender.ts";
 
 export interface PeersParts
   extends LogHoldsParts, Pick<Core, "log" | "memberId" | "membership" | "inbox" | "statistics" | "wake" | "runJob"> {
-  /** Undefined for a member that is alone. */
+  /** The transport to peers; undefined for a member that can never have peers. */
   readonly transport: Transport | undefined;
   /** Index of the last entry in this member's log. */
   readonly lastIndex: () => number;
@@ -24,16 +24,16 @@ export interface PeersParts
   readonly snapshots: SnapshotDirectory;
   readonly openSnapshot: () => Promise<PositionedSnapshot>;
   readonly origin: () => OriginReport;
-  /** A peer told this member that it was removed. */
+  /** Called when a peer reports that this member was removed from the cluster. */
   readonly onRemoved: () => void;
   /** Whether Raft messages may be exchanged with this peer. See `FirstContact.admits`. */
   readonly admits: (id: bigint) => boolean;
   readonly forkGuard: ForkGuard;
-  /** A peer's address refuses connections. */
+  /** Called when a peer's address refuses connections, so that its process has probably ended. */
   readonly onGone: (id: bigint) => void;
   readonly makeSpace: SnapshotReceiverParts["makeSpace"];
   readonly onNoSpace: SnapshotReceiverParts["onNoSpace"];
-  /** See TransportHandler. */
+  /** Serves a request on the peer port that is not a Raft message. Never rejects. */
   readonly respond: (request: PeerRequest) => Promise<PeerResponse>;
 }
 
@@ -119,7 +119,10 @@ export class Peers implements TransportHandler {
     return this.#holds.current;
   }
 
-  /** See SnapshotSender. */
+  /**
+   * Sends the database to a peer that has requested it for a repair. Resolves to the database's last log index, or to
+   * undefined if the transfer failed.
+   */
   sendDatabase(to: bigint): Promise<number | undefined> {
     return this.#sender?.sendDatabase(this.#parts.memberId, to) ?? Promise.resolve(undefined);
   }
@@ -135,7 +138,7 @@ export class Peers implements TransportHandler {
     return this.#parts.transport?.versionOf(id);
   }
 
-  /** How many others can be reached. */
+  /** The number of peers that this member can currently reach. */
   get activeCount(): number {
     let count = 0;
     for (const id of this.#known.keys()) if (this.#parts.transport?.activeSinceMs(id) !== undefined) count++;

@@ -31,7 +31,10 @@ export class SnapshotReceiver {
     this.#parts = parts;
   }
 
-  /** See TransportHandler. */
+  /**
+   * Receives the database of a peer's snapshot message, piece by piece, and saves it to disk. Rejects if the snapshot
+   * is refused, ends early or does not fit on the disk.
+   */
   async receive(message: Message, pieces: AsyncIterable<Uint8Array>): Promise<void> {
     const { clock, log, snapshots, statistics, receive, makeSpace, onNoSpace } = this.#parts;
     const { snapshot, from } = message;

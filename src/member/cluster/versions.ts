@@ -92,7 +92,7 @@ export class Versions {
     this.#save(clusterVersion);
   }
 
-  /** Whether a downgrade to `target`, "3.6" or "3.6.0", could begin now. */
+  /** Checks that a downgrade to `target` ("3.6" or "3.6.0") could begin now. `settle` gets the error, if any. */
   validateDowngrade(target: string, settle: DowngradeSettle): void {
     const { membership, linearizableRead } = this.#parts;
     const version = parseTarget(target);
@@ -201,7 +201,7 @@ export class Versions {
     return undefined;
   }
 
-  /** Returns undefined while any member cannot be asked. */
+  /** Returns the lowest minor version that any member runs, or undefined while some member's version is unknown. */
   #oldestMember(): Version | undefined {
     let oldest: Version | undefined;
     for (const text of this.#parts.memberVersions()) {

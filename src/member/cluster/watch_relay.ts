@@ -1,6 +1,6 @@
 /**
- * Behind a load balancer, a client's change of its watch stream may reach another member than the one that holds the
- * stream.
+ * Forwards a client's request to change its watch stream to the member that holds the stream. Behind a load balancer,
+ * the request may reach a different member.
  */
 
 import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
@@ -26,7 +26,9 @@ export class WatchRelay {
     this.#apply = apply;
   }
 
-  /** Has another member apply a change. */
+  /**
+   * Forwards an encoded WatchChangeRequest to the member `to`, which holds the watch stream, and returns the outcome.
+   */
   async send(to: bigint, body: Uint8Array, authorization: string): Promise<WatchChangeOutcome> {
     const path = WATCH_CHANGE_PATH;
     const response = await this.#ask(to, { method: "POST", path, contentType: PROTOBUF_TYPE, body, authorization });

@@ -7,7 +7,7 @@ interface Wait {
   readonly settle: (isApplied: boolean) => void;
 }
 
-/** Callers that wait until the state holds a certain entry, for a limited time. */
+/** Tracks callers that wait, with a timeout, until a given log index has been applied. */
 export class AppliedWaits {
   #waits: Wait[] = [];
 

@@ -11,7 +11,7 @@ export interface Caller {
   readonly proof: Proof;
   /** Identifies the token or certificate, so that equal credentials compare equal; undefined if there is none. */
   readonly credential: unknown;
-  /** Only for OIDC: the names of the person and of its groups, whether or not there are such users. */
+  /** Only for OIDC: the user names derived from the token's identity and groups, whether or not such users exist. */
   readonly usernames?: readonly string[];
   /** Set if the caller is not authenticated. Its requests fail with this error, which tells the client to log in. */
   readonly refusal?: AuthError;

@@ -109,7 +109,10 @@ export interface MemorySizes {
 export interface CapacityState {
   readonly disk: Level;
   readonly memory: Level;
-  /** `unevictableSize + tombstonesSize` at which memory is exhausted. No delete changes that sum. */
+  /**
+   * Memory counts as exhausted when the unevictable data, plus the tombstones that deleting every key would add, reach
+   * this many bytes. No delete changes that sum.
+   */
   readonly exhaustedSize: number;
 }
 
@@ -119,7 +122,9 @@ export const INITIAL_STATE: CapacityState = { disk: Level.OK, memory: Level.OK, 
 export interface DiskEvidence {
   /** The sizes include rows that a running compaction has yet to remove, so they must not raise the disk's level. */
   readonly isInflated?: boolean;
-  /** The member waits for a snapshot that did not fit, so it can take nothing from its leader. */
+  /**
+   * Whether the member needs a snapshot that did not fit on its disk, so that it cannot accept the leader's entries.
+   */
   readonly lacksSnapshot?: boolean;
 }
 
@@ -171,7 +176,10 @@ export function memoryLimitOf({ memoryLimit }: MemberOptions): number {
   return memoryLimit?.() ?? Infinity;
 }
 
-/** The `unevictableSize` at which memory is full. It leaves space to delete every key. */
+/**
+ * Returns how many bytes of unevictable data, such as the key index, make memory count as full. The limit leaves space
+ * for the tombstones of deleting every key.
+ */
 export function unevictableSizeMax({ limit, tombstonesSize }: MemorySizes): number {
   return Math.floor(Math.max(0, Math.min(UNEVICTABLE_SHARE * stateSize(limit), stateSize(limit) - tombstonesSize)));
 }

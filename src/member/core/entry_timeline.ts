@@ -26,7 +26,7 @@ export class EntryTimeline {
   readonly #begun = new IndexTimes();
   readonly #written = new IndexTimes();
   readonly #committed = new IndexTimes();
-  /** The entry whose request is being served; 0: none. */
+  /** The log index of the applied entry whose request is getting its response right now, or 0 if there is none. */
   servedIndex = 0;
   /** When this member had caught up enough to execute the current read; NaN if no read is being served. */
   readStartMs = NaN;
@@ -72,7 +72,7 @@ export class EntryTimeline {
   }
 }
 
-/** Times at which a growing index was reached; the oldest are forgotten. */
+/** A ring buffer of the times at which a growing log index, such as the commit index, reached its recent values. */
 class IndexTimes {
   readonly #indexes = new Float64Array(TIMES_MAX);
   readonly #times = new Float64Array(TIMES_MAX);

@@ -24,7 +24,7 @@ import type { HttpRequest, Lifetime } from "../../exchange/mod.ts";
  */
 const ATTEMPTS_MAX = 5;
 
-/** What all requests share. */
+/** The RPC methods, by path, and the cluster ID, which all requests to /kv share. */
 export interface Services {
   readonly methods: ReadonlyMap<string, Method>;
   readonly clusterId: string;
@@ -70,7 +70,10 @@ export class Calls {
     return this.isClosed ? undefined : this;
   }
 
-  /** The call is canceled if the client leaves. Rejects with an RpcError. */
+  /**
+   * Calls a unary RPC method on behalf of the HTTP request. The call is canceled if the client disconnects. Rejects
+   * with an RpcError.
+   */
   call<In extends DescMessage, Out extends DescMessage>(
     method: DescMethodUnary<In, Out>,
     request: MessageInitShape<In>,

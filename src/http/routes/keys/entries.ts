@@ -4,10 +4,10 @@ import { isUtf8 } from "node:buffer";
 import { base64 } from "../../../base/bytes.ts";
 import type { KeyValue } from "../../../gen/mvccpb/kv_pb.ts";
 
-/** A byte order mark is a part of the value. */
+/** This decoder keeps a leading byte order mark, because the mark is a part of the stored value. */
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** `"name":"text"`, or `"nameBase64":"..."` for bytes that are not UTF-8. */
+/** Formats bytes as a JSON property: `"name":"text"`, or `"nameBase64":"..."` if they are not UTF-8. */
 export function bytesJson(name: string, bytes: Uint8Array): string {
   return isUtf8(bytes) ? `"${name}":${JSON.stringify(decoder.decode(bytes))}` : `"${name}Base64":"${base64(bytes)}"`;
 }

@@ -22,7 +22,7 @@ const CACHE_BUSTER = "_";
 /** Parameters by name. A key in the path is the parameter `key`. */
 export type Query = Readonly<Record<string, string>>;
 
-/** Throws an RpcError. */
+/** Parses the parameters of a /kv request from its path and query string. Throws an RpcError if they are malformed. */
 export function queryOf({ method, target, sentPath: path }: HttpRequest): Query {
   if (!KEYS_TARGET.test(path)) throw badRequest(`the path must begin with ${KEYS_PATH}`);
   const query: Record<string, string> = Object.create(null);
@@ -107,7 +107,10 @@ export function isSet(query: Query, name: string): boolean {
   return name in query && v.safeParse(FLAG, query[name]).output !== false;
 }
 
-/** Throws an RpcError that names the parameter. */
+/**
+ * Validates `query` against the schema for one kind of request (`form`), and returns the parsed parameters. Throws an
+ * RpcError that names the invalid parameter.
+ */
 export function parametersOf<Form extends keyof typeof FORMS>(
   form: Form,
   query: Query,

@@ -23,7 +23,7 @@ import { put, remove } from "./writes.ts";
 export interface KeysOptions {
   /** The cluster ID in hexadecimal. */
   readonly clusterId: string;
-  /** `--max-request-bytes` */
+  /** The maximum size of the value in a PUT, in bytes (`--max-request-bytes`). */
   readonly valueSizeMax: number;
 }
 
@@ -53,7 +53,7 @@ export function keysRoutes(options: KeysRouteOptions): HttpApp {
 function routeOf(keys: KeysOptions, { methods, checkHost, stopSignal }: KeysRouteOptions): Route {
   const services = { methods: new Map(methods.map((method) => [method.path, method])), clusterId: keys.clusterId };
   return (request) => {
-    // A page's GET to its own origin has no Origin header, so only the host shows DNS rebinding.
+    // Check the Host header to detect DNS rebinding. A web page's GET to its own origin has no Origin header to check.
     const unknownHost = request.isBrowser && !request.isSecure ? checkHost(request.host) : undefined;
     if (unknownHost !== undefined) throw unknownHost;
     const { method } = request, query = queryOf(request), calls = new Calls(services, request);

@@ -25,7 +25,8 @@ const FIELDS: readonly HttpField[] = [...INERT_FIELDS, ["content-type", "text/ev
 
 export const EVENT_FORMAT: StreamFormat = {
   fields: FIELDS,
-  // fetch-event-source and r3labs/sse do not reconnect after a complete response.
+  // A stopping server aborts the response, because the SSE clients fetch-event-source and r3labs/sse do not reconnect
+  // after a complete one.
   abortsAtStop: true,
   opening: () => utf8(retryText()),
   encode: encodeUpdate,

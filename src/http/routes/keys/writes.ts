@@ -54,7 +54,10 @@ export async function remove(request: HttpRequest, query: Query, calls: Calls): 
   return emptyContent(204);
 }
 
-/** Returns the revision of the delete. */
+/**
+ * Deletes `key` if all comparisons hold, and returns the revision of the delete. Throws if the key does not exist or a
+ * comparison fails.
+ */
 async function deleteKey(calls: Calls, key: Uint8Array, compare: Comparison[]): Promise<bigint> {
   if (compare.length === 0) {
     const { deleted, header } = await calls.call(KV.method.deleteRange, { key });

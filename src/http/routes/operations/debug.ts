@@ -8,7 +8,7 @@ const PROFILE_SECONDS_MAX = 300;
 export interface DebugOptions {
   /** The contents of /debug/vars, by name. `cmdline` are the arguments of the process without secrets. */
   vars(): Readonly<Record<string, unknown>>;
-  /** `--enable-pprof` */
+  /** Whether the pprof endpoints are served (`--enable-pprof`). */
   readonly hasProfiles: boolean;
   readonly log: Logger;
 }

@@ -119,7 +119,7 @@ async function healthProblem(query: URLSearchParams, status: ServerStatus, log: 
   }
 }
 
-/** Serves one of CHECK_ROOTS, or a single check below it. */
+/** Serves /livez or /readyz (`root`), or a single health check below it, such as /livez/serializable_read. */
 export function checkResponse(
   method: string,
   root: string,
@@ -155,7 +155,8 @@ async function runChecks(
   const type = path.startsWith("/livez") ? "livez" : "readyz";
   let report = "";
   let isHealthy = true;
-  // The reads come first, since they may wait. One list of conditions then serves all other checks.
+  // Run the checks that perform a read first, since they may wait. All other checks then share one list of the member's
+  // health conditions.
   const readProblems: Record<string, string | undefined> = {};
   for (const name of names) if (!(name in CHECKS)) readProblems[name] = await readProblemOf(name, status);
   const known = names.some((name) => name in CHECKS) ? status.conditions() : undefined;

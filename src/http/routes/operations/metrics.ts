@@ -10,7 +10,7 @@ export interface CheckMetrics {
 }
 
 export class OperationsMetrics {
-  /** Responses of /health. */
+  /** The numbers of /health responses that reported the member as healthy, and as unhealthy. */
   healthyCount = 0;
   unhealthyCount = 0;
   /** The number of completed /metrics requests by HTTP status. It has the same statuses as etcd's metric. */

@@ -46,7 +46,10 @@ export class ProfileWriter {
     this.#profile.integerField(12, period);
   }
 
-  /** `stack` begins with the innermost frame; `values` are in the order of the types. */
+  /**
+   * Adds a sample to the profile. `stack` begins with the innermost frame, and `values` are in the order of the
+   * profile's value types.
+   */
   sample(stack: readonly Frame[], values: readonly number[]): void {
     const ids = stack.map((frame) => this.#frame(frame));
     const message = this.#message;

@@ -19,7 +19,7 @@ export interface OperationsOptions {
    * `metrics`.
    */
   readonly operatorMetrics?: () => Promise<Uint8Array<ArrayBuffer>>;
-  /** Counters of these pages, which the metrics show. */
+  /** The counters of health check results, which /metrics exports. */
   readonly statistics: OperationsMetrics;
   readonly log: Logger;
 }

@@ -1,4 +1,4 @@
-/** Messages in both directions, on an exchange that has been upgraded. */
+/** Sends and receives WebSocket messages on an upgraded HTTP/1.1 connection. */
 
 import type { HttpField } from "../../../io/net.ts";
 import { type MemoryBudget, type Pacing, Reservation } from "../../../transport/admission/mod.ts";

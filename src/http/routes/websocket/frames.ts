@@ -46,12 +46,15 @@ export function closeFrame(code: number): Uint8Array {
 
 export interface FrameListener {
   /**
-   * Receives a whole message, text or binary. The listener keeps its bytes, and releases `heldSize` of the reservation
-   * when done.
+   * Receives a whole message, text or binary. The listener may keep `payload`. When done with it, the listener releases
+   * `heldSize` bytes of the connection's memory reservation.
    */
   message(payload: Uint8Array, heldSize: number): void;
   ping(payload: Uint8Array): void;
-  /** The client closes or has broken the protocol. Respond with `code`; no more events follow. */
+  /**
+   * Called when the client closes the WebSocket or violates the protocol. The listener responds with the close code
+   * `code`. No more events follow.
+   */
   close(code: number): void;
 }
 

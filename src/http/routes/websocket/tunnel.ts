@@ -116,7 +116,7 @@ class TunnelOutlet extends WebSocketOutlet implements OutletListener {
 function fieldsOf(handshake: HttpRequest, message: Uint8Array | undefined): HttpField[] | undefined {
   if (message === undefined || message.length > HEADERS_SIZE_MAX) return undefined;
   try {
-    // Filling a `Headers` takes quadratic time, so it gets only the known names.
+    // Only headers with known names are passed to `Headers` below, because filling it takes quadratic time.
     const json = JSON.parse(utf8Text(message));
     const given: [string, string][] = Array.isArray(json) ? json : Object.entries(json);
     return [

@@ -39,7 +39,7 @@ export function upgradeResponse(
   });
 }
 
-/** A POST to the target of `handshake`, from the same client. */
+/** Builds the POST request that a WebSocket carries, with the URL and the client of the `handshake` request. */
 export function postOf(
   handshake: HttpRequest,
   fields: readonly HttpField[],

@@ -6,7 +6,7 @@
 
 import process from "node:process";
 
-/** Code must run this many times as long as usual before it is compiled. */
+/** While JIT compilation is deferred, code must run this many times as long as usual before it is compiled. */
 const DEFERRED_SCALE = 200;
 /**
  * Normal compilation resumes after this much CPU time. Such a slow start is loading much data, so compiling pays off.

@@ -40,7 +40,10 @@ export class DriveFlusher {
     this.#library = library;
   }
 
-  /** Resolves to the errno, 0 for success. Rejects if the thread fails. `fd` must stay open until then. */
+  /**
+   * Flushes the file through the drive's write cache, on a worker thread. Resolves to the errno, 0 for success. Rejects
+   * if the thread fails. `fd` must stay open until then.
+   */
   flush(fd: number): Promise<number> {
     const worker = this.#worker ??= this.#start(), result = Promise.withResolvers<number>();
     this.#pending.push(result);

@@ -38,7 +38,7 @@ export function formatAddress(address: string | undefined, port: number | undefi
   return hostAndPort(address, port);
 }
 
-/** As `Network.resolve`. */
+/** Resolves a host name to all its distinct IP addresses, IPv4 first. */
 export async function resolveAll(host: string): Promise<readonly string[]> {
   const found = await lookup(host, { order: "ipv4first", all: true });
   return [...new Set(found.map(({ address }) => address))];

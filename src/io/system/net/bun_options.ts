@@ -8,7 +8,7 @@ const RUNTIME_PROBING_MS = 10_000;
 
 let libc: Libc | undefined;
 
-/** Must have resolved before the other functions are called. */
+/** Loads the C library, through which this file's other functions set socket options. Await it before calling them. */
 export async function loadSocketOptions(): Promise<void> {
   libc = await loadLibc();
 }

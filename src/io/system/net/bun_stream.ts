@@ -36,10 +36,10 @@ export class BunStream implements ByteStream, SocketOwner {
   #restStart = 0;
   #isEnding = false;
   #isClosed = false;
-  /** Set while the stream is destroyed, and its socket is still open. */
+  /** The timer that terminates the TLS socket of a destroyed stream, if the socket does not close in time. */
   #lingering: Timer | undefined = undefined;
 
-  // Receiving.
+  // The state of the stream's receiving side.
   #isPaused = false;
   /** Input that arrived without a listener or while paused. A paused socket may still deliver what it had read. */
   #held: Uint8Array[] = [];
@@ -62,7 +62,7 @@ export class BunStream implements ByteStream, SocketOwner {
     this.remoteAddress = remoteAddress;
   }
 
-  // --- From the socket.
+  // --- Events of the socket.
 
   open(): void {
     setKeepAlive(this.#socket, KEEP_ALIVE);
@@ -189,7 +189,10 @@ export class BunStream implements ByteStream, SocketOwner {
     return this.#listener !== undefined && !this.#isPaused && this.#held.length === 0;
   }
 
-  /** Delivers later, because the listener must not be called from inside its own call. */
+  /**
+   * Schedules a microtask that delivers buffered input to the listener. The listener must not be called from inside its
+   * own call to the stream.
+   */
   #scheduleDelivery(): void {
     if (this.#isDeliveryScheduled) return;
     this.#isDeliveryScheduled = true;
@@ -211,7 +214,7 @@ export class BunStream implements ByteStream, SocketOwner {
 
 /** Passes a socket's events on to its owner. */
 export const HANDLER: Bun.SocketHandler<SocketOwner> = {
-  // Bun's types for listening sockets know only the default.
+  // The cast is needed because Bun's types for listening sockets allow only the default, "buffer".
   binaryType: "uint8array" as "buffer",
   data: (socket, bytes) => socket.data.receive(bytes),
   drain: (socket) => socket.data.drain(),

@@ -43,7 +43,7 @@ const ALERT_LINGER_MS = 1000;
 /** The options of `upgradeTLS` for a server. The published types know only its use for clients. */
 interface ServerUpgrade {
   readonly isServer: true;
-  /** Bytes that were read from the socket before. */
+  /** The first bytes of the handshake, which were read from the socket before its upgrade to TLS. */
   readonly initialData: Uint8Array;
   readonly data: SocketOwner;
   readonly tls: Record<string, unknown>;
@@ -393,9 +393,9 @@ function sendRecord(socket: Socket, record: Uint8Array): void {
 
 interface SecureEvents {
   onHandshake(socket: Socket, isComplete: boolean, error: Error | null | undefined): void;
-  /** A line of the key log. */
+  /** Called with each line of the TLS key log, which contains the connection's traffic secrets. */
   onKey(socket: Socket, line: Uint8Array): void;
-  /** The other side has refused our certificate on a connection that is a stream already. */
+  /** Called if the other side refuses our certificate with an alert after the handshake has completed here. */
   onAlert?(socket: Socket, alert: TlsError): void;
 }
 

@@ -30,8 +30,8 @@ const VERSIONS = { "1.2": 0x0303, "1.3": 0x0304 } as const;
 const contexts = new WeakMap<TlsSettings, unknown>();
 
 /**
- * The runtime's context, which connections share. Given the settings themselves, `upgradeTLS` would parse the key and
- * the CA bundle again for each connection, and keep a copy with it: 7 ms for a system's bundle.
+ * Returns the cached TLS context for `settings`, which connections share. Given the settings themselves, `upgradeTLS`
+ * would parse the key and the CA bundle again for each connection, and keep a copy with it: 7 ms for a system's bundle.
  */
 export function contextOf(settings: TlsSettings): unknown {
   if (!contexts.has(settings)) {

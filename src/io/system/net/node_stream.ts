@@ -27,7 +27,7 @@ export class SocketStream implements ByteStream {
     };
     socket.pause();
     socket.setNoDelay(true);
-    // The interval and the number of probes remain the runtime's.
+    // This sets only TCP keepalive's idle time. The interval and the number of probes keep the runtime's defaults.
     socket.setKeepAlive(true, KEEP_ALIVE.idleMs);
     socket.on("error", (cause: Error) => this.#error = cause); // "close" follows
   }

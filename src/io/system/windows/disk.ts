@@ -89,8 +89,8 @@ export function windowsDisk(
 }
 
 /**
- * Virus scanners, indexers and backup programs open files without sharing them. An operation refused for that can be
- * repeated.
+ * Wraps `disk` so that operations which fail with a sharing violation (EBUSY) are retried for up to `waitMs`. Virus
+ * scanners, indexers and backup programs open files without sharing them.
  */
 function withSharingRetries(disk: Disk, waitMs: number): Disk {
   return {
