@@ -16,7 +16,10 @@ const COST_DEFAULT = 10;
 const JWT_TTL_MS = 300_000;
 const JWT_OPTIONS: readonly string[] = ["sign-method", "priv-key", "pub-key", "ttl"];
 
-/** Throws an Error that says what is wrong with a flag, or with a file that it names. */
+/**
+ * Builds the member's authentication options from the configuration. Throws an Error that says what is wrong with a
+ * flag, or with a file that it names.
+ */
 export function accessOptions(config: Config, log: Logger): AccessOptions {
   return {
     passwords: new SystemPasswords(passwordThreadsMax(cpuLimit(), memoryLimit())),

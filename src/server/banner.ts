@@ -55,13 +55,16 @@ function connectionOf(config: Config, hasAuthentication: boolean): Connection {
 }
 
 function consoleUrl(config: Config): string | undefined {
-  // With --listen-client-http-urls, only those serve HTTP.
+  // If --listen-client-http-urls is set, the other client URLs do not serve HTTP.
   const urls = config.listenClientHttpUrls.length > 0 ? config.listenClientHttpUrls : config.listenClientUrls;
   const url = urls.find(({ scheme }) => scheme === "http") ?? urls.find(({ scheme }) => scheme === "https");
   return url && `${reachableUrl(url, config)}/console/`;
 }
 
-/** A certificate from a file names the advertised host, and perhaps not the address on which the member listens. */
+/**
+ * Returns the URL to show to clients for a listen URL, with localhost for a wildcard address. With a certificate from a
+ * file it prefers the advertised URL, because the certificate may not name the listen address.
+ */
 function reachableUrl(url: MemberUrl, config: Config): string {
   const hasFile = url.scheme === "https" && config.secretFile === "" && config.clientSecurity.certificateFile !== "";
   const advertised = config.advertiseClientUrls.find(({ scheme, port }) => scheme === "https" && port === url.port);

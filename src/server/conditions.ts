@@ -127,7 +127,10 @@ export async function awaitQuorum(parts: QuorumWatchParts, ready: Promise<unknow
   member.onLeaderLost(() => warn("waiting for a quorum"));
 }
 
-/** Undefined if the member reaches a quorum, or does not know its cluster yet. */
+/**
+ * Returns a QUORUM_LOST condition that names the unreachable voters. Returns undefined if the member reaches a quorum,
+ * or does not know its cluster yet.
+ */
 function lostQuorum({ member, peers }: QuorumWatchParts): Condition | undefined {
   const voters = member.members.filter(({ isLearner }) => !isLearner);
   const known = new Map(peers.entries());

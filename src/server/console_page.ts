@@ -36,7 +36,10 @@ export async function consoleFiles(): Promise<ConsoleFiles> {
   return (await buildConsole()).files;
 }
 
-/** On Deno: the console's builder needs Bun, which is installed with the other dependencies. */
+/**
+ * Builds the web console in a Bun child process, for a server that runs on Deno. The builder needs Bun, which is
+ * installed with the other dependencies.
+ */
 async function buildInBun(): Promise<ConsoleFiles> {
   const { execFile } = await import("node:child_process");
   const { promisify } = await import("node:util");

@@ -36,7 +36,10 @@ function ownLimits(): ProcessLimits {
   return knownLimits ??= { coreCount: cpuLimit(), memorySize: memoryLimit(), reservableSize: reservableSize() };
 }
 
-/** `memorySizeMax` is `--front-threads-auto-bytes`, where 0 is no limit. */
+/**
+ * Chooses the number of front threads from the process's CPU and memory limits. `memorySizeMax` is
+ * `--front-threads-auto-bytes`, a further limit on memory, or 0 for none.
+ */
 export function autoFrontCount(memorySizeMax: number = 0, limits: ProcessLimits = ownLimits()): number {
   const memorySize = Math.min(limits.memorySize, limits.reservableSize, memorySizeMax || Infinity);
   return frontCountFor(limits.coreCount, memorySize, process.platform);

@@ -11,7 +11,7 @@ export async function warnIfMoved(
   parts: PeerUrlParts,
 ): Promise<void> {
   const recorded = member.members.find(({ id }) => id === member.id)?.peerUrls;
-  // Operators may drop the --initial-* flags after the first start.
+  // Do not warn if no peer URLs are configured: operators may drop the --initial-* flags after the first start.
   if (recorded === undefined || !config.advertisesPeerUrls) return;
   const configured = config.initialAdvertisePeerUrls.map(({ text }) => text);
   if (await new PeerUrlComparison(parts, 0).difference(recorded, configured) === undefined) return;

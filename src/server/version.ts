@@ -12,7 +12,7 @@ declare const KEELSON_GIT_SHA: string | undefined;
  */
 const ARCHIVED_COMMIT = "$Format:%H$";
 
-/** The first line is etcd's, letter for letter: scripts read it. */
+/** Returns the output of `--version`. Its first line is exactly etcd's, because scripts read it. */
 export function versionText(): string {
   return `etcd Version: ${ETCD_VERSION}\n` +
     `Git SHA: ${gitSha()}\n` +

@@ -17,7 +17,7 @@ import { type Growth, NO_GROWTH, type Tenant } from "./tenant.ts";
 const CREDIT_ENTRIES_MAX = 4096;
 const CREDIT_RANGES_MAX = 16;
 
-/** One tenant's part of a transaction. */
+/** How much a transaction may add to the usage of one tenant. */
 export interface Touch extends Growth {
   /** Any key of the tenant. */
   readonly key: Uint8Array;
@@ -191,7 +191,10 @@ export class TxnPlan {
     return true;
   }
 
-  /** A range counts for the tenant in which it begins. */
+  /**
+   * Records whether access to a key range is permitted, and returns the entry in `touches` for the tenant in which the
+   * range begins, adding it if needed. Returns undefined if the range begins outside all namespaces.
+   */
   #touch(touches: Touches, kind: AccessKind, key: Uint8Array, rangeEnd: Uint8Array): Touch | undefined {
     if (this.#directory.namespaces.length === 0) return undefined;
     this.isPermitted &&= this.#may(kind, key, rangeEnd);

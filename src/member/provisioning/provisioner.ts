@@ -42,7 +42,7 @@ export class Provisioner {
   readonly #caller: Caller = { proof: "none", credential: undefined, identify: () => this.#auth.ownRequester };
   /** Caches each user's declared password with a hash known to match it, which saves a bcrypt run. */
   #hashes = new Map<string, { readonly password: string; readonly hashed: string }>();
-  /** The users of the last pass, by name. */
+  /** The users in the declarations that were last applied, by name. */
   #declared = new Map<string, DeclaredUser>();
   #outdated: AbortSignal | undefined;
 
@@ -171,7 +171,7 @@ export class Provisioner {
       }
     }
     if (password === undefined) return;
-    // Another member has set a password meanwhile, most likely this one with another salt.
+    // Hash again if another member has set a password meanwhile: it is most likely the same one with another salt.
     if (storedHash() !== before) hashedPassword = await this.#hash(name, password);
     if (hashedPassword === storedHash()) return;
     const change = { name, hashedPassword };

@@ -12,7 +12,10 @@ import type { CompactionRetention, Core } from "../core/mod.ts";
 export interface AutoCompactionParts extends Pick<Core, "tasks" | "log" | "isLeader" | "propose"> {
   /** The store's revision. */
   readonly revision: () => number;
-  /** The newest revision that is known to be at least this old, also from before this start; 0: none. */
+  /**
+   * Returns the newest revision that is known to be at least `ageMs` old, or 0 if there is none. The revision may date
+   * from before this process started.
+   */
   readonly revisionBefore: (ageMs: number) => number;
 }
 

@@ -69,7 +69,10 @@ const CATCH_UP_SHARE = 3 / 4;
 const SNAPSHOT_PATIENCE_MS = 3 * SNAPSHOT_RETRY_MS;
 /** Bytes of the WAL that an entry takes besides its data, at most. */
 const ENTRY_OVERHEAD_SIZE = 64;
-/** Between ticks, the state is assessed whenever the data has changed by this share of the smallest limit. */
+/**
+ * Between timer ticks, free space is assessed again whenever the MVCC store's size has changed by this fraction of the
+ * smallest space limit.
+ */
 const ASSESS_SHARE = 1 / 256;
 /** The approximate memory of a lease and of a key's attachment to a lease, in bytes. */
 const LEASE_MEMORY_SIZE = 200;
@@ -102,7 +105,7 @@ export class Capacity {
   readonly #reclaimer: Reclaimer | undefined;
   readonly #backoff = new Backoff(BACKLOG_PATIENCE_MS, HAND_OVER_PAUSE_MS_MAX);
   #view: CapacityView;
-  /** The store's size at the last assessment, and the change that calls for the next. */
+  /** The MVCC store's size when free space was last assessed, and the change in bytes that triggers a reassessment. */
   #assessed = { size: 0, change: 0 };
   #backlogSizeMax: number;
   /** The limit for values that wait for a checkpoint: `#backlogSizeMax`, or less if a rewrite needs the disk space. */
@@ -161,7 +164,10 @@ export class Capacity {
     this.#considerHandingOver(nowMs);
   }
 
-  /** Call it whenever entries may have been applied: a burst of writes can fill a small limit between two ticks. */
+  /**
+   * Assesses free space again if the MVCC store's size has changed enough, or if writes are waiting or being refused.
+   * Call it whenever entries may have been applied: a burst of writes can fill a small limit between two ticks.
+   */
   consider(nowMs: number): void {
     const change = Math.abs(this.#parts.keyspace.store.storedSize - this.#assessed.size);
     if (this.#waiters.length > 0 || this.#view.refusal !== undefined || change >= this.#assessed.change) {
@@ -171,7 +177,10 @@ export class Capacity {
 
   // --- writes
 
-  /** Whether a write that the quota estimates at `cost` has to `wait` before it is checked against any limit. */
+  /**
+   * Whether a write must be delayed with `wait` before it is checked against the space limits. `cost` is the estimated
+   * number of bytes that it adds to the quota's usage.
+   */
   mustWait(call: Call, cost: number): boolean {
     if (cost === 0 || !(this.isLimited || this.#lacksQuota(call, cost))) return false;
     return this.#parts.nowMs() - this.#progressMs < WAIT_MS;
@@ -229,7 +238,10 @@ export class Capacity {
     return this.#stuckRevision !== undefined && this.#takeAllowance(entry.data);
   }
 
-  /** Returns false if the append is to be dropped. If that is for lack of space, the member falls behind. */
+  /**
+   * Decides whether this member accepts a Raft append message, and returns false if it must be dropped. If it is
+   * dropped for lack of space, the member falls behind the leader.
+   */
   admitAppend(message: Message): boolean {
     // A member that catches up gets entries in bursts, so its unapplied entries already count as unwritten values.
     const hasBacklog = this.#hasBacklog ||
@@ -250,7 +262,8 @@ export class Capacity {
    * WAL, because even with equal disks, one member always fills up first and misses entries that the others commit.
    */
   #takeCatchUpSpace({ entries, index, commit }: Message): boolean {
-    // Raft rejects an append that leaves a gap, so it takes no space and says nothing of what was missed.
+    // Pass on an append that would leave a gap in the log. Raft rejects it, so it takes no space, and it does not show
+    // which entries this member has missed.
     if (index > this.#parts.raft.log.lastIndex) return true;
     if (commit <= index) this.#catchUpSize = Infinity;
     for (const { data } of entries) this.#catchUpSize -= data.length + ENTRY_OVERHEAD_SIZE;

@@ -37,7 +37,8 @@ export function capacityConditions({ disk, memory, sizes, refusal, isFallingBehi
     limitBytes: Math.floor(unevictableSizeMax(sizes.memory)),
   };
   const facts = refusal === "disk_full" ? ofDisk : refusal === "memory_full" ? ofMemory : {};
-  // Advice to delete or compact would mislead for a member that is behind.
+  // Report only FALLING_BEHIND for a member that is behind: the other conditions advise deleting or compacting, which
+  // would mislead.
   if (isFallingBehind) return [conditionOf("FALLING_BEHIND", { ...facts, shortage: refusal && CODES[refusal] })];
   return [
     ...refusal === undefined ? [] : [conditionOf(CODES[refusal], facts)],

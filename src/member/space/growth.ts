@@ -34,7 +34,7 @@ export function growthOfEntry({ type, data }: Entry): Growth {
   return growthOf(operation, body);
 }
 
-/** Whether a revision that is not below the compact revision has deleted a key. */
+/** Whether the write at `revision` deleted a key. `revision` must not be below the compact revision. */
 export function hasTombstones(store: Store, revision: number): boolean {
   const endRow = store.rowAtOrAfter(revision + 1);
   for (let row = store.rowAtOrAfter(revision); row < endRow; row = store.nextRow(row)) {

@@ -6,7 +6,7 @@ const ROWS_PER_STEP = JOB_STEP_BUDGET / 4;
 /** The distance between two candidate compactions (`marks`), as a fraction of the size of all rows. */
 const MARK_SHARE = 1 / 1024;
 
-/** Bytes of `Store.storedSize`, and of memory that cannot be evicted. */
+/** Two sizes of MVCC records, in bytes: what they need in the database, and the memory that cannot be evicted. */
 export interface Sizes {
   stored: number;
   memory: number;

@@ -48,7 +48,10 @@ export class PeerCapacity {
     if (nowMs < this.#reportsUntilMs) void this.exchange();
   }
 
-  /** Resolves when the peers have had the chance to respond to a recent report. */
+  /**
+   * Sends this member's space report to all peers, and resolves when each has responded or failed. A recent exchange is
+   * reused, unless this member has become, or ceased to be, short of space.
+   */
   exchange(): Promise<void> {
     const { membership, memberId, own, ask, nowMs } = this.#parts, { isShort } = own();
     if (isShort === this.#last.isShort && nowMs() < this.#last.atMs + REPORT_INTERVAL_MS) return this.#last.done;
@@ -81,7 +84,7 @@ export class PeerCapacity {
     return this.#isQuorum((id) => this.hasSpace(id) ?? (!isShort && isActive(id)));
   }
 
-  /** A quorum is known to need no compaction for its disks or memory. */
+  /** Whether a quorum of members is known to need no compaction to free disk space or memory. */
   get isQuorumAtEase(): boolean {
     return this.#isQuorum((id) => this.#reports.get(id)?.isTight === false);
   }

@@ -3,7 +3,7 @@ import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { RecordView, type Store } from "../../state/mvcc/mod.ts";
 import type { Job, JobState } from "../../base/steps.ts";
 
-/** Key prefixes counted at once to find the largest; when full, the smaller half is forgotten. */
+/** The most key prefixes whose sizes a survey tracks at once. At this limit, it forgets the smaller half of them. */
 export const SURVEY_PREFIXES_MAX = 1024;
 
 /** A key prefix and the total size of its records. */
@@ -16,9 +16,9 @@ export interface PrefixSize {
 
 /** A prefix has at most this many slashes, which is enough to classify paths such as "/registry/events/". */
 const SLASHES_MAX = 3;
-/** Only so many bytes of a prefix are looked at. */
+/** The maximum length of a key prefix in the survey, in bytes. */
 const PREFIX_SIZE_MAX = 64;
-/** Reading a row costs several units of a job's budget. */
+/** The rows that one step of the survey reads. Each costs several units of the step's work budget. */
 const ROWS_PER_STEP = JOB_STEP_BUDGET / 8;
 
 interface Counter {
@@ -39,7 +39,7 @@ export class PrefixSurvey implements Job {
   // The last row visited: it may be gone by the next step.
   #row = 0;
 
-  /** `onDone` gets the `count` largest, the largest first. */
+  /** Prepares a survey that passes the `count` key prefixes that use the most space to `onDone`, largest first. */
   constructor(store: Store, count: number, onDone: (largest: readonly PrefixSize[]) => void) {
     this.#store = store;
     this.#count = count;

@@ -28,11 +28,11 @@ const CLEAR_AFTER_MS = 10_000;
 export class SpaceMonitor {
   readonly #parts: SpaceMonitorParts;
   #isMeasuring = false;
-  /** How many of the warning ratios have been passed. */
+  /** How many of the thresholds in WARNING_RATIOS the quota usage has reached. */
   #warnings = 0;
   #largestPrefixes: readonly PrefixSize[] = [];
   #isSurveying = false;
-  /** Since when there has been space while the alarm is raised. */
+  /** Since when quota usage has been below CLEAR_RATIO with a NOSPACE alarm to clear, on the monotonic clock. */
   #roomSinceMs: number | undefined;
   #isClearing = false;
 
@@ -87,7 +87,7 @@ export class SpaceMonitor {
 
   /** Finds the largest prefixes, and then logs the warning. Naming them is worth the short delay. */
   #warn(): void {
-    // The warning that is being prepared will tell of this crossing too.
+    // Start no second survey. The warning that follows the running one also covers the newly crossed threshold.
     if (this.#isSurveying) return;
     this.#isSurveying = true;
     const { keyspace, runJob } = this.#parts;

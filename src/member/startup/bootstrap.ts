@@ -83,7 +83,7 @@ interface Started {
   readonly others: readonly ClusterMember[];
 }
 
-/** The state to be filled. */
+/** The member's in-memory state, into which `bootstrap` loads the data directory. */
 export interface BootstrapTarget {
   readonly applier: Applier;
   readonly keyspace: Keyspace;
@@ -376,7 +376,7 @@ class Replay {
   breakage: DamagedValueError | undefined;
   readonly #options: MemberOptions;
   readonly #state: ReplayedState;
-  /** Entries up to here are part of the state already. */
+  /** The log index of the loaded checkpoint. Entries up to this index are not applied again. */
   readonly #appliedIndex: number;
   #loggedMs: number;
 

@@ -80,7 +80,10 @@ export class FailoverFile {
     return this.#file.record.owner === ownerOf(metadata) ? this.#file.record.ranges : [];
   }
 
-  /** Summarizes `log` from now on. Call it before the log is first compacted. */
+  /**
+   * Starts to track the Raft log, from which the failover log (each term's range of committed indexes) is derived. Call
+   * it before the Raft log is first compacted.
+   */
   follow(log: RaftLog, metadata: WalMetadata): void {
     this.#log = log;
     this.#owner = ownerOf(metadata);
@@ -91,7 +94,7 @@ export class FailoverFile {
     log.onCompacting = (index) => this.#advance(index);
   }
 
-  /** See OpenedData. */
+  /** Remembers the index range of each term in a snapshot sender's log, to be adopted along with the snapshot. */
   expectSnapshot(ranges: readonly TermRange[]): void {
     this.#snapshotRanges = ranges;
   }

@@ -31,7 +31,7 @@ export class PeerUrlComparison {
   /** Describes how the lists differ, in etcd's words. Returns undefined if they are equal. */
   async difference(a: readonly string[], b: readonly string[]): Promise<string | undefined> {
     if (a.length !== b.length) return `len(${list(a)}) != len(${list(b)})`;
-    // Equal texts need no lookup: the names of a future cluster may not be known yet.
+    // Skip the DNS lookup if the URLs are equal as text: the host names of a new cluster may not resolve yet.
     if (firstDifference(sorted(a.map(canonical)), sorted(b.map(canonical))) === undefined) return undefined;
     try {
       const resolvedA = await this.#resolveAll(a);
@@ -67,7 +67,7 @@ export class PeerUrlComparison {
     }
   }
 
-  /** Throws if there is no time for another try. */
+  /** Logs a failed DNS lookup, and waits until the next attempt. Throws if the deadline leaves no time for one. */
   async #waitAfter(url: string, host: string, error: Error): Promise<void> {
     const { clock, log } = this.#parts;
     const fields = { url, host, "retry-interval": `${RESOLVE_RETRY_MS / 1000}s`, error };

@@ -1,6 +1,6 @@
 /** Limits shared by several files of this folder. */
 
-/** Statistics that a member remembers: every 5 seconds for an hour, every minute for a day. */
+/** A member keeps a sample of its statistics every 5 seconds for an hour, and every minute for a day. */
 export const SERIES_HOUR_STEP_MS = 5000;
 export const SERIES_HOUR_COUNT = 720;
 export const SERIES_DAY_STEP_MS = 60_000;

@@ -61,7 +61,7 @@ export class TokenExchange {
     return this.#peers.values().some(({ lastIndex }) => lastIndex === Infinity);
   }
 
-  /** Responds to a peer. */
+  /** Responds to a peer's request for tokens with one encoded page of the token table, from the peer's cursor on. */
   respond(request: Uint8Array): Uint8Array {
     const { table, raft, history } = this.#parts;
     const { startedMs, position } = parseObject(utf8Text(request)) ?? {};
@@ -78,7 +78,10 @@ export class TokenExchange {
     });
   }
 
-  /** Fetches the changes of each peer that is not being asked already, so a silent one delays no other. */
+  /**
+   * Fetches the changes to each peer's token table. A peer with a fetch in progress is not asked again, so an
+   * unresponsive peer delays no other.
+   */
   async fetchChanges(): Promise<void> {
     const { membership, memberId } = this.#parts;
     for (const id of this.#peers.keys()) if (membership.get(id) === undefined) this.#peers.delete(id);
@@ -141,7 +144,10 @@ export class TokenExchange {
     this.#parts.onFetched(beganMs);
   }
 
-  /** Returns the end of the peer's log, or undefined if the fetch has failed. */
+  /**
+   * Fetches a peer's token changes page by page, and merges them into the local table. Returns the peer's last log
+   * index, Infinity if it runs etcd or an earlier release, or undefined if the fetch has failed.
+   */
   async #fetchPages(id: bigint, peer: Peer): Promise<number | undefined> {
     const { tasks, table, history, replicatesWith, ask } = this.#parts;
     while (!tasks.isStopped && this.#peers.get(id) === peer && replicatesWith(id)) {

@@ -27,7 +27,10 @@ export class TokenFile {
   /** The file has all changes of the token table up to this position (see `TokenTable.read`). */
   #position = 0;
   #size = 0;
-  /** The last rewrite. Undefined if the end of the file is not known, as after a start or a failure. */
+  /**
+   * The token file's size and the value of `#revocations` when the file was last rewritten in full. Undefined if the
+   * next write must be a rewrite, as after a start or a failure, when the end of the file is not known.
+   */
   #rewritten: { readonly size: number; readonly revocations: string } | undefined;
   #writing: Promise<void> | undefined;
   #isFailing = false;
@@ -66,9 +69,9 @@ export class TokenFile {
   }
 
   /**
-   * Brings the file up to date, which must precede a checkpoint. A start does not replay the entries that the database
-   * holds. So it would miss their logins, and could not tell whether their logouts and changes of users have ended a
-   * token.
+   * Brings the token file up to date. Call it before a database checkpoint, because a restart does not replay the
+   * entries that the database holds. It would miss the logins among them, and could not tell whether the logouts and
+   * user changes among them have ended a token.
    */
   async saveAll(): Promise<void> {
     const { table } = this.#parts;

@@ -24,7 +24,7 @@ export interface LogoutsParts
   readonly knowsLogouts: (id: bigint) => boolean | undefined;
 }
 
-/** The member that would still accept the token. */
+/** Why a logout is refused: the member with this ID would still accept the token. */
 export interface LogoutObstacle {
   readonly olderMemberId: bigint;
 }

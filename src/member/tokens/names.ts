@@ -10,7 +10,7 @@
 import { base64, utf8 } from "../../base/bytes.ts";
 import type { Crypto } from "../../io/crypto.ts";
 
-/** Bytes of a SHA-256 that are kept (frozen). A secret has 91 random bits. */
+/** A token digest is a SHA-256 truncated to this many bytes (frozen). A token's secret has only 91 random bits. */
 const DIGEST_SIZE = 15;
 const SIMPLE_TOKEN = /^[^.]{0,64}\.(\d{1,20})$/;
 

@@ -26,7 +26,7 @@ const PUBLISH_INTERVAL_MS_MAX = 30_000;
  * whose table had already applied that logout.
  */
 const LOGOUTS_MAX = 16_384;
-/** Encoding or merging this many rows takes about a millisecond. */
+/** The most token rows that one `read` returns. Encoding or merging this many takes about a millisecond. */
 const ROWS_PER_READ = 2048;
 
 /** A row as it is sent and saved. */
@@ -47,7 +47,7 @@ export interface Changes extends Rows {
 }
 
 interface Row {
-  /** See names.ts. */
+  /** The token's key in the table, which is derived from a digest. names.ts describes its two forms. */
   readonly key: string;
   readonly username: string;
   /** The token itself, known only once a client has presented it to this process. */
@@ -58,7 +58,7 @@ interface Row {
   authRevision: number;
   /** No logout up to this index has ended the token. A later one that this member applies removes the row. */
   logoutIndex: number;
-  /** `expiresMs` at the last publication. */
+  /** The token's expiry time as last published to peers and the token file. */
   publishedMs: number;
   /** Set if the login has no timestamp. The token may have expired long ago, so the row is neither sent nor saved. */
   isLocal: boolean;
@@ -88,10 +88,13 @@ export class TokenTable implements TokenListener {
   readonly #byKey = new Map<string, Row>();
   /** Rows by their plain token, which spares each request a SHA-256. */
   readonly #byToken = new Map<string, Row>();
-  /** A row is appended whenever it is published, so the rows that expire first are near the start. */
+  /**
+   * Token rows in the order in which they were published to peers and the token file. A row is appended again at each
+   * publication, so the rows that expire first are near the start.
+   */
   #publications: Row[] = [];
   #firstPosition = 0;
-  /** Rows whose expiry has risen since their last publication. */
+  /** The rows of renewed tokens whose new expiry is still to be published to peers and the token file. */
   #renewed: Row[] = [];
   /** The log indexes of the latest logouts, by the keys of their tokens. */
   readonly #logouts = new Map<string, number>();
@@ -169,7 +172,7 @@ export class TokenTable implements TokenListener {
     return row.username;
   }
 
-  /** The key of a recognized token. */
+  /** Returns a token's key in the table, or undefined unless `recognize` has found the token. */
   keyOf(token: string): string | undefined {
     return this.#byToken.get(token)?.key;
   }
@@ -220,7 +223,10 @@ export class TokenTable implements TokenListener {
     };
   }
 
-  /** Publishes the renewals of tokens whose last published use is at least `ageMs` old. */
+  /**
+   * Publishes the new expiry of renewed tokens to peers and the token file. A token is held back until its last
+   * published use is at least `ageMs` old.
+   */
   publishRenewals(ageMs: number): void {
     const dueMs = this.#clock.monotonicMs() + this.ttlMs - ageMs;
     this.#renewed = this.#renewed.filter((row) => {

@@ -98,7 +98,10 @@ export class SimpleTokens {
     return this.#currentMs;
   }
 
-  /** Raises `currentMs`, as after a linearizable read that began at this time. */
+  /**
+   * Records that this member has applied every entry that was committed at the monotonic time `ms`, for example because
+   * a linearizable read that began then has finished.
+   */
   onCurrent(ms: number): void {
     this.#currentMs = Math.max(this.#currentMs, ms);
   }
@@ -117,13 +120,16 @@ export class SimpleTokens {
     return key === undefined ? failed("invalid_auth_token") : await this.#logouts.end(key, loginIndexOf(token)!);
   }
 
-  /** Reads the file. A new or restored cluster begins without tokens. Rejects with DiskError. */
+  /** Loads the token file, or removes it if the cluster is new or restored. Rejects with DiskError. */
   async load(): Promise<void> {
     await (hasServed(this.#parts.raft.term) ? this.#file.load() : this.#file.remove());
     this.#phase = "loaded";
   }
 
-  /** Call it once this member has caught up with the log, and before it serves clients. */
+  /**
+   * Starts the periodic upkeep of simple tokens, and fetches the peers' tokens. Call it once this member has caught up
+   * with the log, and before it serves clients.
+   */
   async start(): Promise<void> {
     const { options, tasks, table } = this.#parts;
     if (options.signedTokens !== undefined) return;
@@ -161,7 +167,7 @@ export class SimpleTokens {
     return this.#isRuledOut(index, sinceMs) ? undefined : this.#decide(token, index, sinceMs, call);
   }
 
-  /** See TokenExchange.respond. */
+  /** Responds to a peer's request for tokens with one encoded page of the token table. */
   respond(request: Uint8Array): Uint8Array {
     return this.#exchange.respond(request);
   }
@@ -184,7 +190,7 @@ export class SimpleTokens {
     void this.fetchAll();
   }
 
-  /** See TokenFile.saveAll. */
+  /** Brings the token file up to date, unless it is not loaded yet. Call it before a database checkpoint. */
   async save(): Promise<void> {
     if (this.#phase !== "new") await this.#file.saveAll();
   }
@@ -257,7 +263,8 @@ export class SimpleTokens {
     const { clock, linearizableRead } = this.#parts;
     await this.#whenAskedOrIssued(token, sinceMs);
     if (this.userOf(token) !== undefined || this.#isRuledOut(index, sinceMs)) return undefined;
-    // This member lags, or is cut off, or its peers are etcd. The read waits until it has caught up, or fails.
+    // The token is still undecided: this member lags, is partitioned, or has etcd peers. Make a linearizable read,
+    // which waits until the member has caught up, or fails.
     const error = await new Promise<MemberError | undefined>((resolve) => linearizableRead(resolve, call));
     if (error !== undefined || this.userOf(token) !== undefined) return error;
     await this.#whenAskedOrIssued(token, clock.monotonicMs());

@@ -53,7 +53,7 @@ class Block {
 
   /** Returns false if the line does not fit. */
   tryAdd(line: string): boolean {
-    // A character takes up to three bytes.
+    // Assume the worst case: each UTF-16 code unit takes three bytes in UTF-8.
     if (this.#bytes.length - this.#size < 3 * line.length) return false;
     this.#size += this.#bytes.write(line, this.#size);
     this.lineCount++;
@@ -132,7 +132,7 @@ export class AuditTrail implements AuditLog {
       try {
         this.#options.output.appendNow(lines);
       } catch {
-        // There is nowhere left to report it.
+        // Ignore the write error, since there is nowhere left to report it.
       }
     }
   }

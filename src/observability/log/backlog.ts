@@ -34,7 +34,7 @@ export class Backlog {
   #offset = 0;
   #unreportedCount = 0;
   #droppedLine: DroppedLine | undefined;
-  /** The output ends in the middle of a line that was given up. */
+  /** Whether the output ends in a partly written line whose remainder was dropped. */
   #isTorn = false;
   #retry: ReturnType<typeof setInterval> | undefined;
 
@@ -94,7 +94,7 @@ export class Backlog {
         if (this.#size === 0) this.#queueReport();
       }
     } catch {
-      // A full disk or a closed pipe. The next line tries again.
+      // The write failed, as on a full disk or a closed pipe. Drop the backlog, and try again with the next line.
       this.#dropAll();
     }
     this.#stopRetrying();

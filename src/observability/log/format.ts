@@ -19,7 +19,7 @@ export interface LogRecord {
 /** Formats a record as one line, without the line break. */
 export type LogFormat = (record: LogRecord) => string;
 
-/** The keys and their order are frozen: tools read them. */
+/** Formats a log record as a JSON object. The keys and their order are frozen, because tools read them. */
 export const formatJson: LogFormat = (record) => {
   const head: [string, unknown][] = [["level", record.level], ["ts", timestamp(record.wallMs)]];
   if (record.logger !== "") head.push(["logger", record.logger]);

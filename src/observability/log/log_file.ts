@@ -16,7 +16,7 @@ export class LogFile {
   #size: number;
   #tidying: Promise<void> = Promise.resolve();
 
-  /** Throws the system's error if the file cannot be opened. */
+  /** Opens the log file for appending. Throws the system's error if that fails. */
   constructor(path: string, rotation: Rotation | undefined) {
     this.#path = path;
     this.#rotation = rotation;

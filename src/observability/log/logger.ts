@@ -37,7 +37,7 @@ export interface ProcessLogger extends Logger {
   fatal(message: string, fields?: LogFields): void;
   /** Changes the minimum level, also for all named loggers. */
   setLevel(level: LogLevel): void;
-  /** See `LogOptions.startsQuietly`. */
+  /** Ends the startup phase in which a terminal shows only the log lines that need attention (`startsQuietly`). */
   endQuietStart(): void;
   /** Reopens the log files after an external rotation. If that fails, it logs an error and keeps the old file. */
   reopen(): void;

@@ -12,7 +12,7 @@ export interface Output {
   readonly isTerminal: boolean;
   /** The number of lines dropped since the start, because the output did not accept them. */
   readonly droppedCount: number;
-  /** Never waits for a reader. `line` includes its line break. */
+  /** Writes a log line without ever waiting for the output's reader. `line` includes its line break. */
   write(line: string, level: LogLevel, droppedLine: DroppedLine): void;
   /** Reopens the file's path, after another program has moved the file away. Throws the system's error. */
   reopen(): void;

@@ -7,11 +7,14 @@ const LOG_SAMPLE_THEREAFTER = 100;
 /** The maximum number of messages that are counted. At the limit all counts are reset, so at worst more is written. */
 export const LOG_SAMPLE_MESSAGES_MAX = 4096;
 
-/** Keeps one message from filling the log: of its lines within a second the first are written, then one in many. */
+/**
+ * Keeps a repeated message from flooding the server log. In each second, its first LOG_SAMPLE_FIRST occurrences are
+ * written, and then one in every LOG_SAMPLE_THEREAFTER.
+ */
 export class Sampler {
   readonly #counts = new Map<string, { secondStartMs: number; count: number }>();
 
-  /** `nowMs` is monotonic. True if the line is to be written. */
+  /** Counts one occurrence of a message, and returns whether to write it to the log. `nowMs` is monotonic. */
   tryAdmit(level: string, message: string, nowMs: number): boolean {
     const key = `${level} ${message}`;
     let entry = this.#counts.get(key);

@@ -23,7 +23,7 @@ type NumberName = {
 }[keyof PeerMetrics];
 type HistogramName = "snapshotSendSeconds" | "snapshotReceiveSeconds" | "roundTripSeconds";
 
-/** Names and texts are etcd's. */
+/** The counters and gauges that are exported for each peer, with etcd's metric names and help texts. */
 const NUMBERS: [figure: NumberName, name: string, label: "To" | "From", type: "counter" | "gauge", help: string][] = [
   ["sentBytes", "peer_sent_bytes_total", "To", "counter", "The total number of bytes sent to peers."],
   ["receivedBytes", "peer_received_bytes_total", "From", "counter", "The total number of bytes received from peers."],

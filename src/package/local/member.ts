@@ -99,7 +99,10 @@ export class LocalMember {
     });
   }
 
-  /** Notes what may explain an exit, and returns the line's log message. */
+  /**
+   * Parses a line of the member's output, and returns its log message, or "" if it has none. Warnings, errors and
+   * non-JSON lines are remembered, since they may explain an exit.
+   */
   #read(line: string): string {
     try {
       const { level, msg, error } = JSON.parse(line) as Record<string, string | undefined>;
@@ -116,7 +119,7 @@ export class LocalMember {
     for (const handle of this.#handles()) handle?.unref?.();
   }
 
-  /** SIGKILL is like a power cut, SIGTERM a clean shutdown. */
+  /** Signals the member's process, and waits for its exit. SIGKILL is like a power cut, SIGTERM a clean shutdown. */
   async stop(signal: "SIGKILL" | "SIGTERM"): Promise<void> {
     for (const handle of this.#handles()) handle?.ref?.();
     this.#child?.kill(signal);

@@ -7,7 +7,10 @@ import { keelsonCommand } from "../runtime.js";
 import type { ServerOptions, TestMember, TestServer } from "./types.ts";
 
 const MEMBERS_MAX = 9;
-/** Another process can take a port between the moment it is found free and the moment the member listens on it. */
+/**
+ * How many times a start is attempted if a port is in use. Another process can take a port after it is found free and
+ * before the member listens on it.
+ */
 const PORT_ATTEMPTS_MAX = 5;
 const PORT_TAKEN = /address already in use|EADDRINUSE/i;
 

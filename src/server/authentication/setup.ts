@@ -35,7 +35,7 @@ export class AuthenticationSetup {
     this.#file = file;
   }
 
-  /** Loads the YAML parser only if there is a users file. */
+  /** Creates the authentication setup. The YAML parser is loaded only if `--auth-users-file` is set. */
   static async open(parts: AuthenticationParts): Promise<AuthenticationSetup> {
     const path = parts.config.authUsersFile;
     if (path === "") return new AuthenticationSetup(parts, undefined);

@@ -9,7 +9,7 @@ export function decodeText(bytes: Uint8Array): string {
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
     if (!text.includes("\0")) return text;
   } catch {
-    // Reported below, like binary content.
+    // An invalid encoding falls through to the error below, as does text with a NUL character.
   }
   throw new Error("the file is not UTF-8 text");
 }

@@ -80,7 +80,10 @@ const FileSchema = mapping({
   users: list(UserSchema, (user) => user.name),
 });
 
-/** Throws an Error that names the line and the field. It never quotes a value, which might be a misplaced password. */
+/**
+ * Parses and validates the YAML of `--auth-users-file`. Throws an Error that names the line and the field. It never
+ * quotes a value, which might be a misplaced password.
+ */
 export function parseUsers(text: string): UsersDocument {
   const lineCounter = new LineCounter();
   const documents = [

@@ -33,7 +33,7 @@ export class DataKeeper {
     this.#held = { supersededBy: data.file.record.supersededBy, hold: data.file.record.hold };
   }
 
-  /** The decision that stands until the process is restarted, if any. */
+  /** The autopilot's decision, if any, to keep this member out of Raft until the process is restarted. */
   get finalHold(): Decision | undefined {
     return this.#finalHold;
   }

@@ -45,7 +45,10 @@ export class DiskState {
     this.#record = this.#fresh();
   }
 
-  /** Finishes an interrupted `setAside`. Rejects with a DiskError, or an Error if the record is damaged. */
+  /**
+   * Loads the autopilot's state from the data directory, and finishes an interrupted `setAside`. Rejects with a
+   * DiskError, or with an Error if autopilot.json is damaged.
+   */
   static async open(parts: DiskStateParts): Promise<DiskState> {
     const state = new DiskState(parts);
     await state.load();

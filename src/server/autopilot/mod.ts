@@ -24,7 +24,10 @@ export { awaitPlacement } from "./unplaced.ts";
 export type { Pilot };
 export type { Start } from "./pilot.ts";
 
-/** Rejects with an Error that says what to do if the size file or the data directory cannot be used. */
+/**
+ * Loads the autopilot's code, and creates the autopilot. Rejects with an Error that says what to do if
+ * `--cluster-size-file` or the data directory cannot be used.
+ */
 export async function openPilot(parts: PilotParts): Promise<Pilot> {
   return await (await import("./pilot.ts")).Pilot.open(parts);
 }

@@ -21,7 +21,7 @@ export class Narrator {
   conditions: readonly Condition[] = [];
   readonly #clock: Clock;
   readonly #log: Logger;
-  /** Refusals of the last `REPEAT_MS`, with the time at which each was logged. */
+  /** The reasons for refusing to act that the autopilot has logged within `REPEAT_MS`, each with its time. */
   readonly #logged = new Map<string, number>();
   /** When each reason to wait was first given since the last action. */
   readonly #firstMs = new Map<string, number>();

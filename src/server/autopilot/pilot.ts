@@ -67,7 +67,10 @@ export interface Start {
   readonly name: string;
   readonly clusterToken: string;
   readonly origin: () => Promise<ClusterOrigin>;
-  /** See `MemberOptions.admit`. Rejects with MemberRemovedError if the data is to be set aside. */
+  /**
+   * Resolves when the autopilot allows the member to take part in Raft with the data that it has opened. Rejects with
+   * MemberRemovedError if the data is to be set aside.
+   */
   readonly admit: (data: OpenedData) => Promise<void>;
 }
 
@@ -272,7 +275,10 @@ export class Pilot {
     }
   }
 
-  /** Executes a decision about the opened data. */
+  /**
+   * Executes the decisions that concern this member's data: a lasting "hold" is recorded, and "set_aside" throws
+   * a MemberRemovedError. Other decisions are ignored.
+   */
   async #obey(keeper: DataKeeper, decision: Decision): Promise<void> {
     if (decision.kind === "hold") await keeper.hold(decision);
     if (decision.kind !== "set_aside") return;

@@ -60,7 +60,10 @@ function isRemovedOrHeld(error: unknown): error is MemberRemovedError | HeldErro
   return error instanceof MemberRemovedError || error instanceof HeldError;
 }
 
-/** Process 1 ignores signals that it does not handle, and a container that waits for its peers must still stop. */
+/**
+ * Awaits `waiting`, and exits on SIGTERM or SIGINT meanwhile if this process has PID 1. That process ignores signals
+ * that it does not handle, and a container that waits for its peers must still stop.
+ */
 async function endingOnSignal<T>(waiting: Promise<T>): Promise<T> {
   if (process.pid !== 1) return await waiting;
   const exit = () => process.exit(0);

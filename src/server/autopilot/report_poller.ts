@@ -25,7 +25,7 @@ export interface ReportPollerParts {
   readonly network: Network;
   readonly clock: Clock;
   readonly tls: TlsClient;
-  /** Certificates come from `--secret-file`. */
+  /** Whether the peers' TLS certificates are derived from `--secret-file`. */
   readonly hasSecret: boolean;
 }
 
@@ -33,7 +33,10 @@ export interface Round {
   readonly own: Report;
   /** The peer URLs in this member's member list, which DNS may not show. */
   readonly recorded: readonly string[];
-  /** The last decision was to wait or to act, so a new address may matter. */
+  /**
+   * Whether to repeat DNS lookups more often: the autopilot last decided to wait or to act, so a new peer address may
+   * matter.
+   */
   readonly isSearching: boolean;
   readonly patienceMs?: number;
 }
@@ -88,7 +91,8 @@ export class ReportPoller {
     const discovered = new Set<string>();
     const silent: Silence[] = [];
     /**
-     * A report counts only if its member responds at the URL that it advertises: that URL may enter the member list.
+     * Fetches and records the report of the member at `url`, and returns it or the reason for a failure. The member
+     * must also respond at the peer URL that it advertises, because that URL may enter the member list.
      */
     const visit = async (url: string, client = this.#direct): Promise<Report | string> => {
       const found = await ask(url, client);

@@ -12,7 +12,7 @@ import type { LogFields, LogLevel } from "../../io/log.ts";
 /** The archiver's messages. The member responds to each one that has an `id`, with the same `id`. */
 export type FromArchiver =
   | { readonly kind: "status"; readonly id: number; readonly waitMs: number }
-  /** Asks for the database in a file at `path`. */
+  /** Asks the member to provide its database as a file at `path`. */
   | { readonly kind: "database"; readonly id: number; readonly path: string }
   | { readonly kind: "figures"; readonly figures: ArchiverMetrics; readonly failureCount: number }
   | { readonly kind: "log"; readonly level: LogLevel; readonly message: string; readonly fields?: LogFields };

@@ -24,7 +24,10 @@ export interface FrontSetup {
   readonly unreadCount: Int32Array;
 }
 
-/** Whether others may listen on a front's ports: none, only the fronts that come after it, or any process. */
+/**
+ * Who else may listen on a front thread's ports: no other listener ("none"), only the front threads that start after it
+ * ("first"), or any process ("any").
+ */
 export type PortSharing = "none" | "first" | "any";
 
 export type FrontUrls = Pick<ClientUrls, "urls" | "httpUrls" | "isGrpcApart">;

@@ -18,7 +18,7 @@ const CHECK_INTERVAL_MS = 1000;
 const STALL_CHECK_COUNT = 10;
 
 export interface Supervised {
-  /** Changes about once a second or more often while the thread runs. */
+  /** A heartbeat value, which changes about once a second or more often unless the thread is stalled. */
   readonly progress: number;
 }
 
@@ -32,7 +32,7 @@ export class FrontSupervisor {
     clock.every(CHECK_INTERVAL_MS, () => fronts.forEach(({ progress }, number) => this.#check(number, progress)));
   }
 
-  /** Undefined while all threads run. */
+  /** The FRONT_THREAD_STALLED condition, or undefined if no front thread is stalled. */
   get stall(): Condition | undefined {
     const counts = this.#states.map(({ missedCount }) => missedCount).filter((count) => count >= STALL_CHECK_COUNT);
     if (counts.length === 0) return undefined;

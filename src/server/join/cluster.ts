@@ -35,7 +35,10 @@ export interface RunningCluster {
 /** Opens a client for `endpoints`. Throws a CommandError where a file cannot be read, or an endpoint is invalid. */
 export type Reach = (endpoints: readonly string[]) => RunningCluster;
 
-/** Rejects with a CommandError where the secret cannot be used. */
+/**
+ * Returns a function that creates a client for given endpoints of the cluster to join. Rejects with a CommandError if
+ * `--secret-file` cannot be used.
+ */
 export async function prepareReach(settings: JoinSettings): Promise<Reach> {
   const { secretFile, caFile } = settings;
   const derived = secretFile === "" ? undefined : await secretTls(secretFile, tlsOf("", "", caFile, "", true));

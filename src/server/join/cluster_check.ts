@@ -18,7 +18,7 @@ import type { RunningCluster } from "./cluster.ts";
 
 /** How long the start waits for the first attempt. */
 const START_WAIT_MS = 2000;
-/** The pause between attempts doubles from the first value to the second. */
+/** The first pause between attempts to reach the cluster. It doubles up to RETRY_MS_MAX. */
 const RETRY_MS = 500;
 const RETRY_MS_MAX = 30_000;
 
@@ -79,7 +79,10 @@ export class ClusterCheck {
     if (!this.#tasks.isStopped) this.#conclude();
   }
 
-  /** The request is linearizable, so a leftover member without a quorum does not count as a cluster. */
+  /**
+   * Asks an endpoint for its cluster ID, and returns undefined if there is no usable response. The request is
+   * linearizable, so a leftover member without a quorum does not count as a cluster.
+   */
   async #ask(endpoint: string): Promise<bigint | undefined> {
     let cluster: RunningCluster | undefined;
     try {

@@ -63,7 +63,10 @@ export function objectionToDeleteRange(request: DeleteRangeRequest): Objection |
   return request.key.length === 0 ? "empty_key" : undefined;
 }
 
-/** `operationsMax`: how many comparisons or operations a list may have, nested ones included. */
+/**
+ * Validates a transaction before it is proposed, and returns the reason to reject it, if any. `operationsMax` is how
+ * many comparisons or operations one of its lists may have, nested ones included.
+ */
 export function* objectionToTxn(request: TxnRequest, operationsMax: number): Steps<Objection | undefined> {
   const pace = new StepBudget();
   const objection = yield* objectionToOperations(request, operationsMax, pace);

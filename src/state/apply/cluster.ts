@@ -135,7 +135,7 @@ export function applyConfChange(membership: Membership, entry: Uint8Array): Appl
   return { type: change.type, memberId: error === undefined ? change.id : 0n, requestId, error };
 }
 
-/** Throws WireError or MembershipError. */
+/** Decodes a Raft conf change into a membership change and its request ID. Throws WireError or MembershipError. */
 export function readConfChange(entry: Uint8Array): {
   readonly change: MembershipChange;
   readonly requestId: bigint;

@@ -4,7 +4,10 @@ import type { PutRequest, RequestOp, TxnRequest } from "../../transport/wire/mod
 /** Bytes that a put is charged in addition to its key and value. */
 const KEY_VALUE_OVERHEAD = 256;
 
-/** About 2 microseconds per operation and 0.5 per KiB. Powers of two, so that sums of estimates are exact. */
+/**
+ * The estimated time to apply a request: about 2 microseconds per operation and 0.5 per KiB. Both constants are powers
+ * of two, so that sums of estimates are exact.
+ */
 const APPLY_MS_PER_OPERATION = 2 ** -9;
 const APPLY_MS_PER_BYTE = 2 ** -21;
 

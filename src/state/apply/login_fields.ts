@@ -47,7 +47,7 @@ export function withLoginFields(request: Uint8Array, fields: LoginFields): Uint8
   return writer.finish();
 }
 
-/** `request` must be well-formed. */
+/** Reads Keelson's additional fields from an encoded InternalAuthenticateRequest, which must be well-formed. */
 export function loginFieldsOf(request: Uint8Array): LoginFields {
   const fields: LoginFields = {};
   for (const reader = new BinaryReader(request); reader.pos < reader.len;) {

@@ -48,7 +48,7 @@ export function putIn(keyspace: Keyspace, write: WriteTransaction, request: PutR
 export function* finishRange(job: RangeJob, reservation: Reservation): Steps<"done" | "compacted" | "unreadable"> {
   reservation.keep(job);
   job.allowance = reservation;
-  // The caller may have made a first step, which has begun to read values.
+  // If the caller has already run a step of the job, wait for the reads of values that it began.
   if (job.wait !== undefined) yield job.wait;
   let held = 0;
   while (!reservation.isOver) {

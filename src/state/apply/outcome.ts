@@ -67,7 +67,10 @@ export class StepBudget {
     this.#spent += units;
   }
 
-  /** Returns true if the operation ends the step: the caller yields, and the count starts again. */
+  /**
+   * Counts one operation, and returns true if the step's budget is used up. The caller then yields, and the count
+   * starts again.
+   */
   countOperation(): boolean {
     if (++this.#count < TXN_STEP_OPERATIONS && this.#spent < JOB_STEP_BUDGET) return false;
     this.#count = this.#spent = 0;

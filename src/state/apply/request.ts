@@ -83,7 +83,9 @@ function oldestRevisionOf(request: EntryRequest): number {
   return operations.reduce((oldest, operation) => Math.min(oldest, oldestRevisionOf(operation)), Infinity);
 }
 
-/** As `readRequest`, for a long transaction. Its bytes must not change between two steps. */
+/**
+ * Decodes a long transaction in steps, and returns undefined if it is malformed. `body` must not change between steps.
+ */
 export function* readLongTxn(body: Uint8Array): Steps<EntryRequest | undefined> {
   try {
     return { kind: "txn", txn: yield* decodeTxn(body) };
@@ -100,7 +102,10 @@ export function* decodeTxn(body: Uint8Array): Steps<TxnRequest> {
   return decoder.request;
 }
 
-/** As `readRequest`, but throws the WireError that tells what is malformed. By default, names must be UTF-8. */
+/**
+ * Decodes the request of a log entry. Returns undefined for an unknown operation, and throws a WireError that says what
+ * is malformed. By default, the names of users and roles must be UTF-8.
+ */
 export function decodeRequest(
   operation: number,
   body: Uint8Array,

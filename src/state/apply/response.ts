@@ -76,7 +76,7 @@ const OPERATION_FIELD = {
   txn: ResponseOpField.responseTxn,
 } as const;
 
-/** `revision` is that of the response's header. */
+/** Wraps a range job as the result of a transaction's operation. `revision` goes in the response's header. */
 export function rangeResult(job: RangeJob, revision: number): OperationResult {
   return { kind: "range", revision, job, size: headerSize(revision) + rangeBodySize(job) };
 }
@@ -220,7 +220,7 @@ class PartWriter {
 
   #cut(): void {
     if (this.#writer.position === 0) return;
-    // A view of a small array costs more than a copy: the runtime first moves it to an ArrayBuffer.
+    // Copy a small part. A view would cost more, because the runtime first moves a small array to an ArrayBuffer.
     const isSmall = this.#writer.position <= PART_COPY_SIZE_MAX;
     this.#parts.push(isSmall ? this.#writer.finish() : this.#writer.view());
     if (isSmall) this.#writer.reset();

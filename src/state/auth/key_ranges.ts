@@ -51,7 +51,7 @@ export class KeyRanges {
     return this.#spans ??= this.#starts.map((start, index) => ({ start, end: this.#ends[index] }));
   }
 
-  /** Called with ascending starts. */
+  /** Adds the range [start, end), merging it with the last one if they touch. Calls must be in order of `start`. */
   #add(start: Uint8Array, end: Uint8Array | undefined): void {
     if (end !== undefined && compareBytes(start, end) >= 0) return;
     const last = this.#ends.length - 1;

@@ -362,8 +362,8 @@ export class AuthStore {
   }
 
   /**
-   * Replaces everything by what a database holds up to `appliedIndex`. Throws AuthRecordError; this store is of no use
-   * then.
+   * Replaces the whole auth state with the records of a database that was saved at `appliedIndex`. Throws
+   * AuthRecordError, after which this store must not be used.
    */
   restore({ auth, authUsers, authRoles }: AuthRecords, appliedIndex = Infinity): void {
     this.#isEnabled = this.#hasEnabledKey = false;
@@ -473,7 +473,7 @@ const ALL_KEYS: readonly KeySpan[] = [{ start: new Uint8Array(0), end: undefined
 
 const NO_PASSWORD = new Uint8Array(0);
 
-/** An empty hash is that of a user who has not been given a password. */
+/** Returns the password hash that a request carries, or an error. The hash is empty if no password was given. */
 function passwordHash({ plain, hashed }: Password): Uint8Array | AuthError {
   if (plain !== "" && hashed === "") return "password_not_hashed";
   return decodeHash(hashed) ?? "no_password_user";

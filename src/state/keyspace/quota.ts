@@ -32,7 +32,7 @@ export class Quota {
   /** The progress of `measure`: the sizes of the rows up to `row` that survive a compaction at `revision`. */
   #kept = { revision: -1, row: 0, size: 0, chargedSize: 0, isComplete: true };
 
-  /** `setting` as `--quota-backend-bytes`: 0 for the default, negative for no limit. */
+  /** `setting` is the value of `--quota-backend-bytes`: 0 for the default, negative for no limit. */
   constructor(setting: number, store: Store, lessor: Lessor) {
     this.setting = setting;
     this.limit = setting === 0 ? QUOTA_SIZE_DEFAULT : setting < 0 ? Infinity : setting;
@@ -40,7 +40,10 @@ export class Quota {
     this.#lessor = lessor;
   }
 
-  /** Bytes of the rows that are not compacted. It is too high until `measure` has returned true. */
+  /**
+   * The stored bytes of the rows that compaction keeps. During a compaction, it also includes rows that are still to be
+   * removed, until `measure` has returned true.
+   */
   get retainedSize(): number {
     return this.#store.isCompacting && this.measure() ? this.#kept.size : this.#store.storedSize;
   }

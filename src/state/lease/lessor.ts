@@ -209,7 +209,10 @@ export class Lessor {
     this.#promotion = new Promotion(this.#leases, this.#schedule, now);
   }
 
-  /** Schedules the expiry of about `budget` more leases; returns whether that is done, or not needed any more. */
+  /**
+   * Schedules the expiry of about `budget` more leases after this member has become the primary. Returns true when none
+   * are left to schedule.
+   */
   stepPromotion(budget: number): boolean {
     if (this.#promotion?.step(budget) === true) this.#promotion = undefined;
     return this.#promotion === undefined;
@@ -252,8 +255,8 @@ export class Lessor {
   }
 
   /**
-   * Ids of leases to revoke, soonest expired first.
-   * Each is given once until the retry interval has passed.
+   * Returns the ids of expired leases, earliest expiry first, for the caller to revoke. An id is not returned again
+   * until the retry interval has passed.
    */
   expired(now: number, limit: number = LEASE_EXPIRED_MAX): bigint[] {
     return this.#schedule === undefined ? [] : this.#schedule.expired(now, limit, this.#options.retryMs);

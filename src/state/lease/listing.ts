@@ -28,7 +28,7 @@ export class LeaseListing {
     return this.#count;
   }
 
-  /** The id at a position, once done. */
+  /** Returns the lease id at a position of the list. Call it only after `step` has returned true. */
   id(position: number): bigint {
     return this.#ids[this.#sort!.sorted[position]];
   }

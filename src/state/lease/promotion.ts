@@ -20,7 +20,7 @@ export class Promotion {
     this.#endSlot = table.endSlot;
   }
 
-  /** Schedules about `budget` leases; returns whether all are scheduled. */
+  /** Schedules the expiry and checkpoint of about `budget` more leases. Returns whether all leases are scheduled. */
   step(budget: number): boolean {
     const end = Math.min(this.#endSlot, this.#nextSlot + budget);
     for (; this.#nextSlot < end; this.#nextSlot++) {

@@ -21,7 +21,7 @@ export class Revocation {
   readonly #remove: (lease: Lease) => void;
   #isSorted = false;
 
-  /** `remove` takes the lease out of the lessor. */
+  /** Prepares to revoke `lease`. `remove` is the callback that deletes the lease from the lessor. */
   constructor(lease: Lease, attachments: Attachments, remove: (lease: Lease) => void) {
     this.#lease = lease;
     this.#attachments = attachments;

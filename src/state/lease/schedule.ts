@@ -26,7 +26,7 @@ export class Schedule {
   readonly #notices = new SlotHeap();
   /** When to checkpoint the remaining time, where that is scheduled. */
   readonly #checkpoints = new SlotHeap();
-  /** Slots of leases whose checkpoint was handed out, and is not applied yet. */
+  /** The slots of leases whose checkpoint `dueCheckpoints` has returned for proposal, but which is not applied yet. */
   readonly proposed: Set<number> = new Set();
   /** This is Infinity if lease checkpoints are disabled. */
   readonly #checkpointIntervalMs: number;
@@ -101,7 +101,8 @@ export class Schedule {
   }
 
   /**
-   * Checkpoints that are due, of `limit` leases at most. The next one of a lease is scheduled when this one is applied.
+   * Removes up to `limit` due lease checkpoints from the schedule, and returns those that need to be proposed. A
+   * lease's next checkpoint is scheduled when the proposed one is applied.
    */
   dueCheckpoints(now: number, limit: number): LeaseCheckpoint[] {
     const due: LeaseCheckpoint[] = [];

@@ -20,7 +20,7 @@ export interface LeaseSnapshot {
   readonly count: number;
   /** The exclusive upper bound of the slot numbers. */
   readonly endSlot: number;
-  /** Undefined where a slot is empty. */
+  /** Returns the record of the lease in a slot, or undefined if the slot is empty. */
   at(slot: number): LeaseRecord | undefined;
 }
 
@@ -32,7 +32,7 @@ export class LeaseTable {
   readonly #chunks: Chunk[] = [];
   /** The record to save for each slot. It is the Lease object itself until a checkpoint changes the remaining TTL. */
   readonly #saved: SavedChunk[] = [];
-  /** By saved chunk: whether a snapshot refers to it. Such a chunk is copied before it is changed. */
+  /** For each chunk of lease records, whether a snapshot refers to it. Such a chunk is copied before it is changed. */
   readonly #isShared: boolean[] = [];
 
   constructor(seed: number) {

@@ -63,8 +63,8 @@ export class CompactionJob {
   }
 
   /**
-   * Works for about `budget` units and removes at most `removalsMax` rows, on older compactions first where there are
-   * any. "waiting": a pin is in the way, try again later.
+   * Advances the compaction by about `budget` units of work, removing at most `removalsMax` rows. Unfinished older
+   * compactions run first. Returns "waiting" if a reader has pinned an older revision: try again later.
    */
   step(budget: number, removalsMax = Infinity): CompactionState {
     const { pins } = this.#state;

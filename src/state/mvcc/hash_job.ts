@@ -15,7 +15,10 @@ import { VALUE_WINDOW_ROWS, VALUE_WINDOW_SIZE, ValueWindow } from "./values/valu
 /** "unreadable": a value could not be read, so there is no hash. */
 export type HashState = "running" | "done" | "unreadable";
 
-/** See the methods of Store with these names. */
+/**
+ * What a hash job computes: etcd's HashKV ("hashKv"), a hash of all readable rows ("hashRows"), or the latter from the
+ * checksums that values were written with ("hashWritten"). Store has a method of each name.
+ */
 export type HashKind = "hashKv" | "hashRows" | "hashWritten";
 
 export class HashJob {

@@ -60,7 +60,7 @@ export class History {
   readonly tombstones = { count: 0, size: 0 };
   /** Bytes of memory that the chunks take. */
   size = 0;
-  /** Where the last successful `find` found its row. */
+  /** The chunk that holds the row of the last successful `find`. */
   chunk: HistoryChunk;
   /** Where the last `locateKey` found its key. */
   keyBytes: Uint8Array;
@@ -125,7 +125,7 @@ export class History {
     return position;
   }
 
-  /** As `find`, for a row that must be there. */
+  /** Returns a row's position in its chunk, and sets `chunk` to that chunk. The row must exist. */
   get(row: number): number {
     const position = this.find(row);
     assert(position >= 0, "a row that is referred to is in the history");
@@ -142,7 +142,7 @@ export class History {
     return this.chunk.flagsAt(position);
   }
 
-  /** Notes that the key of `row` was written again in `main`. */
+  /** Marks `row` as superseded: its key was written again at the main revision `main`. */
   end(row: number, main: number): void {
     const position = this.get(row);
     const { chunk } = this;
@@ -156,7 +156,7 @@ export class History {
     if (this.chunk.previousAt(position) === 0) this.chunk.setSuccessor(position, successor);
   }
 
-  /** Notes a point read: the row's value gets a second chance in the cache. */
+  /** Marks a row as recently read by key, so that cache eviction gives its value a second chance. */
   touch(row: number): void {
     const position = this.get(row);
     this.chunk.setFlags(position, this.chunk.flagsAt(position) | HOT);
@@ -192,7 +192,7 @@ export class History {
     const position = this.find(first);
     return position >= 0 && this.chunk.mainAt(position) > revision ? this.chunk.previousAt(position) : undefined;
   }
-  /** Hops made by `rowAtRevision` since the caller last set it to 0. */
+  /** Counts the hops from a row to an older row that `rowAtRevision` has made since the caller last set this to 0. */
   steps = 0;
 
   /** Finds a row's key in its slab: leaves it in keyBytes, keyStart and keySize until the next call. */
@@ -254,7 +254,7 @@ export class History {
     view.valueSize = stubWord(view.bytes, view.valueStart + STUB_VALUE_SIZE_OFFSET);
   }
 
-  /** The CRC-32C of an evictable row's KeyValue. It is computed only if no file has the row yet. */
+  /** Returns the CRC-32C of an evictable row's KeyValue. If a database file has the row, the saved one is reused. */
   checksumOf(row: number): number {
     const position = this.get(row), { chunk } = this;
     const bytes = this.slabs.buffers[chunk.slabAt(position)], offset = chunk.offsetAt(position);
@@ -362,7 +362,7 @@ export class History {
 
   /** The first existing row with main >= `main`, or nextRow. */
   rowAtOrAfter(main: number): number {
-    // Main revisions ascend over chunks and inside each of them. Removed rows keep theirs.
+    // Use binary search: main revisions ascend across and within chunks, and removed rows keep their revisions.
     let low = 0;
     let high = this.#chunks.length;
     while (low < high) {

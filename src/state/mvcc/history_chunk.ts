@@ -1,4 +1,7 @@
-/** The rows of HISTORY_CHUNK_ROWS consecutive ids, and their flags. history.ts explains both. */
+/**
+ * One chunk of the MVCC history: the rows (key revisions) of HISTORY_CHUNK_ROWS consecutive ids. This file also defines
+ * the rows' flags. history.ts explains both.
+ */
 
 export const TOMBSTONE = 1;
 
@@ -15,9 +18,12 @@ export const CREATE = 4;
 export const REMOVED = 8;
 /** The record in the slab is a stub, which lacks the value. The value is in the database file: see stub.ts. */
 export const STUB = 16;
-/** The value has at least EVICTABLE_SIZE_MIN bytes. value_cache.ts explains this and the next two. */
+/**
+ * Marks a row whose value has at least EVICTABLE_SIZE_MIN bytes, and so may be evicted from memory.
+ * values/value_cache.ts explains EVICTABLE, COPIED and HOT.
+ */
 export const EVICTABLE: number = 1 << 26;
-/** The cache has a copy of a stub's whole record. */
+/** Marks a stub (a row stored without its value) for which the value cache holds a copy of the whole record. */
 export const COPIED: number = 1 << 27;
 /** The row was read by key, or overwritten, since eviction last visited it. */
 export const HOT: number = 1 << 28;
@@ -38,7 +44,7 @@ export class HistoryChunk {
   count = 0;
   /** The number of rows that have not been removed. */
   alive = 0;
-  /** Once packed, the id of each position minus `firstRow`, ascending. */
+  /** The row id at each position, minus `firstRow`, ascending. Undefined until `packed` has dropped removed rows. */
   offsets: Uint16Array | undefined = undefined;
   // Three numbers a row (main, ends, previous) and four words (slab, offset, sub, flags): the fields that a lookup
   // reads together lie in one cache line. With a million keys, lookups get measurably faster.
@@ -116,7 +122,7 @@ export class HistoryChunk {
     copies[position * 2 + 1] = offset;
   }
 
-  /** Where the whole record is, for a row that `isInMemory`. */
+  /** Returns the number of the slab that holds a row's record with its value. The value must be in memory. */
   valueSlabAt(position: number): number {
     return this.isStub(position) ? this.#copies![position * 2] : this.slabAt(position);
   }
@@ -152,7 +158,7 @@ export class HistoryChunk {
     return (this.flagsAt(position) & STUB) !== 0;
   }
 
-  /** Whether a slab has the whole record. */
+  /** Whether a row's value is in memory, either in its original record or in a cached copy. */
   isInMemory(position: number): boolean {
     return (this.flagsAt(position) & (STUB | COPIED)) !== STUB;
   }

@@ -29,7 +29,7 @@ export class AdmittedCall {
   #held: Reservation | undefined;
   #isRepeated = false;
 
-  /** The response is counted in `budget` until `close`. */
+  /** Starts a call to the cluster. The memory of its response is charged to `budget` until `close`. */
   constructor(upstream: Upstream, budget: MemoryBudget, call: Omit<UpstreamCall, "admit">) {
     this.#upstream = upstream;
     this.#budget = budget;

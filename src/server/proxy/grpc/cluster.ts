@@ -77,7 +77,7 @@ export class ProxyList {
     }
   }
 
-  /** Returns when the lease is lost. */
+  /** Registers this proxy by writing its address to a key with a new lease, and then waits until the lease is lost. */
   async #register(): Promise<void> {
     const { prefix, address, ttl, hostName, log } = this.#options;
     const { signal } = this.#stopped;

@@ -48,7 +48,7 @@ export interface FeedListener<Feed> {
   ended(feed: Feed, message: WatchMessage): void;
   /** The feed cannot be resumed. The listener must remove it. */
   failed(feed: Feed, error: EtcdError): void;
-  /** The response to a progress request. */
+  /** Called with the member's response to a watch progress request. */
   progressed(message: WatchMessage): void;
   /** Whether to repeat the progress request. */
   needsProgress(): boolean;

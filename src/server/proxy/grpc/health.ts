@@ -5,7 +5,10 @@ import { type EtcdError, probe } from "../../../client/mod.ts";
 import { asRpcError } from "./passed_on.ts";
 import type { Upstream } from "./upstream.ts";
 
-/** The returned function rejects with an RpcError unless a member serves. Concurrent calls share one probe. */
+/**
+ * Returns a health check that probes the cluster, and rejects with an RpcError unless a member is serving. Concurrent
+ * checks share one probe.
+ */
 export function clusterCheck(upstream: Upstream): () => Promise<void> {
   let running: Promise<boolean> | undefined;
   return async () => {

@@ -226,7 +226,7 @@ export class Leasing {
       this.#owned.size + this.#acquiring.size < PROXY_LEASED_KEYS_MAX;
   }
 
-  /** Reads a key, and owns it from then on if no other proxy does. */
+  /** Reads a key, and tries to become its owner by creating its leasing key, so that this proxy may cache it. */
   async #acquire(ask: Ask, range: Range, request: Uint8Array, options: ForwardOptions): Promise<Uint8Array> {
     const { key } = range;
     const id = latin1(key), leasingKey = this.#leasingKey(key), lease = this.#lease!;
@@ -234,7 +234,7 @@ export class Leasing {
     this.#acquiring.set(id, 0n);
     try {
       const { succeeded, responses, header } = await this.#txn(ask, {
-        // A key with a lease of its own may expire without any write.
+        // Acquire the key only if it has no owner and no lease: a key with a lease may expire without any write.
         compare: [
           { key: leasingKey, target: CREATE_REVISION, create_revision: 0n },
           { key, target: LEASE, lease: 0n },

@@ -28,7 +28,10 @@ type Bytes = Uint8Array | readonly Uint8Array[] | undefined;
 type BytesFields<Message> = { [Name in keyof Message as Message[Name] extends Bytes ? Name : never]: Message[Name] };
 type Rule = (message: unknown) => object;
 
-/** Any bytes field may be a key, so `translate` must return them all: a new one is a type error. */
+/**
+ * Pairs a message type with the function that translates its keys for the namespace. Any bytes field may be a key, so
+ * `translate` must return them all, and a field that is added to the message later causes a type error.
+ */
 function rule<Message>(
   schema: Schema<Message>,
   translate: (message: Message) => NoInfer<BytesFields<Message>>,
@@ -55,7 +58,7 @@ export class Namespace {
       rule(messages.PutRequest, ({ key, value }) => ({ key: add(required(key)), value })),
       // In a watch request, an empty key means the smallest key.
       rule(messages.WatchCreateRequest, (watch) => range(watch.key.length > 0 ? watch : { ...watch, key: FIRST_KEY })),
-      // The other keys of this RPC are relative to its prefix.
+      // Translate only the request's `prefix` field, since the other keys of this RPC are relative to it.
       rule(messages.CheckPlanRequest, (request) => ({ prefix: add(request.prefix) })),
       rule(messages.KeyValue, ({ key, value }) => ({ key: remove(key), value })),
       rule(messages.LeaseTimeToLiveResponse, ({ keys }) => ({ keys: keys.filter(isInside).map(remove) })),
@@ -77,7 +80,7 @@ export class Namespace {
     };
   }
 
-  /** Changes a decoded message in place, and returns it. */
+  /** Adds or removes the namespace prefix on the keys of a decoded message, recursively and in place. Returns it. */
   #rewrite(schema: Schema<unknown>, message: unknown): object {
     const values = message as Record<string, unknown>;
     for (const [name, field] of schema.fields) {

@@ -39,7 +39,10 @@ export class RangeCache {
     return this.#cached.size;
   }
 
-  /** `asker` distinguishes callers who may not see the same keys. */
+  /**
+   * Returns the cached response to a Range request, or undefined if it is missing or expired. `asker` identifies the
+   * caller, since callers with different permissions must not share responses.
+   */
   get(request: RangeRequest, asker: string, nowMs: number): Uint8Array | undefined {
     const id = rangeQueryId(request) + asker;
     const found = this.#cached.get(id);

@@ -43,7 +43,10 @@ export interface UpstreamCall {
   /** The encoded request, which must stay valid until the call is over. */
   readonly request: Uint8Array;
   readonly headers: readonly HttpField[];
-  /** Asked before memory is taken for a response of that size. An error ends the call; a promise pauses its stream. */
+  /**
+   * Called before memory is allocated for a response of `size` bytes. Returning an error ends the call, and returning a
+   * promise pauses its stream.
+   */
   admit?(size: number): EtcdError | Promise<void> | undefined;
   /** Whether another member may have a newer response: the call is then made again. Default: never. */
   isOld?(response: Uint8Array): boolean;
@@ -93,7 +96,7 @@ export class Upstream {
     return this.#members.every(({ health }) => health === Health.UNREACHABLE);
   }
 
-  /** Whether the member fails while another serves. */
+  /** Whether the proxy should avoid this member, because it is failing while another member is serving. */
   avoids(member: UpstreamMember): boolean {
     return member.health >= Health.FAILING && this.#members.some(({ health }) => health === Health.SERVING);
   }

@@ -185,7 +185,7 @@ class WatchSession implements ProgressListener {
     this.respond({ watch_id: id, canceled: true });
   }
 
-  /** The cluster has ended a watcher that it had confirmed. */
+  /** Ends a client's watcher that the cluster had created and has now cancelled, and tells the client. */
   end(watcher: ClientWatcher, message: WatchMessage): void {
     if (this.#watchers.get(watcher.id) !== watcher) return;
     if (message.compactRevision === 0) this.#release(watcher);

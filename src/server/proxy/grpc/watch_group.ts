@@ -162,7 +162,7 @@ export class WatchGroup {
 
   awaitProgress(listener: ProgressListener): void {
     this.#waiting.add(listener);
-    // The streams are asked together, since a listener needs all its feeds at the same revision.
+    // Request progress on these streams together, since a listener needs all its feeds at the same revision.
     this.#shared.seekProgress();
     for (const { stream } of this.#stranded) stream.seekProgress();
   }
@@ -210,7 +210,8 @@ export class WatchGroup {
   }
 
   /**
-   * Drops a feed that is over, and returns its watchers. Catch-up feeds that were to join it continue, and try again.
+   * Drops a feed (a watch on the cluster) that has ended, and returns its client watchers. The catch-up feeds that were
+   * to merge into it keep running, and try to merge again later.
    */
   #dissolve(feed: Feed): ProxyWatcher[] {
     for (const catchUp of feed.catchUps) {
@@ -257,7 +258,7 @@ export class WatchGroup {
     return true;
   }
 
-  /** Creates the shared feeds that synced catch-up feeds will join. */
+  /** For feeds that have caught up on past events, finds or creates the shared feeds that their watchers move to. */
   #createTargets(): void {
     for (const catchUp of this.#synced) {
       if (this.#joining.size >= JOINING_MAX) return;
@@ -312,7 +313,10 @@ export class WatchGroup {
 
   // --- What the cluster sends.
 
-  /** A shared feed is confirmed, perhaps again after a lost connection. */
+  /**
+   * Handles a member's confirmation that a shared feed's watch is created, which recurs after a lost connection.
+   * Notifies the feed's watchers, and moves those that need earlier events to catch-up feeds.
+   */
   #created(feed: Feed, message: WatchMessage): void {
     // A resumed feed continues at its next revision. A new one starts after the member's current revision.
     const start = feed.next || message.revision + 1;

@@ -12,7 +12,7 @@ export interface WrittenKeys {
   readonly rangeEnd: Uint8Array;
 }
 
-/** Includes both branches of a transaction. */
+/** Returns the keys and ranges that an operation may write, including both branches of a transaction. */
 export function writtenBy(operation: RequestOp): WrittenKeys[] {
   switch (operation.kind) {
     case "put":

@@ -35,7 +35,7 @@ export class TcpGateway implements StreamAcceptor {
     this.#balancer = new Balancer(options.endpoints, options.random);
   }
 
-  /** Rejects with the system's `code` where it cannot listen. */
+  /** Starts a TCP gateway. If it cannot listen, rejects with an error that has the system's `code`. */
   static async start(options: TcpGatewayOptions): Promise<TcpGateway> {
     const gateway = new TcpGateway(options);
     gateway.#server = await options.network.listen(options.listenAt, gateway);
