@@ -379,7 +379,7 @@ function wrapDoors(): void {
     if (process?.member !== undefined && !isObserverReading && !this.isResident(chunk.rowAt(position))) {
       current!.violation(`${process.machine.name} blocks on a read: ${new Error().stack}`);
     }
-    locate.call(this, chunk, position);
+    return locate.call(this, chunk, position);
   };
   const { add } = PendingProposals.prototype;
   PendingProposals.prototype.add = function (this: PendingProposals, ...parameters) {

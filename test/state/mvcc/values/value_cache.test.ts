@@ -64,6 +64,21 @@ test("the hash of what was written reads no file, and is the same whichever valu
   expect(hashOf(evicted.store, "hashWritten")).not.toBe(hashOf(cached.store, "hashWritten"));
 });
 
+test("HashKV is the same if values are evicted after it has loaded them", () => {
+  const hashOf = (cachedCount: number): number => {
+    const { store, disk, write } = filled(10, cachedCount);
+    numbers(10, 10).forEach(write);
+    const job = store.hashKv(0);
+    if (typeof job === "string") throw new Error(job);
+    expect(job.step(1)).toBe("running");
+    disk.endReads();
+    disk.checkpoint();
+    while (job.step(1) === "running") disk.endReads();
+    return job.result.hash;
+  };
+  expect(hashOf(1)).toBe(hashOf(100));
+});
+
 describe("the value cache", () => {
   test("keeps a database that fits, and evicts the rest without reading", () => {
     expect(filled(50, 100).store.hasStubs).toBe(false);
