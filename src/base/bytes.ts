@@ -141,3 +141,24 @@ export function bytesFromBase64(text: string): Uint8Array {
 export function base64(bytes: Uint8Array): string {
   return (bytes as Uint8Array & { toBase64(): string }).toBase64();
 }
+
+/** Reads a big-endian unsigned integer. */
+export function readUint32(bytes: Uint8Array, position: number): number {
+  return (bytes[position] << 24 | bytes[position + 1] << 16 | bytes[position + 2] << 8 | bytes[position + 3]) >>> 0;
+}
+
+/** Writes a big-endian unsigned integer, and returns the position after it. */
+export function writeUint32(bytes: Uint8Array, position: number, value: number): number {
+  bytes[position] = value >>> 24;
+  bytes[position + 1] = value >>> 16;
+  bytes[position + 2] = value >>> 8;
+  bytes[position + 3] = value;
+  return position + 4;
+}
+
+/** Whether `bytes[start, end)` equals `sought`. */
+export function equalsRange(sought: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
+  if (sought.length !== end - start) return false;
+  for (let i = 0; i < sought.length; i++) if (sought[i] !== bytes[start + i]) return false;
+  return true;
+}

@@ -1,5 +1,6 @@
 /** The arguments of `connect`, over either protocol. */
 
+import { percentDecoded } from "../base/text/percent_encoding.ts";
 import { endpointList } from "./arguments.ts";
 import type { CallerOptions } from "./caller.ts";
 import { OptionSet, type Rule, STRING } from "./options.ts";
@@ -35,15 +36,7 @@ export function separateLogin<Options extends CallerOptions>(
     throw new TypeError("the options user and password must be given together");
   }
   const inUrl = list.map((endpoint) => CREDENTIALS.exec(endpoint)?.[2]).find((text) => text?.includes(":"));
-  const [name, ...rest] = inUrl?.split(":").map(unescaped) ?? [];
+  const [name, ...rest] = inUrl?.split(":").map(percentDecoded) ?? [];
   const login = name === undefined || user || token ? options : { ...options, user: name, password: rest.join(":") };
   return [list.map((endpoint) => endpoint.replace(CREDENTIALS, "$1")), login];
-}
-
-function unescaped(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }

@@ -1,6 +1,6 @@
 /** Paginated reads of large ranges. All pages are read at the same revision. */
 
-import { prefixEnd } from "../base/bytes.ts";
+import { prefixEnd, successor } from "../base/bytes.ts";
 import { rawText } from "../base/text/raw_text.ts";
 import type { Caller } from "./caller.ts";
 import { Entry } from "./entry.ts";
@@ -45,10 +45,6 @@ class Pages {
   }
 }
 
-function keyAfter(key: Uint8Array): Uint8Array {
-  return Uint8Array.from([...key, 0]);
-}
-
 export function scan(caller: Caller, range: KeyRange, options: ScanOptions): Scan {
   const pages = new Pages(caller, options), { signal } = options;
   async function* entries(): AsyncGenerator<Entry, void, undefined> {
@@ -60,7 +56,7 @@ export function scan(caller: Caller, range: KeyRange, options: ScanOptions): Sca
         yield new Entry(kv);
       }
       if (!pages.hasMore) return;
-      key = keyAfter(kvs.at(-1)!.key);
+      key = successor(kvs.at(-1)!.key);
       const size = kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 0);
       count = Math.min(4 * count, PAGE_COUNT_MAX, Math.ceil(count * PAGE_SIZE / size));
     }
@@ -81,7 +77,7 @@ export async function children(
       const name = end < 0 ? rest : rest.slice(0, end + delimiter.length);
       if (name === "" || names.has(name)) continue;
       names.add(name);
-      key = end < 0 ? keyAfter(kv.key) : prefixEnd(kv.key.subarray(0, prefix.length + toBytes(name).length));
+      key = end < 0 ? successor(kv.key) : prefixEnd(kv.key.subarray(0, prefix.length + toBytes(name).length));
     }
   }
   return [...names];

@@ -1,5 +1,6 @@
 /** The identity provider that the flags `--auth-oidc-*` describe. */
 
+import { reading } from "../base/errors/reading.ts";
 import { readFileSync } from "node:fs";
 import type { Logger } from "../io/log.ts";
 import { systemClock } from "../io/system/mod.ts";
@@ -76,10 +77,10 @@ export function openProvider(provider: ProviderSettings, log: Logger): ProviderT
 function keyLoader({ issuer, keys, caFile }: ProviderSettings, log: Logger): () => Promise<string> {
   if (keys !== "" && !isSecure(keys)) {
     const readFile = () => readFileSync(keys, "utf8");
-    explained("jwks", () => readKeySet(readFile()));
+    reading(`--${PREFIX}jwks`, () => readKeySet(readFile()));
     return () => Promise.resolve().then(readFile);
   }
-  const caBundle = explained("ca-file", () => caBundleIn(caFile, log));
+  const caBundle = reading(`--${PREFIX}ca-file`, () => caBundleIn(caFile, log));
   return () => keys === "" ? discoverKeys(issuer, caBundle()) : getDocument(keys, caBundle());
 }
 
@@ -94,14 +95,6 @@ function caBundleIn(path: string, log: Logger): () => string {
   const bundle = systemCas().join("\n");
   if (bundle === "") throw new Error("this machine has no trusted CAs: specify a CA bundle");
   return () => bundle;
-}
-
-function explained<T>(flag: string, read: () => T): T {
-  try {
-    return read();
-  } catch (error) {
-    throw new Error(`--${PREFIX}${flag}: ${(error as Error).message}`, { cause: error });
-  }
 }
 
 function isSecure(url: string): boolean {

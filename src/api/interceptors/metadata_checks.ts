@@ -1,4 +1,5 @@
 import { bytesFromLatin1, EMPTY_BYTES } from "../../base/bytes.ts";
+import { strictText } from "../../base/text/strict_utf8.ts";
 import {
   type Call,
   type Metadata,
@@ -13,8 +14,6 @@ import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
 import { OpenStreams } from "./open_streams.ts";
 import { PendingCaller } from "./pending_caller.ts";
 import type { ServiceMethod } from "../service.ts";
-
-const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 
 /**
  * Makes the `Method`s that transports call. In etcd's order, they refuse a call that this member cannot serve in its
@@ -144,14 +143,7 @@ function optionsOf(metadata: Metadata): CallOptions {
 /** Metadata arrives as one UTF-16 unit per byte. */
 function isUtf8(latin1Text: string): boolean {
   for (let i = 0; i < latin1Text.length; i++) {
-    if (latin1Text.charCodeAt(i) < 0x80) continue;
-    try {
-      strictDecoder.decode(bytesFromLatin1(latin1Text));
-      return true;
-    } catch (error) {
-      if (error instanceof TypeError) return false;
-      throw error;
-    }
+    if (latin1Text.charCodeAt(i) >= 0x80) return strictText(bytesFromLatin1(latin1Text)) !== undefined;
   }
   return true;
 }

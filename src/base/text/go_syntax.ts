@@ -15,9 +15,14 @@ export const GO_ESCAPES: ReadonlyMap<string, string> = new Map([
 
 /** Encodes a JSON string with Go's escapes for HTML. */
 export function jsonString(text: string): string {
-  return JSON.stringify(text).replace(
+  return htmlEscaped(JSON.stringify(text));
+}
+
+/** Escapes the characters that Go's encoder escapes for embedding in HTML. etcd's gateway does so only in streams. */
+export function htmlEscaped(json: string): string {
+  return json.replace(
     /[<>&\u2028\u2029]/g,
-    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 }
 

@@ -3,9 +3,8 @@
  * characters are escaped as in `\xff`, and a backslash is doubled, so the conversion is reversible.
  */
 
+import { characterAt, strictText } from "./strict_utf8.ts";
 import { concatBytes, latin1, utf8 } from "../bytes.ts";
-
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Matches control characters, and characters that change the direction of the surrounding text. */
 const UNREADABLE = /[\p{Cc}\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/gu;
@@ -28,21 +27,13 @@ export function keyText(key: Uint8Array): string {
 
 /** Decodes from `start` up to the first byte that is not valid UTF-8. */
 function longestText(key: Uint8Array, start: number): { length: number; part: string } {
-  try {
-    return { length: key.length - start, part: decoder.decode(key.subarray(start)) };
-  } catch {
-    let end = start, part = "";
-    for (;;) {
-      const size = key[end] < 0x80 ? 1 : key[end] < 0xe0 ? 2 : key[end] < 0xf0 ? 3 : 4;
-      try {
-        if (end + size > key.length) break;
-        part += decoder.decode(key.subarray(end, end + size));
-        end += size;
-      } catch {
-        break;
-      }
-    }
-    return { length: end - start, part };
+  const whole = strictText(key.subarray(start));
+  if (whole !== undefined) return { length: key.length - start, part: whole };
+  for (let end = start, part = "";;) {
+    const character = characterAt(key, end);
+    if (character === undefined) return { length: end - start, part };
+    part += character;
+    end += utf8(character).length;
   }
 }
 
@@ -71,13 +62,4 @@ export function urlText(bytes: Uint8Array): string {
  */
 export function fitsPath(key: string): boolean {
   return !/(?:^|\/)\.{0,2}(?:\/|$)/.test(key);
-}
-
-/** Percent-decodes a text. An invalid encoding is returned unchanged. */
-export function percentDecoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }

@@ -1,6 +1,7 @@
 /** Fetches keys, leases, members, namespaces, users and roles from a member, as completion candidates. */
 
 import { utf8 } from "../../base/bytes.ts";
+import { strictText } from "../../base/text/strict_utf8.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { type Caller, EtcdError, prefixEnd } from "../../client/mod.ts";
 import { Auth, Cluster, KV, Lease, Namespaces } from "../../client/messages/mod.ts";
@@ -15,8 +16,6 @@ const COMPLETIONS_MAX = 200;
 const COMPLETION_PAGE = 50;
 /** The timeout of a whole completion. */
 const COMPLETION_MS_MAX = 1000;
-
-const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 
 /** The source returns no candidates if no member responds in time, or if the user lacks permission. */
 export function namesFrom(console: Console): NameSource {
@@ -83,10 +82,6 @@ export async function keysBelow(caller: Caller, prefix: string, signal: AbortSig
 
 /** Decodes a key. Returns undefined if it is not printable UTF-8, which a shell could not show on one line. */
 function textOf(key: Uint8Array): string | undefined {
-  try {
-    const text = strictDecoder.decode(key);
-    return /^\P{C}+$/u.test(text) ? text : undefined;
-  } catch {
-    return undefined;
-  }
+  const text = strictText(key);
+  return text !== undefined && /^\P{C}+$/u.test(text) ? text : undefined;
 }

@@ -14,6 +14,7 @@
 
 import { isMap, isScalar, type Node, stringify } from "yaml";
 import { latin1, startsWith, utf8 } from "../../base/bytes.ts";
+import { strictText } from "../../base/text/strict_utf8.ts";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { leaseIdOf } from "../../base/text/scalars.ts";
 import { formatSize } from "../../base/text/size.ts";
@@ -28,8 +29,6 @@ const TOO_LARGE = `JSON and YAML exports are limited to ${formatSize(TEXT_SIZE_M
 
 /** Characters that editors drop or change. A value with one is written in base64. */
 const UNSAFE = /[^\P{Cc}\t\n\r]|[\u2028\u2029\ufeff\ufffe\uffff]/u;
-
-const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 export function textFormatOf(path: string): TextFormat | undefined {
   return /\.json$/i.test(path) ? "JSON" : /\.ya?ml$/i.test(path) ? "YAML" : undefined;
@@ -79,20 +78,12 @@ export function beginsExport(format: TextFormat, head: string): boolean {
 }
 
 function valueOf({ value, lease }: Stored): string | Record<string, string> {
-  const text = decoded(value), isText = text !== undefined && !UNSAFE.test(text);
+  const text = strictText(value), isText = text !== undefined && !UNSAFE.test(text);
   if (isText && lease === 0n) return text;
   return {
     ...isText ? { text } : { base64: Buffer.from(value).toString("base64") },
     ...lease !== 0n && { lease: BigInt.asUintN(64, lease).toString(16) },
   };
-}
-
-function decoded(bytes: Uint8Array): string | undefined {
-  try {
-    return strictUtf8.decode(bytes);
-  } catch {
-    return undefined;
-  }
 }
 
 /**

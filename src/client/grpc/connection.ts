@@ -3,7 +3,7 @@
  * connect, as long as the whole of `etcdctl get`; this implementation takes 1 ms.
  */
 
-import { concatBytes } from "../../base/bytes.ts";
+import { concatBytes, readUint32 } from "../../base/bytes.ts";
 import { CLIENT_CONNECT_MS } from "../../base/limits.ts";
 import { CLIENT_WINDOW_SIZE } from "./limits.ts";
 import {
@@ -13,7 +13,6 @@ import {
   Flag,
   FRAME_HEADER_SIZE,
   FrameType,
-  readUint32,
   Setting,
 } from "../../transport/rpc/common/mod.ts";
 import type { Headers } from "../transport.ts";

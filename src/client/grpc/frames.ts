@@ -1,6 +1,6 @@
 /** The bytes of HTTP/2's frames (RFC 9113, section 4). */
 
-import { concatBytes } from "../../base/bytes.ts";
+import { concatBytes, writeUint32 } from "../../base/bytes.ts";
 import { CLIENT_WINDOW_SIZE } from "./limits.ts";
 import {
   CLIENT_PREFACE,
@@ -10,7 +10,6 @@ import {
   FRAME_HEADER_SIZE,
   FrameType,
   Setting,
-  writeUint32,
 } from "../../transport/rpc/common/mod.ts";
 
 export function frameBytes(type: number, flags: number, id: number, body: Uint8Array): Uint8Array {

@@ -3,9 +3,9 @@
  * trailers.
  */
 
-import { bytesFromBase64, equalBytes, utf8 } from "../../base/bytes.ts";
+import { bytesFromBase64, equalBytes, readUint32, utf8 } from "../../base/bytes.ts";
+import { percentDecoded } from "../../base/text/percent_encoding.ts";
 import { detailsOf, type ErrorDetails } from "../../base/errors/details.ts";
-import { readUint32 } from "../../transport/rpc/common/mod.ts";
 import { EtcdError, statusNamed } from "../error.ts";
 import { failureText } from "../failure.ts";
 import { GRPC_HEALTH_V1_HEALTH_WATCH } from "../messages/gen/paths/mod.ts";
@@ -251,7 +251,8 @@ class ResponseReader implements StreamListener {
     if (status === "0" && kind === "complete") return undefined;
     if (status !== undefined) {
       const details = detailsIn(trailers.get("grpc-status-details-bin"));
-      return new EtcdError(statusNamed(Number(status)), decoded(trailers.get("grpc-message")), { details });
+      const message = percentDecoded(trailers.get("grpc-message") ?? "");
+      return new EtcdError(statusNamed(Number(status)), message, { details });
     }
     if (kind !== "complete") {
       return new EtcdError("UNAVAILABLE", this.#describe(error!), { cause: error, isUnsent: isUnseen });
@@ -266,14 +267,6 @@ class ResponseReader implements StreamListener {
       `the endpoint does not serve gRPC: it responds with HTTP status ${httpStatus}`,
       { applied: appliedAfter(Number(httpStatus)) },
     );
-  }
-}
-
-function decoded(text = ""): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
   }
 }
 

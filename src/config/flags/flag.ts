@@ -2,6 +2,7 @@
 
 import type * as v from "valibot";
 import { parseOrigin } from "../../base/text/header_values.ts";
+import { parseInteger } from "../../base/text/scalars.ts";
 import { pastingMistakeIn, withCause } from "../../base/text/pasted.ts";
 import { parseSize } from "../../base/text/size.ts";
 import { DURATION_FORM, parseWithUnit, type Unit, UNIT_FORMS } from "../../terminal/command_line/mod.ts";
@@ -130,7 +131,7 @@ function readKind(flag: Flag, text: string): FlagValue {
     case "bool":
       return readBool(text);
     case "uint":
-      return flag.choices?.includes(text) ? text : readUnsigned(text, 64);
+      return flag.choices?.includes(text) ? text : readUnsigned(text);
     case "uint32":
       return readUint32(text);
     case "int":
@@ -167,12 +168,10 @@ function readKind(flag: Flag, text: string): FlagValue {
 
 /** For uint32 flags only, etcd's error includes the full text of Go's strconv. */
 function readUint32(text: string): number {
-  try {
-    return readUnsigned(text, 32);
-  } catch (error) {
-    const reason = (error as Error).message === "parse error" ? "invalid syntax" : "value out of range";
-    throw new ValueError(`strconv.ParseUint: parsing ${JSON.stringify(text)}: ${reason}`);
-  }
+  const value = parseInteger(text, 0, "Uint");
+  if (typeof value === "bigint" && value < 2 ** 32) return Number(value);
+  const reason = typeof value === "string" ? value : "value out of range";
+  throw new ValueError(`strconv.ParseUint: parsing ${JSON.stringify(text)}: ${reason}`);
 }
 
 function readSize(text: string): number {

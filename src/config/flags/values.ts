@@ -28,13 +28,11 @@ function readInteger(text: string, type: "Int" | "Uint"): bigint {
 }
 
 /**
- * An unsigned integer of `bits` bits. What a double cannot hold exactly becomes 2^53 - 1: such a value is only ever
+ * An unsigned integer of 64 bits. What a double cannot hold exactly becomes 2^53 - 1: such a value is only ever
  * compared, and nothing here counts that far.
  */
-export function readUnsigned(text: string, bits: number): number {
-  const value = readInteger(text, "Uint");
-  if (value >= 1n << BigInt(bits)) throw new ValueError("value out of range");
-  return clamp(value);
+export function readUnsigned(text: string): number {
+  return clamp(readInteger(text, "Uint"));
 }
 
 /** Parses a signed 64-bit integer, and clamps it to JavaScript's safe integer range. */

@@ -1,6 +1,7 @@
 /** Detects the format of a value, and converts the value to readable text. */
 
 import { utf8Text } from "../../base/bytes.ts";
+import { strictText } from "../../base/text/strict_utf8.ts";
 import { hexRows } from "../../base/text/hex_dump.ts";
 import { indentedJson } from "../../base/text/json_text.ts";
 import { kubernetesText } from "../../client/kubernetes/mod.ts";
@@ -14,15 +15,9 @@ export type Format = "Kubernetes" | "JSON" | "YAML" | "Text" | "Hex";
 export const SHOWN_SIZE_MAX = 1_572_864;
 export const HEX_SIZE_MAX = 65_536;
 
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-
 function textOf(value: Uint8Array): string | undefined {
-  try {
-    const text = decoder.decode(value);
-    return text.includes("\0") ? undefined : text;
-  } catch {
-    return undefined;
-  }
+  const text = strictText(value);
+  return text?.includes("\0") ? undefined : text;
 }
 
 /** Returns the formats in which a value can be shown, the best first. */

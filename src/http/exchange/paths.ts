@@ -1,6 +1,6 @@
 /** The path by which a request is routed. */
 
-import { percentDecoded } from "../../base/text/key_text.ts";
+import { percentDecoded } from "../../base/text/percent_encoding.ts";
 
 /** All requests under /kv are routed by this one path, since a key may contain any bytes. */
 export const KEYS_PATH = "/kv";

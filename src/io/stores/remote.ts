@@ -1,6 +1,6 @@
 /** Code that S3 and Azure Blob Storage share: addresses, and listings in pages of full keys. */
 
-import { percentDecoded } from "../../base/text/key_text.ts";
+import { percentDecoded } from "../../base/text/percent_encoding.ts";
 import { ObjectsError, type ObjectsFault, type StoredObject } from "../objects.ts";
 
 export interface ListingPage {

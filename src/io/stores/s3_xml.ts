@@ -1,6 +1,6 @@
 /** The two XML documents of S3 that a backup reads: errors, and pages of ListObjectsV2. */
 
-import { percentDecoded } from "../../base/text/key_text.ts";
+import { percentDecoded } from "../../base/text/percent_encoding.ts";
 import { incomplete, type ListingPage } from "./remote.ts";
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };

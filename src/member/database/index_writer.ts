@@ -132,13 +132,9 @@ export class IndexWriter {
       store.indexedRows.set(state, numbers);
       return store.openBatches(cursor, locations, numbers);
     };
-    if (indexedRows !== undefined && pin?.isValid === true && index.size <= 2 * INDEX_SHARE_MAX * storedSize) {
-      const check = (): void => {
-        pace.check();
-        if (!pin.isValid) throw new WriteGivenUp("a compaction has passed over the revisions being indexed");
-      };
+    if (indexedRows !== undefined && pin !== undefined && index.size <= 2 * INDEX_SHARE_MAX * storedSize) {
       const batches = open(store.openRevisions(index.state!.revision, endRow, 0), indexedRows.copy());
-      return await write(index, state, batches, { ...pace, check });
+      return await write(index, state, batches, pace);
     }
     await index.remove();
     if (storedSize >= this.#refusedSize && storedSize < INDEX_ESTIMATE_GROWTH * this.#refusedSize) return;

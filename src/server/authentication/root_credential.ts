@@ -3,9 +3,10 @@
  * `--config-file`: ignoring one would leave a cluster open that its operator believes to be protected.
  */
 
+import { reading } from "../../base/errors/reading.ts";
 import { readFileSync } from "node:fs";
 import type { Environment } from "../../config/mod.ts";
-import { checkedPassword, passwordIn, reading } from "./text_files.ts";
+import { checkedPassword, passwordIn } from "./text_files.ts";
 
 export function hasRootPassword({ ETCD_ROOT_PASSWORD, ETCD_ROOT_PASSWORD_FILE }: Environment): boolean {
   return Boolean(ETCD_ROOT_PASSWORD_FILE || ETCD_ROOT_PASSWORD);

@@ -1,9 +1,10 @@
+import { reading } from "../../base/errors/reading.ts";
 import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { Worker } from "node:worker_threads";
 import { threadUrl } from "../../io/system/mod.ts";
 import type { Declarations } from "../../member/mod.ts";
-import { decodeText, passwordIn, reading } from "./text_files.ts";
+import { decodeText, passwordIn } from "./text_files.ts";
 import { parseUsers, type UserEntry, type UsersDocument } from "./users_format.ts";
 
 /**

@@ -4,6 +4,8 @@
  *     main (8 bytes, big-endian)  '_'  sub (8 bytes, big-endian)  't' for a tombstone
  */
 
+import { readUint32, writeUint32 } from "../../base/bytes.ts";
+
 export const SEPARATOR = 0x5f;
 export const TOMBSTONE_MARK = 0x74;
 const TWO_32 = 4294967296;
@@ -52,17 +54,6 @@ export function mainOfKey(bytes: Uint8Array, start: number): number {
 
 export function subOfKey(bytes: Uint8Array, start: number): number {
   return readUint32(bytes, start + 13);
-}
-
-function writeUint32(target: Uint8Array, offset: number, value: number): void {
-  target[offset] = value >>> 24;
-  target[offset + 1] = value >>> 16;
-  target[offset + 2] = value >>> 8;
-  target[offset + 3] = value;
-}
-
-function readUint32(bytes: Uint8Array, start: number): number {
-  return (bytes[start] << 24 | bytes[start + 1] << 16 | bytes[start + 2] << 8 | bytes[start + 3]) >>> 0;
 }
 
 /** The revision of a store that has never held a key. */

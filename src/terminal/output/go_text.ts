@@ -1,9 +1,9 @@
 /** Texts as Go's `fmt` writes them. */
 
 import { GO_ESCAPES } from "../../base/text/go_syntax.ts";
+import { characterAt } from "../../base/text/strict_utf8.ts";
 import { rawBytes } from "../../base/text/raw_text.ts";
 
-const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
 
 /** Quotes bytes like Go's %q. They need not be valid UTF-8. */
@@ -24,18 +24,6 @@ export function quoted(bytes: Uint8Array): string {
 
 export function quotedText(text: string): string {
   return quoted(rawBytes(text));
-}
-
-/** Returns the UTF-8 character at `offset`, or undefined if no valid character begins there. */
-export function characterAt(bytes: Uint8Array, offset: number): string | undefined {
-  const first = bytes[offset];
-  if (first < 0x80) return String.fromCharCode(first);
-  const size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-  try {
-    return strictDecoder.decode(bytes.subarray(offset, offset + size));
-  } catch {
-    return undefined;
-  }
 }
 
 function escaped(code: number): string {

@@ -3,19 +3,15 @@
  * commands.
  */
 
-import { characterAt } from "./go_text.ts";
+import { characterAt, strictText } from "../../base/text/strict_utf8.ts";
 
 /** Matches bidirectional controls, and all control characters except tabs and line feeds. */
 const ACTIVE = /(?![\t\n])\p{Cc}|\p{Bidi_Control}/gu;
 
-const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-
 /** Replaces control characters and invalid UTF-8 with escape codes. */
 export function harmless(bytes: Uint8Array): string {
-  let text: string;
-  try {
-    text = strictDecoder.decode(bytes);
-  } catch {
+  let text = strictText(bytes);
+  if (text === undefined) {
     text = "";
     for (let offset = 0; offset < bytes.length;) {
       const char = characterAt(bytes, offset);

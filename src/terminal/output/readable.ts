@@ -1,6 +1,7 @@
 /** Formats values for a terminal: JSON is indented, Kubernetes objects become YAML, and binary data a hex dump. */
 
 import { hexRows } from "../../base/text/hex_dump.ts";
+import { strictText } from "../../base/text/strict_utf8.ts";
 import { indentedJson } from "../../base/text/json_text.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { kubernetesText } from "../../client/kubernetes/mod.ts";
@@ -8,19 +9,12 @@ import { kubernetesText } from "../../client/kubernetes/mod.ts";
 /** The maximum number of bytes in the hex dump of a binary value. */
 const VALUE_SHOWN_SIZE_MAX = 512;
 
-const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-
 /** Text that is not JSON is returned unchanged. */
 export function readableValue(value: Uint8Array): string | Uint8Array {
   const object = kubernetesText(value);
   if (object !== undefined) return object;
-  let text: string;
-  try {
-    text = strictDecoder.decode(value);
-  } catch {
-    return dump(value);
-  }
-  if (text.includes("\0")) return dump(value);
+  const text = strictText(value);
+  if (text === undefined || text.includes("\0")) return dump(value);
   return /^\s*[[{]/.test(text) ? indentedJson(text) ?? value : value;
 }
 

@@ -5,7 +5,7 @@
  *
  * The request is copied as received: what the log holds is what the client sent, and it is encoded once.
  */
-import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { EMPTY_BYTES, equalsRange, utf8 } from "../../base/bytes.ts";
 import { assert } from "../../base/assert.ts";
 import { uninitializedBytes } from "../../base/memory/native_bytes.ts";
 import { rawText } from "../../base/text/raw_text.ts";
@@ -186,7 +186,7 @@ function readRequester(bytes: Uint8Array, start: number, end: number, request: R
   let place = 0;
   if (isKept) { for (let i = start; i < end; i++) place = (place * 31 + bytes[i]) % REQUESTERS_KNOWN_MAX; }
   const known = decodedRequesters[place];
-  if (known !== undefined && isAt(known.bytes, bytes, start, end)) {
+  if (known !== undefined && equalsRange(known.bytes, bytes, start, end)) {
     request.username = known.username;
     request.authRevision = known.authRevision;
     return;
@@ -200,12 +200,6 @@ function readRequester(bytes: Uint8Array, start: number, end: number, request: R
   if (!isKept) return;
   const { username, authRevision } = request;
   decodedRequesters[place] = { username, authRevision, bytes: bytes.slice(start, end) };
-}
-
-function isAt(sought: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
-  if (sought.length !== end - start) return false;
-  for (let i = 0; i < sought.length; i++) if (sought[i] !== bytes[start + i]) return false;
-  return true;
 }
 
 /**

@@ -68,13 +68,7 @@ function operationHasEmptyEnd(operation: RequestOp): boolean {
     : operation.kind === "delete" && hasEmptyEnd(operation.delete);
 }
 
-/** Levels of nested transactions, counted without recursion; the request may be malformed. */
-export function txnDepth(bytes: Uint8Array): number {
-  const steps = countDepth(bytes);
-  for (let step = steps.next();; step = steps.next()) if (step.done === true) return step.value;
-}
-
-/** Like `txnDepth`, but yields after every JOB_STEP_BUDGET fields. */
+/** Counts the levels of nested transactions without recursion, and yields after every JOB_STEP_BUDGET fields. */
 export function* countDepth(bytes: Uint8Array): Generator<undefined, number, undefined> {
   let depthMax = 0;
   const open = [new WireReader(bytes)];

@@ -13,9 +13,11 @@ import {
 import { WatchRequestSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Budget } from "../../../src/transport/admission/budget.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
+import { runThrough } from "../../../src/base/steps.ts";
 import { Reservation } from "../../../src/transport/admission/reservation.ts";
 import { CLAMP_MAX, WIRE_FIXED32, WireError, WireWriter } from "../../../src/base/varint.ts";
 import {
+  countDepth,
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
   decodePutRequest,
@@ -29,7 +31,6 @@ import {
   newRangeRequest,
   Parts,
   RaftOperation,
-  txnDepth,
 } from "../../../src/transport/wire/mod.ts";
 import { decodeCompare } from "../../../src/gen/codecs/etcdserverpb.ts";
 import { PutResponseTag, RangeResponseTag, WatchRequestTag } from "../../../src/gen/fields/etcdserverpb.ts";
@@ -127,10 +128,10 @@ describe("requests", () => {
     };
     for (const levels of [0, 1, 7, 1000]) {
       decodeTxnRequest(nest(levels));
-      expect(txnDepth(nest(levels))).toBe(levels);
+      expect(runThrough(countDepth(nest(levels)))).toBe(levels);
     }
     expect(() => decodeTxnRequest(nest(1001))).toThrow(DepthError);
-    expect(txnDepth(nest(6000))).toBe(6000);
+    expect(runThrough(countDepth(nest(6000)))).toBe(6000);
   });
 
   test("refuses truncated input", () => {

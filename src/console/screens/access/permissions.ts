@@ -1,6 +1,6 @@
 /** Describes and evaluates the permissions of roles. */
 
-import { compareBytes, equalBytes } from "../../../base/bytes.ts";
+import { compareBytes, equalBytes, isFromKey } from "../../../base/bytes.ts";
 import type { Permission } from "../../../client/messages/mod.ts";
 import { prefixEnd } from "../../../client/mod.ts";
 import { keyText } from "../../../base/text/key_text.ts";
@@ -11,22 +11,18 @@ export const ROOT = "root";
 /** The labels of the permission types, indexed by authpb's Permission.permType. */
 export const KINDS = ["Read", "Write", "Read and write"] as const;
 
-export function isLast(end: Uint8Array): boolean {
-  return end.length === 1 && end[0] === 0;
-}
-
 /** Describes a permission's key range, as in "all keys" or "keys that begin with app/". */
 export function rangeText({ key, range_end: end }: Permission): string {
   if (end.length === 0) return `the key ${keyText(key)}`;
-  const isFirst = key.length === 0 || isLast(key);
-  if (isFirst && isLast(end)) return "all keys";
+  const isFirst = key.length === 0 || isFromKey(key);
+  if (isFirst && isFromKey(end)) return "all keys";
   if (equalBytes(end, prefixEnd(key))) return `keys that begin with ${keyText(key)}`;
-  return `keys from ${isFirst ? "the first" : keyText(key)} ${isLast(end) ? "on" : `to before ${keyText(end)}`}`;
+  return `keys from ${isFirst ? "the first" : keyText(key)} ${isFromKey(end) ? "on" : `to before ${keyText(end)}`}`;
 }
 
 export function covers({ key, range_end: end }: Permission, asked: Uint8Array): boolean {
   if (end.length === 0) return equalBytes(key, asked);
-  return compareBytes(key, asked) <= 0 && (isLast(end) || compareBytes(asked, end) < 0);
+  return compareBytes(key, asked) <= 0 && (isFromKey(end) || compareBytes(asked, end) < 0);
 }
 
 /** The names of the existing users and roles. */

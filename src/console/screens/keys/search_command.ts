@@ -1,12 +1,12 @@
 /** A search as a command. Unlike the console's search, `get` is denied unless the user may read its whole range. */
 
-import { equalBytes } from "../../../base/bytes.ts";
+import { equalBytes, isFromKey } from "../../../base/bytes.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import type { Permission } from "../../../client/messages/mod.ts";
 import { prefixEnd } from "../../../client/mod.ts";
 import { keelson, word } from "../../parts/command.tsx";
 import { who } from "../../session.ts";
-import { isLast, KINDS, type Role } from "../access/permissions.ts";
+import { KINDS, type Role } from "../access/permissions.ts";
 
 /**
  * Builds a command that searches the ranges that `roles` may read, or all keys for an administrator. Returns undefined
@@ -25,8 +25,8 @@ export function searchCommand(text: string, roles: readonly Role[]): string | un
 }
 
 function argumentsOf({ key, range_end: end }: Permission): string {
-  const first = `-- ${word(isLast(key) ? "" : keyText(key))}`;
+  const first = `-- ${word(isFromKey(key) ? "" : keyText(key))}`;
   if (end.length === 0) return first;
-  if (isLast(end)) return `--from-key ${first}`;
+  if (isFromKey(end)) return `--from-key ${first}`;
   return equalBytes(end, prefixEnd(key)) ? `--prefix ${first}` : `${first} ${word(keyText(end))}`;
 }

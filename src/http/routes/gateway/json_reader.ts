@@ -11,9 +11,8 @@ import { Buffer } from "node:buffer";
 import { create, type DescField, type DescMessage, type Message, ScalarType } from "@bufbuild/protobuf";
 import { base64Decode } from "@bufbuild/protobuf/wire";
 import { latin1, utf8Text } from "../../../base/bytes.ts";
+import { strictText } from "../../../base/text/strict_utf8.ts";
 import { goQuoted, runeCount } from "../json/mod.ts";
-
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** An error message quotes at most this many bytes of a token. */
 const QUOTED_SIZE_MAX = 2048;
@@ -261,11 +260,9 @@ class Reader {
   }
 
   #text(start: number, content: Uint8Array): string {
-    try {
-      return decoder.decode(content);
-    } catch {
-      throw this.#syntaxError(start, "invalid UTF-8 in string");
-    }
+    const text = strictText(content);
+    if (text === undefined) throw this.#syntaxError(start, "invalid UTF-8 in string");
+    return text;
   }
 
   #raw({ start, end }: Token, sizeMax = QUOTED_SIZE_MAX): string {

@@ -1,7 +1,7 @@
 /** HTTP request headers as the metadata of a call: grpc-gateway's default rules. */
 
 import { parseInteger } from "../../../base/text/scalars.ts";
-import { Code, type Metadata, RpcError } from "../../../transport/rpc/call/mod.ts";
+import { Code, type Metadata, RpcError, TIMEOUT_UNIT_MS } from "../../../transport/rpc/call/mod.ts";
 
 const METADATA_PREFIX = "grpc-metadata-";
 
@@ -10,8 +10,6 @@ const METADATA_PREFIX = "grpc-metadata-";
  * methods read only these.
  */
 const PASSED_HEADERS = new Map([["authorization", "authorization"], ["accept", "grpcgateway-accept"]]);
-
-const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 0.001, n: 0.000_001 };
 
 export interface GatewayContext {
   readonly metadata: Metadata;
@@ -39,7 +37,7 @@ function timeoutOf(header: string | undefined): number {
   if (match === null || typeof parseInteger(match[1], 10, "Int") !== "bigint") {
     throw new RpcError(Code.INVALID_ARGUMENT, `invalid grpc-timeout: ${header}`);
   }
-  const timeoutMs = Number(match[1]) * UNIT_MS[match[2]];
+  const timeoutMs = Number(match[1]) * TIMEOUT_UNIT_MS[match[2]];
   return timeoutMs === 0 ? Infinity : timeoutMs;
 }
 

@@ -2,8 +2,9 @@
 
 import type { DescMessage } from "@bufbuild/protobuf";
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
+import { htmlEscaped } from "../../../base/text/go_syntax.ts";
 import type { RpcError } from "../../../transport/rpc/call/mod.ts";
-import { htmlEscaped, jsonPieces, messageToJson } from "../json/mod.ts";
+import { jsonPieces, messageToJson } from "../json/mod.ts";
 import { STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "../../call/mod.ts";
 import { errorFields, httpStatusOf, statusJson } from "./errors.ts";
 import { RESPONSE_FIELDS } from "./unary_format.ts";

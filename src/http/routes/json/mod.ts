@@ -7,4 +7,4 @@
 
 export { checkJsonBounds, type JsonLimits, jsonLimits, STREAMED_JSON_SIZE_MAX } from "./bounds.ts";
 export { goQuoted, JsonSyntaxError, JsonValues, runeCount } from "./values.ts";
-export { BodyWindow, FIELD_HEAD_SIZE_MAX, htmlEscaped, jsonPieces, messageToJson } from "./writer.ts";
+export { BodyWindow, FIELD_HEAD_SIZE_MAX, jsonPieces, messageToJson } from "./writer.ts";

@@ -8,6 +8,7 @@
 
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { utf8Text } from "../../../base/bytes.ts";
+import { htmlEscaped } from "../../../base/text/go_syntax.ts";
 import { WIRE_BYTES, WireError, WireReader } from "../../../base/varint.ts";
 import type { MessageBody } from "../../../transport/rpc/call/mod.ts";
 import { sizeOf, UNARY_PIECE_SIZE, whenReadable } from "../../call/mod.ts";
@@ -47,14 +48,6 @@ export function* jsonPieces(
   } finally {
     output.size = 0;
   }
-}
-
-/** Escapes the characters that Go's encoder escapes for embedding in HTML. etcd's gateway does so only in streams. */
-export function htmlEscaped(json: string): string {
-  return json.replace(
-    /[<>&\u2028\u2029]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
 }
 
 /** Prints the message in the next `size` bytes. A remainder that is shorter than a piece stays in `output`. */

@@ -7,8 +7,9 @@
  */
 
 import { assert } from "../../../base/assert.ts";
+import { runThrough } from "../../../base/steps.ts";
 import { concatBytes, isFromKey } from "../../../base/bytes.ts";
-import { TXN_DEPTH_MAX, txnDepth } from "../../../transport/wire/mod.ts";
+import { countDepth, TXN_DEPTH_MAX } from "../../../transport/wire/mod.ts";
 import { prefixEnd } from "../../../client/mod.ts";
 import * as messages from "../../../client/messages/mod.ts";
 import type { Method, RangeRequest, Schema } from "../../../client/messages/mod.ts";
@@ -75,7 +76,7 @@ export class Namespace {
     if (typesIn(schema).isDisjointFrom(this.rules)) return (message) => message;
     return (message) => {
       // Decoding is recursive, so deep nesting would overflow the stack.
-      if (schema === messages.TxnRequest && txnDepth(message) > TXN_DEPTH_MAX) throw TOO_MANY_OPERATIONS;
+      if (schema === messages.TxnRequest && runThrough(countDepth(message)) > TXN_DEPTH_MAX) throw TOO_MANY_OPERATIONS;
       return schema.encode(this.#rewrite(schema, schema.decode(message)));
     };
   }

@@ -216,3 +216,6 @@ type MethodHandler =
     readonly kind: "client_streaming" | "bidi_streaming";
     handle(call: StreamCall): void | Promise<void>;
   };
+
+/** The units of the `grpc-timeout` header, in milliseconds. */
+export const TIMEOUT_UNIT_MS: Record<string, number> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 };

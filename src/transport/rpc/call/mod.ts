@@ -18,6 +18,7 @@ export {
   type RequestPart,
   RpcError,
   type StreamCall,
+  TIMEOUT_UNIT_MS,
   type UnaryCall,
 } from "./call.ts";
 export { CallMetrics, UNCOUNTED } from "./call_metrics.ts";

@@ -1,5 +1,5 @@
 /**
- * The HTTP/2 definitions that client and server share: frame constants, integer helpers and the two HPACK tables. They
+ * The HTTP/2 definitions that client and server share: frame constants and the two HPACK tables. They
  * are separate so that a client need not load the server's engine.
  */
 

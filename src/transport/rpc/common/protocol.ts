@@ -60,19 +60,6 @@ export const DEFAULT_HEADER_TABLE_SIZE = 4096;
 /** "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n": what a client sends first (section 3.4). */
 export const CLIENT_PREFACE: Uint8Array = new TextEncoder().encode("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 
-export function readUint32(bytes: Uint8Array, position: number): number {
-  return (bytes[position] << 24 | bytes[position + 1] << 16 | bytes[position + 2] << 8 | bytes[position + 3]) >>> 0;
-}
-
-/** Returns the position after the number. */
-export function writeUint32(bytes: Uint8Array, position: number, value: number): number {
-  bytes[position] = value >>> 24;
-  bytes[position + 1] = value >>> 16;
-  bytes[position + 2] = value >>> 8;
-  bytes[position + 3] = value;
-  return position + 4;
-}
-
 /** A stream's id, or an increment of its window: 31 bits; the highest is reserved and ignored. */
 export function readId(bytes: Uint8Array, position: number): number {
   return (bytes[position] & 0x7f) << 24 | bytes[position + 1] << 16 | bytes[position + 2] << 8 | bytes[position + 3];

@@ -1,7 +1,6 @@
 import { bytesFromLatin1 } from "../../../base/bytes.ts";
+import { strictText } from "../../../base/text/strict_utf8.ts";
 import { GO_ESCAPES } from "../../../base/text/go_syntax.ts";
-
-const strictDecoder = new TextDecoder("utf-8", { fatal: true });
 
 /** An error quotes at most this many bytes of a header value. Clients refuse large trailers, and escaping is slow. */
 export const QUOTED_SIZE_MAX = 2048;
@@ -24,12 +23,7 @@ export function goQuote(value: string): string {
 /** A header value as text: decoded where its bytes are UTF-8, else as it is. */
 export function headerText(value: string): string {
   for (let i = 0; i < value.length; i++) {
-    if (value.charCodeAt(i) < 0x80) continue;
-    try {
-      return strictDecoder.decode(bytesFromLatin1(value));
-    } catch {
-      return value;
-    }
+    if (value.charCodeAt(i) >= 0x80) return strictText(bytesFromLatin1(value)) ?? value;
   }
   return value;
 }

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, readUint32 } from "../../../base/bytes.ts";
 import { HTTP2_CONTROL_CREDIT_PER_CALL, HTTP2_WINDOW_UPDATE_FREE_MIN } from "./limits.ts";
 import { ConnectionError } from "./connection_error.ts";
 import { CreditBucket } from "./credit.ts";
@@ -16,7 +16,6 @@ import {
   MAX_FRAME_SIZE,
   MAX_WINDOW_SIZE,
   readId,
-  readUint32,
   Setting,
 } from "../common/mod.ts";
 import type { Shared } from "./shared.ts";

@@ -1,12 +1,12 @@
 import type { BudgetShare, Holding } from "../../admission/mod.ts";
-import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, utf8, writeUint32 } from "../../../base/bytes.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { ByteStream, HttpField } from "../../../io/net.ts";
 import type { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import { HTTP2_OUTPUT_BUFFER_SIZE } from "./limits.ts";
 import { HeaderTemplate, HpackEncoder } from "./encoder.ts";
 import type { FlushQueue } from "./flush_queue.ts";
-import { DEFAULT_FRAME_SIZE, type ErrorCode, Flag, FRAME_HEADER_SIZE, FrameType, writeUint32 } from "../common/mod.ts";
+import { DEFAULT_FRAME_SIZE, type ErrorCode, Flag, FRAME_HEADER_SIZE, FrameType } from "../common/mod.ts";
 
 /**
  * The first buffer is small, because one event may go to a thousand connections, whose buffers must fit into the pool.

@@ -4,6 +4,7 @@
  *   1xxxxxxx  indexed field                     001xxxxx  table size update
  *   01xxxxxx  literal, added to the table       000xxxxx  literal, not added (bit 4: never to be)
  */
+import { equalsRange } from "../../../base/bytes.ts";
 import { fieldNamed, HeaderField, HeaderList, isValidName, isValidValue, sharedField } from "./field.ts";
 import { huffmanDecode, huffmanDecodedSizeMax } from "./huffman.ts";
 import { STATIC_TABLE } from "./static_table.ts";
@@ -93,7 +94,7 @@ export class HpackDecoder {
     if (isCacheable) {
       for (let i = start; i < end; i++) hash = Math.imul(hash ^ source[i], 0x01000193);
       const cached = this.#cache.get(hash);
-      if (cached !== undefined && isSame(cached.bytes, source, start, size)) {
+      if (cached !== undefined && equalsRange(cached.bytes, source, start, start + size)) {
         cached.list.ownFieldCount = 0;
         return cached.list;
       }
@@ -247,10 +248,4 @@ export class HpackDecoder {
     this.#isValid = isName ? isValidName(bytes, start, end) : isValidValue(bytes, start, end);
     return latin1Text(bytes, start, end);
   }
-}
-
-function isSame(cached: Uint8Array, source: Uint8Array, start: number, size: number): boolean {
-  if (cached.length !== size) return false;
-  for (let i = 0; i < size; i++) if (cached[i] !== source[start + i]) return false;
-  return true;
 }

@@ -1,13 +1,12 @@
 /** One gRPC connection that retries nothing, and whose calls can send and read as slowly as a trial wants. */
 
-import { concatBytes } from "../../../../src/base/bytes.ts";
+import { concatBytes, readUint32 } from "../../../../src/base/bytes.ts";
 import { EtcdError, statusNamed } from "../../../../src/client/error.ts";
 import { Http2ClientConnection } from "../../../../src/client/grpc/connection.ts";
 import { targetOf } from "../../../../src/client/grpc/mod.ts";
 import type { Http2ClientStream, StreamEnd, StreamListener } from "../../../../src/client/grpc/stream.ts";
 import { type Init, type Method, Watch, type WatchResponse } from "../../../../src/client/messages/mod.ts";
 import { enveloped, type Headers, PREFIX_SIZE } from "../../../../src/client/transport.ts";
-import { readUint32 } from "../../../../src/transport/rpc/common/mod.ts";
 import type { Site } from "../site.ts";
 
 const CALL_TIMEOUT_MS = 60_000;
