@@ -339,8 +339,8 @@ export class WireReader {
 }
 
 /**
- * Writes messages into one growing buffer. Methods named `...Field` write tag and value, and leave out a zero or empty
- * value as proto3 does; to write one that is empty but present use `tag` and then the value.
+ * Writes messages into one growing buffer. Methods named `...Field` write a tag and a value. All except `messageField`
+ * omit a zero or empty value, as proto3 does. To write such a value anyway, call `tag` and then write the value.
  */
 export class WireWriter {
   /** The buffer: `[0, position)` is what was written. It is replaced when it grows. */

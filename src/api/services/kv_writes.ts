@@ -105,7 +105,8 @@ function* assessLongTxn(context: TxnContext): Steps<Demand<TxnPlan | undefined>>
     }
     txn = yield* decodeTxn(context.bytes);
   } catch (error) {
-    // etcd decodes deeper transactions than we do, and then finds that they have too many operations.
+    // Our decoder stops at TXN_DEPTH_MAX levels of nesting. etcd decodes up to TXN_DEPTH_VALID_MAX levels, and then
+    // reports "too many operations". Return that error for those depths, and a decoding error for deeper ones.
     const isValid = error instanceof DepthError && (yield* countDepth(context.bytes)) <= TXN_DEPTH_VALID_MAX;
     throw isValid ? ApiError.TOO_MANY_OPERATIONS : decodingError(error);
   }

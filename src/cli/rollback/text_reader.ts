@@ -1,6 +1,6 @@
 /**
- * Reads JSON and YAML without converting a value. The YAML parser reads both, since it knows lines and keeps duplicate
- * keys.
+ * Reads JSON and YAML, and keeps every scalar as text: `1.10` does not become a number. The YAML parser reads both
+ * formats, because it gives line numbers for errors and keeps duplicate keys, so that they can be reported.
  */
 
 import { isAlias, isMap, isScalar, LineCounter, type Node, parseDocument, type YAMLMap } from "yaml";

@@ -327,7 +327,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
         : sharedPieces(this.#format, source, room, (bytes) => shared = bytes.buffer);
       for (;;) {
         await Scheduler.of(this.#clock).wait(this.#budget.time);
-        // The message was closed when its reservation ended.
+        // The stream may have ended during the wait. That closes the message's source, so no more pieces may be read.
         if (room.isOver) return;
         const { done, value: piece } = pieces.next();
         if (done) return;

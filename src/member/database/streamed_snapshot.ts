@@ -17,8 +17,8 @@ import { LeaseRows } from "./lease_rows.ts";
 import type { SnapshotBytes } from "./opened_snapshot.ts";
 
 /**
- * Returns a snapshot that must be read in order. Closing it releases the capture's pin. Rejects with what `pace`
- * throws.
+ * Returns a snapshot of `state` that can be read once, from start to end. Closing it releases `pin`, which protects the
+ * state's revisions from compaction. If `pace.check` throws to abort the work, this rejects with that error.
  */
 export async function streamSnapshot(
   store: Store,

@@ -1,6 +1,7 @@
 /**
- * Runs a member's archiver as a child process, and restarts it whenever it exits. So the archiver costs the member's
- * thread only one response a second, and its failures do not affect the member.
+ * Runs a member's archiver as a child process, so that its failures do not affect the member, and restarts it whenever
+ * it exits. The member responds to the archiver's status request about once a second, and writes a copy of its database
+ * when the archiver asks for one.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -98,8 +99,9 @@ export class BackupSupervisor {
     const child = spawn(
       program,
       [...args, "backup", "run", "--for-parent", "--data-dir", dataDirectory, ...wal, ...settings.args],
-      // Standard error is inherited, since the archiver writes there only when it dies. It is detached so that Ctrl-C
-      // reaches only the member, which then stops it. The runtime does not start in a deleted working directory.
+      // The archiver inherits standard error, since it writes there only when it dies. The process is detached, so that
+      // Ctrl-C reaches only the member, which then stops the archiver. If the working directory was deleted, the
+      // archiver runs in "/", because the runtime cannot start in a deleted directory.
       {
         stdio: ["pipe", "pipe", "inherit"],
         detached: true,

@@ -3,7 +3,7 @@
  * knows nothing of what entries mean, of members or of networks; the file system is the `Disk` it is given.
  *
  * Invariants
- * 1. An append with `mustSync` resolves only once all it carried is durable.
+ * 1. An append with `mustSync` resolves only once its entries, term and vote are durable.
  * 2. After a failed write or sync the contents of the disk are unknown, so nothing is written again.
  * 3. Reading hands out an entry once, in order, and only when a later hard state commits it.
  * 4. Only a torn tail is repaired, and its bytes are kept. Any other damage stops the start, with file and offset.

@@ -74,7 +74,7 @@ export interface WalObserver {
 }
 
 export interface WalOptions {
-  /** Holds the segments and nothing else. */
+  /** The directory of the segments, their temporary files, and the `.broken` copies that repairs leave. */
   readonly directory: string;
   readonly clock: Clock;
   readonly log: Logger;
@@ -266,7 +266,7 @@ export class Wal {
     }
   }
 
-  /** Index of the last entry appended. */
+  /** The index of the last appended entry, or of a snapshot recorded since then if that is higher. */
   get lastIndex(): number {
     return this.#lastIndex;
   }
@@ -287,9 +287,10 @@ export class Wal {
   }
 
   /**
-   * Appends `entries`, then `hardState` where there is one. With `mustSync` (entries, or a changed term or vote) both
-   * are durable once this resolves; without, the hard state is durable with the next append that syncs. Calls must not
-   * overlap, and the arguments must not change until this resolves.
+   * Appends `entries`, then `hardState` where there is one. With `mustSync` (entries, or a changed term or vote), the
+   * entries, term and vote are durable once this resolves. A commit index that covers any of these entries may become
+   * durable only with the next sync, as may a hard state appended without `mustSync`. Calls must not overlap, and the
+   * arguments must not change until this resolves.
    *
    * Rejects with WalError when the write or the sync failed, and on every later call. The contents of the disk are then
    * unknown, so the process must stop. The next start finds everything that was acknowledged.

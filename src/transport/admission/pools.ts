@@ -60,7 +60,7 @@ const CLIENT_METRICS_MAX = 10;
 /** The metrics do not name a client that holds fewer bytes than this. */
 const CLIENT_METRICS_SIZE_MIN = 1024 * 1024;
 
-/** The operator's limits, other than the size of the budget. Default of each: Infinity. */
+/** The operator's limits, other than the size of the budget. The default is Infinity, unless stated. */
 export interface ClientLimits {
   readonly connectionsMax?: number;
   /** Calls that are open at the same time. */
@@ -140,7 +140,10 @@ export class Pools {
   readonly unread: SparePool;
   /** The queues of calls that wait for memory, one for each stage of a call. See `Use`. */
   readonly queues: readonly WaitQueue[];
-  /** While `sharedPool` holds fewer bytes than this, `MemoryBudget.isTight` is false for every client. */
+  /**
+   * While `sharedPool` holds fewer bytes than this, no client's own memory use makes its responses wait for a
+   * reservation (`MemoryBudget.isTight`).
+   */
   readonly unreservedSizeMax: number;
   /** Called when a client is refused memory. */
   onBytesRefused: ((address: string) => void) | undefined = undefined;
@@ -374,8 +377,8 @@ export class Pools {
 }
 
 /**
- * Whether an address that holds `heldCount` connections may take one of the `leftCount` free ones. As in `hasRoom`, it
- * can get two thirds of the connections that other addresses do not use, or more once CONNECTIONS_LEFT_MAX applies.
+ * Whether an address that holds `heldCount` connections may take one of the `leftCount` free slots. It must leave one
+ * slot free for every two that it holds, but never has to leave more than CONNECTIONS_LEFT_MAX.
  */
 function mayConnect(heldCount: number, leftCount: number): boolean {
   return Math.min(Math.floor(heldCount / 2), CONNECTIONS_LEFT_MAX) < leftCount;

@@ -8,7 +8,9 @@ export const SMALL_RECORD_SIZE_MAX = 1024;
  * The evictable records of one slab, in the order in which they were appended. An entry is stale once its row is
  * removed or its record has moved.
  *
- *     0 ... evicted or moved ... swept ... in a database file ... writtenCount ... in memory only ... count
+ *     [0, swept)              already evicted or moved
+ *     [swept, writtenCount)   also in a database file, so they may be evicted
+ *     [writtenCount, count)   only in memory, so they cannot be evicted yet
  */
 export class ValueSegment {
   readonly slab: number;
