@@ -87,7 +87,8 @@ async function mirror(
     ? { key: new Uint8Array(1), range_end: new Uint8Array(1) }
     : prefixRange(rawBytes(prefix));
   const line = new LiveLine(console);
-  const show = () => line.show(() => `${destination.changeCount} changes, up to revision ${next - 1n}`);
+  const show = () =>
+    line.show(() => `${destination.changeCount} changes${next > 0n ? `, up to revision ${next - 1n}` : ""}`);
   /** The next revision to copy, or 0 if the initial copy is not complete. */
   let next = flags.integer("rev") > 1n ? flags.integer("rev") : 0n;
   const copy = async () => {
