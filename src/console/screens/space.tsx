@@ -11,7 +11,7 @@ import { notify } from "../parts/notice.tsx";
 import { Empty, Head, Meter, Problem } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";
 import { href, route } from "../route.ts";
-import { etcd, explain, mayWrite } from "../session.ts";
+import { etcd, explain, mayWrite, who } from "../session.ts";
 
 /** Enum values of etcdserverpb.AlarmRequest. */
 const DEACTIVATE = 2, NOSPACE = 1;
@@ -79,7 +79,7 @@ function QuotaView() {
               Compact the history or delete keys, then disarm the alarm. Or restart the members with a larger
               --quota-backend-bytes.
             </p>
-            {mayWrite.value && (
+            {mayWrite.value && who.value!.is_admin && (
               <p>
                 <button type="button" onClick={disarm}>Disarm the alarm</button>
               </p>
@@ -95,7 +95,7 @@ async function disarm(): Promise<void> {
   try {
     const { alarms } = await etcd.call(Maintenance.alarm, { alarm: NOSPACE });
     for (const alarm of alarms) await etcd.call(Maintenance.alarm, { ...alarm, action: DEACTIVATE });
-    notify("The alarm is disarmed. Writes are accepted again.");
+    notify("The alarm is disarmed.");
   } catch (error) {
     notify(explain(error));
   }

@@ -222,7 +222,7 @@ export const SCREENS: readonly ScreenCase[] = [
       // This raises NOSPACE in the name of another member, which the button must name to disarm it.
       await etcd.call(Maintenance.alarm, { action: 1, alarm: 1, memberID: 7n });
       await button(page, "Disarm the alarm").click();
-      await sees(/^The alarm is disarmed/);
+      await sees(/^The alarm is disarmed\.$/);
       check((await etcd.call(Maintenance.alarm, {})).alarms.length === 0, "the alarm is still raised");
     },
     async keys({ page, sees }) {
