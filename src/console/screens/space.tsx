@@ -21,7 +21,7 @@ const ROWS_MAX = 100n;
 export function Space() {
   const prefix = route.value.get("prefix");
   const [counting, setCounting] = useState(0);
-  const mayCompact = mayWrite.value && overview.value !== undefined;
+  const mayCompact = mayWrite.value && who.value!.is_admin && overview.value !== undefined;
   return (
     <>
       <Head title="Space" commands={commandsOf(prefix)}>
