@@ -7,8 +7,12 @@
  *                           killed.txt  stopped.txt   their state; the snapshot's is stopped.txt
  *   archive-COMMIT.tar.gz   plain/  encrypted/    backup archives of one member; `key` opens the second
  *                           earlier.txt  latest.txt   the state at a revision in the middle, and at the end
+ *                           plain/timelines/      from 0.7.0 on, both archives have pointers
  *   logins-COMMIT.tar.gz    data/                 from 0.6.0 on: a killed member, with member/tokens
  *                           tokens.json           the simple tokens of its `Logins`
+ *                           outdated.tokens       from 0.7.0 on: member/tokens before the logout that the database has
+ *   jwt-COMMIT.tar.gz       data/                 from 0.7.0 on: a stopped member that signs JWTs with `key`
+ *                           tokens.json           its `Jwts`
  *   managed-COMMIT.tar.gz   data/                 a stopped self-managing member, with autopilot.json, an index file and
  *                                                 the namespace "acme"; `secret` is its --secret-file
  *                           certs/                the CA, and a certificate issued to root
@@ -51,6 +55,20 @@ export interface Logins {
   readonly logged: string;
   /** It is in member/tokens, but the WAL has a later change of its user's password. */
   readonly revoked: string;
+  /** From 0.7.0 on: its logout precedes the checkpoint, so only `outdated.tokens` has it. */
+  readonly savedLogout?: string;
+  /** From 0.7.0 on: it is in member/tokens, but the WAL has its logout. */
+  readonly loggedLogout?: string;
+}
+
+export interface Jwts {
+  readonly own: string;
+  /** It has the same key, user and auth revision, but its claim `keelson` is from before the member lost its data. */
+  readonly foreign: string;
+}
+
+export function jwtFlags(folder: string): string[] {
+  return ["--auth-token", `jwt,sign-method=HS256,priv-key=${join(folder, "key")},ttl=${100 * 365 * 24}h`];
 }
 
 export function managedLargeValue(number: number): string {
@@ -79,7 +97,7 @@ export async function waitForHold(): Promise<Hold> {
 }
 
 /** Such as "data-552e87d". */
-export function fixtureNames(kind: "data" | "archive" | "logins" | "managed"): string[] {
+export function fixtureNames(kind: "data" | "archive" | "logins" | "jwt" | "managed"): string[] {
   return readdirSync(FIXTURE_DIRECTORY).filter((file) => file.startsWith(`${kind}-`)).sort()
     .map((file) => file.replace(".tar.gz", ""));
 }

@@ -15,7 +15,15 @@ import { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { execute, executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
-import { FIXTURE_ADVERTISED_PORT, FIXTURE_DIRECTORY, type Logins, LOGINS_FLAGS, revisionOf } from "./fixtures.ts";
+import {
+  FIXTURE_ADVERTISED_PORT,
+  FIXTURE_DIRECTORY,
+  jwtFlags,
+  type Jwts,
+  type Logins,
+  LOGINS_FLAGS,
+  revisionOf,
+} from "./fixtures.ts";
 
 const { values: flags, positionals: [commit, executable] } = parseArgs({
   options: { "without-archive": { type: "boolean" }, "without-auth": { type: "boolean" } },
@@ -27,12 +35,13 @@ const login = hasAuth ? ["--user", "root:root"] : [];
 
 await record("data", recordData);
 if (!flags["without-archive"]) await record("archive", recordArchives);
-if (hasAuth) await record("logins", recordLogins, LOGINS_FLAGS);
+if (hasAuth) await record("logins", recordLogins, () => LOGINS_FLAGS);
+if (hasAuth) await record("jwt", recordJwts, prepareJwts);
 
 async function record(
   kind: string,
   fill: (server: Server, output: string) => Promise<void>,
-  ownFlags: readonly string[] = [],
+  ownFlags: (output: string) => readonly string[] = () => [],
 ): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "keelson-fixture-")), output = join(directory, "output");
   mkdirSync(output);
@@ -44,7 +53,7 @@ async function record(
     clientPort,
     peerPort,
     advertisedPort: FIXTURE_ADVERTISED_PORT,
-    flags: ["--snapshot-count", "150", ...hasAuth ? ["--bcrypt-cost", "4"] : [], ...ownFlags],
+    flags: ["--snapshot-count", "150", ...hasAuth ? ["--bcrypt-cost", "4"] : [], ...ownFlags(output)],
   });
   try {
     await server.start();
@@ -74,28 +83,64 @@ async function recordData(server: Server, output: string): Promise<void> {
 }
 
 async function recordLogins(server: Server, output: string): Promise<void> {
-  const post = async (path: string, request: object, token = ""): Promise<string> => {
-    const init = { method: "POST", headers: { authorization: token }, body: JSON.stringify(request) };
-    const response = await fetch(`${server.url}/v3/auth/${path}`, init);
-    if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
-    return (await response.json() as { token: string }).token;
-  };
-  const logIn = (name: string) => post("authenticate", { name, password: name });
-  for (const name of ["root", "ann"]) {
-    await post("user/add", { name, password: name });
-    await post("user/grant", { user: name, role: "root" });
-  }
-  await post("enable", {});
-  const saved = await logIn("root"), revoked = await logIn("ann");
+  const logOut = (token: string) => post(server, "keelson.v1.Auth/Logout", {}, token);
+  const path = join(server.dataDirectory, "member", "tokens");
+  await enableAuth(server);
+  const saved = await logIn(server, "root"), revoked = await logIn(server, "ann");
+  const savedLogout = await logIn(server, "root"), loggedLogout = await logIn(server, "root");
   await server.restart();
-  const path = join(server.dataDirectory, "member", "tokens"), file = readFileSync(path);
-  const logins: Logins = { saved, logged: await logIn("root"), revoked };
-  await post("user/changepw", { name: "ann", password: "another" }, saved);
+  writeFileSync(join(output, "outdated.tokens"), readFileSync(path));
+  await logOut(savedLogout);
+  await server.restart();
+  const file = readFileSync(path);
+  const logins: Logins = { saved, logged: await logIn(server, "root"), revoked, savedLogout, loggedLogout };
+  await logOut(loggedLogout);
+  await post(server, "v3/auth/user/changepw", { name: "ann", password: "another" }, saved);
   await server.stop("SIGKILL");
   // The file is as it would be after a power failure, since appends to it are not synced.
   writeFileSync(path, file);
   await copyData(server, join(output, "data"));
   writeFileSync(join(output, "tokens.json"), JSON.stringify(logins));
+}
+
+async function recordJwts(server: Server, output: string): Promise<void> {
+  const issue = async (): Promise<string> => {
+    await enableAuth(server);
+    const token = await logIn(server, "root");
+    await server.stop();
+    return token;
+  };
+  const foreign = await issue();
+  rmSync(server.dataDirectory, { recursive: true });
+  await server.start();
+  const jwts: Jwts = { own: await issue(), foreign };
+  await copyData(server, join(output, "data"));
+  writeFileSync(join(output, "tokens.json"), JSON.stringify(jwts));
+}
+
+/** Writes the signing key, and returns the flags that name it. */
+function prepareJwts(output: string): string[] {
+  writeFileSync(join(output, "key"), "0123456789abcdef".repeat(4));
+  return jwtFlags(output);
+}
+
+async function enableAuth(server: Server): Promise<void> {
+  for (const name of ["root", "ann"]) {
+    await post(server, "v3/auth/user/add", { name, password: name });
+    await post(server, "v3/auth/user/grant", { user: name, role: "root" });
+  }
+  await post(server, "v3/auth/enable", {});
+}
+
+async function logIn(server: Server, name: string): Promise<string> {
+  return (await post(server, "v3/auth/authenticate", { name, password: name }) as { token: string }).token;
+}
+
+async function post(server: Server, path: string, request: object, token = ""): Promise<unknown> {
+  const headers = { authorization: token, "content-type": "application/json" };
+  const response = await fetch(`${server.url}/${path}`, { method: "POST", headers, body: JSON.stringify(request) });
+  if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
+  return await response.json();
 }
 
 /** Most of a WAL segment is preallocated zeros, which become a hole. */

@@ -31,16 +31,6 @@ test.each(SEEDS)("the clients differ only as intended in the program of seed %i"
   );
 });
 
-test.each(Object.entries(CORRECTED))("the programs find that %s", (_, matches) => {
-  expect(differences.some(matches)).toBe(true);
-});
-
-test.each(["gRPC", "fetch"])(
-  "over %s with one URL, a write that 0.5.0 has held back leaves a wrong state",
-  (transport) => {
-    const wrong = differences.filter((one) =>
-      one.transport === transport && one.urls === "one" && one.subject === "keys" && one.aspect === "state"
-    );
-    expect(wrong.map(({ version }) => version)).toContain("0.5.0");
-  },
-);
+for (const [fault, matches] of Object.entries(CORRECTED)) {
+  test(`the programs find that ${fault}`, () => expect(differences.some(matches)).toBe(true));
+}

@@ -10,9 +10,9 @@ import { checkoutOf } from "./releases.ts";
 
 const FACT_COUNT = 500_000;
 
-const released: { decide: typeof decide } = await import(join(checkoutOf("0.6.0"), "src/client/failover/decide.ts"));
+const released: { decide: typeof decide } = await import(join(checkoutOf("0.7.0"), "src/client/failover/decide.ts"));
 
-test.each(seeds([1]))("only a write that needs no quorum is held longer than by 0.6.0 (seed %i)", (seed) => {
+test.each(seeds([1]))("failover decides as in 0.7.0 (seed %i)", (seed) => {
   const random = new Random(seed), differences = new Set<string>();
   for (let count = 0; count < FACT_COUNT; count++) {
     const { view, call } = drawFacts(random), urls = view.endpoints.length === 1 ? "one URL" : "several URLs";
@@ -21,12 +21,8 @@ test.each(seeds([1]))("only a write that needs no quorum is held longer than by 
       if (before?.kind === now?.kind && before?.link === now?.link && Bun.deepEquals(before?.calls, now?.calls)) {
         continue;
       }
-      // It is now treated as 0.6.0 treats any other write.
-      const isLikeOthers = subject === call && released.decide({ ...call, need: "quorum" }, view)?.kind === now?.kind;
-      differences.add(
-        `${subject === call ? call.need : "link"}, ${urls}, ${before?.kind}, like others: ${isLikeOthers}`,
-      );
+      differences.add(`${subject === call ? call.need : "link"}, ${urls}: ${before?.kind}, now ${now?.kind}`);
     }
   }
-  expect([...differences]).toEqual(["response, one URL, send, like others: true"]);
+  expect([...differences]).toEqual([]);
 }, 120_000);

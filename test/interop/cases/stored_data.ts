@@ -1,5 +1,5 @@
-import { deepEqual, match } from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { deepEqual, match, rejects } from "node:assert/strict";
+import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import {
   EXPORT_NAMES,
@@ -7,6 +7,8 @@ import {
   fixtureNames,
   HELD_ENDPOINT,
   heldFlags,
+  jwtFlags,
+  type Jwts,
   type Logins,
   LOGINS_FLAGS,
   MANAGED_ENDPOINT,
@@ -33,12 +35,13 @@ export const storedData: Case = {
   about: "data directories, snapshots and backup archives of earlier releases open whole, and etcd takes them back",
   async run(context) {
     const data = fixtureNames("data"), archives = fixtureNames("archive");
-    const logins = fixtureNames("logins"), managed = fixtureNames("managed");
+    const logins = fixtureNames("logins"), jwts = fixtureNames("jwt"), managed = fixtureNames("managed");
     for (const name of data) await openData(context, unpackFixture(name, context.directory));
     for (const name of archives) await openArchives(context, unpackFixture(name, context.directory));
     for (const name of logins) await openLogins(context, unpackFixture(name, context.directory));
+    for (const name of jwts) await openJwts(context, unpackFixture(name, context.directory));
     for (const name of managed) await openManaged(context, unpackFixture(name, context.directory));
-    return [...data, ...archives, ...logins, ...managed].join(", ");
+    return [...data, ...archives, ...logins, ...jwts, ...managed].join(", ");
   },
 };
 
@@ -74,18 +77,46 @@ async function openArchives(context: Context, folder: string): Promise<void> {
       await server.stop("SIGKILL");
     }
   }
+  if (existsSync(join(folder, "plain", "timelines"))) await followPointers(context, join(folder, "plain"));
+}
+
+/** Without its last chunk and its heartbeats, only a pointer shows that the archive was longer. */
+async function followPointers(context: Context, archive: string): Promise<void> {
+  const names = readdirSync(archive, { recursive: true, encoding: "utf8" }).sort();
+  const lastChunk = names.findLast((name) => name.endsWith(".log"))!;
+  for (const name of [lastChunk, ...names.filter((name) => name.includes("-alive-"))]) rmSync(join(archive, name));
+  await rejects(context.keelson(["backup", "verify", "--from", `file://${archive}`]), /missing/);
 }
 
 async function openLogins(context: Context, folder: string): Promise<void> {
-  const server = await start(context, "subject", join(folder, "data"), LOGINS_FLAGS);
-  const { saved, logged, revoked }: Logins = JSON.parse(readFileSync(join(folder, "tokens.json"), "utf8"));
-  const statusOf = async (authorization: string) =>
-    (await fetch(`${server.url}/v3/auth/user/list`, { method: "POST", headers: { authorization }, body: "{}" })).status;
-  deepEqual(
-    { saved: await statusOf(saved), logged: await statusOf(logged), revoked: await statusOf(revoked) },
-    { saved: 200, logged: 200, revoked: 401 },
-  );
+  const data = join(folder, "data"), outdated = join(folder, "outdated.tokens");
+  if (existsSync(outdated)) {
+    // The database has a later logout than this file knows, so no token of the file can be trusted.
+    const copy = join(folder, "outdated");
+    await executeOrThrow("cp", ["--archive", data, copy]);
+    copyFileSync(outdated, join(copy, "member", "tokens"));
+    deepEqual(await acceptedTokens(context, folder, copy, LOGINS_FLAGS), ["logged"] satisfies (keyof Logins)[]);
+  }
+  deepEqual(await acceptedTokens(context, folder, data, LOGINS_FLAGS), ["saved", "logged"] satisfies (keyof Logins)[]);
+}
+
+async function openJwts(context: Context, folder: string): Promise<void> {
+  const accepted = await acceptedTokens(context, folder, join(folder, "data"), jwtFlags(folder));
+  deepEqual(accepted, ["own"] satisfies (keyof Jwts)[]);
+}
+
+/** Returns the names of the fixture's tokens that a member on `data` accepts. It must refuse the others with 401. */
+async function acceptedTokens(context: Context, folder: string, data: string, flags: string[]): Promise<string[]> {
+  const server = await start(context, "subject", data, flags), accepted: string[] = [];
+  const tokens: Record<string, string> = JSON.parse(readFileSync(join(folder, "tokens.json"), "utf8"));
+  for (const [name, authorization] of Object.entries(tokens)) {
+    const init = { method: "POST", headers: { authorization }, body: "{}" };
+    const { status } = await fetch(`${server.url}/v3/auth/user/list`, init);
+    if (status === 200) accepted.push(name);
+    else deepEqual({ name, status }, { name, status: 401 });
+  }
   await server.stop("SIGKILL");
+  return accepted;
 }
 
 /** etcd's client connects with the certificate of that release, so the secret still gives the same CA. */

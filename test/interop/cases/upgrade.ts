@@ -55,9 +55,17 @@ export const upgradeFromFifthRelease: Case = {
 export const upgradeFromSixthRelease: Case = {
   name: "upgrade_0_6",
   about: "the same from 0.6.0",
-  nightly: TIER_REASON,
+  release: TIER_REASON,
   needs: [RELEASES["keelson-0.6"]],
   run: (context) => upgradeFrom(context, "keelson-0.6"),
+};
+
+export const upgradeFromSeventhRelease: Case = {
+  name: "upgrade_0_7",
+  about: "the same from 0.7.0",
+  nightly: TIER_REASON,
+  needs: [RELEASES["keelson-0.7"]],
+  run: (context) => upgradeFrom(context, "keelson-0.7"),
 };
 
 async function upgradeFrom(context: Context, released: keyof typeof RELEASES): Promise<string> {
