@@ -24,6 +24,7 @@ export function onHeartbeat(state: State, message: Message): void {
   state.commitTo(message.commit);
   const response = newMessage(MessageType.HEARTBEAT_RESPONSE, message.from);
   response.context = message.context;
+  if (message.index > 0 && state.settings.usesReceipts) response.index = state.received;
   state.send(response);
 }
 
@@ -49,12 +50,13 @@ function follow(state: State, leader: bigint): void {
 function acknowledge(state: State, to: bigint, index: number): void {
   const response = newMessage(MessageType.APPEND_RESPONSE, to);
   response.index = index;
+  if (index > state.received) state.received = index;
   state.sendWhenDurable(response);
 }
 
 /**
  * Rejects an APPEND that does not match this member's log. The response hints at where the logs may agree: at the last
- * local entry up to `index` whose term is at most `logTerm`.
+ * local entry up to `index` whose term is at most `logTerm`. A rejection promises nothing, so it need not be durable.
  */
 function reject(state: State, { from, index, logTerm }: Message): void {
   const { log } = state;
@@ -63,7 +65,8 @@ function reject(state: State, { from, index, logTerm }: Message): void {
   response.reject = true;
   response.rejectHint = log.lastIndexWithTermUpTo(Math.min(index, log.lastIndex), logTerm);
   response.logTerm = response.rejectHint === 0 ? 0 : Math.max(log.termOrNone(response.rejectHint), 0);
-  state.sendWhenDurable(response);
+  if (state.settings.usesReceipts) state.send(response);
+  else state.sendWhenDurable(response);
 }
 
 /** Appends the entries that this log lacks. From the first conflict on, the leader's entries replace the local ones. */

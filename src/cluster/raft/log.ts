@@ -9,6 +9,8 @@ import { type Entry, NO_ENTRIES } from "./types.ts";
  *     offset                applied      commit          durable        last
  *       | entries kept for    |  committed,  |  replicated or  | being     |
  *       | slow followers      |  to apply    |  waiting        | written   |
+ *
+ * If this member's disk is slower than a quorum's, `durable` may lie anywhere from `offset` on.
  */
 export class RaftLog {
   /** Called before the entries up to `index` are dropped from memory. */

@@ -7,7 +7,8 @@
  * 2. Nothing counts as acknowledged by this member (its own vote and its own appends included) before the append that
  *    carries it was reported durable.
  * 3. Only entries of the leader's own term commit by counting acknowledgements.
- * 4. Entries are handed out for application in order, once, and only when committed and durable here.
+ * 4. Entries are handed out for application in order, once, and only when committed. With
+ *    `appliesBeforeDurable` they need not be durable here, because they are durable on a quorum.
  * 5. A term has at most one leader; its log holds everything that was committed before.
  * 6. Time and randomness are inputs: the same inputs give the same outputs.
  *
@@ -17,6 +18,7 @@
  * - A snapshot that does not list its receiver is not sent.
  * - A removed member votes for the last voter even if its own log is longer.
  * - A request for votes leaves only after the candidate's own vote is durable.
+ * - With `usesReceipts`, a follower rejects appends and reports their receipt without waiting for its disk.
  * - Consecutive proposals of a follower share a message.
  * - A follower may fence a proposal with its term. Only the leader of that term appends it, and no member passes it on.
  * - A leader sends entries that have left memory from the WAL (`OlderLog`) instead of a snapshot.
@@ -26,7 +28,7 @@
  *
  * Read: types, entry, outcome; options, raft; state with log, storage_progress, apply_progress and tracker/ (quorum/);
  * dispatch with terms, then the families: ticks, election, roles, proposal, sending, replication, following,
- * read_index with read_queue, transfer, configuration with conf_change/, storage_messages; older_log; last ready.
+ * receipts, read_index with read_queue, transfer, configuration with conf_change/, storage_messages; older_log; last ready.
  */
 export * from "./types.ts";
 export { decodeConfChange } from "./conf_change/mod.ts";

@@ -60,10 +60,12 @@ export interface RaftOptions {
    */
   readonly checksConfChanges?: boolean;
   /**
-   * Committed entries are handed out before they are durable here. Only for drivers that make the entries of a Ready
-   * durable before they apply its committed ones, and take no other Ready in between. Default: no.
+   * Committed entries are handed out before they are durable here. The driver must then save no state that is ahead of
+   * `Raft.durableIndex`, and must not compact the log beyond that index. Default: no.
    */
   readonly appliesBeforeDurable?: boolean;
+  /** Replication continues while a follower's disk is stalled (see receipts.ts). Default: no, as in etcd. */
+  readonly usesReceipts?: boolean;
 
   /** The maximum size of the committed entries handed out and not yet applied. One entry is always allowed. */
   readonly committedSizeMax: number;
@@ -90,6 +92,7 @@ export function completeOptions(options: RaftOptions): Settings {
     forwardsProposals: true,
     checksConfChanges: true,
     appliesBeforeDurable: false,
+    usesReceipts: false,
     messageSizeMax: RAFT_MESSAGE_SIZE_MAX,
     uncommittedSizeMax: Infinity,
     inflightMessagesMax: RAFT_INFLIGHT_MESSAGES_MAX,

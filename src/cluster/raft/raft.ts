@@ -59,6 +59,14 @@ export class Raft {
   get appliedIndex(): number {
     return this.#state.apply.applied;
   }
+  /**
+   * The entries up to here are durable on this member, in the form in which they are in the log now. It is 0 while a
+   * received snapshot is being saved, because the stored log is then about to be replaced.
+   */
+  get durableIndex(): number {
+    const { storage } = this.#state;
+    return storage.hasSnapshot ? 0 : storage.durable;
+  }
   /** The leader of this term as far as this member knows, or NO_MEMBER. */
   get leader(): bigint {
     return this.#state.leader;

@@ -1,6 +1,7 @@
 /** How a leader handles the responses of the other members. */
 
 import { releaseEarlyReads, releaseReads } from "./read_index.ts";
+import { onReceipt } from "./receipts.ts";
 import { broadcastAppend, sendAppend, sendFurtherAppends } from "./sending.ts";
 import type { State } from "./state.ts";
 import { type Progress, ProgressState } from "./tracker/mod.ts";
@@ -31,7 +32,10 @@ export function onHeartbeatResponse(state: State, message: Message): void {
   progress.isRecentlyActive = true;
   // The member is reachable, so it gets one more append, to find out where its log ends.
   progress.isAppendPaused = false;
+  const hasReceipt = message.index > 0 && message.index <= state.log.lastIndex;
+  if (hasReceipt) onReceipt(progress, message.index);
   if (progress.match < state.log.lastIndex || progress.state === ProgressState.PROBE) sendAppend(state, progress);
+  if (hasReceipt) sendFurtherAppends(state, progress);
   releaseReads(state, progress, message.context);
 }
 

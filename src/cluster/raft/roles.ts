@@ -49,6 +49,7 @@ function startTerm(state: State, term: number): void {
   if (state.term !== term) {
     state.term = term;
     state.vote = NO_MEMBER;
+    state.received = 0;
   }
   state.leader = NO_MEMBER;
   state.electionElapsed = 0;

@@ -1,7 +1,9 @@
 /** Messages that a leader sends without being asked. */
 
 import { assert } from "../../base/assert.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { dataSize } from "./entry.ts";
+import { isReceiptDue } from "./receipts.ts";
 import type { State } from "./state.ts";
 import { type Progress, ProgressState } from "./tracker/mod.ts";
 import { type Entry, isMember, MessageType, newMessage, NO_ENTRIES } from "./types.ts";
@@ -100,6 +102,9 @@ function sendEntries(state: State, progress: Progress, previousTerm: number, ent
   state.send(message);
   progress.recordSentEntries(entries.length, dataSize(entries));
   progress.recordSentCommit(state.commit);
+  if (entries.length > 0 && state.settings.usesReceipts && isReceiptDue(progress)) {
+    sendHeartbeat(state, progress, EMPTY_BYTES);
+  }
 }
 
 function maybeSendSnapshot(state: State, progress: Progress): boolean {
@@ -122,6 +127,7 @@ function sendHeartbeat(state: State, progress: Progress, context: Uint8Array): v
   // The commit index is capped at the member's match index. After that index, the member may have different entries,
   // which it must not commit.
   message.commit = Math.min(progress.match, state.commit);
+  if (state.settings.usesReceipts) message.index = state.commit;
   message.context = context;
   state.send(message);
   progress.recordSentCommit(message.commit);

@@ -31,6 +31,8 @@ export class State {
   role: Role = "follower";
   /** The leader of `term`, or NO_MEMBER. */
   leader = NO_MEMBER;
+  /** The log is known to match that of the leader of `term` up to here, although it may not be durable yet. */
+  received = 0;
 
   readonly storage: StorageProgress;
   readonly apply: ApplyProgress;

@@ -122,7 +122,7 @@ export const APPLY_THREAD = 0xffff_ffff_ffff_fffen;
  *
  * `index` and `logTerm` name a position of the log: the one before `entries` in APPEND, the last one in VOTE, the
  * acknowledged one in APPEND_RESPONSE. In an APPEND_RESPONSE with `reject`, `index` is the refused position, and
- * `rejectHint` and `logTerm` name the position at which the logs may agree.
+ * `rejectHint` and `logTerm` name the position at which the logs may agree. For heartbeats, see receipts.ts.
  */
 export interface Message {
   readonly type: MessageType;
@@ -186,7 +186,7 @@ export interface ReadState {
  *    one append, in order. A `snapshot` takes the place of the log before its entries, and of the state machine: once
  *    it is installed and durable, entries handed out before it must not be applied any more;
  * 3. only once that append is durable, step or send each of `appendResponses`, in order;
- * 4. apply `committedEntries` in order (they are durable here), then call `applied`;
+ * 4. apply `committedEntries` in order, then call `applied`;
  * 5. `readStates` are the results of earlier calls of `readIndex`.
  */
 export interface Ready {

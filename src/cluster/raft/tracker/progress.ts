@@ -15,6 +15,8 @@ export class Progress {
   state: ProgressState = ProgressState.PROBE;
   /** The member's log is known to match the leader's up to here. */
   match = 0;
+  /** The member has reported that it has the entries up to here, at least in memory (see receipts.ts). */
+  received = 0;
   /** The first index not yet sent. In SNAPSHOT it is the one after the pending snapshot. */
   next: number;
   /** The highest commit index sent to the member. It is lowered when messages may have been lost. */
@@ -40,6 +42,7 @@ export class Progress {
   reset(next: number): void {
     this.#enter(ProgressState.PROBE);
     this.match = 0;
+    this.received = 0;
     this.next = next;
     this.sentCommit = 0;
     this.isRecentlyActive = false;
@@ -50,13 +53,13 @@ export class Progress {
   becomeProbe(): void {
     const snapshot = this.pendingSnapshot;
     this.#enter(ProgressState.PROBE);
-    this.next = Math.max(this.match, snapshot) + 1;
+    this.next = Math.max(this.match, this.received, snapshot) + 1;
     this.#lowerSentCommit();
   }
 
   becomeReplicate(): void {
     this.#enter(ProgressState.REPLICATE);
-    this.next = this.match + 1;
+    this.next = Math.max(this.match, this.received) + 1;
   }
 
   becomeSnapshot(index: number): void {
@@ -106,12 +109,14 @@ export class Progress {
   maybeDecreaseTo(rejected: number, hint: number): boolean {
     if (this.state === ProgressState.REPLICATE) {
       if (rejected <= this.match) return false;
-      this.next = this.match + 1;
+      this.#lowerReceived(rejected, hint);
+      this.next = Math.max(this.match, this.received) + 1;
       this.#lowerSentCommit();
       return true;
     }
     // A probing leader has one append on its way, so a rejection of any other one is out of date.
     if (this.next - 1 !== rejected) return false;
+    this.#lowerReceived(rejected, hint);
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
     this.#lowerSentCommit();
     this.isAppendPaused = false;
@@ -128,6 +133,11 @@ export class Progress {
     this.pendingSnapshot = 0;
     this.state = state;
     this.inflights.reset();
+  }
+
+  /** A member that restarts loses the entries that were only in its memory. Its rejection shows which are left. */
+  #lowerReceived(rejected: number, hint: number): void {
+    this.received = Math.min(this.received, rejected - 1, hint);
   }
 
   /** Entries sent from `next` on count as lost, and so does the commit index that was sent with them. */
