@@ -28,6 +28,7 @@ import {
   requireCurrent,
   uploadBase,
 } from "./new_base.ts";
+import { Lateness } from "./lateness.ts";
 import { Observer, type ObserverParts, type Poll } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
 import { removeExpired } from "./retention.ts";
@@ -46,8 +47,6 @@ const SURVEY_MS = 600_000;
 /** The pause after a failed base upload. It is also the period in which at most TIMELINES_MAX timelines may begin. */
 const BASE_PAUSE_MS = 600_000;
 const TIMELINES_MAX = 5;
-/** How long the WAL may lack entries that the member has applied before they count as lost. */
-const LATE_MS_MAX = 30_000;
 /** How often one round may run into a discontinuity before it gives up. */
 const ATTEMPTS_MAX = 3;
 /** How long the last round waits for a quorum to confirm the member's state. The cluster may be stopping too. */
@@ -72,6 +71,7 @@ export class Archiver {
   readonly #archive: Archive;
   readonly #observer: Observer;
   readonly #rivals: Rivals;
+  readonly #lateness: Lateness;
   readonly #checkMs: number;
   /** The offset between the wall clock and the monotonic clock when the archiver started. */
   readonly #clockOffsetMs: number;
@@ -91,7 +91,6 @@ export class Archiver {
   /** The random suffix of the next timeline's name. It outlives failed attempts, so that they share a folder. */
   #random: string | undefined;
   #begunMs: number[] = [];
-  #lateSinceMs = Infinity;
   #scrubber: Scrubber | undefined;
   #checkedMs = -Infinity;
   #survey = { firstMs: 0, verifiedMs: 0, atMs: -Infinity };
@@ -109,6 +108,7 @@ export class Archiver {
     this.#archive = new Archive(options);
     this.#observer = new Observer(options);
     this.#rivals = new Rivals(this.#archive);
+    this.#lateness = new Lateness(options);
     this.#checkMs = Math.min(CHECK_INTERVALS * intervalMs, CHECK_MS);
     this.#clockOffsetMs = clock.wallMs() - clock.monotonicMs();
     this.#standby = this.#newStandby();
@@ -214,16 +214,15 @@ export class Archiver {
 
   /** Runs `work`, and repeats it with a new writer after a discontinuity. Returns the discontinuity if it persists. */
   async #withRetries(work: () => Promise<void>): Promise<Discontinuity | undefined> {
-    const { clock } = this.#options;
     for (let count = 1;; count++) {
       try {
         await work();
-        this.#lateSinceMs = Infinity;
+        this.#lateness.reset();
         return undefined;
       } catch (error) {
         const cause = this.#discontinuityOf(error);
         if (cause.isTemporary) {
-          this.#lateSinceMs = Math.min(this.#lateSinceMs, clock.monotonicMs());
+          await this.#lateness.note(cause);
           return cause;
         }
         const writer = this.#writer;
@@ -245,12 +244,7 @@ export class Archiver {
     }
     if (isDamage(error)) return new Discontinuity("damage", error.message);
     if (!(error instanceof Discontinuity)) throw error;
-    return this.#unlessOverdue(error);
-  }
-
-  #unlessOverdue(cause: Discontinuity): Discontinuity {
-    const isOverdue = cause.isTemporary && this.#options.clock.monotonicMs() - this.#lateSinceMs > LATE_MS_MAX;
-    return isOverdue ? new Discontinuity("gap", cause.message) : cause;
+    return this.#lateness.judge(error);
   }
 
   #abandon({ name: { folder } }: Timeline, cause: Discontinuity): void {
@@ -387,7 +381,7 @@ export class Archiver {
     await this.#archive.register(timeline, base);
     this.#abandoned = undefined;
     this.#newestFolder = timeline.name.folder;
-    this.#lateSinceMs = Infinity;
+    this.#lateness.reset();
     this.#checkedMs = clock.monotonicMs();
     this.#survey.atMs = -Infinity;
     log[reason === "first" ? "info" : "warn"]("began a new timeline", {

@@ -92,8 +92,9 @@ export async function resume(
     for (const expected of [...others, position]) {
       const found = await cursor.seek(expected.index, appliedOf(status));
       if (found === "ahead") {
-        const kind = status.appliedIndex <= position.index ? "behind" : "late";
-        throw new Discontinuity(kind, `the WAL does not reach entry ${expected.index} of timeline ${id}`);
+        const message = `the WAL does not reach entry ${expected.index} of timeline ${id}`;
+        if (status.appliedIndex <= position.index) throw new Discontinuity("behind", message);
+        throw new Discontinuity("late", message, expected.index);
       }
       const verdict = found === "gone" ? "unknown" : comparePositions(found, expected);
       if (verdict === "different") {

@@ -119,9 +119,12 @@ export class Writer {
       throw new Discontinuity("forced", `entry ${this.#readIndex + 1} was written by --force-new-cluster`);
     }
     if (applied !== undefined && applied.index > startIndex && this.#readIndex === startIndex && !this.#isFull) {
+      // If the member's disk is stalled, the archiver of another member may have taken over.
+      await this.#requireNoOtherChunks();
       throw new Discontinuity(
         "late",
         `the WAL ends at entry ${startIndex}, but the member has applied ${applied.index}`,
+        startIndex + 1,
       );
     }
   }
