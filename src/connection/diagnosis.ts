@@ -12,6 +12,7 @@ import {
   isConflict,
   obstaclesIn,
   obstacleText,
+  OUT_OF_SERVICE,
   sentenceOf,
 } from "../base/conditions/condition.ts";
 import { fromReadiness } from "../base/conditions/older_texts.ts";
@@ -138,8 +139,9 @@ export async function readConditions(
 function waitingState(endpoint: string, conditions: readonly Condition[]): EndpointState | undefined {
   const obstacles = obstaclesIn(conditions), [first] = obstacles, reason = obstacleText(conditions);
   if (first === undefined) return undefined;
-  if (first.code === "FALLING_BEHIND" || first.code === "QUARANTINED") {
-    const state = first.code === "QUARANTINED" ? "in quarantine" : "falling behind for lack of space";
+  if (find(obstacles, ...OUT_OF_SERVICE)) {
+    const cause = first.code === "DISK_TOO_SLOW" ? "because its disk is stalled or too slow" : "for lack of space";
+    const state = first.code === "QUARANTINED" ? "in quarantine" : `falling behind ${cause}`;
     const problem = about(endpoint, `is ${state}, and serves no clients.`);
     return { state: "unreachable", ...problem, remedy: `Use another member, and ${first.remedy}.`, conditions };
   }

@@ -14,7 +14,7 @@ import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";
 import { assembleFacade, type FacadeSubsystem } from "./facade/mod.ts";
 import { assembleIntegrity, type IntegritySubsystem } from "./integrity/mod.ts";
 import { assembleLeadership, type LeadershipSubsystem } from "./leadership/mod.ts";
-import { Loop, Requests, WalCatchUp } from "./loop/mod.ts";
+import { DiskLag, Loop, Requests, WalCatchUp } from "./loop/mod.ts";
 import { conditionsOf } from "./conditions.ts";
 import { assembleSpace, type SpaceSubsystem } from "./space/mod.ts";
 import { AttributePublication, type Bootstrapped } from "./startup/mod.ts";
@@ -30,7 +30,7 @@ export interface Foundation extends Pick<OpenedState, "options" | "keyspace" | "
   readonly onFatal: (reason: Error) => void;
   /**
    * Called each time that this member stops serving clients, because it enters quarantine or falls behind the leader
-   * for lack of disk space or memory.
+   * for lack of space or because of a slow disk.
    */
   readonly onOutOfService: () => void;
 }
@@ -49,6 +49,7 @@ export interface Subsystems {
   readonly serving: FacadeSubsystem;
   readonly metrics: MemberMetrics;
   readonly loop: Loop;
+  readonly diskLag: DiskLag;
 }
 
 export function assemble(
@@ -85,6 +86,7 @@ export function assemble(
     retention: walCatchUp,
     checkpoint,
     recordSnapshot: (snapshot) => loop.recordSnapshot(snapshot),
+    whenDurable: (index) => loop.log.whenDurable(index),
     beforeCheckpoint: () => tokens.save(),
     // Fetch the peers' auth tokens before installing a snapshot. Otherwise the tokens of open streams would be refused
     // briefly afterwards.
@@ -97,6 +99,7 @@ export function assemble(
     databaseSizes: database.sizes,
     fileSizes: () => database.space.sizes,
     walUnusedSize: () => wal.unusedSize,
+    walBacklogSize: () => loop.log.unwrittenSize,
     writtenMs: () => copies.writtenMs,
     onOutOfService,
     onAwaited: () => checkpointer.hurry(),
@@ -152,10 +155,20 @@ export function assemble(
     peers,
     hasSpace: (id) => capacity.peers.hasSpace(id),
     onLeading,
+    connectedIds: async (id) => (await peerClient.state(id))?.connectedIds ?? [],
     appendCount: () => loop.log.writeCount,
     isAppending: () => loop.log.isWriting,
   });
   const { leadership } = leading;
+
+  const diskLag = new DiskLag({
+    ...core,
+    electionTicks: options.electionTicks,
+    leaderCommitIndex: () => leadership.leaderCommitIndex,
+    awaitsDisk: () => leading.diskWatch.stalledMs > 0 || capacity.backlog.awaitsDisk || loop.awaitsDisk,
+    isLeaderLost: () => leadership.isLost,
+    onOutOfService,
+  });
 
   const requests: Requests = new Requests({
     ...core,
@@ -198,7 +211,7 @@ export function assemble(
   });
   const { facade, appliedOperations } = serving;
 
-  const conditions = () => conditionsOf({ core, space, integrity, cluster, leading, serving });
+  const conditions = () => conditionsOf({ core, space, integrity, cluster, leading, serving, diskLag });
   const metrics: MemberMetrics = new MemberMetrics({
     ...core,
     conditions,
@@ -291,5 +304,6 @@ export function assemble(
     serving,
     metrics,
     loop,
+    diskLag,
   };
 }

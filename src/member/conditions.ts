@@ -9,6 +9,7 @@ import type { ClusterSubsystem } from "./cluster/mod.ts";
 import { type FacadeSubsystem, guestConditions } from "./facade/mod.ts";
 import type { IntegritySubsystem } from "./integrity/mod.ts";
 import type { LeadershipSubsystem } from "./leadership/mod.ts";
+import type { DiskLag } from "./loop/mod.ts";
 import { capacityConditions, type SpaceSubsystem } from "./space/mod.ts";
 
 /** A member warns if more committed entries than this wait to be applied. */
@@ -22,9 +23,11 @@ export interface ConditionSources {
   readonly cluster: ClusterSubsystem;
   readonly leading: LeadershipSubsystem;
   readonly serving: FacadeSubsystem;
+  readonly diskLag: DiskLag;
 }
 
-export function conditionsOf({ core, space, integrity, cluster, leading, serving }: ConditionSources): Condition[] {
+export function conditionsOf(sources: ConditionSources): Condition[] {
+  const { core, space, integrity, cluster, leading, serving, diskLag } = sources;
   const { raft, replica, memberId, options, keyspace: { quota, auth } } = core;
   const { quarantine } = integrity, { stalledMs } = leading.diskWatch, { trouble } = serving.leaseDuties.record;
   const entryCount = raft.commitIndex - replica.appliedIndex;
@@ -38,6 +41,7 @@ export function conditionsOf({ core, space, integrity, cluster, leading, serving
     quarantine.isOn && condition("QUARANTINED", { detail: quarantine.advice ?? quarantine.obstacle }),
     ...integrity.forkGuard.conditions,
     ...capacityConditions(space.capacity.view),
+    diskLag.isBehind && conditionOf("DISK_TOO_SLOW"),
     stalledMs > 0 && condition("DISK_STALLED", { stalledMs }),
     cluster.ownMembership.isLearner && condition("LEARNER", { memberId: idText(memberId) }),
     entryCount > APPLY_BACKLOG_MAX && condition("APPLY_BACKLOG", { entryCount }),

@@ -187,6 +187,7 @@ export class Lifecycle {
     const nowMs = clock.monotonicMs();
     leadership.tick(nowMs);
     diskWatch.tick();
+    this.#parts.diskLag.tick();
     keyspace.watchHub.tick(nowMs);
     requests.expire(nowMs);
     reconfiguration.expire(nowMs, timeoutMs, leadership.whyTimedOut);
@@ -232,6 +233,7 @@ export class Lifecycle {
     if (transfersLeadership) await parts.leading.handOver();
     this.#stopDuties();
     parts.core.replica.stop();
+    parts.loop.log.dropWaits();
     await parts.integrity.quarantine.settled();
     await parts.integrity.lineage.settled();
     await parts.serving.revisionTimes.stop();
@@ -245,9 +247,11 @@ export class Lifecycle {
     parts.core.appliedWaits.stop();
     this.#ready.reject(new Error("the member is stopped"));
     // After a failure it is unknown what the disk does with another write.
+    const maySave = !this.#hasFailed && parts.core.replica.phase === "whole" &&
+      await parts.loop.log.writeApplied(() => parts.core.nowMs() >= saveEndMs);
     if (!this.#hasFailed) await parts.tokens.stop();
     if (!this.#hasFailed) await parts.bootstrapped.data.failover.save();
-    if (!this.#hasFailed && parts.core.replica.phase === "whole") await parts.database.checkpointer.saveLast(saveEndMs);
+    if (maySave) await parts.database.checkpointer.saveLast(saveEndMs);
     await parts.bootstrapped.wal.close();
     await parts.bootstrapped.directory.close();
   }

@@ -15,7 +15,7 @@ import type { ClusterMember, Membership } from "../cluster/membership/mod.ts";
 import { assemble, type Foundation, type Subsystems } from "./assemble.ts";
 import { conditionsOf } from "./conditions.ts";
 import { bootstrap } from "./startup/mod.ts";
-import { type MemberDatabase, type PositionedSnapshot, storageVersionOf } from "./database/mod.ts";
+import { defragment, type MemberDatabase, type PositionedSnapshot, storageVersionOf } from "./database/mod.ts";
 import {
   type DatabaseSizes,
   measuredDisk,
@@ -156,8 +156,7 @@ export class Member implements MemberDatabase {
 
   /** The leader's commit index as far as this member has heard. It stands still while the member is cut off. */
   get leaderCommitIndex(): number {
-    const { raft } = this.#parts.bootstrapped;
-    return Math.max(raft.commitIndex, raft.role === "leader" ? 0 : this.statistics.announcedCommitIndex);
+    return this.#parts.leading.leadership.leaderCommitIndex;
   }
 
   /**
@@ -246,7 +245,7 @@ export class Member implements MemberDatabase {
 
   /**
    * Calls `listener` each time that this member stops serving clients: it enters quarantine, or falls behind the leader
-   * because it lacks disk space or memory.
+   * for lack of space or because of a slow disk.
    */
   onOutOfService(listener: () => void): void {
     this.#outOfServiceListeners.push(listener);
@@ -351,6 +350,11 @@ export class Member implements MemberDatabase {
     return this.#parts.leading.diskWatch.stalledMs;
   }
 
+  /** Whether this member has a leader, but cannot follow it because of a stalled or slow disk. It serves no clients. */
+  get isBehindDisk(): boolean {
+    return this.#parts.diskLag.isBehind;
+  }
+
   /** Opens a database snapshot that covers every entry applied so far. Rejects while this member is in quarantine. */
   openSnapshot(): Promise<PositionedSnapshot> {
     return this.#parts.integrity.openSnapshot();
@@ -358,7 +362,7 @@ export class Member implements MemberDatabase {
 
   /** Rewrites the database file to free its unused space. Reads and writes continue meanwhile. */
   defragment(): Promise<void> {
-    return this.#parts.database.checkpointer.defragment();
+    return defragment(this.#parts.core, this.#parts.database.checkpointer);
   }
 
   /** The database's total size and the part of it that is in use. */

@@ -16,7 +16,7 @@ export function watchOutages(
   let last: ApiError | undefined;
   clock.every(POLL_MS, () => {
     const error = outageOf(member, electionTimeoutMs);
-    const unableMs = Math.max(member.leaderlessMs, member.diskStalledMs);
+    const unableMs = member.leaderlessMs;
     if (error !== last) onChange(error && { message: error.message, details: error.details, unableMs });
     last = error;
   });

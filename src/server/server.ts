@@ -421,7 +421,7 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
   front.start({
     central: new OwnCentral({ ...operations, debug, methods, clock: systemClock }),
     log,
-    isServing: () => !member.isInQuarantine,
+    isServing: () => !member.isInQuarantine && !member.isBehindDisk,
     methods,
     descriptors: serviceDescriptors,
     clock: systemClock,

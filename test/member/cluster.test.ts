@@ -188,24 +188,20 @@ describe("a leader whose disk stalls", () => {
     const { running } = slow;
     const term = running.raftTerm;
     stall();
-    // The two others are a quorum: what they have is committed, and is applied here when it is durable here.
+    // The two others are a quorum: what they have is committed, and is applied here too.
     const waiting = beginPut(slow, "key", "value");
     await cluster.clock.advance(400);
-    expect([running.isLeader, running.diskStalledMs]).toEqual([true, 0]);
+    expect([running.isLeader, running.diskStalledMs, waiting.answer]).toEqual([true, 0, "done"]);
     const startMs = cluster.clock.nowMs;
     const next = await cluster.untilLeader((machine) => machine !== slow);
     expect(cluster.clock.nowMs - startMs).toBeLessThan(400);
     expect(next.running.raftTerm).toBe(term + 1);
     expect(running.diskStalledMs).toBeGreaterThanOrEqual(500);
     expect(running.statistics).toMatchObject({ diskStallCount: 1, diskHandOverCount: 1 });
-    expect(waiting.answer).toBeUndefined();
     for (const machine of cluster.others(slow)) expect(valueAt(machine, "key")).toBe("value");
     expect(await put(cluster, next, "other", "value")).toBe("done");
-    // It sees what others hold already, and so waits; one that does not have to is answered at once.
-    const late = beginRead(slow, "key");
+    expect(await read(cluster, slow, "other")).toBe("value");
     endStall();
-    await cluster.until(() => late.result !== undefined && waiting.answer !== undefined);
-    expect([late.result, waiting.answer]).toEqual(["value", "done"]);
     await untilEqual(cluster);
     await cluster.clock.advance(200);
     expect([running.diskStalledMs, running.raftTerm]).toEqual([0, term + 1]);

@@ -6,18 +6,15 @@ import { SimulatedClock } from "../harness/simulated_clock.ts";
 
 const SERVING: WatchedMember = {
   isInQuarantine: false,
-  diskStalledMs: 0,
+  isBehindDisk: false,
   leaderlessMs: 0,
   capacity: { isFallingBehind: false },
-  members: { length: 3 },
 };
 
 test.each<[string, Partial<WatchedMember>, ApiError | undefined]>([
   ["an election with a split vote is no outage", { leaderlessMs: 2000 }, undefined],
-  ["a slow sync is no outage", { diskStalledMs: 3000 }, undefined],
-  ["the stalled disk of a single member is no outage", { diskStalledMs: 60_000, members: { length: 1 } }, undefined],
   ["a lost leader is one outage", { leaderlessMs: 2100 }, ApiError.NO_LEADER],
-  ["a stalled disk is one outage", { diskStalledMs: 3100 }, ApiError.DISK_STALLED],
+  ["a disk that cannot follow is one outage", { isBehindDisk: true }, ApiError.DISK_STALLED],
   ["quarantine is one outage", { isInQuarantine: true }, ApiError.IN_QUARANTINE],
   ["falling behind is one outage", { capacity: { isFallingBehind: true } }, ApiError.BEHIND],
 ])("%s", async (_, trouble, error) => {

@@ -11,6 +11,7 @@ import {
 import { ANONYMOUS, type Caller, type Member, tokenOf } from "../../member/mod.ts";
 import { AFTER_LOGOUT, ApiError, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
+import { whyBehind } from "../outage.ts";
 import { OpenStreams } from "./open_streams.ts";
 import { PendingCaller } from "./pending_caller.ts";
 import type { ServiceMethod } from "../service.ts";
@@ -98,7 +99,7 @@ class Streams {
 
   constructor(member: Member) {
     member.onLeaderLost(() => this.leaderless.endAll(ApiError.NO_LEADER));
-    member.onOutOfService(() => this.all.endAll(member.isInQuarantine ? ApiError.IN_QUARANTINE : ApiError.BEHIND));
+    member.onOutOfService(() => this.all.endAll(member.isInQuarantine ? ApiError.IN_QUARANTINE : whyBehind(member)!));
   }
 }
 
@@ -106,7 +107,8 @@ function checkServing(method: ServiceMethod, request: Uint8Array, member: Member
   if (member.isInQuarantine && !method.inQuarantine) throw ApiError.IN_QUARANTINE;
   // A member that is falling behind refuses calls. Otherwise requests would time out and watches would stay silent, and
   // neither makes a client fail over.
-  if (member.capacity.isFallingBehind && !method.whileBehind) throw ApiError.BEHIND;
+  const behind = whyBehind(member);
+  if (behind !== undefined && !method.whileBehind) throw behind;
   if (member.isLearner && method.onLearner !== true && !method.onLearner?.(request)) throw ApiError.LEARNER_UNSUPPORTED;
 }
 

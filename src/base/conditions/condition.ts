@@ -78,11 +78,15 @@ export function isSpare(conditions: readonly Condition[]): boolean {
   return conditions.filter(isAutopilots).map(({ code }) => code).join() === "SPARE";
 }
 
+/** The conditions with which a member that has joined its cluster serves no clients. */
+export const OUT_OF_SERVICE: readonly ConditionCode[] = ["QUARANTINED", "FALLING_BEHIND", "DISK_TOO_SLOW"];
+
 /** The conditions that explain best why a member serves no clients; none if it does. */
 export function obstaclesIn(conditions: readonly Condition[]): Condition[] {
-  if (find(conditions, "OPENING", "STARTING", "QUARANTINED", "FALLING_BEHIND") === undefined) return [];
+  if (find(conditions, "OPENING", "STARTING", ...OUT_OF_SERVICE) === undefined) return [];
   const is = (wanted: ConditionCode) => ({ code }: Condition) => code === wanted;
-  const order = [isConflict, is("QUARANTINED"), is("QUORUM_LOST"), is("FALLING_BEHIND"), is("STARTING"), isAutopilots];
+  const codes = ["QUARANTINED", "QUORUM_LOST", "FALLING_BEHIND", "DISK_TOO_SLOW", "STARTING"] as const;
+  const order = [isConflict, ...codes.map(is), isAutopilots];
   return conditions.filter(order.find((test) => conditions.some(test)) ?? is("OPENING"));
 }
 

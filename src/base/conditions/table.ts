@@ -122,6 +122,11 @@ export const MEMBER_ROWS = {
     "has a WAL write that has been stalled for {stalledMs}",
     "check whether the disk of its WAL is overloaded, failing, or a network volume that hangs",
   ],
+  DISK_TOO_SLOW: [
+    "problem",
+    "serves no clients, because its disk is stalled or too slow to follow the leader",
+    "check its disks: it catches up and serves again by itself once they respond",
+  ],
   APPLY_BACKLOG: ["warning", "has {entryCount} committed entries to apply, so its reads wait", "check its CPU load"],
   RENEWALS_FAILING: [
     "warning",

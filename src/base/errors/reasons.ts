@@ -62,7 +62,7 @@ export const REASONS = {
     status: "UNAVAILABLE",
     applied: "no",
     text: "keelson: this member's disk is stalled; use another member",
-    cause: "A write to this member's WAL has lasted three election timeouts, so its watches would stay silent.",
+    cause: "This member's disk has kept it from applying committed writes for three election timeouts.",
     remedy: "Connect again, as clients do automatically. Check the member's disk.",
   },
   MEMBER_IN_QUARANTINE: {

@@ -10,6 +10,7 @@ import {
   isConflict,
   isSpare,
   obstaclesIn,
+  OUT_OF_SERVICE,
 } from "../../base/conditions/condition.ts";
 import { STATUS_ROWS } from "../../base/conditions/table.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
@@ -100,7 +101,7 @@ function ofSilent({ id, name, problem, conditions }: MemberHealth, cluster: Clus
   const { isServing, hasConflict } = summaryOf(cluster), memberId = id.toString(16);
   const down = condition("MEMBER_DOWN", { problem, memberId });
   const [obstacle] = obstaclesIn(conditions);
-  const own = obstacle ? find(conditions, "FALLING_BEHIND", "QUARANTINED") : find(conditions, "NO_LEADER");
+  const own = obstacle ? find(conditions, ...OUT_OF_SERVICE) : find(conditions, "NO_LEADER");
   const remedy = hasConflict
     ? "keep its data directory: it may hold the newest writes"
     : own?.remedy ?? (!isServing

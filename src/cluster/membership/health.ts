@@ -1,5 +1,5 @@
 /** Summarizes a cluster's health in one sentence, from its members' conditions. `findings.ts` has the details. */
-import { type Condition, fill, find, isConflict, isSpare } from "../../base/conditions/condition.ts";
+import { type Condition, fill, find, isConflict, isSpare, OUT_OF_SERVICE } from "../../base/conditions/condition.ts";
 import { type Row, ROWS, SHORTFALL } from "../../base/conditions/table.ts";
 import { type Link, linkBetween, type LinkEnd, toleranceOf } from "./links.ts";
 import { quorumOf } from "./strict_check.ts";
@@ -154,7 +154,7 @@ function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth)
  */
 function unlisted(strays: readonly Stray[]): Verdict {
   const all = strays.flatMap(({ conditions }) => conditions),
-    isAside = find(all, "SPARE", "ENDPOINT_IS_PROXY", "QUARANTINED", "FALLING_BEHIND");
+    isAside = find(all, "SPARE", "ENDPOINT_IS_PROXY", ...OUT_OF_SERVICE);
   return [
     find(all, "QUORUM_LOST") ? "quorum_lost" : isAside ? "unconfirmed" : "no_leader",
     "no endpoint can list the members",

@@ -61,8 +61,8 @@ export interface ClientServerOptions extends ClientAppParts {
   readonly clock: Clock;
   /**
    * While it returns false, native gRPC calls get REFUSED_STREAM, since clients would not retry a write after an error
-   * status. New cleartext HTTP/2 connections, which only gRPC clients make, are closed, so that those clients use other
-   * members as if this process had exited. Default: always true.
+   * status. New HTTP/2 connections are closed if they are cleartext or bring no request, which is how gRPC clients
+   * connect. Those clients then use other members, as if this process had exited. Default: always true.
    */
   readonly isServing?: () => boolean;
   /** Wraps each connection before it is served. Default: the stream is served as it is. */
@@ -173,6 +173,7 @@ export class ClientServer {
     const arrivals = new ArrivalQueue(clock);
     const acceptor: Acceptor = {
       arrivals,
+      isServing,
       refuse: connectionRefuser(access, clock),
       serve(version, stream, head) {
         if (version === "http2" && stream.security === undefined && !isServing()) return stream.destroy();

@@ -16,7 +16,7 @@ import {
   type StreamServer,
   type TlsServer,
 } from "../../io/net.ts";
-import { CLIENT_PREFACE } from "../../transport/rpc/http2/mod.ts";
+import { CLIENT_PREFACE, FRAME_HEADER_SIZE, FrameType } from "../../transport/rpc/http2/mod.ts";
 
 /** Where to listen. */
 export interface ListenUrl {
@@ -41,6 +41,8 @@ export type HttpVersion = "http1" | "http2";
 export interface Acceptor {
   /** The queue that paces new connections. Default: each is handed over at once. */
   readonly arrivals?: ArrivalQueue;
+  /** While it returns false, gRPC clients are kept from connecting (see `Sniffer.onData`). Default: always true. */
+  readonly isServing?: () => boolean;
   serve(version: HttpVersion, stream: ByteStream, head: Uint8Array): void;
   /** Tells an HTTP/1.1 client that the connection limit is reached. Default: the connection is just closed. */
   refuse?(stream: ByteStream, head: Uint8Array): void;
@@ -128,7 +130,7 @@ const GRPC_UNSENT_SIZE_MAX = 256 * 1024;
  */
 const QUEUED_INPUT_SIZE_MAX = 8 * 1024;
 
-/** Milliseconds for which a connection beyond the limit waits for its request. */
+/** Milliseconds for which a connection waits for its request, if it exceeds the limit or the member does not serve. */
 const REFUSED_WAIT_MS = 500;
 
 export class Listener implements StreamAcceptor {
@@ -305,7 +307,17 @@ class Sniffer implements ByteStreamListener {
       this.#head = head.slice();
       return;
     }
-    const { arrivals } = this.#acceptor();
+    const { arrivals, isServing } = this.#acceptor();
+    if (isHttp2 && isServing?.() === false && head.length <= QUEUED_INPUT_SIZE_MAX && !hasRequest(head)) {
+      // A gRPC client sends no request before it has our SETTINGS, and until then it uses other members. Browsers and
+      // probes send theirs at once.
+      if (this.#head.length < CLIENT_PREFACE.length) {
+        clearTimeout(this.#timer);
+        this.#timer = setTimeout(() => this.stream.destroy(), REFUSED_WAIT_MS);
+      }
+      this.#head = head.slice();
+      return;
+    }
     const mayWait = this.#leaveQueue === undefined && head.length <= QUEUED_INPUT_SIZE_MAX;
     if (arrivals === undefined || arrivals.isOpen || !mayWait) return this.#handOver(head, isHttp2);
     this.#head = head.slice();
@@ -343,6 +355,15 @@ class Sniffer implements ByteStreamListener {
     clearTimeout(this.#timer);
     this.#onDone();
   }
+}
+
+/** Whether the frames that follow HTTP/2's preface in `head` include the beginning of a request. */
+function hasRequest(head: Uint8Array): boolean {
+  for (let at = CLIENT_PREFACE.length; at + FRAME_HEADER_SIZE <= head.length;) {
+    if (head[at + 3] === FrameType.HEADERS) return true;
+    at += FRAME_HEADER_SIZE + (head[at] << 16 | head[at + 1] << 8 | head[at + 2]);
+  }
+  return false;
 }
 
 /** Whether `head` is the beginning of HTTP/2's preface, or starts with it. */

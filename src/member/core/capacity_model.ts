@@ -218,6 +218,14 @@ export function backlogSizeMax(options: MemberOptions): number {
   return options.backlogSizeMax ?? Math.min(size, memoryLimitOf(options) * BACKLOG_SHARE_MAX);
 }
 
+/**
+ * Returns the memory limit for entries that are not in the WAL yet. It is below `backlogSizeMax`, so that a stalled disk
+ * reaches this limit first, although the values of the same entries wait for a checkpoint.
+ */
+export function walBacklogSizeMax(options: MemberOptions): number {
+  return backlogSizeMax(options) / 2;
+}
+
 /** Returns the memory limit for applied Raft entries. It applies in addition to the limit on their count. */
 export function logMemorySizeMax(options: MemberOptions): number {
   return Math.max(LOG_MEMORY.sizeMin, Math.min(LOG_MEMORY.sizeMax, LOG_MEMORY.share * memoryLimitOf(options)));

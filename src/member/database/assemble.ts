@@ -14,7 +14,7 @@ import { SnapshotInstall, type SnapshotInstallParts } from "./snapshot_install.t
 
 export interface DatabaseLinks
   extends
-    Pick<CheckpointerParts, "recordSnapshot" | "retention" | "beforeCheckpoint">,
+    Pick<CheckpointerParts, "recordSnapshot" | "whenDurable" | "retention" | "beforeCheckpoint">,
     Pick<SnapshotInstallParts, "beforeInstall"> {
   readonly wal: Wal;
   readonly checkpoint: CheckpointState;

@@ -42,3 +42,4 @@ export { readMeta } from "./restore.ts";
 export { heldValueFile } from "./eviction.ts";
 export { encodeV2Store } from "./v2_store.ts";
 export { assembleDatabase, type DatabaseSubsystem } from "./assemble.ts";
+export { defragment } from "./defragment.ts";

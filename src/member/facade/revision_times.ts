@@ -77,6 +77,8 @@ export class RevisionTimes {
   async start(): Promise<void> {
     const current = this.#parts.revision();
     await this.#tryOnDisk(async () => this.#notes = (await this.#load()).filter((note) => note.revision <= current));
+    // The file may have notes of revisions that were applied but lost from the WAL, and must then be rewritten.
+    if (this.#savedCount > this.#notes.length) this.#savedCount = 0;
     if (this.#tasks.isStopped) return;
     // Revisions after the file's last note were written at some point before this start, so record an unknown time.
     if (current > (this.#notes.at(-1)?.revision ?? 0)) {

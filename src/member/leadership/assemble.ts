@@ -8,7 +8,7 @@ import { Leadership, type LeadershipParts } from "./leadership.ts";
 import { successorOf } from "./successor.ts";
 
 export interface LeadershipLinks
-  extends Pick<LeadershipParts, "onLeading">, Pick<DiskWatchParts, "appendCount" | "isAppending"> {
+  extends Pick<LeadershipParts, "onLeading">, Pick<DiskWatchParts, "appendCount" | "isAppending" | "connectedIds"> {
   readonly peers: Peers;
   /** Whether a peer has space on its disk and in its memory; undefined if it has not said. */
   readonly hasSpace: (id: bigint) => boolean | undefined;

@@ -1,5 +1,5 @@
 import { formatDuration } from "../../base/text/duration.ts";
-import { idText } from "../../cluster/membership/mod.ts";
+import { idText, quorumOf } from "../../cluster/membership/mod.ts";
 import type { ProgressTracker } from "../../cluster/raft/mod.ts";
 import type { Core } from "../core/mod.ts";
 import { successorOf } from "./successor.ts";
@@ -19,14 +19,16 @@ export interface DiskWatchParts extends Pick<Core, "log" | "statistics" | "isLea
   readonly isAppending: () => boolean;
   /** The peer can be reached now. */
   readonly isActive: (id: bigint) => boolean;
+  /** Asks a peer which members it can reach. The list is empty if it does not say. Never rejects. */
+  readonly connectedIds: (id: bigint) => Promise<readonly bigint[]>;
   readonly transfer: (target: bigint) => void;
   readonly tickMs: number;
   readonly electionTicks: number;
 }
 
 /**
- * Detects a stalled WAL write. A leader keeps sending heartbeats meanwhile, so no follower would take over, but its own
- * clients wait for its disk. If the others have committed entries that it has not stored, it transfers leadership.
+ * Detects a stalled WAL write, and then transfers leadership. A stalled leader commits only while it reaches a quorum of
+ * other members, so one broken link would stop all writes, while its heartbeats kept the followers from taking over.
  *
  * Time is counted in ticks, so that a pause of the whole process is not mistaken for a stalled disk.
  */
@@ -37,6 +39,7 @@ export class DiskWatch {
   /** Ticks since the write under way was first seen. */
   #ticks = 0;
   #isStalled = false;
+  #isAsking = false;
 
   constructor(parts: DiskWatchParts) {
     this.#parts = parts;
@@ -66,7 +69,7 @@ export class DiskWatch {
     const { log, statistics, raft } = this.#parts;
     this.#isStalled = true;
     statistics.diskStallCount++;
-    log.warn("the disk is stalled on a WAL write; writes wait for it", {
+    log.warn("the disk is stalled on a WAL write", {
       "local-member-id": idText(raft.id),
       "since": formatDuration(this.stalledMs),
     });
@@ -82,14 +85,39 @@ export class DiskWatch {
   }
 
   #handOver(): void {
-    const { log, raft, statistics, isLeader, isActive, transfer } = this.#parts;
-    if (!isLeader() || raft.transferee !== 0n) return;
-    const own = raft.progress.progressOf(raft.id);
-    // Transfer leadership only if a quorum has committed entries that this member has not stored. Otherwise the peers'
-    // disks are no faster, or no entry is waiting for this member's disk.
-    if (own === undefined || raft.commitIndex <= own.match) return;
-    const target = successorOf(raft, isActive);
-    if (target === undefined) return;
+    const { raft, isActive, connectedIds } = this.#parts;
+    const target = successorOf(raft, isActive), own = raft.progress.progressOf(raft.id);
+    if (target === undefined || own === undefined || !this.#mayHandOver) return;
+    // A quorum that has committed entries without this member's disk can also elect a leader without it.
+    if (raft.commitIndex > own.match) return this.#transferTo(target);
+    // If no peer is ahead, their disks are no faster, or no entry is waiting for this member's disk.
+    if (this.#isAsking || raft.progress.progressOf(target)!.match <= own.match) return;
+    this.#isAsking = true;
+    void connectedIds(target).then((ids) => {
+      this.#isAsking = false;
+      if (this.#mayHandOver && this.#couldWin(target, ids, own.match)) this.#transferTo(target);
+    });
+  }
+
+  get #mayHandOver(): boolean {
+    return this.#isStalled && this.#parts.isLeader() && this.#parts.raft.transferee === 0n;
+  }
+
+  /**
+   * Whether `target`, which reaches the members `ids`, could be elected without this member's vote. A voter counts if it
+   * has stored entries after `ownIndex`, or if only its link to this leader is broken. If the election failed, the
+   * cluster would lose its reads too.
+   */
+  #couldWin(target: bigint, ids: readonly bigint[], ownIndex: number): boolean {
+    const { id: ownId, progress } = this.#parts.raft, voters = progress.members.filter(({ isLearner }) => !isLearner);
+    const able = voters.filter(({ id, match, isRecentlyActive }) =>
+      id !== ownId && ids.includes(id) && (match > ownIndex || !isRecentlyActive)
+    );
+    return progress.progressOf(target)?.isRecentlyActive === true && able.length >= quorumOf(voters.length);
+  }
+
+  #transferTo(target: bigint): void {
+    const { log, raft, statistics, transfer } = this.#parts;
     statistics.diskHandOverCount++;
     log.warn("handing over leadership because the disk is stalled", {
       "local-member-id": idText(raft.id),

@@ -71,6 +71,12 @@ export class Leadership {
     return replica.appliedIndex >= Math.max(fromIndex, this.#aloneFromIndex);
   }
 
+  /** The leader's commit index as far as this member has heard. It stands still while the member is cut off. */
+  get leaderCommitIndex(): number {
+    const { raft, statistics } = this.#parts;
+    return Math.max(raft.commitIndex, raft.role === "leader" ? 0 : statistics.announcedCommitIndex);
+  }
+
   /** Whether there is a leader that accepts proposals. A leader that was removed cannot be reached any more. */
   get takesProposals(): boolean {
     const { raft: { leader, transferee }, replica } = this.#parts;

@@ -84,11 +84,16 @@ export class ApplyQueue {
   /** Whether an entry can be applied now. */
   get hasWork(): boolean {
     if (this.#parts.replica.phase === "installing") return false;
-    if (this.#running !== undefined) return !this.#running.isLoading;
-    if (this.#pages.size === 0 || this.isCommitAwaited) return false;
+    return (this.#running !== undefined || this.#pages.size > 0) && !this.awaitsDisk;
+  }
+
+  /** Whether the next entry has to wait for this member's disk. */
+  get awaitsDisk(): boolean {
+    if (this.#running !== undefined) return this.#running.isLoading;
+    if (this.#pages.size === 0) return false;
     // Begin an entry only once its values have been read from disk. If it waited while half applied, it would block
     // checkpoints and lease queries.
-    return !this.#prefetch.isLoading(this.#pages.peek()![this.#position].index);
+    return this.isCommitAwaited || this.#prefetch.isLoading(this.#pages.peek()![this.#position].index);
   }
 
   /**

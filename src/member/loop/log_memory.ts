@@ -38,16 +38,18 @@ export class LogMemory {
     if (index > 0) raft.offerSnapshot({ index, term, confState: raft.confState, data: EMPTY_BYTES });
   }
 
-  /** Drops applied entries beyond those that followers may still ask for. */
+  /** Drops applied, durable entries beyond those that followers may still ask for. */
   compact(): void {
-    const { options, raft: { log, progress }, replica, snapshotCatchUpEntries, logHold, onCompacting } = this.#parts;
+    const { options, raft, replica, snapshotCatchUpEntries, logHold, onCompacting } = this.#parts;
+    const { log, progress } = raft;
     const sizeMax = logMemorySizeMax(options), isLarge = log.size > sizeMax;
     // A member without peers keeps no applied entries. A new member begins with a snapshot in any case.
     const index = replica.appliedIndex - (progress.members.length > 1 ? snapshotCatchUpEntries : 0);
     if (!isLarge && index - log.offset <= LOG_COMPACTION_SLACK) return;
     const hold = logHold();
     const isHeld = hold !== undefined && log.size < heldLogSizeMax(options, hold.snapshotSize);
-    const indexMax = isHeld ? Math.min(hold.index, replica.appliedIndex) : replica.appliedIndex;
+    // Entries stay until they are durable, because followers get older ones from the WAL.
+    const indexMax = Math.min(isHeld ? hold.index : Infinity, replica.appliedIndex, raft.durableIndex);
     if (indexMax <= log.offset) return;
     this.offerSnapshot();
     // If the log exceeds its memory limit, cut it to half of that limit. The newest entries stay, for members that are

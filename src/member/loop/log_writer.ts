@@ -1,8 +1,9 @@
 import { assert } from "../../base/assert.ts";
-import type { Entry, HardState, Message, Raft, Ready, Snapshot } from "../../cluster/raft/mod.ts";
+import type { HardState, Message, Raft, Ready, Snapshot } from "../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../storage/database.ts";
 import type { Wal, WalSnapshot } from "../../storage/wal/mod.ts";
 import { type EntryTimeline, type Replica, StateReplaced } from "../core/mod.ts";
+import { type Append, AppendQueue, newAppend } from "./append_queue.ts";
 
 export interface LogWriterParts {
   readonly raft: Raft;
@@ -20,14 +21,11 @@ export interface LogWriterParts {
   readonly onFailed: (reason: Error) => void;
 }
 
-/** The content of the next write. Several Readys may have been merged into it. */
-interface Append {
-  /** A snapshot that replaces the log. It is written before the entries. */
-  snapshot: Snapshot | undefined;
-  entries: Entry[];
-  hardState: HardState | undefined;
-  mustSync: boolean;
-  messages: Message[];
+/** A caller that waits until the WAL has the entries up to `index`. */
+interface DurableWait {
+  readonly index: number;
+  readonly resolve: () => void;
+  readonly reject: (error: Error) => void;
 }
 
 /** A database checkpoint whose snapshot record has yet to be written to the WAL. */
@@ -39,16 +37,18 @@ interface PendingRecord {
 
 /**
  * Writes this member's log, one write at a time. While the disk works on one, everything that raft hands out is merged
- * into the next.
+ * into the next ones.
  */
 export class LogWriter {
   readonly #parts: LogWriterParts;
-  #next: Append = newAppend();
+  readonly #queue = new AppendQueue();
+  #waits: DurableWait[] = [];
   #record: PendingRecord | undefined;
-  #isWriting = false;
+  /** The write in progress. */
+  #writing: Append | undefined;
   #writeCount = 0;
-  /** The newest commit index given to the WAL, and the newest that is durable there. */
-  #loggedCommit: number;
+  /** The newest hard state given to the WAL, and the newest commit index that is durable there. */
+  #logged: HardState;
   #durableCommit: number;
   /** The commit index at the last tick. */
   #commitAtTick = 0;
@@ -58,12 +58,18 @@ export class LogWriter {
 
   constructor(parts: LogWriterParts) {
     this.#parts = parts;
-    this.#loggedCommit = this.#durableCommit = parts.raft.commitIndex;
+    this.#logged = parts.raft.hardState;
+    this.#durableCommit = parts.raft.commitIndex;
     this.#hasBegun = parts.raft.term > 0;
   }
 
   get isWriting(): boolean {
-    return this.#isWriting;
+    return this.#writing !== undefined;
+  }
+
+  /** The memory that the entries take which are not durable yet, in bytes. */
+  get unwrittenSize(): number {
+    return this.#queue.size + (this.#writing?.size ?? 0);
   }
 
   /** The number of writes begun so far. */
@@ -81,39 +87,34 @@ export class LogWriter {
     return this.#durableCommit >= index;
   }
 
-  /** Merges the snapshot, entries and hard state of a Ready into the next write. */
-  add({ snapshot, entries, hardState, mustSync }: Ready): void {
-    const next = this.#next;
-    if (snapshot !== undefined) {
-      // The snapshot supersedes the entries that were waiting to be written. Waiting messages are still sent.
-      next.entries = [];
-      next.snapshot = snapshot;
-      this.#dropRecord(new StateReplaced());
-    }
-    for (const entry of entries) next.entries.push(entry);
-    if (hardState !== undefined) next.hardState = hardState;
-    if (mustSync) next.mustSync = true;
+  /** Queues the snapshot, entries and hard state of a Ready. */
+  add(ready: Ready): void {
+    if (ready.snapshot !== undefined) this.#dropRecord(new StateReplaced());
+    this.#queue.add(ready);
   }
 
   /** Holds a message back until everything that raft has handed out is durable. */
   sendWhenDurable(message: Message): void {
-    this.#next.messages.push(message);
+    this.#queue.addMessage(message);
   }
 
   /** Begins the next write, if there is something to write and the last one has ended. */
   start(): void {
-    if (this.#isWriting || this.#isStopped) return;
-    const next = this.#next;
+    if (this.isWriting || this.#isStopped) return;
+    const next = this.#queue.first;
     if (this.#record !== undefined) this.#saveRecord(this.#record);
-    else if (next.snapshot !== undefined) this.#replaceLog(next, next.snapshot);
+    else if (next.snapshot !== undefined) this.#replaceLog(next.snapshot);
     // A commit index alone is a hint and not worth a write at once: it goes with the next append.
-    else if (next.mustSync || next.messages.length > 0) this.#append(next);
+    else if (next.mustSync || next.messages.length > 0) {
+      const append = this.#takeAppend();
+      this.#write(this.#parts.wal.append(append.hardState, append.entries, append.mustSync), append);
+    }
   }
 
   /** Writes the commit index at once, for an entry that may be applied only once its commit index is durable. */
   syncCommit(): void {
-    this.#next.hardState = this.#parts.raft.hardState;
-    this.#next.mustSync = true;
+    this.#queue.last.hardState = this.#parts.raft.hardState;
+    this.#queue.last.mustSync = true;
     this.start();
   }
 
@@ -123,11 +124,31 @@ export class LogWriter {
    */
   tick(): void {
     const { raft } = this.#parts;
-    if (this.#durableCommit < this.#commitAtTick && !this.#isWriting) {
-      this.#next.hardState ??= raft.hardState;
-      this.#next.mustSync = true;
+    if (this.#durableCommit < this.#commitAtTick && !this.isWriting) {
+      this.#queue.last.hardState ??= raft.hardState;
+      this.#queue.last.mustSync = true;
     }
     this.#commitAtTick = raft.commitIndex;
+  }
+
+  /**
+   * Resolves once the WAL durably has the applied entries up to `index`. A state may be saved only then, because no
+   * program can start on a database that is ahead of its WAL. Rejects if a snapshot replaces the log, or on a stop.
+   */
+  whenDurable(index: number): Promise<void> {
+    const { raft, replica } = this.#parts;
+    assert(
+      index <= replica.appliedIndex,
+      "only applied entries are awaited, since no others are safe from replacement",
+    );
+    if (index <= raft.durableIndex) return Promise.resolve();
+    if (this.#isStopped) return Promise.reject(stopped());
+    return new Promise((resolve, reject) => this.#waits.push({ index, resolve, reject }));
+  }
+
+  /** Rejects the callers of `whenDurable` that still wait. */
+  dropWaits(reason: Error = stopped()): void {
+    for (const { reject } of this.#waits.splice(0)) reject(reason);
   }
 
   /**
@@ -137,7 +158,7 @@ export class LogWriter {
   record(snapshot: WalSnapshot): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#isStopped) return reject(stopped());
-      if (this.#next.snapshot !== undefined || this.#parts.replica.phase === "installing") {
+      if (this.#queue.first.snapshot !== undefined || this.#parts.replica.phase === "installing") {
         return reject(new StateReplaced());
       }
       this.#record = { snapshot, resolve, reject };
@@ -148,26 +169,51 @@ export class LogWriter {
   stop(reason: Error = stopped()): Promise<void> {
     this.#isStopped = true;
     this.#dropRecord(reason);
-    if (!this.#isWriting) return Promise.resolve();
+    this.dropWaits(reason);
+    if (!this.isWriting) return Promise.resolve();
     return new Promise((resolve) => this.#idle = resolve);
   }
 
-  #append(append: Append): void {
-    const { hardState, entries, mustSync } = append;
-    this.#next = newAppend();
-    this.#write(this.#parts.wal.append(hardState, entries, mustSync), append);
+  /**
+   * Writes the queued entries after `stop`, until the WAL has all that were applied. Returns false if it cannot, because
+   * a received snapshot has superseded them, or if the time is up. Rejects if the WAL fails.
+   */
+  async writeApplied(isTimeUp: () => boolean): Promise<boolean> {
+    const { raft, replica, wal } = this.#parts;
+    assert(this.#isStopped && !this.isWriting, "the last entries are written after all other writes");
+    if (replica.appliedIndex <= raft.durableIndex) return true;
+    if (this.#queue.first.snapshot !== undefined) return false;
+    while (this.#queue.size > 0) {
+      if (isTimeUp()) return false;
+      const { hardState, entries } = this.#takeAppend();
+      await wal.append(hardState, entries, true);
+    }
+    return true;
+  }
+
+  /**
+   * Takes the first write from the queue. A checkpoint's record may have overtaken it with a higher commit index. That
+   * index must stay, because a restart would otherwise ignore the record, whose segments may already be purged.
+   */
+  #takeAppend(): Append {
+    const append = this.#queue.shift(), { commit } = this.#logged;
+    if (append.hardState === undefined) return append;
+    if (append.hardState.commit < commit) append.hardState = { ...append.hardState, commit };
+    this.#logged = append.hardState;
+    return append;
   }
 
   /**
    * Continues the WAL after a snapshot whose database has arrived. The old state is not touched until a hard state
    * commits the snapshot's record. A crash before that leaves the old state and log, and a later crash the new ones.
    */
-  #replaceLog(append: Append, snapshot: Snapshot): void {
+  #replaceLog(snapshot: Snapshot): void {
     const { replica, wal, saveSnapshot, onReplacing, onReplaced } = this.#parts;
     // The previous snapshot has to be installed first.
     if (replica.phase === "installing") return;
-    this.#next = newAppend();
+    const append = this.#takeAppend();
     onReplacing();
+    this.dropWaits(new StateReplaced());
     const save = async (): Promise<void> => {
       await saveSnapshot(snapshot);
       await wal.saveSnapshot(snapshot);
@@ -186,9 +232,11 @@ export class LogWriter {
   #saveRecord({ snapshot, resolve, reject }: PendingRecord): void {
     const { raft, replica, wal } = this.#parts;
     this.#record = undefined;
-    assert(snapshot.index <= replica.appliedIndex, "the WAL records no snapshot ahead of the state");
-    // Applied entries are durable exactly as they were committed. Later entries may still be replaced.
-    const hardState = { ...raft.hardState, commit: Math.max(this.#loggedCommit, replica.appliedIndex) };
+    // Only entries that are both applied and durable are known to be in the WAL as they were committed.
+    const commit = Math.max(this.#logged.commit, Math.min(replica.appliedIndex, raft.durableIndex));
+    assert(snapshot.index <= commit, "the WAL records no snapshot ahead of its entries or of the state");
+    // Raft's current term and vote may belong to a queued write, and the writes before that one would take them back.
+    const hardState = this.#logged = { ...this.#logged, commit };
     const save = async (): Promise<void> => {
       // A member that has just joined, and heard of nothing yet, has no hard state and nothing to release.
       if (snapshot.index === 0) return;
@@ -202,10 +250,9 @@ export class LogWriter {
   }
 
   #write(written: Promise<void>, append: Append): void {
-    assert(!this.#isWriting, "one write to the WAL is in flight");
-    this.#isWriting = true;
+    assert(!this.isWriting, "one write to the WAL is in flight");
+    this.#writing = append;
     this.#writeCount++;
-    if (append.hardState !== undefined) this.#loggedCommit = append.hardState.commit;
     const { timeline } = this.#parts;
     const lastIndex = append.entries.at(-1)?.index;
     if (lastIndex !== undefined) timeline.onWriteBegun(lastIndex);
@@ -214,6 +261,7 @@ export class LogWriter {
       this.#noteDurable(append);
       this.#end();
       if (!this.#isStopped) this.#parts.onWritten(append.messages);
+      if (this.#waits.length > 0) this.#releaseWaits();
     }, (error) => {
       this.#end();
       this.#parts.onFailed(error as Error);
@@ -227,8 +275,16 @@ export class LogWriter {
     this.#durableCommit = Math.min(hardState.commit, entries.length > 0 ? entries[0].index - 1 : Infinity);
   }
 
+  #releaseWaits(): void {
+    const { durableIndex } = this.#parts.raft;
+    for (const wait of this.#waits.splice(0)) {
+      if (wait.index <= durableIndex) wait.resolve();
+      else this.#waits.push(wait);
+    }
+  }
+
   #end(): void {
-    this.#isWriting = false;
+    this.#writing = undefined;
     this.#idle?.();
   }
 
@@ -236,10 +292,6 @@ export class LogWriter {
     this.#record?.reject(reason);
     this.#record = undefined;
   }
-}
-
-function newAppend(): Append {
-  return { snapshot: undefined, entries: [], hardState: undefined, mustSync: false, messages: [] };
 }
 
 function stopped(): Error {

@@ -39,7 +39,7 @@ const IDLE_TICKS = 50;
 
 /**
  * The member's main loop. A turn is one iteration of it (see `#work`). Everything that arrives during a WAL write goes
- * into the next write.
+ * into the next write. Committed entries are applied without waiting for that write.
  */
 export class Loop {
   readonly jobs: Jobs;
@@ -103,6 +103,11 @@ export class Loop {
   /** Neither the log nor the state has changed for a while. */
   get isIdle(): boolean {
     return this.#quietTicks >= IDLE_TICKS;
+  }
+
+  /** Whether the next committed entry cannot be applied before this member's disk responds. */
+  get awaitsDisk(): boolean {
+    return this.#queue.awaitsDisk;
   }
 
   /** The longest turn so far, in milliseconds. */

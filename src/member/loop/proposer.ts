@@ -77,7 +77,8 @@ export class Proposer {
     this.#proposeAsLeader();
     if (!leadership.takesProposals || !log.hasBegun) return;
     if (raft.role !== "leader" || !capacity.isLimited) this.#forwarded.release(nowMs, this.#proposeForwarded);
-    if (!copies.throttleWrites(nowMs) && proposals.hasQueued) proposals.drain(nowMs, this.#outlet());
+    const isHeld = copies.throttleWrites(nowMs) || capacity.backlog.isWalFull;
+    if (!isHeld && proposals.hasQueued) proposals.drain(nowMs, this.#outlet());
     reconfiguration.propose();
   }
 

@@ -1,4 +1,4 @@
-import { type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
+import { isVoteRequest, type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
 import type { Core, Inbox, TurnClock } from "../core/mod.ts";
 import type { Capacity } from "../space/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
@@ -49,12 +49,15 @@ export class RaftMessages {
     }
   }
 
-  /** Records the leader's commit index. Heartbeats are ignored: theirs is capped at what this member acknowledged. */
-  #noteCommitIndex({ type, term, commit, snapshot }: Message): void {
+  /** Records the leader's commit index. A heartbeat's `commit` is not used: it is capped at what was acknowledged. */
+  #noteCommitIndex({ type, term, index, commit, snapshot }: Message): void {
     const { raft, statistics } = this.#parts;
     if (term < raft.term) return;
     if (type === MessageType.APPEND) statistics.announcedCommitIndex = commit;
     else if (type === MessageType.SNAPSHOT) statistics.announcedCommitIndex = snapshot!.index;
+    else if (index > 0 && (type === MessageType.HEARTBEAT || type === MessageType.READ_INDEX_RESPONSE)) {
+      statistics.announcedCommitIndex = index;
+    }
   }
 
   /** Passes a snapshot to Raft. If Raft accepts it, the log's offset moves. Otherwise its database is discarded. */
@@ -67,15 +70,18 @@ export class RaftMessages {
   /**
    * A candidate asks for votes only once its term and its own vote are durable. The votes of the others can be enough
    * to elect it. After a crash it would otherwise campaign for the same term again, and write other entries in it.
+   *
+   * Requests for pre-votes wait for the disk too. A member whose disk is stalled cannot win an election, and with a
+   * higher term it could no longer follow the member that does.
    */
   send(ready: readonly Message[]): void {
     const { raft, log, send } = this.#parts;
     if (ready.length === 0) return;
     if (raft.role === "leader") return send(ready);
     const messages = withOneHeartbeatResponse(ready);
-    if (!messages.some(isVote)) return send(messages);
-    for (const message of messages) if (isVote(message)) log.sendWhenDurable(message);
-    send(messages.filter((message) => !isVote(message)));
+    if (!messages.some(isVoteRequest)) return send(messages);
+    for (const message of messages) if (isVoteRequest(message)) log.sendWhenDurable(message);
+    send(messages.filter((message) => !isVoteRequest(message)));
   }
 
   /**
@@ -85,7 +91,7 @@ export class RaftMessages {
    */
   sendWhenDurable(messages: readonly Message[]): void {
     for (const message of messages) {
-      if (message.type === MessageType.APPEND_RESPONSE && !message.reject) {
+      if (message.type === MessageType.APPEND_RESPONSE) {
         const last = this.#acknowledgement;
         if (message.index === last?.index && message.term === last.term && message.to === last.to) continue;
         this.#acknowledgement = message;
@@ -120,8 +126,4 @@ function withOneHeartbeatResponse(messages: readonly Message[]): readonly Messag
 
 function isHeartbeatResponse({ type }: Message): boolean {
   return type === MessageType.HEARTBEAT_RESPONSE;
-}
-
-function isVote({ type }: Message): boolean {
-  return type === MessageType.VOTE;
 }

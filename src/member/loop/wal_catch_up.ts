@@ -103,8 +103,10 @@ export class WalCatchUp implements OlderLog, SegmentRetention {
     if (feed === undefined || !feed.continues(index)) feed = this.#openFeed(id, index);
     feed.idleTicks = 0;
     const entries = feed.after(index, sizeMax);
-    // Read only up to the applied index, since those entries are known to be committed and durable.
-    if (entries.length === 0) feed.read(this.#parts.raft.appliedIndex, (error) => this.#onRead(id, index, error));
+    if (entries.length > 0) return entries;
+    // Read only entries that are known to be both committed and in the WAL.
+    const { appliedIndex, durableIndex } = this.#parts.raft;
+    feed.read(Math.min(appliedIndex, durableIndex), (error) => this.#onRead(id, index, error));
     return entries;
   }
 

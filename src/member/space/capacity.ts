@@ -4,8 +4,8 @@
  *
  * The table shows what happens to a put, by where it comes from: a client of this member, a follower that forwards it,
  * or the leader's append. A member is "full" when its disk or memory has reached a first limit, and "exhausted" at a
- * second one (see core/capacity_model.ts). Its "backlog" is the values that wait for a checkpoint and the entries that
- * wait to be applied. The first row applies only with `--quota-auto-compaction`.
+ * second one (see core/capacity_model.ts). Its "backlog" is the values that wait for a checkpoint, and the entries that
+ * wait to be applied or to be written to the WAL. The first row applies only with `--quota-auto-compaction`.
  *
  *     situation                              from a client            from a follower   from the leader
  *     the quota is full                      waits for a compaction   proceeds          proceeds
@@ -24,7 +24,6 @@ import type { Entry, Message } from "../../cluster/raft/mod.ts";
 import { AlarmType } from "../../state/keyspace/mod.ts";
 import {
   assess,
-  backlogSizeMax,
   type CapacityState,
   type Core,
   diskUse,
@@ -36,18 +35,18 @@ import {
   type MemorySizes,
   memoryUse,
   quotaUse,
-  rewriteBacklogSize,
   SHARE_END_RATIO,
   SNAPSHOT_RETRY_MS,
 } from "../core/mod.ts";
 import { compact } from "./auto_compaction.ts";
+import { Backlog, type BacklogParts } from "./backlog.ts";
 import { type CapacityView, logChanges, type Refusal } from "./capacity_view.ts";
 import { growthOf, growthOfEntry, hasTombstones } from "./growth.ts";
 import type { Sizes } from "./history_survey.ts";
 import { PeerCapacity, type PeerCapacityParts } from "./peer_capacity.ts";
 import { type Need, Reclaimer, type ReclaimerParts } from "./reclaimer.ts";
 
-/** A write waits for space until compactions and checkpoints have made no progress for this long. */
+/** A write waits for space until compactions, checkpoints and the WAL have made no progress for this long. */
 const WAIT_MS = 5000;
 /**
  * A leader transfers leadership if its backlog lasts this long, which is more than a burst of writes. It is also the
@@ -79,15 +78,16 @@ const LEASE_MEMORY_SIZE = 200;
 const ATTACHMENT_MEMORY_SIZE = 100;
 
 export interface CapacityLinks
-  extends Pick<PeerCapacityParts, "isActive" | "ask">, Pick<ReclaimerParts, "revisionBefore"> {
+  extends
+    Pick<BacklogParts, "walBacklogSize" | "isRepairing">,
+    Pick<PeerCapacityParts, "isActive" | "ask">,
+    Pick<ReclaimerParts, "revisionBefore"> {
   readonly fileSizes: () => FileSizes;
   readonly walUnusedSize: () => number;
   /** When a checkpoint last wrote something, on the monotonic clock. */
   readonly writtenMs: () => number;
   /** Hurries the checkpoint that a running compaction waits for, because writes wait for that compaction. */
   readonly onAwaited: () => void;
-  /** Whether a repair is running. It needs this member to keep applying entries, although checkpoints may fail. */
-  readonly isRepairing: () => boolean;
   /** The estimated quota cost of the tenants' writes in flight; undefined without namespaces. */
   readonly tenantsCost: () => number | undefined;
   readonly handOver: () => void;
@@ -101,22 +101,19 @@ interface Call {
 
 export class Capacity {
   readonly peers: PeerCapacity;
+  readonly backlog: Backlog;
   readonly #parts: Core & CapacityLinks;
   readonly #reclaimer: Reclaimer | undefined;
   readonly #backoff = new Backoff(BACKLOG_PATIENCE_MS, HAND_OVER_PAUSE_MS_MAX);
   #view: CapacityView;
   /** The MVCC store's size when free space was last assessed, and the change in bytes that triggers a reassessment. */
   #assessed = { size: 0, change: 0 };
-  #backlogSizeMax: number;
-  /** The limit for values that wait for a checkpoint: `#backlogSizeMax`, or less if a rewrite needs the disk space. */
-  #valuesSizeMax: number;
-  /** Whether the unapplied entries exceeded `#backlogSizeMax` at the last tick. */
-  #hasManyEntries = false;
-  #manyValuesSinceMs = Infinity;
+  /** Since when this member's disk has been too slow for the writes; Infinity if it keeps up. */
+  #slowSinceMs = Infinity;
   #handOverAtMs = 0;
-  /** When writes began to wait, or a compaction or checkpoint last made progress; Infinity if writes are not held. */
+  /** When writes began to wait, or the work that they wait for last made progress; Infinity if writes are not held. */
   #progressMs = Infinity;
-  #seen = { compactRevision: 0, storedSize: 0 };
+  #seen = { compactRevision: 0, storedSize: 0, walBacklogSize: 0 };
   #allowanceSize = ALLOWANCE_SIZE;
   /**
    * The newest revision, if it is compacted but still has tombstones while no quorum has space. See
@@ -138,7 +135,7 @@ export class Capacity {
 
   constructor(core: Core, links: CapacityLinks) {
     const parts = this.#parts = { ...core, ...links };
-    this.#backlogSizeMax = this.#valuesSizeMax = backlogSizeMax(core.options);
+    this.backlog = new Backlog(parts);
     this.#catchUpSize = CATCH_UP_SHARE * links.walUnusedSize();
     const sizes = { file: links.fileSizes(), memory: this.#memorySizes() };
     this.#view = { ...INITIAL_STATE, sizes, refusal: undefined, isFallingBehind: false };
@@ -158,8 +155,7 @@ export class Capacity {
   }
 
   tick(nowMs: number): void {
-    this.#backlogSizeMax = backlogSizeMax(this.#parts.options);
-    this.#hasManyEntries = this.#areEntriesOver(this.#backlogSizeMax);
+    this.backlog.tick();
     this.#assess(nowMs);
     this.#considerHandingOver(nowMs);
   }
@@ -229,11 +225,12 @@ export class Capacity {
   }
 
   get isLimited(): boolean {
-    return this.#view.refusal !== undefined || this.#hasBacklog;
+    return this.#view.refusal !== undefined || this.backlog.isFull;
   }
 
   /** Whether a forwarded proposal may go to Raft now. Otherwise it has to wait. */
   admitProposal(entry: Entry): boolean {
+    if (this.backlog.isWalFull) return false;
     if (!this.isLimited || growthOfEntry(entry) !== "values") return true;
     return this.#stuckRevision !== undefined && this.#takeAllowance(entry.data);
   }
@@ -243,9 +240,9 @@ export class Capacity {
    * dropped for lack of space, the member falls behind the leader.
    */
   admitAppend(message: Message): boolean {
-    // A member that catches up gets entries in bursts, so its unapplied entries already count as unwritten values.
-    const hasBacklog = this.#hasBacklog ||
-      (message.commit > message.index && this.#areEntriesOver(this.#backlogSizeMax - this.#valuesSize));
+    // Appends without entries are dropped too. Raft would reject them, and each rejection brings the entries again.
+    if (this.backlog.isWalFull) return false;
+    const hasBacklog = this.backlog.lacksSpaceFor(message);
     if (!isExhausted(this.#view) && !hasBacklog) return true;
     if (!message.entries.some((entry) => growthOfEntry(entry) === "values")) return true;
     if (hasBacklog) return false;
@@ -282,7 +279,7 @@ export class Capacity {
   #assess(nowMs: number): void {
     const { log, raft, keyspace: { quota }, fileSizes } = this.#parts, before = this.#view;
     const file = fileSizes(), { untilMs, neededSize } = this.#refusedSnapshot;
-    this.#valuesSizeMax = Math.min(this.#backlogSizeMax, rewriteBacklogSize(file));
+    this.backlog.onDiskMeasured(file);
     const lacksSnapshot = nowMs < untilMs && this.#droppedAtIndex === raft.log.lastIndex;
     // After a refused snapshot, the next file that needs space is that snapshot rather than a rewrite.
     const sizes = {
@@ -297,7 +294,7 @@ export class Capacity {
     this.peers.tick(nowMs);
     const shortage = this.#shortage();
     this.#noteProgress(nowMs, shortage !== undefined);
-    const isStalled = this.#hasBacklog && nowMs - this.#progressMs >= WAIT_MS;
+    const isStalled = this.backlog.isFull && nowMs - this.#progressMs >= WAIT_MS;
     this.#view = { ...this.#view, refusal: shortage ?? (isStalled ? "too_many_requests" : undefined) };
     assert(!isFallingBehind || shortage !== undefined, "a member that drops appends says so");
     logChanges(log, before, this.#view);
@@ -328,14 +325,22 @@ export class Capacity {
   #noteProgress(nowMs: number, hasShortage: boolean): void {
     const { keyspace: { store }, writtenMs } = this.#parts, seen = this.#seen;
     const { compactRevision, storedSize } = store;
-    this.#seen = { compactRevision, storedSize };
+    const { walBacklogSize } = this.#seen = {
+      compactRevision,
+      storedSize,
+      walBacklogSize: this.#parts.walBacklogSize(),
+    };
     if (compactRevision !== seen.compactRevision || !this.isLimited) this.#allowanceSize = ALLOWANCE_SIZE;
-    if (!hasShortage && !this.#hasBacklog && this.#waiters.length === 0) return void (this.#progressMs = Infinity);
+    if (!hasShortage && !this.backlog.isFull && this.#waiters.length === 0) return void (this.#progressMs = Infinity);
     const hasCompacted = compactRevision !== seen.compactRevision || storedSize < seen.storedSize;
     // A checkpoint's writes count as progress if a running compaction may be waiting for them or, when space is not
     // short, if they drain a backlog of values.
-    const helps = hasShortage ? store.isCompacting : this.#hasManyValues;
-    this.#progressMs = Math.max(hasCompacted ? nowMs : Math.min(this.#progressMs, nowMs), helps ? writtenMs() : 0);
+    const helps = hasShortage ? store.isCompacting : this.backlog.hasManyValues;
+    const hasDrained = !hasShortage && this.backlog.isWalFull && walBacklogSize < seen.walBacklogSize;
+    this.#progressMs = Math.max(
+      hasCompacted || hasDrained ? nowMs : Math.min(this.#progressMs, nowMs),
+      helps ? writtenMs() : 0,
+    );
     if (store.isCompacting && this.#waiters.length > 0) this.#parts.onAwaited();
   }
 
@@ -350,7 +355,7 @@ export class Capacity {
     const wasStuck = this.#stuckRevision === compactRevision, next = compactRevision + 1;
     this.#stuckRevision = undefined;
     // Admit no such write while there is a backlog: followers would drop the put, and every delete behind it.
-    if (this.peers.hasQuorumSpace || this.#hasBacklog) return;
+    if (this.peers.hasQuorumSpace || this.backlog.isFull) return;
     if (revision === compactRevision && hasTombstones(store, revision)) this.#stuckRevision = revision;
     if (!wasStuck || revision < next || hasTombstones(store, next)) return;
     const fields = { "reason": "the last compaction kept the tombstones of its own revision" };
@@ -411,8 +416,8 @@ export class Capacity {
 
   #considerHandingOver(nowMs: number): void {
     const { raft, memberId, isLeader, isActive, handOver } = this.#parts;
-    this.#manyValuesSinceMs = this.#hasManyValues ? Math.min(this.#manyValuesSinceMs, nowMs) : Infinity;
-    const isSlow = nowMs - this.#manyValuesSinceMs >= BACKLOG_PATIENCE_MS;
+    this.#slowSinceMs = this.backlog.awaitsDisk ? Math.min(this.#slowSinceMs, nowMs) : Infinity;
+    const isSlow = nowMs - this.#slowSinceMs >= BACKLOG_PATIENCE_MS;
     // A member with a lasting backlog keeps its backoff between leadership transfers even after it has stepped down,
     // since its successor may be just as slow.
     if (!isSlow && !(isShort(this.#view) && isLeader())) return this.#backoff.reset();
@@ -422,39 +427,6 @@ export class Capacity {
     }
     this.#handOverAtMs = nowMs + (isShort(this.#view) ? this.#backoff.next() : HAND_OVER_PAUSE_MS_MAX);
     handOver();
-  }
-
-  get #hasBacklog(): boolean {
-    return this.#hasManyEntries || this.#hasManyValues;
-  }
-
-  get #hasManyValues(): boolean {
-    return this.#valuesSize > this.#valuesSizeMax;
-  }
-
-  /**
-   * Bytes of values that wait for a checkpoint. It is 0 if a damaged value has stopped entries from being applied,
-   * since no further values are added then.
-   */
-  get #valuesSize(): number {
-    const { options, replica, isRepairing } = this.#parts;
-    return options.keepsOldValues || replica.isBroken || isRepairing() ? 0 : replica.keyspace.store.unwrittenSize;
-  }
-
-  /**
-   * Whether the unapplied entries exceed `sizeMax` bytes. A follower counts only committed entries: the others may need
-   * a later append to be committed or replaced.
-   */
-  #areEntriesOver(sizeMax: number): boolean {
-    const { raft: { log, role, commitIndex }, replica } = this.#parts;
-    if (log.size <= sizeMax) return false;
-    const lastIndex = role === "leader" ? log.lastIndex : commitIndex;
-    let size = 0;
-    for (let index = Math.max(replica.appliedIndex, log.offset) + 1; index <= lastIndex; index++) {
-      size += log.entry(index).data.length;
-      if (size > sizeMax) return true;
-    }
-    return false;
   }
 }
 

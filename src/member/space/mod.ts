@@ -7,12 +7,13 @@
  * Invariants
  * 1. Compacted rows never count against the quota, whether or not the compaction has removed them yet
  *    (`Quota.measure`).
- * 2. No write that only frees space waits for capacity, or is refused for it.
+ * 2. No write that only frees space waits for capacity, or is refused for it. Only a full backlog of the WAL
+ *    holds back writes of every kind.
  * 3. A shortage of disk space or memory raises no alarm. It is reported in `Capacity.view`, which all status reports
  *    use.
  * 4. A compaction drops the oldest history first, and only if that brings a resource within its limit.
  *
- * Read: capacity (growth, peer_capacity, capacity_view), reclaimer (history_survey); the rest stands alone.
+ * Read: capacity (backlog, growth, peer_capacity, capacity_view), reclaimer (history_survey); the rest stands alone.
  */
 
 export type { Capacity } from "./capacity.ts";

@@ -453,6 +453,8 @@ function makeRaft(
     // Without a transport there is no peer to ask, and no quorum to lose.
     preVote: options.transport !== undefined && (options.preVote ?? true),
     checkQuorum: options.transport !== undefined,
+    appliesBeforeDurable: true,
+    usesReceipts: true,
     committedSizeMax: COMMITTED_SIZE_MAX,
   });
 }

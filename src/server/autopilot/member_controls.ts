@@ -57,7 +57,7 @@ export class MemberControls {
       isLeader: member.isLeader,
       hasLeader: leader !== 0n,
       isReady: this.#isPublished && !member.isInQuarantine && !member.isInstallingSnapshot &&
-        member.diskStalledMs === 0,
+        member.diskStalledMs === 0 && !member.isBehindDisk,
       appliedIndex,
       members: member.members.map(({ id, name, peerUrls, isLearner }) => ({
         id: idText(id),

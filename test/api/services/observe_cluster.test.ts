@@ -43,14 +43,14 @@ test("a member that does not yet know that it is cut off sends no outdated state
   expect(await observe(follower)()).toStartWith("14 etcdserver: ");
 });
 
-test("a learner, and a member whose disk is stalled, are unavailable for Observe", async () => {
+test("a learner, and a member whose disk cannot follow, are unavailable for Observe", async () => {
   await cluster.healthy();
   const learner = await cluster.add("learner", true, leader);
   await cluster.ready();
   expect(await observe(learner)()).toBe("14 etcdserver: rpc not supported for learner");
   const next = observe(follower);
   expect([await next(), await next()]).toMatchObject([{ reset: true }, { synced: true }]);
-  Object.defineProperty(follower.running, "diskStalledMs", { value: 60_000 });
+  Object.defineProperty(follower.running, "isBehindDisk", { value: true });
   expect(await next()).toStartWith("14 keelson: this member's disk is stalled");
 });
 

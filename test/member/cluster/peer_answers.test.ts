@@ -138,9 +138,10 @@ describe("one of several members", () => {
     const [slow] = cluster.others(leader);
     cluster.crash(slow, { seed: 1, latency: () => isStalled ? end : Promise.resolve() });
     await cluster.restart(slow);
-    await cluster.ready();
+    await cluster.healthy();
     isStalled = true;
-    // The others commit it, and the slow one hears of that, but has not got it on its disk.
+    // A membership change waits for the slow member's disk, and so do the entries after it.
+    await cluster.add("learner", true, leader);
     await cluster.grant(leader, 7n, 100);
     await cluster.clock.advance(200);
     const ask = (body: Uint8Array) => cluster.ask(slow, { method: "POST", path: "/leases/internal", body });

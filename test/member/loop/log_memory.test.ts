@@ -7,7 +7,7 @@ const CATCH_UP = 1000;
 const ENTRIES = 5000;
 
 /** The entries that are left of ENTRIES applied ones. */
-function keptBy(voters: bigint[], hold?: LogHold, entrySize = 10, limit = Infinity): number {
+function keptBy(voters: bigint[], hold?: LogHold, entrySize = 10, limit = Infinity, durable = ENTRIES): number {
   const data = new Uint8Array(entrySize);
   const log = new RaftLog();
   const confState = { ...EMPTY_CONF_STATE, voters };
@@ -17,6 +17,7 @@ function keptBy(voters: bigint[], hold?: LogHold, entrySize = 10, limit = Infini
     ...{ random: () => 0, electionTicks: 10, committedSizeMax: 1 << 20 },
   });
   const replica = { appliedIndex: 0, applied: { index: 0, term: 1 } };
+  Object.defineProperty(raft, "durableIndex", { value: durable });
   const parts = { raft, replica, snapshotCatchUpEntries: CATCH_UP, logHold: () => hold, onCompacting() {} };
   const memory = new LogMemory({ ...parts, options: { memoryLimit: () => limit } } as unknown as LogMemoryParts);
   for (let index = 1; index <= ENTRIES; index++) {
@@ -30,6 +31,10 @@ function keptBy(voters: bigint[], hold?: LogHold, entrySize = 10, limit = Infini
 test("applied entries stay in memory only for other members", () => {
   expect(keptBy([1n, 2n, 3n])).toBeWithin(CATCH_UP, CATCH_UP + 101);
   expect(keptBy([1n])).toBeWithin(0, 101);
+});
+
+test("applied entries stay in memory until they are durable, however large they are", () => {
+  expect(keptBy([1n, 2n, 3n], undefined, 200_000, 256 << 20, 100)).toBe(ENTRIES - 100);
 });
 
 test("large entries take at most a sixteenth of a small memory limit", () => {

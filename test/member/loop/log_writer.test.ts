@@ -29,7 +29,11 @@ async function interruptedReplacements(lastIndex: number): Promise<SimulatedDisk
     const ignore = (): void => {};
     const writer = new LogWriter({
       ...{ wal, onWritten, onFailed, saveSnapshot: ignore, onReplacing: ignore, onReplaced: ignore },
-      ...{ raft: {}, replica: {}, timeline: { onWriteBegun: ignore, onWritten: ignore } },
+      ...{
+        raft: { hardState: { term: 1, vote: 0n, commit: 0 } },
+        replica: {},
+        timeline: { onWriteBegun: ignore, onWritten: ignore },
+      },
     } as unknown as LogWriterParts);
     const hardState = { term: 3, vote: 0n, commit: 12 };
     writer.add({ snapshot, entries: entries(11, 13, 3), hardState } as unknown as Ready);

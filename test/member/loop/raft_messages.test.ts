@@ -24,9 +24,9 @@ test("another index, term or leader is no repetition", () => {
   expect(sentOf({}, { index: 8 }, {}, { term: 3 }, {}, { to: 2n })).toEqual([0, 1, 2, 3, 4, 5]);
 });
 
-test("rejections and votes are always sent", () => {
+test("votes are always sent", () => {
   const vote = { type: MessageType.VOTE_RESPONSE };
-  expect(sentOf({}, { reject: true }, { reject: true }, vote, vote)).toEqual([0, 1, 2, 3, 4]);
+  expect(sentOf({}, vote, vote)).toEqual([0, 1, 2]);
 });
 
 test("of the heartbeat responses of one turn, only the last is sent", () => {

@@ -42,8 +42,8 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   [
     "acknowledge-early",
     "log_writer",
-    "mustSync), append);",
-    "mustSync), append); this.#parts.onWritten(append.messages.splice(0));",
+    "append.mustSync), append);",
+    "append.mustSync), append); this.#parts.onWritten(append.messages.splice(0));",
   ],
   ["skip-checkpoint-fsync", "bolt/writer", "(area, position);\n    await file.syncData();", "(area, position);"],
   ["receive-database-without-fsync", "snapshot_directory", "file.syncData();\n        await check", "check"],

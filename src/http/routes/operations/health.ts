@@ -34,12 +34,13 @@ const CHECKS: Readonly<Record<string, readonly [ConditionCode, string]>> = {
   data_corruption: ["ALARM_CORRUPT", "alarm activated: CORRUPT"],
   non_learner: ["LEARNER", "not supported for learner"],
   disk: ["DISK_STALLED", "a WAL write has been stalled for {stalledMs}"],
+  disk_speed: ["DISK_TOO_SLOW", "this member's disk is stalled or too slow to follow the leader"],
   capacity: ["FALLING_BEHIND", "this member has no space for the leader's puts"],
   quarantine: ["QUARANTINED", QUARANTINED],
 };
 
 /** Checks that etcd does not have: they show in a report only when they fail. */
-const OWN_CHECKS: ReadonlySet<string> = new Set(["disk", "capacity", "quarantine"]);
+const OWN_CHECKS: ReadonlySet<string> = new Set(["disk", "disk_speed", "capacity", "quarantine"]);
 
 /** The texts that /health gives as its `reason`, by condition. */
 const ALARMS: Partial<Record<ConditionCode, string>> = { ALARM_NOSPACE: "NOSPACE", ALARM_CORRUPT: "CORRUPT" };

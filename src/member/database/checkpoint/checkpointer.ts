@@ -3,7 +3,8 @@
  * little and the WAL can be released. The steps have this order, so that a crash between any two is safe:
  *
  *   1. the state is captured between two entries; the store is pinned at its compact revision, so that no row vanishes
- *   2. the database is durable: it may be ahead of the WAL's snapshots, never behind one
+ *   2. the WAL durably has all entries of that state, and then the database is durable: it may be ahead of the WAL's
+ *      snapshots, but is never behind one, and never ahead of the WAL's entries
  *   3. the snapshot file is durable, and its directory sync covers the database's name too: after the process was
  *      killed, a rewritten database may have been found under a name that is not durable yet
  *   4. the WAL durably records a commit index that covers the snapshot, and then the snapshot itself, because a restart
@@ -29,13 +30,11 @@ import { WriteGivenUp } from "../../../storage/database.ts";
 import { isDiskFull, writeAdvice } from "../../../storage/free_space.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
 import {
-  databaseSizes,
   exceedsQuota,
   fitsBesideRewrite,
   fitsRewrite,
   lacksReserve,
   rewriteBacklogSize,
-  sizeFields,
   StateBroken,
   StateReplaced,
   type Statistics,
@@ -78,6 +77,8 @@ export interface CheckpointerParts extends CheckpointWriterParts {
   readonly beforeCheckpoint: () => Promise<void>;
   /** Pins were released, so jobs that waited for them may continue. */
   readonly onReleased: () => void;
+  /** Resolves once the WAL durably has the applied entries up to `index`. Rejects with WriteGivenUp. */
+  readonly whenDurable: (index: number) => Promise<void>;
   /** Has the WAL record a snapshot between two appends; durable once it resolves. */
   readonly recordSnapshot: (snapshot: WalSnapshot) => Promise<void>;
 }
@@ -191,23 +192,6 @@ export class Checkpointer {
     return this.#request("defragmentation", 0, () => {});
   }
 
-  /** Rewrites the database file to free its unused space, and logs its size before and after. */
-  async defragment(): Promise<void> {
-    const { options: { log }, directory: { database: { path } }, replica } = this.#parts;
-    const startMs = this.#nowMs;
-    const before = databaseSizes(this.fileSize, replica.keyspace.quota);
-    log.info("defragmenting", { path, ...sizeFields(before) });
-    await this.rewriteNow();
-    const after = databaseSizes(this.fileSize, replica.keyspace.quota);
-    log.info("finished defragmenting directory", {
-      path,
-      "current-db-size-bytes-diff": after.total - before.total,
-      "current-db-size-in-use-bytes-diff": after.inUse - before.inUse,
-      ...sizeFields(after),
-      "took": formatDuration(this.#nowMs - startMs),
-    });
-  }
-
   /** Removes old snapshot files, and released segments beyond `countMax`. */
   async purge(countMax: number = this.#parts.options.walsMax): Promise<void> {
     const { options: { disk, log, snapshotsMax }, directory, wal, retention } = this.#parts;
@@ -253,7 +237,7 @@ export class Checkpointer {
 
   /**
    * Writes the database when the member has stopped, so that the file has all that was applied. Call it after `stop`,
-   * when no entry is half applied and none will be. Gives up at `endMs`: the next start has the WAL.
+   * when no entry is half applied and the WAL has all applied ones. Gives up at `endMs`: the next start has the WAL.
    */
   async saveLast(endMs: number): Promise<void> {
     const { options: { log }, replica, file } = this.#parts;
@@ -416,7 +400,7 @@ export class Checkpointer {
         const capture = await replica.capture(() => this.#take());
         // The first capture's pin is at a lower revision, so it protects these rows too.
         capture.pin.release();
-        await this.#parts.beforeCheckpoint();
+        await this.#prepareWrite(capture);
         if (++round < CATCH_UP_ROUNDS_MAX) this.#passAtMs = this.#nowMs + REWRITE_STRETCH_MS;
         return capture;
       },
@@ -428,8 +412,7 @@ export class Checkpointer {
     const { options: { log }, file, saveSnapshot, recordSnapshot, onReleased } = this.#parts;
     const startMs = this.#nowMs;
     const first = await this.#capture(cause);
-    await this.#parts.beforeCheckpoint();
-    const saved = await write(first).finally(() => {
+    const saved = await this.#prepareWrite(first).then(() => write(first)).finally(() => {
       first.pin.release();
       onReleased();
     });
@@ -455,6 +438,14 @@ export class Checkpointer {
     });
     await this.purge();
     return saved;
+  }
+
+  /** Waits until everything that must be stored before the captured state is stored. */
+  async #prepareWrite({ state }: Capture): Promise<void> {
+    const { tasks, whenDurable, beforeCheckpoint } = this.#parts;
+    tasks.throwIfStopped();
+    await whenDurable(state.index);
+    await beforeCheckpoint();
   }
 
   #capture(cause: Cause): Promise<Capture> {
