@@ -50,9 +50,10 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "2000",
   /**
    * Threads for file operations, started when needed. The default is one per core, so on a small machine a checkpoint
-   * and one slow read of a value would make the WAL wait. See io/system/read_threads.ts.
+   * and one slow read of a value would make the WAL wait. DNS lookups, JWT signatures and compression share these
+   * threads, so some must remain when every file operation hangs on a stalled disk. See io/system/read_threads.ts.
    */
-  UV_THREADPOOL_SIZE: "16",
+  UV_THREADPOOL_SIZE: "32",
 };
 
 /**

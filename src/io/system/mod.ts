@@ -6,8 +6,8 @@
  * Invariants
  * 1. A failed operation is a DiskError with the system's code; nothing is retried after a failed sync.
  * 2. No file is ever sparse: space is allocated, or written with zeros where the file system cannot.
- * 3. A stalling disk does not stall the event loop: reads, writes and syncs run on the thread pool. Only `readNow`
- *    does not. Slow reads of values cannot occupy the whole pool (`read_threads`).
+ * 3. A stalling disk does not stall the event loop: reads, writes and syncs run on the thread pool. Only `readNow`,
+ *    `advise`, `allocate` and `tryLock` do not. Slow reads of values cannot occupy the whole pool (`read_threads`).
  * 4. A client's input stays in the kernel while its stream is paused or has no listener. A listener is never called
  *    from inside a call to its stream.
  * 5. Whatever is thrown and not caught, in a listener, a timer or a promise, ends the process (`endOnFault`).

@@ -7,7 +7,8 @@ import { RingBuffer } from "../../base/ring_buffer.ts";
 
 /** Threads left for the WAL, a checkpoint, a snapshot transfer and the rest. */
 const RESERVED_THREADS = 4;
-const READ_THREADS_MAX = 16;
+/** This leaves half of a server's pool, which is more than its other files can occupy while their disk stalls. */
+export const READ_THREADS_MAX = 16;
 
 export class ReadThreads {
   #freeCount: number;
