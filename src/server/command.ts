@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { formatDuration } from "../base/text/duration.ts";
 import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
@@ -134,6 +134,7 @@ async function openConfiguredLog({ config, settings }: Configured, environment: 
     format: config.logFormat,
     outputs: config.logOutputs,
     rotation: config.logRotation,
+    isServer: true,
     journal: config.logOutputs.includes(JOURNAL) ? await openJournal() : undefined,
     isColoured: environment.NO_COLOR === undefined,
     startsQuietly: !settings.isSet("log-level") && config.logFormat === "auto",
@@ -150,7 +151,7 @@ async function readConfigFile(path: string, settings: Settings): Promise<Note[]>
   const { readFileSettings } = await loadFileReader();
   let text: string;
   try {
-    text = decodeFile(readFileSync(path));
+    text = decodeFile(await readFile(path));
   } catch (error) {
     throw new ConfigError(`--config-file cannot be read: ${(error as Error).message}`);
   }

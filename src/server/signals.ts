@@ -41,6 +41,7 @@ export async function runUntilEnd(server: RunningServer, log: ProcessLogger): Pr
   log.info("received signal; shutting down", { signal: SIGNAL_NAMES[end] });
   await server.stop();
   if (process.pid === 1) return 0;
+  await log.flush();
   raiseSignal(end);
   return 128 + constants.signals[end];
 }

@@ -28,6 +28,7 @@ function recorder(): { log: ProcessLogger; told: unknown[] } {
     endQuietStart() {},
     setLevel: keep("level"),
     reopen: keep("reopen"),
+    flush: () => Promise.resolve(),
     close: () => Promise.resolve(),
   };
   return { log, told };

@@ -13,7 +13,11 @@ function program(stopMs: number, fails: boolean): string {
       failure: ${fails ? 'Promise.resolve(new Error("no disk"))' : "new Promise(() => {})"},
       stop: () => new Promise((resolve) => setTimeout(() => { say("stopped"); resolve(); }, ${stopMs})),
     };
-    const log = { info: (message, fields) => say(message + " " + fields.signal), fatal: (message) => say(message) };
+    const log = {
+      info: (message, fields) => say(message + " " + fields.signal),
+      fatal: (message) => say(message),
+      flush: async () => say("flushed"),
+    };
     setInterval(() => {}, 1000);
     setTimeout(() => say("ready"), 0);
     process.exit(await runUntilEnd(server, log));
@@ -38,7 +42,7 @@ function runAndSignal(source: string, signals: NodeJS.Signals[]) {
 test("SIGTERM and SIGINT stop the server, and the parent sees the signal", async () => {
   for (const [signal, name] of [["SIGTERM", "terminated"], ["SIGINT", "interrupt"]] as const) {
     const { said, ...end } = await runAndSignal(program(10, false), [signal]);
-    expect(said).toEqual(["ready", `received signal; shutting down ${name}`, "stopped"]);
+    expect(said).toEqual(["ready", `received signal; shutting down ${name}`, "stopped", "flushed"]);
     expect(end).toEqual({ code: null, signal });
   }
 });

@@ -4,7 +4,8 @@ import { openLog, type ProcessLogger } from "../../observability/log/mod.ts";
 
 /** Opens the proxy's log. It is in JSON like the logs of etcd's proxies, except on a terminal. */
 export function openProxyLog({ environment }: Console, level: "debug" | "info"): ProcessLogger {
-  return openLog({ level, format: "auto", outputs: ["stderr"], isColoured: environment.NO_COLOR === undefined });
+  const isColoured = environment.NO_COLOR === undefined;
+  return openLog({ level, format: "auto", outputs: ["stderr"], isColoured, isServer: true });
 }
 
 /** Makes an uncaught error end the process, with the error as the last line of the log. */

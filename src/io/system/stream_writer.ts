@@ -3,17 +3,19 @@
  *
  * Setting O_NONBLOCK on the descriptor would not do: the flag is shared with the parent and with child processes, which
  * fail on it or reset it. So a pipe or a terminal is opened again, privately. A socket, and a pipe that this user may
- * not open, are written with system calls that do not wait. Regular files are written as they are: they have no reader
- * to wait for.
+ * not open, are written with system calls that do not wait. A regular file has no such calls, so only `writeLater`
+ * does not wait for its disk.
  */
 
-import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
+import { closeSync, constants, fstatSync, openSync, type Stats, write, writeSync } from "node:fs";
 import { EAGAIN, EINTR, type Libc, loadLibc } from "./libc.ts";
 
 /** PIPE_BUF: a pipe that polls as writable takes this much without waiting. */
 const PIPE_WRITE_SIZE = 4096;
 
 export class StreamWriter {
+  /** Whether the descriptor is a regular file. */
+  readonly isFile: boolean;
   readonly #descriptor: number;
   /** The private non-blocking descriptor, if there is one. */
   readonly #own: number | undefined;
@@ -25,8 +27,8 @@ export class StreamWriter {
   #libc: Libc | undefined;
 
   /** The caller still owns `descriptor`, and `close` leaves it open. */
-  constructor(descriptor: number) {
-    const stat = attempt(() => fstatSync(descriptor));
+  constructor(descriptor: number, stat: Stats | undefined = attempt(() => fstatSync(descriptor))) {
+    this.isFile = stat?.isFile() === true;
     this.#descriptor = descriptor;
     this.#isSocket = stat?.isSocket() === true;
     if (stat === undefined || stat.isFile() || process.platform !== "linux") return;
@@ -52,6 +54,13 @@ export class StreamWriter {
       if ((error as NodeJS.ErrnoException).code === "EAGAIN") return 0;
       throw error;
     }
+  }
+
+  /** Writes to a regular file on the runtime's thread pool. Resolves to the number of bytes written. */
+  writeLater(bytes: Uint8Array): Promise<number> {
+    return new Promise((resolve, reject) =>
+      write(this.#descriptor, bytes, (error, written) => error ? reject(error) : resolve(written))
+    );
   }
 
   close(): void {

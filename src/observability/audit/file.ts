@@ -1,6 +1,6 @@
 /** The audit log's file. It is rotated like the server log, but written asynchronously. */
 
-import { constants, existsSync, writeSync } from "node:fs";
+import { constants, writeSync } from "node:fs";
 import { type FileHandle, mkdir, open, rename, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Clock } from "../../io/clock.ts";
@@ -94,7 +94,7 @@ export class AuditFile implements AuditOutput {
   async #rotate(): Promise<void> {
     const { path, clock, rotation } = this.#options;
     try {
-      await rename(path, newBackupPath(path, clock.wallMs(), rotation.hasLocalTime));
+      await rename(path, await newBackupPath(path, clock.wallMs(), rotation.hasLocalTime));
     } catch {
       // Keep writing to the large file. Rotation is retried once it has grown by the size limit again.
       this.#size = 0;
@@ -120,6 +120,6 @@ export class AuditFile implements AuditOutput {
 
 async function openAppending(path: string): Promise<FileHandle> {
   // On Windows, Bun's mkdir fails for ".".
-  if (!existsSync(dirname(path))) await mkdir(dirname(path), { recursive: true });
+  await stat(dirname(path)).catch(() => mkdir(dirname(path), { recursive: true }));
   return await open(path, O_WRONLY | O_CREAT | O_APPEND, FILE_MODE);
 }

@@ -1,18 +1,24 @@
 /** Log lines on their way to an output that may be slow, stalled or broken. Adding a line never waits. */
 
 import process from "node:process";
-import { utf8 } from "../../base/bytes.ts";
-import { RingBuffer } from "../../base/ring_buffer.ts";
+import { concatBytes, utf8 } from "../../base/bytes.ts";
+import { within } from "../../io/clock.ts";
+import { systemClock } from "../../io/system/mod.ts";
 
-/** Bytes kept for a reader that has stalled. Further lines are dropped. */
+/** Bytes kept for a reader or a disk that has stalled. Further lines are dropped. */
 export const BACKLOG_SIZE_MAX = 1 << 20;
 /** How often a stalled output is tried again. */
 const RETRY_MS = 20;
-/** How long a process that is exiting waits for the reader. */
+/** How long a process that is exiting waits for the reader, or for a background write. */
 const EXIT_WAIT_MS = 250;
+/** A background write takes no further line once it has this many bytes. */
+const BATCH_SIZE = 64 << 10;
 
 /** Returns the number of bytes written, 0 while the reader takes no more. Throws if the output is broken. */
 export type Write = (bytes: Uint8Array) => number;
+
+/** Like `Write`, but for a file, which is written in the background because its disk may stall. */
+export type WriteLater = (bytes: Uint8Array) => Promise<number>;
 
 /** Makes the line that reports `count` dropped lines. */
 export type DroppedLine = (count: number) => string;
@@ -28,7 +34,10 @@ export class Backlog {
   /** Lines dropped since the start. */
   droppedCount = 0;
   readonly #write: Write;
-  readonly #lines = new RingBuffer<Queued>();
+  /** Undefined if the output is written by `#write` alone, as every output is once the process is exiting. */
+  #writeLater: WriteLater | undefined;
+  #writing: Promise<void> | undefined;
+  readonly #lines: Queued[] = [];
   #size = 0;
   /** Bytes of the first line that are written. */
   #offset = 0;
@@ -38,14 +47,16 @@ export class Backlog {
   #isTorn = false;
   #retry: ReturnType<typeof setInterval> | undefined;
 
-  constructor(write: Write) {
+  constructor(write: Write, writeLater?: WriteLater) {
     this.#write = write;
+    this.#writeLater = writeLater;
   }
 
-  /** Writes the line at once if the output takes it. A line that `isFinal` is kept even if the backlog is full. */
+  /** A line that `isFinal` is kept even if the backlog is full, and a file has it before the call returns. */
   add(line: string, isFinal: boolean, droppedLine: DroppedLine): void {
     this.#droppedLine = droppedLine;
-    if (this.#size >= BACKLOG_SIZE_MAX) this.#flush();
+    if (isFinal) this.#writeLater = undefined;
+    if (this.#size >= BACKLOG_SIZE_MAX && this.#writeLater === undefined) this.#flush();
     if (this.#size >= BACKLOG_SIZE_MAX && !isFinal) {
       this.droppedCount++;
       this.#unreportedCount++;
@@ -53,11 +64,22 @@ export class Backlog {
     }
     this.#queueReport();
     this.#queue(line, 1, false);
-    this.#flush();
+    if (this.#writeLater === undefined) this.#flush();
+    else this.#writing ??= this.#flushLater();
   }
 
-  /** Waits briefly for the reader to take the queued lines. It blocks, so it is only for a process that is exiting. */
+  /** Like `finish`, but first lets a background write end, so that its lines are not written twice. */
+  async drain(): Promise<void> {
+    if (this.#writing !== undefined) await within(systemClock, EXIT_WAIT_MS, this.#writing);
+    this.finish();
+  }
+
+  /**
+   * Writes the queued lines, and waits briefly for a reader to take them. It blocks, so it is only for a process that
+   * is exiting. The result of a background write cannot be learned here, so its lines are written again.
+   */
   readonly finish = (): void => {
+    this.#writeLater = undefined;
     const endMs = performance.now() + EXIT_WAIT_MS;
     while (this.#size > 0 && !this.#flush() && performance.now() < endMs) {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
@@ -80,18 +102,13 @@ export class Backlog {
   /** Writes as much as the output accepts. Returns whether the queue is empty. */
   #flush(): boolean {
     try {
-      for (let line = this.#lines.peek(); line !== undefined; line = this.#lines.peek()) {
+      for (let line = this.#lines.at(0); line !== undefined; line = this.#lines.at(0)) {
         const written = this.#write(line.bytes.subarray(this.#offset));
         if (written === 0) {
           this.#keepRetrying();
           return false;
         }
-        this.#offset += written;
-        this.#isTorn = false;
-        if (this.#offset < line.bytes.length) continue;
-        this.#size -= this.#lines.shift()!.bytes.length;
-        this.#offset = 0;
-        if (this.#size === 0) this.#queueReport();
+        this.#advance(written);
       }
     } catch {
       // The write failed, as on a full disk or a closed pipe. Drop the backlog, and try again with the next line.
@@ -99,6 +116,46 @@ export class Backlog {
     }
     this.#stopRetrying();
     return true;
+  }
+
+  async #flushLater(): Promise<void> {
+    const finish = () => this.finish();
+    process.on("exit", finish);
+    // Wait for the end of the event-loop iteration. A fatal line in it then finds no write in progress.
+    await new Promise((resolve) => setImmediate(resolve));
+    try {
+      while (this.#size > 0 && this.#writeLater !== undefined) {
+        const written = await this.#writeLater(this.#batch());
+        if (this.#writeLater !== undefined) this.#advance(written);
+      }
+    } catch {
+      this.#dropAll();
+    }
+    process.off("exit", finish);
+    this.#writing = undefined;
+  }
+
+  #batch(): Uint8Array {
+    const parts: Uint8Array[] = [];
+    let size = 0;
+    for (const { bytes } of this.#lines) {
+      parts.push(bytes);
+      size += bytes.length;
+      if (size >= BATCH_SIZE) break;
+    }
+    return concatBytes(parts).subarray(this.#offset);
+  }
+
+  /** Removes the bytes that the output has taken. */
+  #advance(written: number): void {
+    this.#offset += written;
+    this.#isTorn = false;
+    while (this.#size > 0 && this.#offset >= this.#lines[0].bytes.length) {
+      const { length } = this.#lines.shift()!.bytes;
+      this.#size -= length;
+      this.#offset -= length;
+    }
+    if (this.#size === 0) this.#queueReport();
   }
 
   #dropAll(): void {

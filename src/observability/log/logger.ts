@@ -2,23 +2,20 @@ import type { LogFields, Logger, LogLevel } from "../../io/log.ts";
 import { Repeats } from "../../base/repeats.ts";
 import type { SendToJournal } from "../../io/system/mod.ts";
 import { formatConsole, formatJson, type LogFormat, type LogRecord, terminalFormat } from "./format.ts";
-import { JournalOutput, openOutput, type Output } from "./output.ts";
-import type { Rotation } from "./rotation.ts";
+import { JournalOutput, openOutput, type Output, type OutputOptions } from "./output.ts";
 import { Sampler } from "./sampler.ts";
 
 /** A repeated warning or error is written this many times in a burst, and after that once per interval. */
 export const REPEATS_BURST = 30;
 export const REPEATS_INTERVAL_MS = 5000;
 
-export interface LogOptions {
+export interface LogOptions extends OutputOptions {
   /** The minimum level that is written. */
   readonly level: LogLevel;
   /** "auto" is the readable form on a terminal and JSON elsewhere. */
   readonly format: "auto" | "json" | "console";
   /** etcd's names ("default", "stderr", "stdout") or paths; "/dev/null" among them discards everything. */
   readonly outputs: readonly string[];
-  /** The rotation of file outputs. If undefined, they grow without limit unless another program rotates them. */
-  readonly rotation?: Rotation;
   /** Sends a line to systemd's journal. It is required if JOURNAL is among the outputs. */
   readonly journal?: SendToJournal;
   /** False keeps a terminal's lines without colours. Default: true. */
@@ -33,7 +30,7 @@ export interface LogOptions {
 export interface ProcessLogger extends Logger {
   /** The number of lines dropped since the start, because an output did not accept them. */
   readonly droppedCount: number;
-  /** Logs why the process is about to exit. The caller must end the process itself. */
+  /** Logs why the process is about to exit, and waits for the disk. The caller must end the process itself. */
   fatal(message: string, fields?: LogFields): void;
   /** Changes the minimum level, also for all named loggers. */
   setLevel(level: LogLevel): void;
@@ -41,7 +38,9 @@ export interface ProcessLogger extends Logger {
   endQuietStart(): void;
   /** Reopens the log files after an external rotation. If that fails, it logs an error and keeps the old file. */
   reopen(): void;
-  /** Resolves once the removal and compression of rotated files have finished. */
+  /** Writes the queued lines. Call it before a signal ends the process. Later lines may block on a disk. */
+  flush(): Promise<void>;
+  /** Like `flush`, but resolves only once the removal and compression of rotated files have finished. */
   close(): Promise<void>;
 }
 
@@ -58,7 +57,7 @@ export function openLog(options: LogOptions): ProcessLogger {
     if (target === JOURNAL && options.journal !== undefined) {
       return { output: new JournalOutput(options.journal, "etcd"), format: formatJson };
     }
-    const output = openOutput(target, options.rotation);
+    const output = openOutput(target, options);
     const isQuiet = options.startsQuietly && target === "stderr" && output.isTerminal;
     return { output, format: chooseFormat(options, output.isTerminal), isQuiet };
   });
@@ -145,12 +144,14 @@ class ChannelLogger implements ProcessLogger {
 
   reopen(): void {
     for (const { output } of this.#core.channels) {
-      try {
-        output.reopen();
-      } catch (error) {
-        this.error("cannot reopen the log file; continuing with the old one", { error });
-      }
+      output.reopen().catch((error) =>
+        this.error("cannot reopen the log file; continuing with the old one", { error })
+      );
     }
+  }
+
+  async flush(): Promise<void> {
+    await Promise.all(this.#core.channels.map(({ output }) => output.flush()));
   }
 
   async close(): Promise<void> {

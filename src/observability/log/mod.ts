@@ -5,14 +5,15 @@
  *
  * Invariants
  * 1. Keys, their order and the form of `ts` are zap's as etcd sets it: tools read them.
- * 2. Logging never waits for a reader. A line is written before the call returns, queued, or counted as dropped.
+ * 2. A server's log never waits for a reader, and waits for a disk only when the process exits. A line is written
+ *    before the call returns, queued, or counted as dropped.
  * 3. No message fills the log: see `Sampler`.
  *
  * Read in this order: encode, time_zone, format, sampler, rotation, backups, tidy_backups, log_file, backlog, output,
  * logger.
  *
  * Differences from etcd:
- * - A stalled log reader loses lines beyond 1 MiB; in etcd it blocks requests.
+ * - A stalled log reader or disk loses lines beyond 1 MiB; in etcd it blocks requests.
  */
 
 export { newBackupPath, tidyBackups } from "./backups.ts";

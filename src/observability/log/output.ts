@@ -12,36 +12,50 @@ export interface Output {
   readonly isTerminal: boolean;
   /** The number of lines dropped since the start, because the output did not accept them. */
   readonly droppedCount: number;
-  /** Writes a log line without ever waiting for the output's reader. `line` includes its line break. */
+  /** Writes a log line without waiting for the output. `line` includes its line break. */
   write(line: string, level: LogLevel, droppedLine: DroppedLine): void;
-  /** Reopens the file's path, after another program has moved the file away. Throws the system's error. */
-  reopen(): void;
+  /** Reopens the file's path, after another program has moved the file away. Rejects with the system's error. */
+  reopen(): Promise<void>;
+  /** Writes the queued lines, for a process that is exiting. Later lines may block on a disk. */
+  flush(): Promise<void>;
   close(): Promise<void>;
 }
 
+export interface OutputOptions {
+  /** The rotation of file outputs. If undefined, they grow without limit unless another program rotates them. */
+  readonly rotation?: Rotation;
+  /**
+   * A server writes in the background also if standard error or output is a file. A command does not, so that its lines
+   * stay in order with what it prints.
+   */
+  readonly isServer?: boolean;
+}
+
 /** `target` is one of etcd's names or a path, whose file is appended to. Throws an Error that names it. */
-export function openOutput(target: string, rotation?: Rotation): Output {
-  if (target === "default" || target === "stderr") return new DescriptorOutput(2);
-  if (target === "stdout") return new DescriptorOutput(1);
+export function openOutput(target: string, { rotation, isServer = false }: OutputOptions): Output {
+  if (target === "default" || target === "stderr") return new DescriptorOutput(2, isServer);
+  if (target === "stdout") return new DescriptorOutput(1, isServer);
   const path = target.startsWith("file:") ? fileURLToPath(target) : target;
   try {
-    return new DescriptorOutput(new LogFile(path, rotation));
+    return new DescriptorOutput(new LogFile(path, rotation), true);
   } catch (error) {
     throw new Error(`open sink ${JSON.stringify(target)}: ${(error as Error).message}`);
   }
 }
 
 /**
- * A file descriptor. A line is written before the call returns whenever the output takes it, because the last lines
- * before a crash are the ones that matter. Otherwise it waits in the backlog.
+ * A file descriptor. A pipe, a socket or a terminal gets a line before the call returns whenever it takes it, because
+ * the last lines before a crash are the ones that matter. Otherwise the line waits in the backlog.
  */
 class DescriptorOutput implements Output {
   readonly #target: LogFile | StreamWriter;
-  readonly #backlog = new Backlog((bytes) => this.#target.write(bytes));
+  readonly #backlog: Backlog;
   readonly isTerminal: boolean;
 
-  constructor(target: LogFile | number) {
-    this.#target = typeof target === "number" ? new StreamWriter(target) : target;
+  constructor(target: LogFile | number, avoidsDisk: boolean) {
+    const writer = this.#target = typeof target === "number" ? new StreamWriter(target) : target;
+    const writeLater = avoidsDisk && writer.isFile ? writer.writeLater.bind(writer) : undefined;
+    this.#backlog = new Backlog(writer.write.bind(writer), writeLater);
     this.isTerminal = isTerminal(typeof target === "number" ? target : target.descriptor);
   }
 
@@ -53,14 +67,18 @@ class DescriptorOutput implements Output {
     this.#backlog.add(line, level === "fatal", droppedLine);
   }
 
-  reopen(): void {
-    if (this.#target instanceof LogFile) this.#target.reopen();
+  async reopen(): Promise<void> {
+    if (this.#target instanceof LogFile) await this.#target.reopen();
   }
 
-  /** Standard output and error stay usable: a fault may still have to be logged. */
+  flush(): Promise<void> {
+    return this.#backlog.drain();
+  }
+
+  /** The output stays usable: a fault may still have to be logged. */
   async close(): Promise<void> {
-    this.#backlog.finish();
-    if (this.#target instanceof LogFile) await this.#target.close();
+    await this.flush();
+    if (this.#target instanceof LogFile) await this.#target.tidied();
   }
 }
 
@@ -75,7 +93,7 @@ export class JournalOutput implements Output {
   readonly isTerminal = false;
   readonly #send: SendToJournal;
   readonly #identifier: string;
-  readonly #fallback = new DescriptorOutput(2);
+  readonly #fallback = new DescriptorOutput(2, true);
 
   constructor(send: SendToJournal, identifier: string) {
     this.#send = send;
@@ -91,7 +109,11 @@ export class JournalOutput implements Output {
     if (!this.#send(fields)) this.#fallback.write(line, level, droppedLine);
   }
 
-  reopen(): void {}
+  async reopen(): Promise<void> {}
+
+  flush(): Promise<void> {
+    return this.#fallback.flush();
+  }
 
   close(): Promise<void> {
     return this.#fallback.close();

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LOG_SAMPLE_MESSAGES_MAX, Sampler } from "../../../src/observability/log/sampler.ts";
 import { openLog } from "../../../src/observability/log/mod.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 import { LINUX } from "../../runner/requirement.ts";
 import { testWith } from "../../runner/test_with.ts";
 
@@ -32,13 +33,21 @@ test("lines from the level on are appended to the file, with their caller", () =
   expect(log.isEnabled("info")).toBe(true);
 });
 
-test("several outputs get every line once, and /dev/null among them discards all", () => {
+test("several outputs get every line once, and /dev/null among them discards all", async () => {
   const [a, b] = [join(directory, "b1.log"), join(directory, "b2.log")];
   const log = openLog({ level: "info", format: "json", outputs: [a, b, a] });
   log.info("x");
-  log.close();
+  await log.close();
   expect([linesOf(a).length, linesOf(b).length]).toEqual([1, 1]);
   expect(openLog({ level: "debug", format: "json", outputs: [a, "/dev/null"] }).isEnabled("fatal")).toBe(false);
+});
+
+test("a process that exits at once has written its lines", async () => {
+  const path = join(directory, "exit.log");
+  await executeOrThrow(process.execPath, [join(import.meta.dirname, "noisy_process.ts"), path]);
+  const messages = linesOf(path).map((line) => line.msg);
+  expect(messages.slice(0, 3)).toEqual(["line 0", "line 1", "line 2"]);
+  expect(messages.at(-1)).toStartWith("log lines were dropped");
 });
 
 test("an output that cannot be opened is named", () => {

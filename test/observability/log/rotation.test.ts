@@ -14,6 +14,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { LogFile } from "../../../src/observability/log/log_file.ts";
 import { openLog, parseRotation, type Rotation } from "../../../src/observability/log/mod.ts";
+import { until } from "../../harness/until.ts";
 
 const root = mkdtempSync(join(tmpdir(), "keelson-rotation-"));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -35,8 +36,8 @@ const KEEP_ALL: Rotation = {
 /** Writes lines of 40 bytes, two to a file. */
 async function writeLines(path: string, rotation: Partial<Rotation>, lines: number): Promise<void> {
   const file = new LogFile(path, { ...KEEP_ALL, ...rotation });
-  for (let i = 0; i < lines; i++) file.write(Buffer.from(`${String(i).padStart(39)}\n`));
-  await file.close();
+  for (let i = 0; i < lines; i++) await file.writeLater(Buffer.from(`${String(i).padStart(39)}\n`));
+  await file.tidied();
 }
 
 function linesBelow(directory: string): number[] {
@@ -83,6 +84,7 @@ test("a file that another program has moved away is opened again", async () => {
   log.info("before");
   renameSync(path, `${path}.1`);
   log.info("still there");
+  await until(() => readFileSync(`${path}.1`, "utf8").includes("still there"));
   log.reopen();
   log.info("after");
   await log.close();

@@ -57,6 +57,7 @@ export function openLog(): ProcessLogger {
     endQuietStart() {},
     setLevel() {},
     reopen() {},
+    flush: () => Promise.resolve(),
     close: () => Promise.resolve(),
   };
   return log;
