@@ -1,7 +1,9 @@
 import { afterEach, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, constants } from "node:http2";
-import { startDoors, type TestServer } from "../support.ts";
+import { ClientServer } from "../../../src/http/mod.ts";
+import { systemNetwork } from "../../../src/io/system/mod.ts";
+import { loopbackSecurity, startDoors, tcpUrl, type TestServer } from "../support.ts";
 
 let server: TestServer | undefined;
 
@@ -29,4 +31,19 @@ test("a member that serves nobody sends its gRPC clients away, and answers about
   const after = connect(url);
   await once(after, "remoteSettings");
   after.close();
+});
+
+test("over TLS, it sends no SETTINGS to a client that waits for them, and serves one that asks at once", async () => {
+  const { ca, security } = await loopbackSecurity();
+  const urls = [{ ...tcpUrl(0), scheme: "https" as const }];
+  const opened = await ClientServer.open({ network: systemNetwork, urls, httpUrls: [], security });
+  server = await startDoors([], { isServing: () => false }, urls, [], opened);
+  const url = `https://127.0.0.1:${server.port}`, waiting = connect(url, { ca }), probe = connect(url, { ca });
+  let hasSettings = false;
+  waiting.on("error", () => {}).on("remoteSettings", () => hasSettings = true);
+  const closed = new Promise((resolve) => waiting.on("close", resolve));
+  const [headers] = await once(probe.request({ ":path": "/livez" }).resume(), "response");
+  await closed;
+  expect([hasSettings, headers[":status"]]).toEqual([false, 200]);
+  probe.close();
 });

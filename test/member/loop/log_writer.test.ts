@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { EMPTY_CONF_STATE, type Entry, type Ready } from "../../../src/cluster/raft/mod.ts";
+import { EMPTY_CONF_STATE, type Entry, type HardState, type Ready } from "../../../src/cluster/raft/mod.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { LogWriter, type LogWriterParts } from "../../../src/member/loop/log_writer.ts";
 import { findSnapshot, Wal } from "../../../src/storage/wal/mod.ts";
@@ -55,4 +55,24 @@ test.each([5, 12])("a crash leaves either the old log of %i entries or the recei
   const logs = new Set<string>();
   for (const disk of await interruptedReplacements(lastIndex)) logs.add(await found(disk).catch(String));
   expect([...logs].sort()).toEqual([`0:${"1".repeat(lastIndex)}`, "10:", "10:3", "10:33", "10:333"]);
+});
+
+test("a checkpoint's record that overtakes queued writes stays committed, and takes no later term with it", async () => {
+  const states: string[] = [], ignore = (): void => {}, data = new Uint8Array(4 << 20);
+  const raft = { hardState: { term: 1, vote: 0n, commit: 0 }, durableIndex: 0 };
+  const append = ({ term, commit }: HardState) => Promise.resolve(void states.push(`${term}/${commit}`));
+  const writer = new LogWriter({
+    ...{ raft, replica: { appliedIndex: 3 }, timeline: { onWriteBegun: ignore, onWritten: ignore } },
+    ...{ wal: { append, saveSnapshot: ignore, releaseTo: ignore }, onWritten: () => raft.durableIndex ||= 1 },
+  } as unknown as LogWriterParts);
+  for (const [index, term, commit] of [[1, 1, 0], [2, 1, 0], [3, 2, 3]]) {
+    const hardState = raft.hardState = { term, vote: 0n, commit };
+    writer.add({ entries: [{ term, index, type: 0, data }], hardState, mustSync: true } as unknown as Ready);
+  }
+  writer.start();
+  await writer.whenDurable(1);
+  const recorded = writer.record({ ...snapshot, index: 1, term: 1 });
+  while (writer.unwrittenSize > 0) await Promise.resolve(writer.start());
+  await recorded;
+  expect(states).toEqual(["1/0", "1/1", "1/1", "2/3"]);
 });

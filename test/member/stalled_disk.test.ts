@@ -1,0 +1,181 @@
+import { expect, test } from "bun:test";
+import { MessageType } from "../../src/cluster/raft/mod.ts";
+import type { MemberOptions } from "../../src/member/mod.ts";
+import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
+import { beginPut, put, read, untilEqual, valueAt } from "./cluster_support.ts";
+
+/** Three members. `stall` stops the writes to the first one's WAL, and returns the function that resumes them. */
+async function start(role: "leader" | "follower", options: Partial<MemberOptions> = {}) {
+  const cluster = await SimulatedCluster.start(3, options), [slow, other] = cluster.machines;
+  let stalled: Promise<void> | undefined;
+  cluster.crash(slow, { seed: 1, latency: ({ path }) => path.includes("/wal") && stalled || Promise.resolve() });
+  await cluster.restart(slow);
+  await cluster.ready();
+  const leader = role === "leader" ? slow : other;
+  await moveLeader(cluster, leader);
+  await cluster.healthy();
+  const stall = () => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    stalled = promise;
+    return () => (stalled = undefined, resolve());
+  };
+  return { cluster, slow, leader, stall };
+}
+
+async function moveLeader(cluster: SimulatedCluster, target: ClusterMember): Promise<void> {
+  const { running } = await cluster.untilLeader();
+  await cluster.clockUntilSettled((settle) => running.moveLeader(target.running.id, settle));
+  await cluster.untilLeader((machine) => machine === target);
+}
+
+/** Makes puts one after the other, and returns the longest time that one took. */
+async function longestOf(cluster: SimulatedCluster, machine: ClusterMember, count: number, value = "value") {
+  let longestMs = 0;
+  for (let i = 0; i < count; i++) {
+    const startMs = cluster.clock.nowMs;
+    expect(await put(cluster, machine, `key${i}`, value)).toBe("done");
+    longestMs = Math.max(longestMs, cluster.clock.nowMs - startMs);
+  }
+  return longestMs;
+}
+
+const codesOf = ({ running }: ClusterMember) => running.conditions.map(({ code }) => code);
+
+test("a stalled follower serves more writes than fit in flight, and reports its stall", async () => {
+  const { cluster, slow, stall } = await start("follower", { snapshotCatchUpEntries: 10 });
+  const resume = stall();
+  expect(await longestOf(cluster, slow, 700)).toBeLessThanOrEqual(10);
+  expect(await read(cluster, slow, "key699")).toBe("value");
+  expect([codesOf(slow), cluster.network.snapshotCount]).toEqual([["DISK_STALLED"], 0]);
+  resume();
+  await cluster.stopAll();
+});
+
+test("it continues after lost messages, and under a new leader, without a snapshot", async () => {
+  const { cluster, slow, leader, stall } = await start("follower", { snapshotCatchUpEntries: 50 });
+  const resume = stall();
+  await longestOf(cluster, slow, 300);
+  cluster.isolate(slow);
+  await longestOf(cluster, leader, 3);
+  cluster.network.heal();
+  expect(await longestOf(cluster, slow, 20)).toBeLessThan(250);
+  await moveLeader(cluster, cluster.machines[2]);
+  expect(await longestOf(cluster, slow, 20)).toBeLessThan(250);
+  expect(cluster.network.snapshotCount).toBe(0);
+  resume();
+  await cluster.stopAll();
+});
+
+test("a receipt commits nothing", async () => {
+  const { cluster, slow, leader, stall } = await start("follower");
+  const resume = stall();
+  cluster.isolate(cluster.machines[2]);
+  const waiting = beginPut(slow, "key", "value");
+  await cluster.clock.advance(5000);
+  expect([waiting.answer, valueAt(leader, "key"), slow.running.isBehindDisk]).toEqual([undefined, undefined, false]);
+  resume();
+  await cluster.until(() => waiting.answer === "done");
+  await cluster.stopAll();
+});
+
+test("a leader that does not ask gets no receipt, and its stalled follower falls behind", async () => {
+  const { cluster, slow, leader, stall } = await start("follower");
+  let receiptCount = 0;
+  cluster.network.filter = (message) => {
+    if (message.type === MessageType.HEARTBEAT) Object.assign(message, { index: 0 });
+    if (message.type === MessageType.HEARTBEAT_RESPONSE && message.index > 0) receiptCount++;
+    return true;
+  };
+  await cluster.clock.advance(200);
+  receiptCount = 0;
+  const resume = stall();
+  await longestOf(cluster, leader, 600);
+  await cluster.until(() => slow.running.isBehindDisk, 4000);
+  expect(receiptCount).toBe(0);
+  resume();
+  await cluster.until(() => !slow.running.isBehindDisk, 2000);
+  await cluster.stopAll();
+});
+
+test("no checkpoint passes a stalled WAL, so the member starts after a power loss", async () => {
+  const { cluster, slow, leader, stall } = await start("follower", { snapshotCount: 5, checkpointLogSize: 1 });
+  stall();
+  await longestOf(cluster, slow, 50);
+  await cluster.clock.advance(40_000);
+  cluster.crash(slow);
+  await cluster.restart(slow);
+  await put(cluster, leader, "last", "value");
+  await untilEqual(cluster);
+  expect([valueAt(slow, "key49"), slow.fatal]).toEqual(["value", []]);
+  await cluster.stopAll();
+});
+
+test("a stop first writes the applied entries to the WAL", async () => {
+  const { cluster, slow, stall } = await start("follower");
+  const resume = stall();
+  await longestOf(cluster, slow, 50);
+  cluster.clock.after(100, resume);
+  await cluster.stop(slow);
+  await cluster.stopAll();
+  await cluster.restart(slow);
+  expect(valueAt(slow, "key49")).toBe("value");
+  await cluster.stopAll();
+});
+
+test("at the limit of its backlog it stops applying, sends its clients away, and recovers", async () => {
+  const { cluster, slow, leader, stall } = await start("follower", { backlogSizeMax: 200_000 });
+  let sentAwayCount = 0;
+  slow.running.onOutOfService(() => sentAwayCount++);
+  const resume = stall(), value = "v".repeat(1000);
+  await longestOf(cluster, leader, 150, value);
+  expect([valueAt(slow, "key70"), valueAt(slow, "key90")]).toEqual([value, undefined]);
+  await cluster.clock.advance(3500);
+  expect([codesOf(slow), sentAwayCount]).toEqual([expect.arrayContaining(["DISK_TOO_SLOW", "DISK_STALLED"]), 1]);
+  resume();
+  await cluster.until(() => !slow.running.isBehindDisk, 3000);
+  expect([valueAt(slow, "key149"), codesOf(slow)]).toEqual([value, []]);
+  await cluster.stopAll();
+});
+
+test("without a leader it sends no clients away, since no other member may serve either", async () => {
+  const { cluster, slow, leader, stall } = await start("follower", { backlogSizeMax: 20_000 });
+  const resume = stall();
+  await longestOf(cluster, leader, 20, "v".repeat(1000));
+  await cluster.until(() => slow.running.isBehindDisk, 4000);
+  cluster.isolate(slow);
+  await cluster.until(() => !slow.running.isBehindDisk, 6000);
+  resume();
+  await cluster.stopAll();
+});
+
+test("a membership change waits for the disk, so the member is behind until that responds", async () => {
+  const { cluster, slow, leader, stall } = await start("follower");
+  const resume = stall();
+  await cluster.add("learner", true, leader);
+  await cluster.until(() => slow.running.isBehindDisk, 4000);
+  expect(slow.running.members).toHaveLength(3);
+  resume();
+  await cluster.until(() => slow.running.members.length === 4 && !slow.running.isBehindDisk);
+  await cluster.stopAll();
+});
+
+test("a stalled leader hands over if a broken link has stopped its commits", async () => {
+  const { cluster, slow, stall } = await start("leader");
+  cluster.network.isolate(slow.running.id, [cluster.machines[2].running.id]);
+  const resume = stall();
+  expect(await longestOf(cluster, slow, 5)).toBeLessThan(1500);
+  expect(cluster.leader()).toBe(cluster.machines[1]);
+  resume();
+  await cluster.stopAll();
+});
+
+test("it stays, and serves reads, if no successor could be elected without its vote", async () => {
+  const { cluster, slow, stall } = await start("leader");
+  await cluster.stop(cluster.machines[2]);
+  const resume = stall();
+  beginPut(slow, "key", "value");
+  await cluster.clock.advance(5000);
+  expect([cluster.leader(), await read(cluster, slow, "key")]).toEqual([slow, "nothing"]);
+  resume();
+  await cluster.stopAll();
+});
