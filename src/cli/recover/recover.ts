@@ -297,7 +297,8 @@ function describe(findings: Findings): string {
     }.`,
     isComplete
       ? `Nothing that was acknowledged is lost: every quorum included ${self.name}.`
-      : `May be lost: writes that other members acknowledged without ${self.name} after entry ${state.index}.`,
+      : `May be lost: writes that other members acknowledged without ${self.name} after entry ${state.index}. ` +
+        `${self.name} may itself have reported some of them as done.`,
     ...isComplete || findings.hasArchive
       ? []
       : ["A backup may hold those writes: if the cluster has one, run this command with --archive URL."],
