@@ -1,7 +1,8 @@
 /** The benchmark's clusters: three members on this machine, of which a measurement needs to know the leader. */
 import { connect, createServer, type Socket } from "node:net";
-import { Cluster, THREE } from "../interop/cluster/cluster.ts";
+import { Cluster, type ClusterOptions, THREE } from "../interop/cluster/cluster.ts";
 import type { Host } from "../interop/cluster/host.ts";
+import type { Machines } from "../interop/cluster/machines.ts";
 import type { Member, MemberPlan } from "../interop/cluster/member.ts";
 import type { ClusterGroup } from "./definitions.ts";
 
@@ -10,15 +11,24 @@ const READY_TIMEOUT_MS = 300_000;
 /** etcd waits for the open streams of each client port in turn before it exits. */
 const STOP_TIMEOUT_MS = 60_000;
 
+interface Placement extends Partial<ClusterGroup>, Pick<ClusterOptions, "filePrefix"> {
+  readonly machines?: Machines | undefined;
+}
+
 /** The members are not started yet. */
 export function placeCluster(
   host: Host,
   defaults: Pick<MemberPlan, "kind" | "command">,
-  { isSecure, memberFlags = [], peerDelayMs }: Partial<ClusterGroup> = {},
+  { isSecure, memberFlags = [], peerDelayMs, machines, filePrefix }: Placement = {},
 ): Cluster {
-  const plans = THREE.map((plan) => ({ ...plan, ...peerDelayMs ? behindDelay(host, peerDelayMs) : {} }));
+  const plans = THREE.map((plan, i) => ({
+    ...plan,
+    ...machines?.plans[i],
+    ...peerDelayMs ? behindDelay(host, peerDelayMs) : {},
+  }));
   return new Cluster(host, plans, {
     defaults: { ...defaults, readyTimeoutMs: READY_TIMEOUT_MS, stopTimeoutMs: STOP_TIMEOUT_MS },
+    filePrefix,
     tls: isSecure ? "mutual" : undefined,
     flags: ["--log-level", "warn", ...memberFlags],
   });

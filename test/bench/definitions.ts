@@ -1,5 +1,7 @@
 /** What a row of the table is, how much of everything is measured, and the bars that several rows share. */
 import type { Cluster } from "../interop/cluster/cluster.ts";
+import type { Host } from "../interop/cluster/host.ts";
+import type { Machines } from "../interop/cluster/machines.ts";
 import type { Server } from "../interop/process.ts";
 import type { Program } from "../interop/tools.ts";
 import type { Requirement } from "../runner/mod.ts";
@@ -29,6 +31,8 @@ export interface Scale {
   readonly tenantSeconds: number;
   /** How long a follower is down. */
   readonly awaySeconds: number;
+  /** The share of its full length that each event of the rows degraded-* has. */
+  readonly eventShare: number;
   /** Sizes of the rows fleet-*. */
   readonly services: number;
   readonly leases: number;
@@ -71,6 +75,7 @@ export const FULL: Scale = {
   kubernetesShare: 1,
   tenantSeconds: 600,
   awaySeconds: 60,
+  eventShare: 1,
   services: 3000,
   leases: 50_000,
   callsPerKind: 600,
@@ -104,6 +109,7 @@ export const SMOKE: Scale = {
   kubernetesShare: 0.02,
   tenantSeconds: 4,
   awaySeconds: 3,
+  eventShare: 0.1,
   services: 150,
   leases: 2000,
   callsPerKind: 30,
@@ -206,6 +212,8 @@ export interface ClusterGroup {
   readonly memberFlags?: readonly string[];
   /** A proxy delays each direction between peers by this time. */
   readonly peerDelayMs?: number;
+  /** Each member has a network and a disk of its own, which can fail. */
+  readonly hasMachines?: true;
   /** As in Group. */
   readonly isOursAlone?: true;
   readonly needs?: readonly Program[];
@@ -215,5 +223,14 @@ export interface ClusterGroup {
     cluster: Cluster,
     scale: Scale,
     wanted: (row: string) => boolean,
+    surroundings: Surroundings,
   ): Promise<Record<string, Figures>>;
+}
+
+export interface Surroundings {
+  readonly host: Host;
+  /** Set if the group `hasMachines`. */
+  readonly machines: Machines | undefined;
+  /** The command given with --reference. */
+  readonly reference: string | undefined;
 }

@@ -34,7 +34,7 @@ const ROLE_COUNT = 10, ROLE_PAUSE_MS = 100;
 /** The server log gives the time of an election. */
 const LOG_FLAGS = ["--log-level", "info"];
 /** Clients show no certificate. etcd's gateway and HAProxy's checks could not use one. */
-const SERVER_TLS_FLAGS = [...LOG_FLAGS, "--client-cert-auth=false", "--trusted-ca-file="];
+export const SERVER_TLS_FLAGS = [...LOG_FLAGS, "--client-cert-auth=false", "--trusted-ca-file="];
 
 interface Event {
   readonly title: string;
@@ -121,7 +121,7 @@ function eventGroup(prefix: string, isSecure: boolean): ClusterGroup {
 }
 
 /** A member of etcd forgets its tokens when it restarts, so each event needs a new login. */
-async function authenticate(cluster: Cluster): Promise<void> {
+export async function authenticate(cluster: Cluster): Promise<void> {
   if (cluster.token === undefined) await enableAuth(cluster.members[0]);
   cluster.login = `${ROOT.name}:${ROOT.password}`;
   cluster.token = await logIn(cluster.members[0], ROOT);

@@ -23,6 +23,7 @@ import { cpus, release, totalmem } from "node:os";
 import { join } from "node:path";
 import { readOptions } from "../harness/options.ts";
 import { TemporaryHost } from "../interop/cluster/host.ts";
+import { Machines } from "../interop/cluster/machines.ts";
 import { etcdCommand, Server, type ServerKind } from "../interop/process.ts";
 import { ETCD_TOOLS, goProgram } from "../interop/tools.ts";
 import { type Assignment, CACHE_ROOT, COMMON_OPTIONS, runSuite } from "../runner/mod.ts";
@@ -174,7 +175,10 @@ async function runAfresh(
   using cgroup = "memoryLimit" in group ? new MemoryCgroup(group.memoryLimit!) : undefined;
   const options = { kind, command: cgroup?.wrap(command, directory) ?? command, directory };
   const words = options.command.split(/\s+/), host = TemporaryHost.at(directory, words, port);
-  const cluster = "runOnCluster" in group ? placeCluster(host, { kind, command: words }, group) : undefined;
+  const machines = "hasMachines" in group ? await Machines.create(host, 3) : undefined;
+  const cluster = "runOnCluster" in group
+    ? placeCluster(host, { kind, command: words }, { ...group, machines })
+    : undefined;
   const servers = cluster ?? new Server({
     ...options,
     clientPort: port,
@@ -185,7 +189,9 @@ async function runAfresh(
   });
   try {
     await servers.start();
-    if ("runOnCluster" in group) return await group.runOnCluster(cluster!, scale, wanted);
+    if ("runOnCluster" in group) {
+      return await group.runOnCluster(cluster!, scale, wanted, { host, machines, reference: flags.reference });
+    }
     return await group.run(servers as Server, scale, wanted, flags.reference);
   } catch (error) {
     console.error(servers.logTail());

@@ -11,7 +11,10 @@ import { pathOf } from "../../src/transport/rpc/call/paths.ts";
 import { builtCheckoutOf, LAST_RELEASE } from "../drill/site/programs.ts";
 import { Server } from "../interop/process.ts";
 import { bytes } from "../processes/client.ts";
-import type { Group, Row, Scale } from "./definitions.ts";
+import type { MemberProcess } from "../processes/member.ts";
+import type { Requirement } from "../runner/mod.ts";
+import { agreedLeader, placeCluster } from "./cluster.ts";
+import type { ClusterGroup, Group, Row, Scale } from "./definitions.ts";
 import {
   callLightly,
   type LightMethod,
@@ -43,7 +46,7 @@ interface Work {
   readonly title: string;
   /** Default: RATIO_MAX. */
   readonly ratioMax?: number;
-  prepare(server: Server, scale: Scale): Promise<Slice>;
+  prepare(server: MemberProcess, scale: Scale): Promise<Slice>;
 }
 
 const WORKS: Record<string, Work> = {
@@ -71,7 +74,15 @@ const WORKS: Record<string, Work> = {
   },
 };
 
-export const RELEASE_ROWS: Row[] = Object.entries(WORKS).map(([name, { title, ratioMax = RATIO_MAX }]) => ({
+/** The puts go to the member of three that the row measures. */
+const CLUSTER_WORKS = {
+  "release-leader-put": { title: "put at the leader of three", ratioMax: RATIO_MAX, isAtLeader: true },
+  "release-follower-put": { title: "put at a follower of three", ratioMax: RATIO_MAX, isAtLeader: false },
+};
+
+export const RELEASE_ROWS: Row[] = Object.entries({ ...WORKS, ...CLUSTER_WORKS }).map((
+  [name, { title, ratioMax = RATIO_MAX }],
+) => ({
   name,
   title: `${title}, against the last release`,
   figures: {
@@ -81,15 +92,17 @@ export const RELEASE_ROWS: Row[] = Object.entries(WORKS).map(([name, { title, ra
   },
 }));
 
-export const RELEASE_GROUPS: Group[] = [{
+const RELEASE: Requirement = { provide: () => void builtCheckoutOf(LAST_RELEASE) };
+
+export const RELEASE_GROUPS: (Group | ClusterGroup)[] = [{
   rows: Object.keys(WORKS),
   once: false,
   isOursAlone: true,
-  requirements: [{ provide: () => void builtCheckoutOf(LAST_RELEASE) }],
+  requirements: [RELEASE],
   async run(server, scale, wanted, reference) {
     const release = new Server({
       kind: "subject",
-      command: reference ?? join(builtCheckoutOf(LAST_RELEASE), "dist", "keelson"),
+      command: reference ?? releaseCommand(),
       directory: dirname(server.dataDirectory),
       clientPort: server.port + 2,
       peerPort: server.port + 3,
@@ -105,10 +118,37 @@ export const RELEASE_GROUPS: Group[] = [{
       await release.stop("SIGKILL");
     }
   },
+}, {
+  rows: Object.keys(CLUSTER_WORKS),
+  isOursAlone: true,
+  requirements: [RELEASE],
+  rounds: ({ rounds }) => rounds,
+  async runOnCluster(cluster, scale, wanted, { host, reference = releaseCommand() }) {
+    const release = placeCluster(host, { command: reference.split(/\s+/) }, { filePrefix: "release-" });
+    await release.start();
+    const figures: Record<string, Figures> = {};
+    for (const [name, { isAtLeader }] of Object.entries(CLUSTER_WORKS)) {
+      if (!wanted(name)) continue;
+      const members = await Promise.all([cluster, release].map(async (each) => {
+        const leader = await agreedLeader(each);
+        return each.members.find((member) => (member === leader) === isAtLeader)!;
+      }));
+      figures[name] = await compare(
+        members,
+        { prepare: (member) => calls(member, "Put", scale.putTotal / SLICES) },
+        scale,
+      );
+    }
+    return figures;
+  },
 }];
 
+function releaseCommand(): string {
+  return join(builtCheckoutOf(LAST_RELEASE), "dist", "keelson");
+}
+
 /** The CPU time between a server's slices counts too: checkpoints and collections continue there. */
-async function compare(servers: readonly [Server, Server], work: Work, scale: Scale): Promise<Figures> {
+async function compare(servers: readonly MemberProcess[], work: Pick<Work, "prepare">, scale: Scale): Promise<Figures> {
   const slices: Slice[] = [];
   for (const server of servers) slices.push(await work.prepare(server, scale));
   const alternate = async (sliceCount: number): Promise<number> => {
@@ -126,14 +166,14 @@ async function compare(servers: readonly [Server, Server], work: Work, scale: Sc
   return { cpu, release, ratio: cpu / release };
 }
 
-async function calls(server: Server, method: LightMethod, count: number): Promise<Slice> {
+async function calls(server: MemberProcess, method: LightMethod, count: number): Promise<Slice> {
   // So that every get and comparison finds its key.
   await callLightly(targetOf(server), "Put", 10_000);
   return () => callLightly(targetOf(server), method, count, { openMax: OPEN_CALLS }).then(() => count);
 }
 
 /** Between two compactions a fifth of the keys is updated, at random, which leaves every slab partly dead. */
-async function putsWithCompactions(server: Server, scale: Scale): Promise<Slice> {
+async function putsWithCompactions(server: MemberProcess, scale: Scale): Promise<Slice> {
   const count = scale.putTotal / SLICES;
   const all = Array.from({ length: 5 * count }, (_, i) => putRequest(utf8(`compacted${String(i).padStart(6, "0")}`)));
   await callLightly(targetOf(server), "Put", all.length, { requests: all });
@@ -148,7 +188,7 @@ async function putsWithCompactions(server: Server, scale: Scale): Promise<Slice>
   };
 }
 
-async function renewals(server: Server, scale: Scale): Promise<Slice> {
+async function renewals(server: MemberProcess, scale: Scale): Promise<Slice> {
   const grants = await server.withClient(
     (client) =>
       Promise.all(Array.from({ length: LEASES }, () => client.call(Lease.method.leaseGrant, { TTL: LEASE_TTL }))),
@@ -159,7 +199,7 @@ async function renewals(server: Server, scale: Scale): Promise<Slice> {
 }
 
 /** Gets of one small value, on HTTP/1.1 connections that stay open. */
-async function connectGets(server: Server, encoding: "proto" | "json", scale: Scale): Promise<Slice> {
+async function connectGets(server: MemberProcess, encoding: "proto" | "json", scale: Scale): Promise<Slice> {
   const key = bytes("connect"), value = new Uint8Array(256), request = create(RangeRequestSchema, { key });
   await server.withClient((client) => client.call(KV.method.put, { key, value }), CALL_TIMEOUT_MS);
   const url = server.url + pathOf(KV.method.range);
@@ -178,6 +218,6 @@ async function connectGets(server: Server, encoding: "proto" | "json", scale: Sc
   return () => Promise.all(Array.from({ length: OPEN_CALLS }, getInTurn)).then(() => countEach * OPEN_CALLS);
 }
 
-function targetOf({ port }: Server): LightTarget {
+function targetOf({ port }: MemberProcess): LightTarget {
   return { port, isTls: false };
 }

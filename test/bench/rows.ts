@@ -4,6 +4,7 @@ import { BULK_GROUPS, BULK_ROWS } from "./bulk_rows.ts";
 import { CLIENT_GROUPS, CLIENT_ROWS } from "./client_rows.ts";
 import { CLUSTER_GROUPS, CLUSTER_ROWS } from "./cluster_rows.ts";
 import type { ClusterGroup, Group, Row } from "./definitions.ts";
+import { DEGRADED_GROUPS, DEGRADED_ROWS } from "./degraded_rows.ts";
 import { FAILOVER_GROUPS, FAILOVER_ROWS } from "./failover_rows.ts";
 import { FLEET_GROUPS, FLEET_ROWS } from "./fleet_rows.ts";
 import { FRONT_GROUPS, FRONT_ROWS } from "./front_rows.ts";
@@ -42,6 +43,7 @@ export const ROWS: Row[] = [
   ...TAKEOVER_ROWS,
   ...CLUSTER_ROWS,
   ...FAILOVER_ROWS,
+  ...DEGRADED_ROWS,
   ...FLEET_ROWS,
   ...THREAD_ROWS,
   ...KUBERNETES_ROWS,
@@ -66,6 +68,7 @@ export const GROUPS: (Group | ClusterGroup)[] = [
   ...TAKEOVER_GROUPS,
   ...CLUSTER_GROUPS,
   ...FAILOVER_GROUPS,
+  ...DEGRADED_GROUPS,
   ...FLEET_GROUPS,
   ...THREAD_GROUPS,
   ...KUBERNETES_GROUPS,

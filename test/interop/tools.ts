@@ -29,7 +29,16 @@ const PROGRAMS = [
   "spoil",
 ] as const;
 /** Likewise, but built only for the cases, benchmark rows or drills that need them. */
-const OPTIONAL_PROGRAMS = ["apiserver", "browsers", "bulk", "fleet", "nethttp", "protocols", "workload"] as const;
+const OPTIONAL_PROGRAMS = [
+  "apiserver",
+  "browsers",
+  "bulk",
+  "bystanders",
+  "fleet",
+  "nethttp",
+  "protocols",
+  "workload",
+] as const;
 /** What the `tool` lines produce; `server` is etcd itself. */
 const TOOLS = [
   "server",

@@ -43,6 +43,10 @@ export class MemberProcess extends Process {
     this.#options = options;
   }
 
+  get host(): string {
+    return new URL(this.url).hostname;
+  }
+
   /** host:port */
   get endpoint(): string {
     return `127.0.0.1:${this.port}`;
@@ -93,7 +97,7 @@ export class MemberProcess extends Process {
 
   /** One or more calls on a connection of their own. */
   async withClient<T>(call: (client: Client) => Promise<T>, timeoutMs: number): Promise<T> {
-    const client = await within(timeoutMs, Client.open(this.port));
+    const client = await within(timeoutMs, Client.open(this.port, { host: this.host }));
     return await within(timeoutMs, call(client)).finally(() => client.close());
   }
 

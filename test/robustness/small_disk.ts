@@ -17,16 +17,23 @@ export class SmallDisk {
   readonly wrapper: readonly string[];
 
   /** With the path of an `mkfs` program, it is that file system on a loop device instead. */
-  static async mount(context: Context, name: string, size: number, mkfs?: string): Promise<SmallDisk> {
+  static async mount(
+    context: Pick<Context, "directory" | "onEnd">,
+    name: string,
+    size: number,
+    mkfs?: string,
+  ): Promise<SmallDisk> {
     const path = `${context.directory}/${name}`;
     mkdirSync(path);
-    // `read` ends when this process does, however that comes.
     const mount = mkfs === undefined
       ? `mount -t tmpfs -o size=${size},mode=0700 tmpfs "$1"`
       : `truncate -s ${size} "$1.img" && "$2" -q "$1.img" && mount -o loop "$1.img" "$1" && rm "$1.img"`;
-    const script = `${mount} && echo mounted && read _`;
+    // `read` ends when this process does, however that comes. The holder has a process group of its own, so it survives
+    // a case that is killed, and thaws the disk. A process that waits for a frozen disk could never end.
+    const script = `${mount} && echo mounted && { read _; fsfreeze --unfreeze "$1"; } 2> /dev/null`;
     const holder = spawn("unshare", ["-m", "sh", "-c", script, "sh", path, mkfs ?? ""], {
       stdio: ["pipe", "pipe", "pipe"],
+      detached: true,
     });
     context.onEnd(() => {
       holder.stdin.end();

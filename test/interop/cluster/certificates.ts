@@ -3,10 +3,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority, type Identity } from "../../harness/certificates.ts";
 
-/** `users`: the names of further client certificates. */
-export async function writeCertificates(directory: string, users: readonly string[] = []): Promise<void> {
+/** `users`: the names of further client certificates. `hosts`: the server's addresses besides the loopback address. */
+export async function writeCertificates(
+  directory: string,
+  users: readonly string[] = [],
+  hosts: readonly string[] = [],
+): Promise<void> {
   const authority = await Authority.create("authority");
-  writeIdentity(directory, "server", await authority.issue("server", { names: ["127.0.0.1"] }));
+  writeIdentity(directory, "server", await authority.issue("server", { names: [...new Set(["127.0.0.1", ...hosts])] }));
   for (const name of ["client", ...users]) writeIdentity(directory, name, await authority.issue(name));
   writeFileSync(join(directory, "ca.crt"), authority.certificate);
 }

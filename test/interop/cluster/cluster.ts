@@ -112,7 +112,7 @@ export class Cluster {
 
   async start(): Promise<void> {
     const { tls, users = {} } = this.#options;
-    if (tls === "mutual") await writeCertificates(this.directory);
+    if (tls === "mutual") await writeCertificates(this.directory, [], this.members.map(({ host }) => host));
     if (tls === "secret" && !existsSync(this.secretFile)) await this.createSecret();
     await Promise.all(this.members.map((member) => member.start()));
     for (const [login, permissions] of Object.entries(users)) await this.addUser(login, permissions);
@@ -148,7 +148,7 @@ export class Cluster {
   place(given: Kind | MemberPlan): Member {
     const plan = { ...this.#options.defaults, ...typeof given === "string" ? { kind: given } : given };
     const { tls, bootstrap = "static", hasUnixSockets, filePrefix = "" } = this.#options;
-    const address = () => `127.0.0.1:${this.#host.takePort()}`;
+    const address = (host = "127.0.0.1") => `${host}:${this.#host.takePort()}`;
     const name = plan.name ?? `m${this.#host.takePort()}`;
     // A self-managing member serves clients at the port below its peer port, so the client port is taken first.
     const { endpoint = address(), peerAddress = address() } = plan;
@@ -158,7 +158,7 @@ export class Cluster {
       name,
       endpoint,
       peerAddress,
-      secureEndpoint: tls === "mutual" || tls === "by flags" ? address() : undefined,
+      secureEndpoint: tls === "mutual" || tls === "by flags" ? address(endpoint.split(":")[0]) : undefined,
       logPath: this.path(`${filePrefix}${name}.log`),
       socketDirectory: hasUnixSockets ? this.directory : undefined,
       subject: this.#subject,

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../../harness/free_ports.ts";
+import type { PodContext } from "../../robustness/pods/pod_network.ts";
 import type { Context, Running } from "../context.ts";
 
 /** Each member takes two or three. */
@@ -12,6 +13,18 @@ const PORT_COUNT = 48;
 export interface Host extends Pick<Context, "directory" | "takePort" | "adopt"> {
   /** The command under test, as a line or as its words, and the first port. */
   readonly settings: { readonly subject: string | readonly string[]; readonly port: number };
+}
+
+/** What pods and disks need. Their cleanups run when the host ends its servers, the last one first. */
+export function podContextOf(host: Host): PodContext {
+  const cleanups: (() => void | Promise<void>)[] = [];
+  host.adopt({
+    async stop() {
+      for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+    },
+    logTail: () => "",
+  });
+  return { directory: host.directory, id: host.takePort(), onEnd: (cleanup) => void cleanups.push(cleanup) };
 }
 
 /** The host of a test that has no such context. */

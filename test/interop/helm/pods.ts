@@ -2,6 +2,7 @@
 import { chmodSync, chownSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PodNetwork } from "../../robustness/pods/pod_network.ts";
+import { podContextOf } from "../cluster/host.ts";
 import type { Context } from "../context.ts";
 
 export const IMAGE_USER = 65534;
@@ -11,18 +12,7 @@ export function entryPoint(context: Context): string[] {
 }
 
 export function startNetwork(context: Context): Promise<PodNetwork> {
-  const cleanups: (() => void | Promise<void>)[] = [];
-  context.adopt({
-    async stop() {
-      for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-    },
-    logTail: () => "",
-  });
-  return PodNetwork.start({
-    directory: context.directory,
-    id: context.takePort(),
-    onEnd: (cleanup) => void cleanups.push(cleanup),
-  });
+  return PodNetwork.start(podContextOf(context));
 }
 
 /** A volume's root as the kubelet leaves it: owned by root, and writable by the pod's `fsGroup`. */

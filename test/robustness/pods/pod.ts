@@ -115,6 +115,11 @@ export class Pod extends Process {
     return ["env", "-i", `PATH=${environmentOf({}).PATH}`, "nsenter", ...this.#entering([], {})];
   }
 
+  /** A command after these words has the pod's network, but this machine's files and variables. */
+  get networkWrapper(): string[] {
+    return ["nsenter", `--target=${this.#holder.pid}`, "--net"];
+  }
+
   /** Runs a command beside the container, like `kubectl exec`. */
   exec(command: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
     const timeout = options.timeoutMs ?? COMMAND_MS_MAX;
@@ -159,7 +164,7 @@ export class Pod extends Process {
   }
 
   #ip(...args: string[]): Promise<void> {
-    return ip(args, ["nsenter", `--target=${this.#holder.pid}`, "--net"]);
+    return ip(args, this.networkWrapper);
   }
 }
 
