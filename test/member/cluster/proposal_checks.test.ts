@@ -50,6 +50,23 @@ test("a transaction of many operations that another member passes on is looked a
   expect(log.with("rejected an invalid proposal").length).toBe(1);
 });
 
+test("a later write waits behind its sender's long transaction, and those of other members do not", () => {
+  const jobs: Job[] = [], taken: string[] = [], runJob = (job: Job) => void jobs.push(job);
+  const checks = new ProposalChecks({
+    clock: new SimulatedClock(),
+    log: new RecordingLog(),
+    membership: new Membership(),
+    runJob,
+  });
+  const check = (name: string, message: Message) => checks.check(message, () => void taken.push(name));
+  check("long", proposal(Array.from({ length: 2000 }, (_, i) => `key ${i}`)));
+  check("later", proposal(["a"]));
+  check("other", { ...proposal(["a"]), from: 3n });
+  while (jobs[0].step() !== "done");
+  check("last", proposal(["a"]));
+  expect([taken, jobs.length]).toEqual([["other", "long", "later", "last"], 1]);
+});
+
 test("an invalid entry does not take the others of its message with it", () => {
   const parts = { clock: new SimulatedClock(), log: new RecordingLog(), membership: new Membership(), runJob() {} };
   const entries = [["a"], ["b", "b"], ["c"]].map((keys) => proposal(keys).entries[0]);
