@@ -68,8 +68,10 @@ export function assemble(
     isLeader: () => leadership.isLeading,
     propose: (operation, body, settle) => requests.propose(operation, body, settle),
     linearizableRead: (read, call) => requests.linearizableRead(read, call),
-    currentMs: () => tokens.currentMs,
+    caughtUpMs: () => tokens.caughtUpMs,
     identifyAgain: (...proposal) => facade.identifyAgain(...proposal),
+    admitAgain: (caller, call, operation, body) =>
+      capacity.admitWrite(operation, body) ?? facade.namespaces.admitAgain(caller, call, operation, body),
   });
   const { replica } = core;
 

@@ -40,6 +40,7 @@ export {
   type ProcessStatistics,
   ProgressLog,
   READ_ONLY_TXN,
+  type Settle,
 } from "./core/mod.ts";
 export {
   askForVersion,

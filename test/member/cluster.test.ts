@@ -366,7 +366,9 @@ describe("the membership", () => {
     // The log, and so the snapshot, waits until what the new member publishes is committed.
     let publishedMs = Infinity;
     cluster.network.filter = ({ type, to }) => {
-      if (type === MessageType.PROPOSAL && to === first.running.id) publishedMs = cluster.clock.nowMs;
+      if (type === MessageType.PROPOSAL && to === first.running.id) {
+        publishedMs = Math.min(publishedMs, cluster.clock.nowMs);
+      }
       return type !== MessageType.APPEND || cluster.clock.nowMs > publishedMs + 1000;
     };
     const learner = await cluster.add("m2", true, first);

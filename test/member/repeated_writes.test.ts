@@ -69,6 +69,137 @@ function deliver(messages: readonly Message[]): void {
   for (const message of messages) cluster.network.endpoints.get(message.to)!.handler.receive(message);
 }
 
+/** Starts a term whose leader is like one of 0.7.0: its heartbeats do not say that it checks epochs. */
+async function leadWithoutEpochs(): Promise<void> {
+  cluster.network.filter = (message) =>
+    message.type !== MessageType.HEARTBEAT || !!Object.assign(message, { index: 0 });
+  await moveLeader(leader, third);
+  await cluster.clock.advance(500);
+  [leader, third] = [third, leader];
+}
+
+describe("while the leader stays in office", () => {
+  beforeEach(() => cluster.clock.advance(200));
+
+  test("writes that a broken connection has lost are applied once, in their order and before newer ones", async () => {
+    cluster.network.cut(follower.running.id, leader.running.id);
+    const lost = [write("a"), write("b")];
+    await cluster.clock.advance(400);
+    cluster.network.heal();
+    const startMs = cluster.clock.nowMs;
+    expect([await results(...lost, write("c")), history()]).toEqual([["done", "done", "done"], ["a", "b", "c"]]);
+    expect(cluster.clock.nowMs - startMs).toBeLessThan(250);
+  });
+
+  test("a write that arrives after its repetition is not applied again", async () => {
+    const release = intercept(({ type }) => type === PROPOSAL), call = write("a");
+    await cluster.clock.advance(50);
+    const delayed = release();
+    expect(await results(call)).toEqual(["done"]);
+    deliver(delayed);
+    await results(write("b"));
+    expect([delayed.length, history()]).toEqual([1, ["a", "b"]]);
+  });
+
+  test("a write that arrives just before its barrier is not repeated", async () => {
+    const release = intercept(({ type }) => type === PROPOSAL), call = write("a");
+    await cluster.clock.advance(1300);
+    const delayed = release();
+    deliver(delayed);
+    await results(call, write("b"));
+    expect([delayed.length, history(), follower.running.statistics.repeatedProposalCount]).toEqual([2, ["a", "b"], 0]);
+  });
+
+  test("a write that the leader holds during a transfer is not appended after its barrier", async () => {
+    const release = intercept(({ type }) => type === TIMEOUT_NOW || type === PROPOSAL), call = write("a");
+    await cluster.clock.advance(1300);
+    leader.running.moveLeader(third.running.id, () => {});
+    const [attempt, barrier] = release().filter(({ type }) => type === PROPOSAL);
+    intercept(({ type }) => type === TIMEOUT_NOW);
+    deliver([barrier, attempt]);
+    await results(call);
+    await results(write("b"));
+    expect(history()).toEqual(["a", "b"]);
+  });
+
+  test("writes survive the loss of all peers for four seconds", async () => {
+    const before = write("a");
+    cluster.isolate(follower);
+    await cluster.clock.advance(3000);
+    const during = write("b");
+    await cluster.clock.advance(1000);
+    cluster.network.heal();
+    expect([await results(before, during), history()]).toEqual([["done", "done"], ["a", "b"]]);
+  });
+
+  test("a leader that has not confirmed epochs gets no barrier and no second attempt", async () => {
+    await leadWithoutEpochs();
+    const { filter } = cluster.network;
+    let proposalCount = 0;
+    cluster.network.filter = (message) => message.type === PROPOSAL ? ++proposalCount < 0 : filter(message);
+    expect([await results(write("a")), proposalCount]).toEqual([["14 etcdserver: request timed out"], 1]);
+  });
+
+  test("a write that may be in a snapshot is not repeated after its barrier", async () => {
+    const release = intercept(({ to, type }) => to === follower.running.id && type !== MessageType.HEARTBEAT);
+    const call = write("a");
+    for (let i = 0; i < 150; i++) await put(cluster, leader, "other", "value");
+    release();
+    expect(await results(call)).toEqual(["14 etcdserver: request timed out, possibly due to connection lost"]);
+    await untilEqual(cluster);
+    expect([history().filter((key) => key === "a"), cluster.network.snapshotCount]).toEqual([["a"], 1]);
+  });
+
+  test("a write that had to wait for a leader is dropped if its caller has gone", async () => {
+    cluster.isolate(follower);
+    await cluster.until(() => follower.running.raftStatus.leader === 0n);
+    const call = { isClosed: false }, body = toBinary(PutRequestSchema, create(PutRequestSchema, { key: utf8("a") }));
+    const settled = new Promise((resolve) =>
+      follower.running.facade.propose(ANONYMOUS, RaftOperation.PUT, body, (_, error) => resolve(error), undefined, call)
+    );
+    await cluster.clock.advance(500);
+    call.isClosed = true;
+    cluster.network.heal();
+    expect([await cluster.wait(settled), history()]).toEqual(["not_taken", []]);
+  });
+});
+
+describe("a repeated write passes the checks of its namespace again", () => {
+  /** Loses the calls with their leader, and runs `change` at the next one before the follower hears of that. */
+  async function repeatAfter(
+    change: (root: ClusterClient) => Promise<unknown>,
+    begin: () => { result: Promise<string> }[],
+  ) {
+    cluster.isolate(follower);
+    const calls = begin();
+    await cluster.clock.advance(20);
+    await moveLeader(leader, third);
+    await change(new ClusterClient(cluster, third));
+    cluster.network.heal();
+    return await results(...calls);
+  }
+  const namespace = { name: utf8("acme"), prefix: utf8("a") };
+
+  test("puts, deletes and transactions are refused in one that has become read-only", async () => {
+    const errors = await repeatAfter(
+      (root) => root.call(Namespaces.method.create, { ...namespace, limits: { readOnly: true } }),
+      () => [
+        write("a"),
+        client.begin(KV.method.deleteRange, { key: utf8("a") }),
+        client.begin(KV.method.txn, { success: [{ request: { case: "requestPut", value: { key: utf8("a") } } }] }),
+        write("b"),
+      ],
+    );
+    expect(errors).toEqual([...Array(3).fill(expect.stringContaining("is read-only")), "done"]);
+    expect(history()).not.toContain("a");
+  });
+
+  test("it counts against the limits only once", async () => {
+    await client.call(Namespaces.method.create, { ...namespace, limits: { keys: 2n, requestsPerSecond: 2n } });
+    expect(await repeatAfter(() => Promise.resolve(), () => [write("a1"), write("a2")])).toEqual(["done", "done"]);
+  });
+});
+
 describe("after a failover", () => {
   test("lost writes are applied once, in their order and before newer ones", async () => {
     cluster.isolate(leader);
@@ -165,7 +296,8 @@ describe("after a failover", () => {
     expect(history()).toEqual(["a"]);
   });
 
-  test("a write that a broken connection has lost is not applied behind a later one", async () => {
+  test("a write that was lost on the way to a leader without epochs is not applied behind a later one", async () => {
+    await leadWithoutEpochs();
     cluster.network.cut(follower.running.id, leader.running.id);
     const lost = write("a");
     await cluster.clock.advance(20);

@@ -2,11 +2,17 @@
 import { type DescMessage, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
 import { assert } from "../../base/assert.ts";
 import { concatBytes } from "../../base/bytes.ts";
-import type { AdmittedWrite, MemberError, StateFacade } from "../../member/mod.ts";
+import {
+  type AdmittedWrite,
+  type MemberError,
+  NamespaceRefusal,
+  type Settle,
+  type StateFacade,
+} from "../../member/mod.ts";
 import type { Outcome } from "../../state/apply/mod.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { type Call, RpcError } from "../../transport/rpc/call/mod.ts";
-import { fromApply, fromMember } from "../errors.ts";
+import { fromApply, fromMember, fromRefusal } from "../errors.ts";
 import { PendingResponse } from "../pending_response.ts";
 import type { Demand, WriteContext } from "./demand.ts";
 
@@ -36,10 +42,15 @@ export function propose<OwnCall extends Call>(
   memory?: Reservation,
 ): void {
   const estimatedMs = facade.beginWrite(call, demand.operationCount, demand.bytes.length);
-  const settle = (outcome: Outcome | undefined, error: MemberError | undefined): void => {
+  const settle: Settle = (outcome, error, objection) => {
     facade.endWrite(call, estimatedMs);
     tenants?.end();
-    onSettled(resultOf(outcome, error), call, facade, memory);
+    onSettled(
+      objection instanceof NamespaceRefusal ? fromRefusal(objection) : resultOf(outcome, error),
+      call,
+      facade,
+      memory,
+    );
   };
   const target = demand.isMaintenance ? facade.maintenance : facade;
   target.propose(
@@ -49,6 +60,7 @@ export function propose<OwnCall extends Call>(
     settle,
     memory,
     call,
+    tenants,
   );
 }
 

@@ -21,6 +21,7 @@
  * - With `usesReceipts`, a follower rejects appends and reports their receipt without waiting for its disk.
  * - Consecutive proposals of a follower share a message.
  * - A follower may fence a proposal with its term. Only the leader of that term appends it, and no member passes it on.
+ *   The fence also has an epoch, by which the follower can void its earlier proposals within the term.
  * - A leader sends entries that have left memory from the WAL (`OlderLog`) instead of a snapshot.
  *
  * Absent: storage (the driver keeps it and reports when entries are durable), retries (heartbeats find out that a
@@ -36,6 +37,7 @@ export { RaftLog } from "./log.ts";
 export type { OlderLog } from "./older_log.ts";
 export type { RaftOptions } from "./options.ts";
 export type { StepOutcome } from "./outcome.ts";
+export { fenceOf } from "./proposal.ts";
 export { Raft } from "./raft.ts";
 export { isVoteRequest } from "./terms.ts";
 export { ProgressState, type ProgressTracker } from "./tracker/mod.ts";

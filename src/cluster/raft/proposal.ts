@@ -4,6 +4,12 @@
  * A PROPOSAL message that has a term is _fenced_: it can be appended only in that term. It is sent to the leader of
  * that term. That member could forward it only to the leader of a later term, but by then it ignores the message, like
  * every message of an earlier term.
+ *
+ * A fenced message also has its sender's run in `index`, and an epoch in `logTerm` (frozen: on the wire). For its term,
+ * the leader remembers the highest epoch of each run, and drops proposals of lower ones. So a follower can void its
+ * earlier proposals without an election. The check is made at the moment of appending, because a proposal may wait
+ * anywhere before that. Release 0.7.0 ignores both fields, so a follower relies on epochs only after a heartbeat that
+ * asks for receipts (receipts.ts).
  */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -11,7 +17,7 @@ import { decodeConfChange, isLeaveJoint } from "./conf_change/mod.ts";
 import { dataSize } from "./entry.ts";
 import type { StepOutcome } from "./outcome.ts";
 import type { State } from "./state.ts";
-import { type Entry, EntryType, type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
+import { type Entry, EntryType, type Fence, type Message, MessageType, newMessage, NO_MEMBER } from "./types.ts";
 
 /** A larger proposal is forwarded in a message of its own, because the leader may take long to check it. */
 const SHARED_ENTRY_SIZE_MAX = 16 * 1024;
@@ -19,15 +25,19 @@ const SHARED_ENTRY_SIZE_MAX = 16 * 1024;
 const SHARED_ENTRIES_MAX = 64;
 
 /** Handles PROPOSAL at the leader, which assigns the entries their terms and indexes. */
-export function appendProposal(state: State, { entries }: Message): StepOutcome {
-  if (!mayAppend(state, dataSize(entries))) return "proposal dropped";
+export function appendProposal(state: State, { entries, term, index, logTerm }: Message): StepOutcome {
+  if (!mayAppend(state, dataSize(entries)) || (term !== 0 && !takeEpoch(state, index, logTerm))) {
+    return "proposal dropped";
+  }
   for (let i = 0; i < entries.length; i++) appendProposed(state, entries[i].data, entries[i].type);
   return "accepted";
 }
 
-/** Appends one entry that the leader itself proposes. */
-export function appendOwnProposal(state: State, data: Uint8Array, type: EntryType): StepOutcome {
-  if (!mayAppend(state, data.length)) return "proposal dropped";
+/** Appends one entry that the leader itself proposes, or that its driver has held back. */
+export function appendOwnProposal(state: State, data: Uint8Array, type: EntryType, fence?: Fence): StepOutcome {
+  if (!mayAppend(state, data.length) || (fence !== undefined && !takeEpoch(state, fence.run, fence.epoch))) {
+    return "proposal dropped";
+  }
   appendProposed(state, data, type);
   return "accepted";
 }
@@ -39,11 +49,13 @@ export function forwardProposal(state: State, message: Message): StepOutcome {
   return "accepted";
 }
 
-/**
- * Forwards this member's own proposal to the leader. `fence` is a term, or 0 for none. Small consecutive proposals
- * share a message.
- */
-export function forwardOwnProposal(state: State, entry: Entry, fence: number): StepOutcome {
+/** Returns the fence of a PROPOSAL message, if it has one. */
+export function fenceOf({ term, index, logTerm }: Message): Fence | undefined {
+  return term === 0 ? undefined : { term, run: index, epoch: logTerm };
+}
+
+/** Forwards this member's own proposal to the leader. Small consecutive proposals share a message. */
+export function forwardOwnProposal(state: State, entry: Entry, fence: Fence | undefined): StepOutcome {
   if (state.role !== "follower" || state.leader === NO_MEMBER || !state.settings.forwardsProposals) {
     return "proposal dropped";
   }
@@ -51,17 +63,21 @@ export function forwardOwnProposal(state: State, entry: Entry, fence: number): S
   const mayShare = entry.type === EntryType.NORMAL && entry.data.length <= SHARED_ENTRY_SIZE_MAX;
   if (
     mayShare && open !== undefined && open.message === messages[messages.length - 1] &&
-    open.message.term === fence && open.entries.length < SHARED_ENTRIES_MAX
+    open.fence === fence && open.entries.length < SHARED_ENTRIES_MAX
   ) {
     open.entries.push(entry);
     return "accepted";
   }
   const message = newMessage(MessageType.PROPOSAL, state.leader), entries = [entry];
   message.from = state.id;
-  message.term = fence;
+  if (fence !== undefined) {
+    message.term = fence.term;
+    message.index = fence.run;
+    message.logTerm = fence.epoch;
+  }
   message.entries = entries;
   messages.push(message);
-  state.openProposal = mayShare ? { message, entries } : undefined;
+  state.openProposal = mayShare ? { message, entries, fence } : undefined;
   return "accepted";
 }
 
@@ -92,6 +108,13 @@ function mayAppend(state: State, size: number): boolean {
   // entry, and the one that leaves a joint configuration.
   const { uncommittedSize, settings } = state;
   return uncommittedSize === 0 || size === 0 || uncommittedSize + size <= settings.uncommittedSizeMax;
+}
+
+/** Records the epoch of a proposal that is about to be appended. Returns false if its run has a higher one. */
+function takeEpoch({ epochs }: State, run: number, epoch: number): boolean {
+  const highest = epochs.get(run) ?? 0;
+  if (epoch > highest) epochs.set(run, epoch);
+  return epoch >= highest;
 }
 
 function appendProposed(state: State, data: Uint8Array, type: EntryType): void {

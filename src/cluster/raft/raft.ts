@@ -20,6 +20,7 @@ import {
   type ConfChangeV2,
   type ConfState,
   EntryType,
+  type Fence,
   type HardState,
   type Message,
   MessageType,
@@ -70,6 +71,10 @@ export class Raft {
   /** The leader of this term as far as this member knows, or NO_MEMBER. */
   get leader(): bigint {
     return this.#state.leader;
+  }
+  /** Whether another member leads this term, and has confirmed that it checks the epochs of fenced proposals. */
+  get leaderChecksEpochs(): boolean {
+    return this.#state.leaderChecksEpochs;
   }
   get role(): Role {
     return this.#state.role;
@@ -140,12 +145,11 @@ export class Raft {
    * leader, leadership is being handed over, or too much is uncommitted; the caller responds to its client. True does
    * not mean that it will be committed.
    *
-   * A `fence` other than 0 is the only term in which the proposal may be appended. It travels with the proposal, so
-   * give it only if the leader honors it.
+   * A `fence` travels with the proposal, so give one only if the leader honors it.
    */
-  propose(data: Uint8Array, type: EntryType = EntryType.NORMAL, fence = 0): boolean {
-    if (fence !== 0 && fence !== this.#state.term) return false;
-    if (this.#state.role === "leader") return appendOwnProposal(this.#state, data, type) === "accepted";
+  propose(data: Uint8Array, type: EntryType = EntryType.NORMAL, fence?: Fence): boolean {
+    if (fence !== undefined && fence.term !== this.#state.term) return false;
+    if (this.#state.role === "leader") return appendOwnProposal(this.#state, data, type, fence) === "accepted";
     return forwardOwnProposal(this.#state, { term: 0, index: 0, type, data }, fence) === "accepted";
   }
 

@@ -7,7 +7,7 @@
  * Receipts use fields that etcd leaves empty (frozen: on the wire):
  *
  * - `index` of a HEARTBEAT is the leader's commit index. A value other than 0 asks for receipts. etcd and releases up
- *   to 0.7.0 send 0, and so never get one.
+ *   to 0.7.0 send 0, and so never get one. It also confirms that the leader checks epochs (proposal.ts).
  * - `index` of a HEARTBEAT_RESPONSE is the receipt: the last entry that the follower has received from this leader.
  */
 

@@ -50,6 +50,8 @@ function startTerm(state: State, term: number): void {
     state.term = term;
     state.vote = NO_MEMBER;
     state.received = 0;
+    state.leaderChecksEpochs = false;
+    state.epochs.clear();
   }
   state.leader = NO_MEMBER;
   state.electionElapsed = 0;

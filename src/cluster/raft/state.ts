@@ -11,6 +11,7 @@ import {
   type ConfState,
   type Draft,
   type Entry,
+  type Fence,
   type HardState,
   type Message,
   NO_MEMBER,
@@ -33,6 +34,8 @@ export class State {
   leader = NO_MEMBER;
   /** The log is known to match that of the leader of `term` up to here, although it may not be durable yet. */
   received = 0;
+  /** Whether the leader of `term` has confirmed that it checks the epochs of fenced proposals. */
+  leaderChecksEpochs = false;
 
   readonly storage: StorageProgress;
   readonly apply: ApplyProgress;
@@ -62,6 +65,8 @@ export class State {
   /** There are new entries that have not been sent to any member yet. */
   isReplicationDue = false;
   reads: ReadQueue;
+  /** The highest epoch of each run whose proposals were appended in this term. No run is forgotten within the term. */
+  readonly epochs = new Map<number, number>();
 
   // Messages for the next Ready.
   messages: Message[] = [];
@@ -69,7 +74,9 @@ export class State {
   appendResponses: Message[] = [];
   readStates: ReadState[] = [];
   /** The last PROPOSAL message for the leader. Further proposals may join it while it is the last of `messages`. */
-  openProposal: { readonly message: Message; readonly entries: Entry[] } | undefined = undefined;
+  openProposal:
+    | { readonly message: Message; readonly entries: Entry[]; readonly fence: Fence | undefined }
+    | undefined = undefined;
 
   constructor(settings: Settings) {
     const { log, hardState, applied } = settings;

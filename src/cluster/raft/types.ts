@@ -122,7 +122,8 @@ export const APPLY_THREAD = 0xffff_ffff_ffff_fffen;
  *
  * `index` and `logTerm` name a position of the log: the one before `entries` in APPEND, the last one in VOTE, the
  * acknowledged one in APPEND_RESPONSE. In an APPEND_RESPONSE with `reject`, `index` is the refused position, and
- * `rejectHint` and `logTerm` name the position at which the logs may agree. For heartbeats, see receipts.ts.
+ * `rejectHint` and `logTerm` name the position at which the logs may agree. For heartbeats, see receipts.ts,
+ * and for proposals, proposal.ts.
  */
 export interface Message {
   readonly type: MessageType;
@@ -160,6 +161,16 @@ export function newMessage(type: MessageType, to: bigint): Draft {
     context: EMPTY_BYTES,
     snapshot: undefined,
   };
+}
+
+/** Restricts when a leader may append a forwarded proposal (see proposal.ts). */
+export interface Fence {
+  /** The only term in which the proposal may be appended. */
+  readonly term: number;
+  /** A random number that identifies the sender's process. */
+  readonly run: number;
+  /** The proposal is dropped once the leader has appended one of the same run with a higher epoch. */
+  readonly epoch: number;
 }
 
 export type Role = "follower" | "pre-candidate" | "candidate" | "leader";

@@ -35,7 +35,7 @@ export interface OpenedState {
 /**
  * Callbacks into the member's main loop and its API facade. Those are assembled last, so no constructor may use these.
  */
-export interface LoopUpcalls extends Pick<PendingProposalsParts, "identifyAgain" | "currentMs"> {
+export interface LoopUpcalls extends Pick<PendingProposalsParts, "identifyAgain" | "admitAgain" | "caughtUpMs"> {
   /** Requests an iteration of the member's main loop. */
   readonly wake: () => void;
   /** Runs a job in the background, one step at a time. */

@@ -8,7 +8,7 @@
  * checkpoint, the checkpoint for the end of an entry, and that entry for the snapshot.
  *
  * Read: options, capacity_model, replica, request_ids, member_error, proposals/ (proposal, pending_proposals, attempts,
- * access_change_pause), pending_reads, applied_waits, inbox, jobs (shared_work), turn_clock, entry_timeline, caller,
+ * barrier, caller_waits, access_change_pause), pending_reads, applied_waits, inbox, jobs (shared_work), turn_clock, entry_timeline, caller,
  * lease_time, limits, replayed_state (passed_over, conf_state), statistics (measured_disk, database_sizes,
  * process_statistics), progress_log; assemble.
  */
@@ -49,8 +49,9 @@ export type {
 } from "./options.ts";
 export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError } from "./member_error.ts";
-export { type Outlet, PendingProposals, TRUSTED_TOKENS_MS } from "./proposals/pending_proposals.ts";
-export { KEY_WRITES, OWN_SOURCE, type Settle, type Source } from "./proposals/proposal.ts";
+export { TRUSTED_TOKENS_MS } from "./proposals/caller_waits.ts";
+export { PendingProposals } from "./proposals/pending_proposals.ts";
+export { KEY_WRITES, type LeaderLink, OWN_SOURCE, type Settle, type Source } from "./proposals/proposal.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";
 export {
   type AutopilotEvent,

@@ -8,6 +8,7 @@ import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Caller, Patience, Settle } from "../core/mod.ts";
+import type { AdmittedWrite } from "../namespaces/mod.ts";
 
 /** The maximum attempts at one transaction. An attempt fails if another member raises its NOSPACE alarm meanwhile. */
 const ATTEMPTS_MAX = 8;
@@ -25,6 +26,7 @@ export interface MaintenanceWritesParts {
     settle: Settle,
     reservation?: Reservation,
     call?: Patience,
+    tenants?: AdmittedWrite,
   ) => void;
 }
 
@@ -61,23 +63,27 @@ export class MaintenanceWrites {
     settle: Settle,
     reservation?: Reservation,
     call?: Patience,
+    tenants?: AdmittedWrite,
   ): void {
     assert(operation === RaftOperation.TXN, "maintenance writes are transactions");
     const copy = new Uint8Array(body);
-    void this.#repeat(() => this.#attempt(caller, copy, reservation, call)).then((result) => settle(...result));
+    void this.#repeat(() =>
+      this.#attempt((settle) => this.#parts.propose(caller, operation, copy, settle, reservation, call, tenants))
+    ).then((result) => settle(...result));
   }
 
   async #repeat(attempt: () => Promise<Result>): Promise<Result> {
     const inTurn = (): Promise<Result> => this.#last = this.#last.then(attempt);
-    let [outcome, error] = await (this.#parts.keyspace.alarms.isRaised(AlarmType.NOSPACE) ? inTurn() : attempt());
-    for (let count = 1; count < ATTEMPTS_MAX && outcome !== undefined && isUnapplied(outcome); count++) {
-      [outcome, error] = await inTurn();
+    let result = await (this.#parts.keyspace.alarms.isRaised(AlarmType.NOSPACE) ? inTurn() : attempt());
+    for (let count = 1; count < ATTEMPTS_MAX && result[0] !== undefined && isUnapplied(result[0]); count++) {
+      result = await inTurn();
     }
-    return [outcome?.error === "no_space" && !isUnapplied(outcome) ? asSuccess(outcome) : outcome, error];
+    const [outcome] = result;
+    return outcome?.error === "no_space" && !isUnapplied(outcome) ? [asSuccess(outcome), undefined] : result;
   }
 
-  async #attempt(caller: Caller, txn: Uint8Array, reservation?: Reservation, call?: Patience): Promise<Result> {
-    const { keyspace, propose, proposeOwn } = this.#parts;
+  async #attempt(proposeTxn: (settle: Settle) => void): Promise<Result> {
+    const { keyspace, proposeOwn } = this.#parts;
     const alarms = keyspace.alarms.list(AlarmType.NOSPACE);
     const change = (action: AlarmAction): Promise<unknown>[] =>
       alarms.map(({ memberId }) => {
@@ -87,9 +93,7 @@ export class MaintenanceWrites {
         );
       });
     change(AlarmAction.DEACTIVATE);
-    const settled = new Promise<Result>((resolve) =>
-      propose(caller, RaftOperation.TXN, txn, (...result) => resolve(result), reservation, call)
-    );
+    const settled = new Promise<Result>((resolve) => proposeTxn((...result) => resolve(result)));
     await Promise.all(change(AlarmAction.ACTIVATE));
     return await settled;
   }

@@ -34,7 +34,7 @@ import {
 import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
 import { Logins, type LoginsParts } from "./logins.ts";
 import { MaintenanceWrites } from "./maintenance_writes.ts";
-import { NamespaceAdministration, NamespaceGate } from "../namespaces/mod.ts";
+import { type AdmittedWrite, NamespaceAdministration, NamespaceGate } from "../namespaces/mod.ts";
 import { PlanCheck, type PlanCheckParts } from "./plan_check.ts";
 import type { ResponseHeaders } from "./response_headers.ts";
 import { ResultSizes } from "./result_sizes.ts";
@@ -197,7 +197,7 @@ export class StateFacade {
   /**
    * Replicates an operation (a RaftOperation and its request in wire form, which is copied) and settles with its
    * outcome. `reservation` counts the memory of the response's records in the client's budget. The caller must end it,
-   * even after an error, at which point the entry may still be half applied.
+   * even after an error, at which point the entry may still be half applied. The caller also ends `tenants`.
    */
   propose(
     caller: Caller,
@@ -206,19 +206,20 @@ export class StateFacade {
     settle: Settle,
     reservation?: Reservation,
     call: Patience = NO_DEADLINE,
+    tenants?: AdmittedWrite,
   ): void {
     // Unidentified callers propose nothing, or anyone who reaches a public port could fill the WAL.
     if (caller.refusal !== undefined) return settle(failed(caller.refusal), undefined);
     const requester = this.#identify(caller, operation, body);
     if (typeof requester === "string") return settle(failed(requester), undefined);
-    this.#parts.requests.propose(operation, body, settle, { requester, caller, call, reservation });
+    this.#parts.requests.propose(operation, body, settle, { requester, caller, call, reservation, tenants });
   }
 
   /**
    * Identifies the caller again, to repeat a write after users or roles have changed. `admitted` is the user and the
    * auth revision with which the write passed admission.
    *
-   * Admission is not repeated, so this returns an error if admission might now decide differently:
+   * It returns an error if the change concerns the caller:
    * - The caller may have lost a permission.
    * - The caller has gained a permission, and there are namespaces. A write that lacked permission was not counted
    *   against their limits, and would now bypass them.

@@ -1,9 +1,9 @@
+import type { Fence } from "../../cluster/raft/mod.ts";
 import { FORWARDED_HELD_MAX, FORWARDED_HELD_MS_MAX, FORWARDED_HELD_SIZE_MAX } from "../core/mod.ts";
 
 interface Held {
   readonly data: Uint8Array;
-  /** The only term in which the proposal may be appended; 0 allows any term. */
-  readonly fence: number;
+  readonly fence: Fence | undefined;
   readonly sinceMs: number;
 }
 
@@ -13,7 +13,7 @@ interface Held {
  * as with etcd.
  *
  * Each is released at most once. A proposal with a `fence` is then appended only if this member still leads in the
- * fence's term. A proposal without one comes from etcd or an earlier release, which do not propose it again, so it goes
+ * fence's term, and its epoch is not outdated. A proposal without one comes from etcd or an earlier release, which do not propose it again, so it goes
  * to the next leader.
  */
 export class LeaderlessQueue {
@@ -21,7 +21,7 @@ export class LeaderlessQueue {
   #size = 0;
 
   /** Queues a proposal, or drops it if the queue is full. */
-  hold(data: Uint8Array, fence: number, nowMs: number): void {
+  hold(data: Uint8Array, fence: Fence | undefined, nowMs: number): void {
     this.#dropStale(nowMs);
     if (this.#held.length >= FORWARDED_HELD_MAX || this.#size >= FORWARDED_HELD_SIZE_MAX) return;
     this.#held.push({ data, fence, sinceMs: nowMs });
@@ -29,7 +29,7 @@ export class LeaderlessQueue {
   }
 
   /** Passes the held proposals to `propose` in order, and drops those that have waited too long. */
-  release(nowMs: number, propose: (data: Uint8Array, fence: number) => void): void {
+  release(nowMs: number, propose: (data: Uint8Array, fence: Fence | undefined) => void): void {
     const held = this.#held;
     if (held.length === 0) return;
     this.#held = [];

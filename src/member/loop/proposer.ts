@@ -1,9 +1,9 @@
-import { EntryType, type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
+import { EntryType, type Fence, fenceOf, type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
 import type { Copies } from "../database/mod.ts";
 import { LeaderlessQueue } from "./leaderless_queue.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
-import { INBOX_SIZE_MAX, type Outlet, type PendingProposals } from "../core/mod.ts";
+import { INBOX_SIZE_MAX, type LeaderLink, type PendingProposals } from "../core/mod.ts";
 import type { Capacity } from "../space/mod.ts";
 import type { Reconfiguration } from "../cluster/mod.ts";
 
@@ -55,14 +55,15 @@ export class Proposer {
     if (hasLeader && !capacity.isLimited) {
       // First propose those that were queued during an aborted leadership transfer, so that this one cannot overtake
       // them.
-      this.#forwarded.release(nowMs, this.#proposeForwarded);
+      this.#forwarded.release(nowMs, this.#propose);
       return false;
     }
     // Entries are admitted one by one, since a delete may share its message with puts. An entry that cannot be held is
-    // dropped, and its client times out.
+    // dropped, as if the network had lost it.
+    const fence = fenceOf(message);
     for (const entry of message.entries) {
-      if (hasLeader && capacity.admitProposal(entry)) this.#proposeForwarded(entry.data, message.term);
-      else this.#forwarded.hold(entry.data, message.term, nowMs);
+      if (hasLeader && capacity.admitProposal(entry)) this.#propose(entry.data, fence);
+      else this.#forwarded.hold(entry.data, fence, nowMs);
     }
     return true;
   }
@@ -76,26 +77,26 @@ export class Proposer {
     const { raft, leadership, log, proposals, reconfiguration, capacity, copies } = this.#parts;
     this.#proposeAsLeader();
     if (!leadership.takesProposals || !log.hasBegun) return;
-    if (raft.role !== "leader" || !capacity.isLimited) this.#forwarded.release(nowMs, this.#proposeForwarded);
+    if (raft.role !== "leader" || !capacity.isLimited) this.#forwarded.release(nowMs, this.#propose);
+    if (proposals.isReviewDue(nowMs)) proposals.review(nowMs, this.#link());
     const isHeld = copies.throttleWrites(nowMs) || capacity.backlog.isWalFull;
-    if (!isHeld && proposals.hasQueued) proposals.drain(nowMs, this.#outlet());
+    if (!isHeld && proposals.hasQueued) proposals.drain(nowMs, this.#link());
     reconfiguration.propose();
   }
 
-  #outlet(): Outlet {
+  #link(): LeaderLink {
     const { raft, honorsFences } = this.#parts, { term } = raft, isLeader = raft.role === "leader";
-    const isFenced = isLeader || honorsFences(raft.leader);
-    const propose = (data: Uint8Array): boolean => raft.propose(data, EntryType.NORMAL, isFenced ? term : 0);
-    return { term, isFenced, windowSize: isLeader ? Infinity : FORWARD_WINDOW_SIZE, propose };
+    const isFenced = isLeader || honorsFences(raft.leader), checksEpochs = isFenced && raft.leaderChecksEpochs;
+    const windowSize = isLeader ? Infinity : FORWARD_WINDOW_SIZE;
+    return { term, isFenced, checksEpochs, windowSize, propose: this.#propose };
   }
 
   /**
-   * Gives Raft a forwarded proposal. A fenced one is never forwarded again: it was sent to this member as the leader of
-   * the fence's term, and a term has no other leader.
+   * Gives Raft a proposal. A fenced one that another member has forwarded is never forwarded again: it was sent to this
+   * member as the leader of the fence's term, and a term has no other leader.
    */
-  readonly #proposeForwarded = (data: Uint8Array, fence: number): void => {
+  readonly #propose = (data: Uint8Array, fence: Fence | undefined): boolean =>
     this.#parts.raft.propose(data, EntryType.NORMAL, fence);
-  };
 
   #proposeAsLeader(): void {
     if (this.#ofLeader.length === 0) return;

@@ -1,12 +1,19 @@
 import { assert } from "../../base/assert.ts";
 import { bytesFromLatin1, EMPTY_BYTES } from "../../base/bytes.ts";
-import type { Steps } from "../../base/steps.ts";
+import { runThrough, type Steps } from "../../base/steps.ts";
 import type { Clock } from "../../io/clock.ts";
-import { putCost } from "../../state/apply/mod.ts";
+import { putCost, txnCost } from "../../state/apply/mod.ts";
 import { type Keyspace, LEASE_COST } from "../../state/keyspace/mod.ts";
 import { BudgetShare } from "../../transport/admission/mod.ts";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../transport/wire/mod.ts";
-import { type Caller, clientNameOf, type MemberOptions, type Replica, type WaitingCall } from "../core/mod.ts";
+import {
+  type Caller,
+  clientNameOf,
+  type MemberOptions,
+  type Patience,
+  type Replica,
+  type WaitingCall,
+} from "../core/mod.ts";
 import { Directory, type DirectoryParts } from "./directory.ts";
 import { type KeyedLoad, TenantForecast } from "./forecast.ts";
 import { Grantors, TenantSet } from "./grantors.ts";
@@ -16,7 +23,7 @@ import { type NamespaceRefusal, NO_TENANT_LEASES, refuse, RESERVED, tenantText }
 import { type NamespaceReport, reportOf } from "./report.ts";
 import { Shares } from "./shares.ts";
 import { type Growth, NO_GROWTH, Tenant } from "./tenant.ts";
-import { deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn_plan.ts";
+import { asTransaction, deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn_plan.ts";
 
 export interface NamespaceGateParts extends DirectoryParts {
   readonly clock: Clock;
@@ -33,13 +40,14 @@ export interface Measures {
   readonly sharedLeaseCountOf: (tenant: Tenant) => number;
 }
 
-/** A write in flight. It counts against its tenants until `end`, which is called once. */
+/** A write in flight. It counts against its tenants until the first call of `end`. */
 export class AdmittedWrite {
   readonly #shares: Shares;
   readonly #tenant: Tenant;
   readonly #growth: Growth;
   /** Ended together with this write. An example is the same transaction's part in another tenant. */
   readonly #next: Pick<AdmittedWrite, "end"> | undefined;
+  #isEnded = false;
 
   constructor(shares: Shares, tenant: Tenant, growth: Growth, next: Pick<AdmittedWrite, "end"> | undefined) {
     this.#shares = shares;
@@ -51,6 +59,8 @@ export class AdmittedWrite {
   }
 
   end(): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     let next = this.#release();
     while (next instanceof AdmittedWrite) next = next.#release();
     next?.end();
@@ -253,12 +263,28 @@ export class NamespaceGate {
    * flight in each of them. Otherwise it counts in none, and the refusal is returned.
    */
   admitTxn(caller: Caller, call: WaitingCall, plan: TxnPlan): WriteVerdict {
+    return this.#admitPlan(caller, call, plan, followsGrant(call));
+  }
+
+  /**
+   * Checks a put, delete or transaction again after it had to wait for a leader, since the limits may have changed. Its
+   * first admission must have ended. It does not count against the rate limits a second time.
+   */
+  admitAgain(caller: Caller, call: Patience, operation: number, body: Uint8Array): WriteVerdict {
+    // Only the calls of clients pass admission.
+    if (this.directory.namespaces.length === 0 || !("budget" in call)) return undefined;
+    const txn = asTransaction(operation, body), plan = runThrough(this.planTxn(caller, txn, txnCost(txn) > 0));
+    return this.#admitPlan(caller, call as WaitingCall, plan, true);
+  }
+
+  /** `isCounted` says that the request has already counted against its tenants' rate limits. */
+  #admitPlan(caller: Caller, call: WaitingCall, plan: TxnPlan, isCounted: boolean): WriteVerdict {
     const reserved = plan.changesDefinitions ? this.#checkReserved(caller) : undefined;
     if (reserved !== undefined || !plan.isPermitted) return reserved;
     const { directory } = this;
     const nowMs = this.#nowMs(call), isMaintenance = this.permissions.isMaintenance(caller, call);
     if (plan.readOnly !== undefined && !isMaintenance) return refuse(plan.readOnly, "readOnly");
-    const tenants: Tenant[] = [], isCounted = followsGrant(call);
+    const tenants: Tenant[] = [];
     let write: AdmittedWrite | undefined;
     for (const touch of plan.touches) {
       const tenant = directory.find(touch.key)?.obtain(touch.key);

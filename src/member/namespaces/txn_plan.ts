@@ -3,7 +3,16 @@ import { putCost, StepBudget } from "../../state/apply/mod.ts";
 import { compareBytes, EMPTY_BYTES, latin1, startsWith } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import { NO_ROW, RecordView, type Store } from "../../state/mvcc/mod.ts";
-import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../../transport/wire/mod.ts";
+import {
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeTxnRequest,
+  type DeleteRangeRequest,
+  type PutRequest,
+  RaftOperation,
+  type RequestOp,
+  type TxnRequest,
+} from "../../transport/wire/mod.ts";
 import { DEFINITIONS_PREFIX } from "./definition.ts";
 import { type Directory, sizeOf } from "./directory.ts";
 import type { AccessKind } from "./permissions.ts";
@@ -41,6 +50,15 @@ function growthOver(store: Store, row: number, put: PutRequest): Growth {
   const cost = putCost(put) + (ignoreValue ? historySize : 0);
   const keyCount = row === NO_ROW && !ignoreValue ? 1 : 0;
   return { size, keyCount, grossSize: Math.max(0, size), grossKeyCount: keyCount, historySize, cost };
+}
+
+/** Decodes the body of a put, a delete or a transaction as a transaction with the same effect. */
+export function asTransaction(operation: number, body: Uint8Array): TxnRequest {
+  if (operation === RaftOperation.TXN) return decodeTxnRequest(body);
+  const only: RequestOp = operation === RaftOperation.PUT
+    ? { kind: "put", put: decodePutRequest(body) }
+    : { kind: "delete", delete: decodeDeleteRangeRequest(body) };
+  return { compare: [], success: [only], failure: [] };
 }
 
 export function isDefinitionKey(key: Uint8Array): boolean {

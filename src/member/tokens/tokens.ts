@@ -64,8 +64,8 @@ export class SimpleTokens {
    * part of a database that it loaded.
    */
   #checkedLogoutIndex: number;
-  /** See `currentMs`. It rises to `#barrier.ms` once `#barrier.index` is applied. */
-  #currentMs = -Infinity;
+  /** See `caughtUpMs`. It rises to `#barrier.ms` once `#barrier.index` is applied. */
+  #caughtUpMs = -Infinity;
   #barrier = { ms: -Infinity, index: 0 };
   #phase: "new" | "loaded" | "started" = "new";
 
@@ -93,9 +93,9 @@ export class SimpleTokens {
   }
 
   /** This member has applied every entry that was committed at this monotonic time, as the peers' responses show. */
-  get currentMs(): number {
+  get caughtUpMs(): number {
     if (this.#parts.replica.appliedIndex >= this.#barrier.index) this.onCurrent(this.#barrier.ms);
-    return this.#currentMs;
+    return this.#caughtUpMs;
   }
 
   /**
@@ -103,7 +103,7 @@ export class SimpleTokens {
    * a linearizable read that began then has finished.
    */
   onCurrent(ms: number): void {
-    this.#currentMs = Math.max(this.#currentMs, ms);
+    this.#caughtUpMs = Math.max(this.#caughtUpMs, ms);
   }
 
   /** Returns Keelson's extra fields for a login entry. `secretDigest` is omitted while a peer needs the secret. */
@@ -240,7 +240,7 @@ export class SimpleTokens {
 
   #onFetched(beganMs: number): void {
     const index = this.#exchange.quorumLastIndex(beganMs);
-    if (index !== undefined && beganMs > this.currentMs) this.#barrier = { ms: beganMs, index };
+    if (index !== undefined && beganMs > this.caughtUpMs) this.#barrier = { ms: beganMs, index };
     this.#resumeWaiters();
   }
 

@@ -89,7 +89,7 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
     ),
     counter(
       "keelson_proposals_repeated_total",
-      "Number of times that this member proposed a write again, after a failover or a change of users or roles.",
+      "Number of times that this member proposed a write again, after a failover, a lost message or a change of users.",
       statistics.repeatedProposalCount,
     ),
     gauge(

@@ -1,5 +1,6 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
+import { MessageType } from "../../../src/cluster/raft/mod.ts";
 import { checkMember, healthService } from "../../../src/api/services/mod.ts";
 import {
   Health,
@@ -21,15 +22,10 @@ test("the server as a whole is serving, and no other service is known", async ()
   await member.stop();
 });
 
-test("a follower whose disk has stalled is serving, but 'linearizable' only once it has caught up", async () => {
+test("a follower that lags is serving, but 'linearizable' only once it has caught up", async () => {
   const cluster = await SimulatedCluster.start(3);
   await cluster.ready();
   const leader = await cluster.untilLeader(), [slow] = cluster.others(leader);
-  const stall = Promise.withResolvers<void>();
-  let isStalled = false;
-  cluster.crash(slow, { seed: 1, latency: () => isStalled ? stall.promise : Promise.resolve() });
-  await cluster.restart(slow);
-  await cluster.ready();
   const replies: string[] = [];
   const [check] = healthService.methods({
     checkCluster: (call) => checkMember(slow.running, call),
@@ -40,13 +36,13 @@ test("a follower whose disk has stalled is serving, but 'linearizable' only once
     const call = { reply: () => void replies.push(service) } as unknown as UnaryCall;
     check.handle(call, toBinary(HealthCheckRequestSchema, create(HealthCheckRequestSchema, { service })), ANONYMOUS);
   };
-  isStalled = true;
+  cluster.network.filter = ({ type, to }) => type !== MessageType.APPEND || to !== slow.running.id;
   expect(await put(cluster, leader, "key", "value")).toBe("done");
   ask("linearizable");
   ask("");
   await cluster.clock.advance(1000);
   expect(replies).toEqual([""]);
-  stall.resolve();
+  cluster.network.filter = () => true;
   await cluster.until(() => replies.length === 2);
   expect(replies).toEqual(["", "linearizable"]);
   await cluster.stopAll();

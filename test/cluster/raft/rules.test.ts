@@ -378,14 +378,45 @@ describe("a fenced proposal", () => {
     return raft;
   };
 
-  test("carries its term, and shares no message with one that has no fence", () => {
+  test("carries its fence, and shares no message with one that has another or none", () => {
     const raft = follower();
-    for (const fence of [2, 2, 0]) raft.propose(utf8("put"), EntryType.NORMAL, fence);
-    expect(settle(raft).map(({ term, entries }) => [term, entries.length])).toEqual([[2, 2], [0, 1]]);
+    const first = { term: 2, run: 7, epoch: 1 };
+    for (const fence of [first, first, { ...first, epoch: 2 }, undefined]) {
+      raft.propose(utf8("put"), EntryType.NORMAL, fence);
+    }
+    expect(settle(raft).map(({ term, index, logTerm, entries }) => [term, index, logTerm, entries.length]))
+      .toEqual([[2, 7, 1, 2], [2, 7, 2, 1], [0, 0, 0, 1]]);
+  });
+
+  test("is dropped once the leader has appended a higher epoch of its run, by a message or by the driver", () => {
+    const raft = member([]);
+    elect(raft);
+    const forward = (index: number, logTerm: number) =>
+      raft.step(message(MessageType.PROPOSAL, 2n, raft.term, { index, logTerm, entries: [entry(0, 0)] })) ===
+        "accepted";
+    const release = (run: number, epoch: number) =>
+      raft.propose(utf8("put"), EntryType.NORMAL, { term: raft.term, run, epoch });
+    expect([forward(7, 1), forward(7, 2), forward(7, 1), release(7, 1), forward(7, 2)]).toEqual([
+      true,
+      true,
+      false,
+      false,
+      true,
+    ]);
+    expect([forward(8, 1), release(8, 3), forward(8, 2), forward(7, 1)]).toEqual([true, true, false, false]);
+  });
+
+  test("can be voided only after the leader of this term has said that it checks epochs", () => {
+    const raft = member([2], { usesReceipts: true });
+    const checksAfter = (
+      term: number,
+      index: number,
+    ) => (raft.step(message(MessageType.HEARTBEAT, 2n, term, { index })), raft.leaderChecksEpochs);
+    expect([checksAfter(2, 0), checksAfter(2, FIRST), checksAfter(3, 0)]).toEqual([false, true, false]);
   });
 
   test("is not made in another term", () => {
-    expect(follower().propose(utf8("put"), EntryType.NORMAL, 1)).toBe(false);
+    expect(follower().propose(utf8("put"), EntryType.NORMAL, { term: 1, run: 7, epoch: 1 })).toBe(false);
   });
 
   test("is not passed on in a later term", () => {

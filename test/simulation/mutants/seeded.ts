@@ -76,7 +76,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   // The rules by which a write is proposed again, and their exceptions.
   ["never-repeat", "pending_proposals", "if (term <= this.#appliedTerm) return;", "return;"],
   ["repeat-before-a-later-term-is-applied", "apply_queue", "onTermApplied(entry.term)", "onTermApplied(raft.term)"],
-  ["send-no-fence", "raft/proposal", "message.term = fence;", ""],
+  ["send-no-fence", "raft/proposal", "message.term = fence.term;", ""],
   [
     "append-a-fenced-proposal-in-a-later-term",
     "raft/terms",
@@ -86,8 +86,8 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   [
     "hold-a-proposal-without-its-fence",
     "proposer",
-    "hold(entry.data, message.term, nowMs)",
-    "hold(entry.data, 0, nowMs)",
+    "hold(entry.data, fence, nowMs)",
+    "hold(entry.data, undefined, nowMs)",
   ],
   [
     "drop-fenced-proposals-in-a-transfer",
@@ -105,7 +105,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ["repeat-behind-newer-writes", "attempts", "return mayBeLost ||", "return false ||"],
   ["renew-behind-newer-writes", "attempts", "(isOnItsWay && isOutdated(proposal, authRevision))", "false"],
   ["repeat-without-a-fence", "attempts", 'return stage === "fenced" &&', "return"],
-  ["repeat-for-a-caller-that-has-left", "pending_proposals", "isRepeat && isAbandoned(proposal.source.call)", "false"],
+  ["repeat-for-a-caller-that-has-left", "pending_proposals", "hasWaited && isAbandoned(proposal.source.call)", "false"],
   [
     "repeat-without-identifying",
     "pending_proposals",

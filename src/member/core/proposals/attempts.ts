@@ -2,6 +2,7 @@
  * Numbers the attempts to propose a write. Tracks which attempts may be repeated, and which ones newer writes must wait
  * for. An attempt is fenced if a leader can append it only in the term in which it was made.
  */
+import { assert } from "../../../base/assert.ts";
 import { isOutdated, isWithRaft, type Proposal } from "./proposal.ts";
 
 /** The conditions that determine whether an attempt can still succeed. */
@@ -46,6 +47,7 @@ export class Attempts {
   /** Removes a proposal from `windowSize`. Call it before the proposal's stage changes. */
   end({ stage, attempt, data }: Proposal): void {
     if (stage === "fenced" && attempt > this.#interrupted) this.windowSize -= data.length;
+    assert(this.windowSize >= 0, "an attempt leaves the window once");
   }
 
   onApplied(attempt: number): void {
@@ -58,14 +60,15 @@ export class Attempts {
     this.#skipped = this.#count;
   }
 
-  /** Records that messages to the leader may have been lost. */
+  /** Records that messages to the leader may have been lost, and that no barrier can find out which. */
   onInterrupted(): void {
     this.#interrupted = this.#count;
     this.windowSize = 0;
   }
 
   /**
-   * Whether a proposal may be repeated, given that an entry of a later term has been applied and the proposal has not.
+   * Whether a proposal may be repeated, given that an entry of a later term or a barrier has been applied, and the
+   * proposal has not.
    */
   mayRepeat({ stage, attempt }: Proposal): boolean {
     return stage === "fenced" && attempt > this.#skipped && attempt > this.#overtaken;

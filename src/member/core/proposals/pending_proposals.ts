@@ -7,52 +7,45 @@
  *    terms in a log never decrease. So once this member has applied an entry of a later term without having seen the
  *    proposal, the proposal will never be applied. That conclusion fails if this member has skipped entries, or if the
  *    proposal had no fence because the leader was etcd or an earlier release. The outcome is then reported as unknown.
- * 2. **Users or roles changed on its way.** Every member refuses an entry whose auth revision is old. The caller is
+ * 2. **It was lost on its way to a leader that stays in office.** A barrier proves that in the same way (barrier.ts).
+ * 3. **Users or roles changed on its way.** Every member refuses an entry whose auth revision is old. The caller is
  *    then identified again, and the write becomes a new request.
  *
  * Writes leave the queue in the order of their arrival, so one that has to wait holds back those behind it. The
  * administration of users and roles waits often, and holds back only its own kind: a write of keys right behind a
  * change would be refused anyway.
  */
+import { assert } from "../../../base/assert.ts";
 import { IdMap } from "../../../base/id_map.ts";
 import { failed, type Outcome } from "../../../state/apply/mod.ts";
 import type { AuthError, Requester } from "../../../state/auth/mod.ts";
 import type { Keyspace } from "../../../state/keyspace/mod.ts";
 import { decodeRaftRequest, encodeRaftRequest, encodeRequester, RaftOperation } from "../../../transport/wire/mod.ts";
-import { type Caller, isAbandoned, isPatient } from "../caller.ts";
+import { type Caller, isAbandoned, isPatient, type Patience } from "../caller.ts";
 import type { MemberError } from "../member_error.ts";
 import type { MemberOptions } from "../options.ts";
-import type { Read } from "../pending_reads.ts";
 import type { RequestIds } from "../request_ids.ts";
 import type { Statistics } from "../statistics.ts";
 import { AccessChangePause, PROMPT_REPEATS_MAX } from "./access_change_pause.ts";
 import { Attempts } from "./attempts.ts";
+import { Barrier } from "./barrier.ts";
+import { CallerWaits, type CallerWaitsParts } from "./caller_waits.ts";
 import {
   administersUsers,
-  hasUser,
   isOutdated,
   isWithRaft,
   KEY_WRITES,
+  type LeaderLink,
+  NEXT_STAGES,
+  type Objection,
   type Proposal,
   raisesAuthRevision,
   type Settle,
   type Source,
   type Stage,
+  type TenantsShare,
   tokenRefusalOf,
 } from "./proposal.ts";
-
-/**
- * A member proposes a write for a simple token only if it has applied all that was committed this long before the write
- * arrived. Otherwise it might have missed a logout that has already returned. All members must agree on this time
- * (frozen).
- */
-export const TRUSTED_TOKENS_MS = 2000;
-/**
- * If a write for a simple token arrives this long after the member was last known to be caught up, it starts a
- * linearizable read to confirm that again. This is sooner than TRUSTED_TOKENS_MS, so steady writes never wait. The
- * token exchange with the peers usually provides the confirmation earlier still.
- */
-const RENEWAL_AGE_MS = 1500;
 
 /** The entries of the log that are not applied yet. */
 interface Backlog {
@@ -60,29 +53,13 @@ interface Backlog {
   readonly lastIndex: number;
 }
 
-/** Sends proposals to the current leader, which may be this member. */
-export interface Outlet {
-  readonly term: number;
-  /** Whether the leader guarantees to append a proposal only in `term`. */
-  readonly isFenced: boolean;
-  /** Further proposals wait while this many bytes of fenced proposals are in flight. */
-  readonly windowSize: number;
-  /** Proposes an encoded entry to Raft. Returns false if Raft does not accept it now. */
-  propose(data: Uint8Array): boolean;
-}
-
-export interface PendingProposalsParts {
+export interface PendingProposalsParts extends CallerWaitsParts {
   readonly ids: RequestIds;
   readonly keyspace: Keyspace;
   readonly statistics: Statistics;
-  readonly options: Pick<MemberOptions, "requestSizeMax" | "tickMs" | "electionTicks">;
+  readonly options: Pick<MemberOptions, "requestSizeMax" | "entropy" | "tickMs" | "electionTicks">;
   /** The request timeout. */
   readonly timeoutMs: number;
-  readonly nowMs: () => number;
-  readonly wake: () => void;
-  readonly linearizableRead: (read: Read) => void;
-  /** Returns a monotonic time such that this member has applied every entry that was committed by then. */
-  readonly currentMs: () => number;
   /**
    * Identifies a caller again, to repeat its write after users or roles have changed. See StateFacade.identifyAgain.
    */
@@ -92,6 +69,13 @@ export interface PendingProposalsParts {
     body: Uint8Array,
     admitted: Requester,
   ) => Requester | AuthError;
+  /** Checks a write of keys that had to wait against the member's space and the limits of its namespaces. */
+  readonly admitAgain: (
+    caller: Caller,
+    call: Patience,
+    operation: number,
+    body: Uint8Array,
+  ) => TenantsShare | Objection | MemberError | undefined;
 }
 
 export class PendingProposals {
@@ -102,6 +86,8 @@ export class PendingProposals {
   readonly #pending = new IdMap<Proposal>();
   readonly #attempts = new Attempts();
   readonly #pause: AccessChangePause;
+  readonly #waits: CallerWaits;
+  readonly #barrier: Barrier;
   /** A lower bound on `timedFromMs` of all pending proposals, which lets `expire` skip its scan. */
   #oldestMs = -Infinity;
   #queue: Proposal[] = [];
@@ -112,14 +98,16 @@ export class PendingProposals {
    * It is Infinity if the queue is not blocked.
    */
   #blockedSinceMs = Infinity;
-  #isReading = false;
-  /** This member has applied every entry that was committed at this time. */
-  #currentMs = -Infinity;
+  /** Whether messages to the leader were lost since the last review, and when the next review is due. */
+  #wasInterrupted = false;
+  #reviewMs = 0;
   #isStopped = false;
 
   constructor(parts: PendingProposalsParts) {
     this.#parts = parts;
     this.#pause = new AccessChangePause(parts.options.tickMs);
+    this.#waits = new CallerWaits(parts, this.#pending);
+    this.#barrier = new Barrier(parts);
   }
 
   /** Proposals accepted and not yet settled. */
@@ -152,11 +140,13 @@ export class PendingProposals {
       authRevision: source.requester.authRevision,
       // 0 forces a linearizable read before the proposal. A member with a leader rarely lags, so only changes of users
       // and roles always pay for that read.
-      checkedTerm: raisesAuthRevision(operation) ? 0 : checkedTerm,
+      checkedTerm: source.requester.authRevision !== 0 && raisesAuthRevision(operation) ? 0 : checkedTerm,
       refusalCount: 0,
       stage: "queued",
       term: 0,
       attempt: 0,
+      attemptMs: 0,
+      tenants: undefined,
       lastIndex: 0,
     };
     this.#pending.add(proposal);
@@ -164,21 +154,32 @@ export class PendingProposals {
     this.#enqueue(proposal);
   }
 
+  isReviewDue(nowMs: number): boolean {
+    return this.#pending.size > 0 && (this.#wasInterrupted || nowMs >= this.#reviewMs);
+  }
+
+  /** Looks for attempts that may have been lost on the way to the leader. Call it before `drain` when it is due. */
+  review(nowMs: number, link: LeaderLink): void {
+    if (link.checksEpochs) this.#barrier.review(nowMs, link, this.#pending.values(), this.#wasInterrupted);
+    else if (this.#wasInterrupted) this.#attempts.onInterrupted();
+    this.#wasInterrupted = false;
+    this.#reviewMs = nowMs + this.#parts.options.tickMs / 2;
+  }
+
   /** Gives Raft the queued proposals that need not wait. */
-  drain(nowMs: number, outlet: Outlet): void {
-    const { term, isFenced } = outlet, { revision } = this.#parts.keyspace.auth;
-    const isBlocked = this.#attempts.mustWait(term, isFenced, revision, this.#pending);
-    if (isBlocked || this.#attempts.windowSize >= outlet.windowSize) return this.#limitWait(nowMs);
+  drain(nowMs: number, link: LeaderLink): void {
+    if (this.#barrier.isPending) return;
+    const { term, isFenced } = link, { revision } = this.#parts.keyspace.auth;
+    if (this.#attempts.mustWait(term, isFenced, revision, this.#pending) || this.#isWindowFull(link)) {
+      return link.checksEpochs ? undefined : this.#limitWait(nowMs);
+    }
     let areAllHeld = false, isAdministrationHeld = false;
     for (const proposal of this.#takeQueue()) {
       if (proposal.stage !== "queued") continue;
       const isAdministration = administersUsers(proposal);
-      areAllHeld ||= this.#attempts.windowSize >= outlet.windowSize;
-      const isHeld: boolean = areAllHeld || (isAdministration && isAdministrationHeld) ||
-        this.#pause.holds(proposal, nowMs) || this.#awaitsCurrentUsers(proposal, term) ||
-        this.#awaitsLogouts(proposal, term) ||
-        !this.#propose(proposal, outlet);
-      if (!isHeld) continue;
+      areAllHeld ||= this.#isWindowFull(link);
+      const isBehindOthers: boolean = areAllHeld || (isAdministration && isAdministrationHeld);
+      if (!isBehindOthers && this.#offer(proposal, nowMs, link)) continue;
       this.#enqueue(proposal);
       if (isAdministration) isAdministrationHeld = true;
       else areAllHeld = true;
@@ -195,8 +196,12 @@ export class PendingProposals {
 
   /** Records that a request's entry has been applied. `settle` is called later, possibly only after a failover. */
   onApplied(member: number, sequence: number): void {
-    const proposal = this.#find(member, sequence);
-    if (proposal === undefined) return;
+    if (member !== this.#parts.ids.member) return;
+    const proposal = this.#pending.get(sequence);
+    if (proposal === undefined) {
+      for (const lost of this.#barrier.onApplied(sequence)) this.#onLost(lost, "timeout_connection_lost");
+      return;
+    }
     this.#setStage(proposal, "applied");
     this.#attempts.onApplied(proposal.attempt);
     this.#blockedSinceMs = Infinity;
@@ -226,14 +231,7 @@ export class PendingProposals {
     if (term <= this.#appliedTerm) return;
     this.#appliedTerm = term;
     for (const proposal of this.#pending.values()) {
-      if (!isWithRaft(proposal) || proposal.term >= term) continue;
-      if (this.#attempts.mayRepeat(proposal)) this.#repeat(proposal);
-      // A login is safe to repeat, so fail it with an error after which its caller retries.
-      else if (proposal.operation === RaftOperation.AUTHENTICATE) this.#end(proposal, undefined, "leader_changed");
-      else if (proposal.stage === "fenced") {
-        this.#parts.statistics.failedProposalCount++;
-        this.#end(proposal, undefined, "timeout_leader_failure");
-      }
+      if (isWithRaft(proposal) && proposal.term < term) this.#onLost(proposal, "timeout_leader_failure");
     }
   }
 
@@ -244,7 +242,7 @@ export class PendingProposals {
 
   /** Records that the proposals in flight may have been lost on the way to the leader. */
   onInterrupted(): void {
-    this.#attempts.onInterrupted();
+    this.#wasInterrupted = true;
   }
 
   /**
@@ -286,76 +284,86 @@ export class PendingProposals {
     for (const proposal of this.#pending.values()) this.#end(proposal, undefined, "stopped");
   }
 
+  #isWindowFull(link: LeaderLink): boolean {
+    return this.#attempts.windowSize >= link.windowSize;
+  }
+
   /**
-   * Returns true if the proposal must wait for a linearizable read, which this method starts. If the caller was checked
-   * without a leader or in an earlier term, its credential or role may already have been revoked. Operations on keys
-   * need not wait, because the state machine detects a revocation for them, but not for other operations.
+   * Handles a proposal that was not seen before an entry that no fenced attempt of it can follow. If it cannot be
+   * repeated, its outcome is unknown, and it fails with `error`.
    */
-  #awaitsCurrentUsers(proposal: Proposal, term: number): boolean {
-    if (proposal.checkedTerm === term || !hasUser(proposal) || KEY_WRITES.includes(proposal.operation)) return false;
-    // A leader serves no reads before an entry of its term is committed.
-    if (this.#isReading || this.#appliedTerm !== term) return true;
-    const proposals = this.#pending.values();
-    this.#read(() => proposals.forEach((checked) => checked.checkedTerm = term));
-    return true;
-  }
-
-  /** Whether a write with a simple token must wait, since this member may have missed a logout (TRUSTED_TOKENS_MS). */
-  #awaitsLogouts({ source, sinceMs }: Proposal, term: number): boolean {
-    if (source.caller?.proof !== "simple token" || sinceMs - this.#currentMs <= RENEWAL_AGE_MS) return false;
-    this.#currentMs = Math.max(this.#currentMs, this.#parts.currentMs());
-    if (sinceMs - this.#currentMs <= RENEWAL_AGE_MS) return false;
-    if (!this.#isReading && this.#appliedTerm === term) this.#read(() => {});
-    return sinceMs - this.#currentMs > TRUSTED_TOKENS_MS;
+  #onLost(proposal: Proposal, error: MemberError): void {
+    if (this.#attempts.mayRepeat(proposal)) this.#repeat(proposal);
+    // A login is safe to repeat, so fail it with an error after which its caller retries.
+    else if (proposal.operation === RaftOperation.AUTHENTICATE) this.#end(proposal, undefined, "leader_changed");
+    else if (proposal.stage === "fenced") {
+      this.#parts.statistics.failedProposalCount++;
+      this.#end(proposal, undefined, error);
+    }
   }
 
   /**
-   * Limits how long the queue waits for earlier attempts, since a leader can drop a proposal silently. After an
+   * Limits how long the queue waits for earlier attempts if no barrier can find those that were dropped. After an
    * election timeout, this member makes a linearizable read. If the read succeeds and the attempts have still not been
    * applied, the queue stops waiting for them.
    */
   #limitWait(nowMs: number): void {
     const { tickMs, electionTicks } = this.#parts.options,
       sinceMs = this.#blockedSinceMs = Math.min(this.#blockedSinceMs, nowMs);
-    if (this.#isReading || nowMs - sinceMs < electionTicks * tickMs) return;
-    this.#read(() => {
+    if (nowMs - sinceMs < electionTicks * tickMs) return;
+    this.#waits.read(() => {
       if (this.#blockedSinceMs === sinceMs) this.#attempts.onInterrupted();
       this.#blockedSinceMs = Infinity;
     });
   }
 
-  /** Makes one linearizable read at a time. After a failure, the next iteration of the member's loop tries again. */
-  #read(onSuccess: () => void): void {
-    const beganMs = this.#parts.nowMs();
-    this.#isReading = true;
-    this.#parts.linearizableRead((error) => {
-      this.#isReading = false;
-      if (error !== undefined) return;
-      this.#currentMs = Math.max(this.#currentMs, beganMs);
-      onSuccess();
-      this.#parts.wake();
-    });
+  /** Proposes a queued write, or fails it if it is now refused. Returns false if it has to stay in the queue. */
+  #offer(proposal: Proposal, nowMs: number, link: LeaderLink): boolean {
+    if (this.#pause.holds(proposal, nowMs)) return false;
+    if (this.#appliedTerm === link.term) this.#waits.prepare(proposal, link.term);
+    if (this.#waits.holds(proposal, link.term)) return false;
+    return !this.#passesChecks(proposal, nowMs) || this.#propose(proposal, nowMs, link);
   }
 
   /**
-   * Gives a queued proposal to Raft. Fails it instead if its caller is now refused, or if it is a retry whose call has
-   * ended. Returns false if Raft does not accept it now, so that it has to stay in the queue.
+   * Checks a proposal again just before it goes to Raft, and fails it if it is now refused. One that had to wait is also
+   * admitted again. It is dropped if its call has ended, because it could overwrite what its client wrote later.
    */
-  #propose(proposal: Proposal, outlet: Outlet): boolean {
-    const { keyspace, statistics } = this.#parts, isRepeat = proposal.attempt > 0;
-    if (isRepeat && isAbandoned(proposal.source.call)) {
-      this.#end(proposal, undefined, "not_taken");
-      return true;
+  #passesChecks(proposal: Proposal, nowMs: number): boolean {
+    const { keyspace, options } = this.#parts;
+    const hasWaited = proposal.attempt > 0 || nowMs - proposal.sinceMs >= options.tickMs;
+    if (hasWaited && isAbandoned(proposal.source.call)) this.#end(proposal, undefined, "not_taken");
+    else {
+      const refusal = isOutdated(proposal, keyspace.auth.revision) ? this.#renew(proposal) : tokenRefusalOf(proposal);
+      if (refusal !== undefined) this.#end(proposal, failed(refusal), undefined);
+      else if (hasWaited) this.#admitAgain(proposal);
     }
-    const refusal = isOutdated(proposal, keyspace.auth.revision) ? this.#renew(proposal) : tokenRefusalOf(proposal);
-    if (refusal !== undefined) {
-      this.#end(proposal, failed(refusal), undefined);
-      return true;
-    }
-    if (!outlet.propose(proposal.data)) return false;
-    if (isRepeat) statistics.repeatedProposalCount++;
-    this.#setStage(proposal, outlet.isFenced ? "fenced" : "unfenced");
-    proposal.term = outlet.term;
+    return proposal.stage === "queued";
+  }
+
+  #admitAgain(proposal: Proposal): void {
+    const { source, operation } = proposal;
+    if (source.caller === undefined || !KEY_WRITES.includes(operation)) return;
+    // The write must not count twice against the limits of its tenants.
+    (proposal.tenants ?? source.tenants)?.end();
+    const verdict = this.#parts.admitAgain(
+      source.caller,
+      source.call,
+      operation,
+      decodeRaftRequest(proposal.data).body,
+    );
+    if (typeof verdict === "string") this.#end(proposal, undefined, verdict);
+    else if (verdict !== undefined && "text" in verdict) this.#end(proposal, undefined, "not_taken", verdict);
+    else proposal.tenants = verdict;
+  }
+
+  /** Returns false if Raft does not accept the proposal now. */
+  #propose(proposal: Proposal, nowMs: number, link: LeaderLink): boolean {
+    if (!link.propose(proposal.data, link.isFenced ? this.#barrier.fenceIn(link.term) : undefined)) return false;
+    if (proposal.attempt > 0) this.#parts.statistics.repeatedProposalCount++;
+    this.#setStage(proposal, link.isFenced ? "fenced" : "unfenced");
+    proposal.term = link.term;
+    proposal.attemptMs = nowMs;
     this.#attempts.begin(proposal);
     this.#blockedSinceMs = Infinity;
     return true;
@@ -409,15 +417,18 @@ export class PendingProposals {
   }
 
   #setStage(proposal: Proposal, stage: Stage): void {
+    assert(NEXT_STAGES[proposal.stage].includes(stage), "a proposal moves only to a stage that may follow its own");
     this.#attempts.end(proposal);
     proposal.stage = stage;
   }
 
-  #end(proposal: Proposal, outcome: Outcome | undefined, error: MemberError | undefined): void {
+  #end(proposal: Proposal, outcome: Outcome | undefined, error: MemberError | undefined, objection?: Objection): void {
     if (proposal.stage === "settled") return;
     this.#setStage(proposal, "settled");
     this.#pending.delete(proposal.id);
     this.pendingSize -= proposal.data.length;
-    proposal.settle(outcome, error);
+    assert(this.#pending.size > 0 ? this.pendingSize > 0 : this.pendingSize === 0, "only pending bytes are counted");
+    proposal.tenants?.end();
+    proposal.settle(outcome, error, objection);
   }
 }

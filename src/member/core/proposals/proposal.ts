@@ -1,4 +1,5 @@
 /** The record that a member keeps for a write until its outcome is known. */
+import type { Fence } from "../../../cluster/raft/mod.ts";
 import { changesAccess, type Outcome } from "../../../state/apply/mod.ts";
 import { type AuthError, NO_USER, type Requester } from "../../../state/auth/mod.ts";
 import type { Reservation } from "../../../transport/admission/mod.ts";
@@ -30,8 +31,34 @@ export function raisesAuthRevision(operation: number): boolean {
   return AUTH_CHANGES.has(operation);
 }
 
-/** Called exactly once: with an outcome, or with the reason why there is none. */
-export type Settle = (outcome: Outcome | undefined, error: MemberError | undefined) => void;
+/** Why a write that had to wait is now refused by its namespace. */
+export interface Objection {
+  readonly text: string;
+}
+
+/**
+ * Called exactly once: with an outcome, or with the reason why there is none. `objection` explains the error
+ * "not_taken" in more detail.
+ */
+export type Settle = (outcome: Outcome | undefined, error: MemberError | undefined, objection?: Objection) => void;
+
+/** A write's share of the limits of its tenants. Ending it twice is the same as once. */
+export interface TenantsShare {
+  end(): void;
+}
+
+/** Sends proposals to the current leader, which may be this member. */
+export interface LeaderLink {
+  readonly term: number;
+  /** Whether the leader guarantees to append a proposal only in `term`. */
+  readonly isFenced: boolean;
+  /** Whether the leader is another member, and has confirmed in `term` that it checks the epochs of fences. */
+  readonly checksEpochs: boolean;
+  /** Further proposals wait while this many bytes of fenced proposals are in flight. */
+  readonly windowSize: number;
+  /** Proposes an encoded entry to Raft. Returns false if Raft does not accept it now. */
+  propose(data: Uint8Array, fence: Fence | undefined): boolean;
+}
 
 /** The user and the call on whose behalf a write is proposed. */
 export interface Source {
@@ -42,14 +69,22 @@ export interface Source {
    * member's own writes.
    */
   readonly caller: Caller | undefined;
-  /** The write is not repeated once this call has ended. */
+  /** Once this call has ended, a write that had to wait is dropped. */
   readonly call: Patience;
   /** The memory reservation for the response (see `ApplyContext.reservation`). The caller keeps ownership of it. */
   readonly reservation: Reservation | undefined;
+  /** What the write's admission has reserved from its tenants, if anything. The caller ends it. */
+  readonly tenants: TenantsShare | undefined;
 }
 
 /** The source of the member's own writes. */
-export const OWN_SOURCE: Source = { requester: NO_USER, caller: undefined, call: NO_DEADLINE, reservation: undefined };
+export const OWN_SOURCE: Source = {
+  requester: NO_USER,
+  caller: undefined,
+  call: NO_DEADLINE,
+  reservation: undefined,
+  tenants: undefined,
+};
 
 /**
  * - "queued": Raft does not have it, and no earlier attempt can take effect.
@@ -57,6 +92,15 @@ export const OWN_SOURCE: Source = { requester: NO_USER, caller: undefined, call:
  * - "applied": its entry has been applied. Its caller may still have to wait for an alarm.
  */
 export type Stage = "queued" | "fenced" | "unfenced" | "applied" | "settled";
+
+/** The stages that may follow each stage. An applied entry is queued again if it was refused for its auth revision. */
+export const NEXT_STAGES: Readonly<Record<Stage, readonly Stage[]>> = {
+  queued: ["fenced", "unfenced", "settled"],
+  fenced: ["applied", "queued", "settled"],
+  unfenced: ["applied", "settled"],
+  applied: ["settled", "queued"],
+  settled: [],
+};
 
 export interface Proposal {
   /** The sequence number in the proposal's request ID. */
@@ -80,6 +124,10 @@ export interface Proposal {
   /** The term of its last attempt, and the number that `Attempts` gave that attempt. Both are 0 before the first. */
   term: number;
   attempt: number;
+  /** When its last attempt was made. */
+  attemptMs: number;
+  /** What was reserved from its tenants when it was admitted again, if anything. It ends with the proposal. */
+  tenants: TenantsShare | undefined;
   /**
    * The last log index when the request timeout passed; 0 before then. If that index is applied and the proposal has
    * not been seen, it was lost.

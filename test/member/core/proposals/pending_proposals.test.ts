@@ -1,10 +1,11 @@
 import { expect, test } from "bun:test";
-import { ANONYMOUS } from "../../../src/member/core/caller.ts";
-import { PendingProposals } from "../../../src/member/core/proposals/pending_proposals.ts";
-import { OWN_SOURCE } from "../../../src/member/core/proposals/proposal.ts";
-import { RequestIds } from "../../../src/member/core/request_ids.ts";
-import { Statistics } from "../../../src/member/core/statistics.ts";
-import { RaftOperation } from "../../../src/transport/wire/mod.ts";
+import { ANONYMOUS } from "../../../../src/member/core/caller.ts";
+import { PendingProposals } from "../../../../src/member/core/proposals/pending_proposals.ts";
+import { OWN_SOURCE } from "../../../../src/member/core/proposals/proposal.ts";
+import { RequestIds } from "../../../../src/member/core/request_ids.ts";
+import { Statistics } from "../../../../src/member/core/statistics.ts";
+import { RaftOperation } from "../../../../src/transport/wire/mod.ts";
+import { seededEntropy } from "../../../harness/member.ts";
 
 const TIMEOUT_MS = 7000;
 
@@ -15,7 +16,7 @@ test("proposals that have timed out leave the queue, also while there is no lead
     ids: new RequestIds(1n, 0),
     keyspace,
     statistics,
-    options: { requestSizeMax: Infinity, tickMs: 100 },
+    options: { requestSizeMax: Infinity, tickMs: 100, entropy: seededEntropy(1) },
     nowMs: () => nowMs,
   } as never);
   const errors: unknown[] = [];
@@ -31,6 +32,7 @@ test("proposals that have timed out leave the queue, also while there is no lead
   proposals.drain(TIMEOUT_MS + 1, {
     term: 1,
     isFenced: true,
+    checksEpochs: false,
     windowSize: Infinity,
     propose: (data) => sizes.push(data.length) > 0,
   });
@@ -44,7 +46,7 @@ test("a proposal that grows when its caller is identified again leaves no bytes 
     ids: new RequestIds(1n, 0),
     keyspace: { auth },
     statistics: new Statistics(),
-    options: { requestSizeMax: Infinity, tickMs: 100 },
+    options: { requestSizeMax: Infinity, tickMs: 100, entropy: seededEntropy(1) },
     nowMs: () => 0,
     identifyAgain: () => ({ username: "ann", authRevision: auth.revision }),
   } as never);
@@ -53,7 +55,13 @@ test("a proposal that grows when its caller is identified again leaves no bytes 
   const firstSize = proposals.pendingSize, sizes: number[] = [];
   // This revision takes one more byte in the entry.
   auth.revision = 128;
-  proposals.drain(0, { term: 1, isFenced: true, windowSize: Infinity, propose: (data) => sizes.push(data.length) > 0 });
+  proposals.drain(0, {
+    term: 1,
+    isFenced: true,
+    checksEpochs: false,
+    windowSize: Infinity,
+    propose: (data) => sizes.push(data.length) > 0,
+  });
   expect([sizes, proposals.pendingSize]).toEqual([[firstSize + 1], firstSize + 1]);
   proposals.stop();
   expect(proposals.pendingSize).toBe(0);
