@@ -27,6 +27,7 @@ const MEMBERS: Minimums = {
   "faults: slow disk": 30,
   "faults: slow links": 30,
   "faults: stalled disk": 25,
+  "faults: stalled disk, then an end": 20,
   "faults: told to stop": 20,
   "faults: wall clock jump": 25,
   "faults: leader refused": 6,
@@ -106,6 +107,12 @@ const MEMBERS: Minimums = {
   "failovers: repeated writes": 450,
   "failovers: writes in order": 3000,
   "judged: committed requests": 10_000,
+  // Stalls.
+  "entries applied ahead of the WAL": 15_000,
+  "failovers: a call failed because it was behind": 20,
+  "judged: calls during a stall": 600,
+  "judged: stored states": 10_000,
+  "tails replaced in a WAL": 80,
   // Clients.
   "operations of unknown outcome": 800,
   "operations refused": 400,

@@ -54,6 +54,9 @@ const LIMITS: Readonly<Record<string, number>> = {
   PREFETCHED_SIZE_MAX: 200,
   WATCH_LOADED_SIZE_MAX: 400,
   WAL_WRITE_SIZE_MAX: 600,
+  // The backlog of a stalled WAL has several pieces.
+  APPEND_SIZE: 400,
+  ENTRY_MEMORY_SIZE: 16,
   WATCH_BLOCK_SIZE_MAX: 256,
   WATCH_SUSPENSION_MS: 200,
   WATCH_FOUND_MAX: 2,

@@ -29,6 +29,8 @@ export const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> 
     SWEEP_GROWTH_SIZE: 8 * KIB,
     ALLOWANCE_SIZE: 4 * KIB,
     BACKLOG_SIZE: 256 * KIB,
+    APPEND_SIZE: 4 * KIB,
+    ENTRY_MEMORY_SIZE: 16,
     COMMITTED_SIZE_MAX: 64 * KIB,
     BACK_PRESSURE_FREE_SIZE: 32 * KIB,
     LOG_SIZE: 64 * KIB,

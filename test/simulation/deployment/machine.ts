@@ -5,6 +5,8 @@ import { type CommandResult, Computer, type Process, resultOf, startCommand } fr
 import type { Site } from "./site.ts";
 
 export const DATA_DIRECTORY = "/data/keelson";
+/** The files that stall with a WAL that has a disk of its own. */
+export const WAL_PATHS = /\/member\/wal\b/;
 export const BACKUP_URL = "s3://backups/production";
 export const SERVICE_NAME = "db";
 /** Of a backup with a short retention. */

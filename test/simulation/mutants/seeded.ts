@@ -112,6 +112,23 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     "identifyAgain(source.caller!, operation, body, source.requester)",
     "this.#parts.keyspace.auth.requesterOf(source.requester.username)",
   ],
+  // The rules by which a member serves while its disk is stalled.
+  ["apply-only-durable-entries", "bootstrap", "appliesBeforeDurable: true,", ""],
+  ["checkpoint-ahead-of-the-wal", "checkpointer", "await whenDurable(state.index);", ""],
+  [
+    "stop-ahead-of-the-wal",
+    "log_writer",
+    "if (replica.appliedIndex <= raft.durableIndex) return true;",
+    "return true;",
+  ],
+  ["send-no-receipts", "bootstrap", "usesReceipts: true,", ""],
+  ["commit-by-receipts", "raft/receipts", "progress.received = index;", "progress.received = progress.match = index;"],
+  ["send-receipts-unasked", "raft/following", "message.index > 0 && state.settings", "state.settings"],
+  ["ignore-the-wal-backlog", "space/backlog", "this.#parts.walBacklogSize() >", "0 >"],
+  ["lead-with-a-stalled-disk", "disk_watch", "    this.#handOver();", ""],
+  ["lead-with-a-stalled-disk-and-a-broken-link", "disk_watch", "if (this.#isAsking ||", "if (true ||"],
+  ["serve-while-behind", "disk_lag", "this.#isLagging = true;", ";"],
+  ["stay-behind", "disk_lag", "electionTicks / 2) this.#isLagging = false;", "electionTicks / 2);"],
   ["believe-any-sender", "peer/identity", "return from === sender ||", "return from !== 0n ||"],
   ["serve-any-cluster", "peer/identity", "=== idText(identity.clusterId) ?", "!== undefined ?"],
   [
@@ -226,6 +243,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
     "{ ...conditionalWrite(batch.map(writeOf), leases), compare: [] };",
   ],
   ["end-a-restore-at-a-gap", ["backup"], "backup/replay", '"newest" && !isBroken', '"newest"'],
+  ["take-a-stalled-wal-for-a-gap", ["backup"], "archiver/lateness", "= mayArrive ?", "= false ?"],
   ["continue-a-diverged-wal", ["backup"], "backup/archiver/resume", 'if (verdict === "different")', "if (false)"],
 ];
 

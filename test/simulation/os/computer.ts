@@ -107,6 +107,7 @@ export class Computer {
   healDisk(): void {
     this.syncMs = SYNC_MS;
     this.stalledUntilMs = 0;
+    this.stalledPaths = undefined;
     this.operationsLeft = Infinity;
   }
 

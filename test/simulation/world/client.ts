@@ -28,6 +28,7 @@ const DEFINITE: ReadonlySet<Code> = new Set([
 
 /** What members without a vote say to most requests: others are to be asked. */
 const NOT_FOR_LEARNERS = "etcdserver: rpc not supported for learner";
+const DISK_STALLED = "keelson: this member's disk is stalled; use another member";
 
 export class Client {
   readonly #world: World;
@@ -93,7 +94,7 @@ export class Client {
     const timeoutMs = isImpatient ? this.#random.within(20, 500) : this.#random.within(1500, 8000);
     const shown = isAsRoot ? AS_ROOT : this.#login?.shown ?? {};
     startCall(world, process, { ...encoded, timeoutMs, shown }, (answer, error) => {
-      if (answer === undefined) this.#onError(operation, error!);
+      if (answer === undefined) this.#onError(operation, process, error!);
       else {
         const response = encoded.decode(answer);
         operation.outcome = {
@@ -119,7 +120,7 @@ export class Client {
     return this.#process;
   }
 
-  #onError(operation: Operation, error: CallError): void {
+  #onError(operation: Operation, process: Process, error: CallError): void {
     const world = this.#world;
     if (error instanceof RpcError && (DEFINITE.has(error.code) || error.message === NOT_FOR_LEARNERS)) {
       if (error.message === NOT_FOR_LEARNERS) this.#process = undefined;
@@ -137,7 +138,8 @@ export class Client {
     const why = error instanceof RpcError ? error.message : "no answer";
     world.coverage.count(`operations of unknown outcome`);
     world.story.tell(() => `client ${this.#number} hears: ${why}`);
-    if (error instanceof RpcError && (error.code === Code.INTERNAL || error.message.startsWith("keelson"))) {
+    const isBehind = why === DISK_STALLED && process.hadSlowDisk;
+    if (error instanceof RpcError && (error.code === Code.INTERNAL || (why.startsWith("keelson") && !isBehind))) {
       world.violation(`${operationText(operation)} was answered ${error.code} ${error.message}`);
     }
     if (this.#random.chance(0.7)) this.#process = undefined;

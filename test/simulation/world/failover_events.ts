@@ -9,14 +9,14 @@ import { ELECTION_TICKS, type Machine, TICK_MS } from "./machine.ts";
 import type { Random } from "./random.ts";
 import type { World } from "./world.ts";
 
-const ELECTION_MS = ELECTION_TICKS * TICK_MS;
+export const ELECTION_MS = ELECTION_TICKS * TICK_MS;
 /** Requests time out after 7.4 s. */
 const LONG_PAUSE_MS = 8000;
 
 /** A time in which the calls at a machine may fail, because of what the simulation has done to it. */
 export interface Excuse {
   readonly machine: Machine;
-  readonly reason: "it was cut off" | "its disk stalled" | "its connection to the leader broke";
+  readonly reason: "it was cut off" | "it was behind" | "its connection to the leader broke";
   readonly startMs: number;
   readonly endMs: number;
 }
@@ -42,21 +42,17 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     leader.process!.time.pauseUntil(world.scheduler.nowMs + ms);
     wait(ms);
   },
-  "leader cut off"({ world, random, leader, follower, third, wait, excuse }) {
-    const ms = random.between(2, 4) * ELECTION_MS, { network } = world;
-    const links = [follower, third].flatMap((
-      { name },
-    ) => [network.link(leader.name, name), network.link(name, leader.name)]);
-    for (const link of links) link.isCut = true;
+  "leader cut off"(scene) {
+    const { random, leader, follower, third, wait, excuse } = scene;
+    const ms = random.between(2, 4) * ELECTION_MS, restore = cut(scene, leader, [follower, third]);
     // Its connections may need as long again to recover.
     excuse(leader, "it was cut off", 2 * ms);
     wait(ms);
-    for (const link of links) link.isCut = false;
+    restore();
   },
-  "leader's disk stalls"({ world, random, leader, wait, excuse }) {
+  "leader's disk stalls"({ world, random, leader, wait }) {
     const ms = random.between(1, 3) * ELECTION_MS;
-    leader.diskState.stalledUntilMs = world.scheduler.nowMs + ms;
-    excuse(leader, "its disk stalled", ms);
+    leader.stallDisk(world.scheduler.nowMs + ms, "all files");
     wait(ms);
   },
   "leader moved": (scene) => move(scene, scene.leader, scene.follower),
@@ -135,6 +131,13 @@ function restart({ world, random, leader, follower, wait }: Scene, end: () => vo
   Object.assign(link, usual);
 }
 
+/** Cuts the links between a machine and others, in both directions. Returns what restores them. */
+export function cut({ world: { network } }: Scene, machine: Machine, others: readonly Machine[]): () => void {
+  const links = others.flatMap(({ name }) => [network.link(machine.name, name), network.link(name, machine.name)]);
+  for (const link of links) link.isCut = true;
+  return () => links.forEach((link) => link.isCut = false);
+}
+
 /** What one machine sends to another in this time arrives at its end. */
 function delay({ world }: Scene, from: Machine, to: Machine, ms: number): void {
   for (const stream of from.process?.host.streams ?? []) {
@@ -146,7 +149,7 @@ function moveLeader({ world }: Scene, from: Machine, to: Machine): void {
   begin(world, from, Maintenance.method.moveLeader, { targetID: to.memberId }, () => {});
 }
 
-function move(scene: Scene, from: Machine, to: Machine): void {
+export function move(scene: Scene, from: Machine, to: Machine): void {
   const { scheduler } = scene.world;
   moveLeader(scene, from, to);
   scheduler.runUntilDone(() => to.process?.member?.isLeader === true, scheduler.nowMs + ELECTION_MS, 5);
@@ -169,7 +172,7 @@ export function administer<Request extends DescMessage>(
   return hasSucceeded!;
 }
 
-function begin<Request extends DescMessage>(
+export function begin<Request extends DescMessage>(
   world: World,
   { process }: Machine,
   { parent, name, input }: DescMethodUnary<Request>,

@@ -5,6 +5,8 @@
  * 2. each write is applied at most once, and an acknowledged one exactly once;
  * 3. the writes of a client are applied in the order in which it sent them;
  * 4. no write is proposed again after its caller has left, or applied behind a change of its user's password.
+ *
+ * In every second seed, disks stall instead (stall_events.ts).
  */
 
 import { latin1, utf8 } from "../../../src/base/bytes.ts";
@@ -12,11 +14,12 @@ import { Permission_Type } from "../../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { NO_ROW, RecordView } from "../../../src/state/mvcc/mod.ts";
 import type { SeedOptions } from "../seed_result.ts";
-import { administer, type Excuse, FAILOVER_EVENTS } from "./failover_events.ts";
+import { administer, type Excuse, FAILOVER_EVENTS, type Scene } from "./failover_events.ts";
 import { FailoverWriter, INVALID_TOKEN, TOO_MANY_REQUESTS, type Write } from "./failover_writer.ts";
 import type { Process } from "./machine.ts";
 import { Random } from "./random.ts";
 import type { Setup } from "./setup.ts";
+import { STALL_EVENTS } from "./stall_events.ts";
 import { World } from "./world.ts";
 
 const SETUP: Partial<Setup> = {
@@ -26,9 +29,23 @@ const SETUP: Partial<Setup> = {
   valueCacheSize: undefined,
   peerTimeoutMs: 5000,
 };
-/** Every second seed has this world. */
-const SEEDS_PER_WORLD = 2;
-const EVENT_COUNT = 6;
+
+interface Plan {
+  readonly setup: Partial<Setup>;
+  readonly events: Readonly<Record<string, (scene: Scene) => void>>;
+  readonly eventCount: number;
+}
+
+/** Seeds take turns. */
+const PLANS: readonly Plan[] = [
+  { setup: SETUP, events: FAILOVER_EVENTS, eventCount: 6 },
+  {
+    // Calls are timed here. The writers alone must not bring a stalled member to its limit, or make it need a snapshot.
+    setup: { ...SETUP, hasOlderPrograms: false, hasSlowProcesses: false, backlogSizeMax: 65_536, catchUpEntries: 150 },
+    events: STALL_EVENTS,
+    eventCount: 2,
+  },
+];
 /** The share of events that follow at once when the one before has left a leader. */
 const IN_A_ROW_SHARE = 0.3;
 const CALM_MS = 1500;
@@ -37,16 +54,16 @@ const RECOVERY_MS = 1000;
 const DEADLINE_MS = 30_000;
 const LOOK_MS = 20;
 
-/** Returns the world after its end, or undefined if this seed has none. */
-export function runFailovers(options: SeedOptions): World | undefined {
-  if (options.seed % SEEDS_PER_WORLD !== 0) return undefined;
-  const world = new World(options, SETUP);
-  world.run(() => new Failovers(world, new Random(options.seed).branch("failovers")).live());
+/** Returns the world after its end. */
+export function runFailovers(options: SeedOptions): World {
+  const plan = PLANS[options.seed % PLANS.length], world = new World(options, plan.setup);
+  world.run(() => new Failovers(world, plan, new Random(options.seed).branch("failovers")).live());
   return world;
 }
 
 class Failovers {
   readonly #world: World;
+  readonly #plan: Plan;
   readonly #random: Random;
   readonly #writers: readonly FailoverWriter[];
   readonly #excuses: Excuse[] = [];
@@ -55,8 +72,9 @@ class Failovers {
   /** When Raft was given each key. */
   readonly #proposedMs = new Map<string, number[]>();
 
-  constructor(world: World, random: Random) {
+  constructor(world: World, plan: Plan, random: Random) {
     this.#world = world;
+    this.#plan = plan;
     this.#random = random;
     this.#writers = world.machines.map((machine) => new FailoverWriter(world, machine, random.branch(machine.name)));
     world.onPropose = ({ machine }, data) => {
@@ -72,11 +90,11 @@ class Failovers {
     if (!this.#awaitLeader()) return;
     this.#enableAuthentication();
     for (const writer of this.#writers) writer.start();
-    for (let left = EVENT_COUNT; left > 0 && world.violations.length === 0; left--) {
+    for (let left = this.#plan.eventCount; left > 0 && world.violations.length === 0; left--) {
       if (random.chance(IN_A_ROW_SHARE)) world.coverage.count("failovers: events in a row");
       else scheduler.runUntil(scheduler.nowMs + CALM_MS);
       if (!this.#awaitLeader()) return;
-      this.#happen(random.pick(Object.keys(FAILOVER_EVENTS)));
+      this.#happen(random.pick(Object.keys(this.#plan.events)));
     }
     scheduler.runUntil(scheduler.nowMs + CALM_MS);
     for (const writer of this.#writers) writer.isStopped = true;
@@ -122,7 +140,7 @@ class Failovers {
     const passwords = this.#writers.map(({ password }) => password);
     world.coverage.count(`failovers: ${name}`);
     world.story.tell(() => `event: ${name}; ${leader.name} leads, and the follower is ${follower.name}`);
-    FAILOVER_EVENTS[name]({
+    this.#plan.events[name]({
       world,
       random,
       leader,

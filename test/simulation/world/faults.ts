@@ -30,6 +30,7 @@ const WEIGHTS = {
   "large entry": 20,
   "slow disk": 5,
   "stalled disk": 5,
+  "stalled disk, then an end": 6,
   "clock rate": 3,
   "wall clock jump": 4,
   "garbage": 2,
@@ -53,6 +54,8 @@ const DURATION_MS = 3500;
 const LAST_BEFORE_END_MS = 3000;
 /** A disk that stalls for so long is the leader's. */
 const LONG_STALL_MS = 1000;
+/** A member is ended this long before its WAL would recover. */
+const STALL_REST_MS = 5;
 /** While nothing is up, nothing else can be broken. */
 const OUTAGE_MS_MAX = 2500;
 /** Where nothing is up that could be broken. */
@@ -179,9 +182,12 @@ export class Faults {
       case "stalled disk": {
         // A leader hands over when its disk stalls for long.
         const stalled = durationMs < LONG_STALL_MS ? machine : world.leaderMachine() ?? machine;
-        stalled.diskState.stalledUntilMs = untilMs;
+        stalled.stallDisk(untilMs, random.pick(["WAL", "all files"]));
         return undefined;
       }
+      case "stalled disk, then an end":
+        machine.stallDisk(untilMs + STALL_REST_MS, "WAL");
+        return () => this.#endStalled(machine);
       case "clock rate":
         machine.time.setRate(random.between(0.95, 1.05));
         return undefined;
@@ -205,6 +211,18 @@ export class Faults {
         machine.mountWrong(kind);
         return () => machine.mountRight();
     }
+  }
+
+  /** The power goes before the backlog is written, or while it is. The member may be stopping by then. */
+  #endStalled(machine: Machine): void {
+    const world = this.#world, random = this.#random;
+    if (world.isHealed) return;
+    if (random.chance(0.3)) machine.crash();
+    else {
+      if (random.chance(0.5)) machine.stop();
+      machine.armDisk("crash-after", random.below(20));
+    }
+    world.restartLater(machine);
   }
 
   /** Meanwhile the others may leave the member so far behind that it is sent a snapshot, and somebody may want a backup. */

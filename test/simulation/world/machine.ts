@@ -32,7 +32,6 @@ import type { World } from "./world.ts";
 /** Small, so that a minute of few clients fills segments, makes checkpoints, and leaves followers too far behind. */
 const WAL_SEGMENT_SIZE = 16 * 1024;
 const SNAPSHOT_COUNT = 40;
-const CATCH_UP_ENTRIES = 15;
 const CHECKPOINT_LOG_SIZE = 2048;
 /** Half as many heartbeats as etcd's default has, in about the same time until an election. */
 export const TICK_MS = 200;
@@ -41,7 +40,6 @@ export const ELECTION_TICKS = 6;
 const SCRUB = { intervalMs: 2000, bytesPerSecond: 1 << 20 };
 /** So small that compactions empty some, and move what is left in others. */
 const SLAB_SIZE = 16 * 1024;
-const BACKLOG_SIZE_MAX = 8 * 1024;
 const REQUEST_SIZE_MAX = 64 * 1024;
 const MEMORY_BUDGET = 16 << 20;
 const LEARNERS_MAX = 2;
@@ -55,11 +53,13 @@ const ELSEWHERE: InitialMember = { name: "elsewhere", peerUrls: ["http://elsewhe
 export interface DiskState {
   /** Milliseconds that a sync takes, at most; everything else takes a tenth. */
   syncMs: number;
-  /** Nothing is done before then. */
+  /** Nothing is done to the stalled files before then. */
   stalledUntilMs: number;
+  /** A WAL on a disk of its own stalls alone. */
+  stalledFiles: "WAL" | "all files";
 }
 
-const GOOD_DISK: DiskState = { syncMs: 2, stalledUntilMs: 0 };
+const GOOD_DISK: DiskState = { syncMs: 2, stalledUntilMs: 0, stalledFiles: "all files" };
 
 /** What somebody has mounted by mistake, where the member's data should be. */
 export type WrongVolume = "empty volume" | "volume of another cluster";
@@ -98,6 +98,8 @@ export class Process {
   isOlder = false;
   /** A disk operation was made to fail: the member may end itself. */
   hasFailedDisk = false;
+  /** A disk operation has taken so long that the member may be behind because of it. */
+  hadSlowDisk = false;
   /** What the next entry that is applied in steps has besides. */
   largeEntry: LargeEntry | undefined;
   /** The members to which its messages of Raft are lost. */
@@ -190,8 +192,7 @@ export class Machine {
       const [operationsMax, suffix] = this.#random.pick([[30, ""], [10, ".wal"]] as const);
       this.armDisk("crash-before", this.#random.below(operationsMax), suffix);
     }
-    // Some processes are so slow that their turns end before their work does.
-    const readingCostMs = this.#random.chance(0.15) ? this.#random.between(0.2, 3) : 0;
+    const readingCostMs = world.setup.hasSlowProcesses && this.#random.chance(0.15) ? this.#random.between(0.2, 3) : 0;
     const time = new ProcessTime(world.scheduler, this.time, readingCostMs, () => {
       // What is no member of this cluster is not for the checkers.
       world.entered = process.wrongVolume === undefined ? process : undefined;
@@ -281,6 +282,11 @@ export class Machine {
   /** The power goes, or an operation fails, after so many more disk operations. */
   armDisk(fault: Fault, operationsLeft: number, suffix = ""): void {
     this.#armed = { fault, operationsLeft, suffix };
+  }
+
+  stallDisk(stalledUntilMs: number, stalledFiles: DiskState["stalledFiles"]): void {
+    this.#world.story.tell(() => `${this.name}: stall of ${stalledFiles} until ${stalledUntilMs.toFixed(0)} ms`);
+    Object.assign(this.diskState, { stalledUntilMs, stalledFiles });
   }
 
   healDisk(): void {
@@ -437,12 +443,12 @@ export class Machine {
       leaseCheckpointIntervalMs,
       corruptionChecks,
       scrub: SCRUB,
-      snapshotCatchUpEntries: CATCH_UP_ENTRIES,
+      snapshotCatchUpEntries: world.setup.catchUpEntries,
       snapshotCount: SNAPSHOT_COUNT,
       checkpointLogSize: CHECKPOINT_LOG_SIZE,
       slabSize: SLAB_SIZE,
       valueCacheSize: world.setup.valueCacheSize,
-      backlogSizeMax: BACKLOG_SIZE_MAX,
+      backlogSizeMax: world.setup.backlogSizeMax,
       walsMax: 5,
       snapshotsMax: 5,
       requestSizeMax: REQUEST_SIZE_MAX,
@@ -495,11 +501,13 @@ export class Machine {
     return new Promise((resolve) => void this.process?.time.run(delayMs, resolve));
   }
 
-  #latencyOf({ kind }: Operation): Promise<void> {
+  #latencyOf({ kind, path }: Operation): Promise<void> {
     const { process, diskState } = this;
     const worstMs = kind === "sync" || kind === "sync-directory" ? diskState.syncMs : diskState.syncMs / 10;
     const delayMs = this.#random.between(worstMs / 10, worstMs);
-    const stalledMs = Math.max(0, diskState.stalledUntilMs - this.#world.scheduler.nowMs);
+    const isAffected = diskState.stalledFiles === "all files" || path.includes("/wal");
+    const stalledMs = isAffected ? Math.max(0, diskState.stalledUntilMs - this.#world.scheduler.nowMs) : 0;
+    if (process !== undefined && stalledMs + delayMs > TICK_MS / 2) process.hadSlowDisk = true;
     return new Promise((resolve) => void process?.time.run(stalledMs + delayMs, resolve));
   }
 }

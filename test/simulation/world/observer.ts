@@ -27,6 +27,7 @@ import type { Event, LogEntry, RaftRole } from "../observations.ts";
 import { eventText } from "../checkers/text.ts";
 import type { Process } from "./machine.ts";
 import { wrapOlderPrograms } from "./older_program.ts";
+import { StoredLog, wrapStorage } from "./stored_log.ts";
 import type { World } from "./world.ts";
 
 /** Every so many entries the whole state is hashed. */
@@ -50,6 +51,7 @@ export class MemberObserver {
   readonly #world: World;
   /** What it does with its data is not written down: that is known to be wrong. */
   isSilent = false;
+  storedLog: StoredLog | undefined;
   #raft: Raft | undefined;
   #member: Member | undefined;
   #reportedRevision = 0;
@@ -199,8 +201,10 @@ export class MemberObserver {
 
   onRaft(raft: Raft): void {
     const isStart = this.#raft === undefined;
-    if (isStart) this.#raft = raft;
-    else if (this.#raft !== raft) return;
+    if (isStart) {
+      this.#raft = raft;
+      this.storedLog = new StoredLog(this.#world, raft);
+    } else if (this.#raft !== raft) return;
     const { term, vote, commit } = raft.hardState;
     const { role, log } = raft;
     const firstNew = this.#firstNewEntry(raft);
@@ -238,6 +242,7 @@ export class MemberObserver {
     for (let index = Math.max(this.#commit, log.offset) + 1; index <= commit; index++) {
       world.committedRequests.add(log.entry(index), digestOf(log.entry(index)));
     }
+    if (role === "leader" && commit > this.#commit && log.term(commit) === term) this.storedLog!.checkCommit(raft);
     if (role === "leader" && entries.length > 0) world.leaderCrashes.onStep(world.entered!, "append");
     if (role === "leader" && commit > this.#commit) world.leaderCrashes.onStep(world.entered!, "commit");
     this.#term = term;
@@ -318,6 +323,7 @@ export function observe(world: World | undefined): void {
 
 function wrapDoors(): void {
   wrapOlderPrograms(() => current);
+  wrapStorage(() => current?.entered?.observer.storedLog);
   const { ready, propose } = Raft.prototype;
   Raft.prototype.propose = function (this: Raft, ...parameters) {
     const isTaken = propose.apply(this, parameters);
@@ -325,8 +331,11 @@ function wrapDoors(): void {
     return isTaken;
   };
   Raft.prototype.ready = function (this: Raft) {
-    current?.entered?.observer.onRaft(this);
-    return ready.call(this);
+    const observer = current?.entered?.observer;
+    observer?.onRaft(this);
+    const result = ready.call(this);
+    observer?.storedLog?.onReady(result);
+    return result;
   };
   const { send, sendSnapshot } = PeerTransport.prototype;
   PeerTransport.prototype.send = function (this: PeerTransport, messages: readonly Message[]) {
@@ -363,6 +372,7 @@ function wrapDoors(): void {
   const { install: installSnapshot } = SnapshotInstall.prototype;
   SnapshotInstall.prototype.install = function (this: SnapshotInstall, snapshot) {
     const process = current?.entered;
+    process?.observer.storedLog?.checkStored("a received database", snapshot);
     if (process === undefined || process.machine.nextLoadMs === 0 || current!.isHealed) {
       return installSnapshot.call(this, snapshot);
     }

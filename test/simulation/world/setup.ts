@@ -27,6 +27,12 @@ export interface Setup {
   readonly hasSlowReturn: boolean;
   /** Some processes stand for etcd or an earlier release: see older_program.ts. */
   readonly hasOlderPrograms: boolean;
+  /** Some processes are so slow that their turns end before their work does. */
+  readonly hasSlowProcesses: boolean;
+  /** The limit on writes that wait in memory, in bytes. Half of it applies to the entries that wait for the WAL. */
+  readonly backlogSizeMax: number;
+  /** How many applied entries a member keeps in memory for followers that lag. */
+  readonly catchUpEntries: number;
   /** See diverged_start.ts. */
   readonly startsDiverged: boolean;
   /** Bytes of a cache of a few values, on disks that read late. Undefined: only outdated values leave memory. */
@@ -64,6 +70,9 @@ export function drawSetup(random: Random): Setup {
     hasRefusedLeader: random.branch("refused leader").chance(0.3),
     hasSlowReturn: random.branch("slow return").chance(0.25),
     hasOlderPrograms: random.branch("older programs").chance(0.3),
+    hasSlowProcesses: true,
+    backlogSizeMax: 8 * 1024,
+    catchUpEntries: 15,
     startsDiverged: false,
     valueCacheSize: random.branch("value cache").pick([undefined, undefined, 0, 100, 400]),
   };

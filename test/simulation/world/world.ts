@@ -33,6 +33,7 @@ import { Spoiler } from "./spoiler.ts";
 import { Scheduler } from "./scheduler.ts";
 import { drawSetup, type Setup } from "./setup.ts";
 import { scheduleSlowReturn } from "./slow_return.ts";
+import type { StoredLog } from "./stored_log.ts";
 import { Story } from "./story.ts";
 import { Votes } from "./votes.ts";
 import { WatchClient } from "./watch_client.ts";
@@ -69,6 +70,8 @@ export class World {
   readonly votes = new Votes((text) => this.violation(text));
   readonly busyLoops = new BusyLoops(() => this.scheduler.nowMs, (text) => this.violation(text));
   readonly committedRequests = new CommittedRequests(this);
+  /** By member ID. */
+  readonly storedLogs = new Map<bigint, StoredLog>();
   /** The processes that have won an election, in order. */
   readonly leaders: { readonly process: Process; readonly sinceMs: number }[] = [];
   /** A process gives Raft an entry. */

@@ -1,6 +1,6 @@
 /** Failures that destroy nothing: of processes, disks, the network, DNS and the object store. */
 
-import type { Machine } from "../machine.ts";
+import { type Machine, WAL_PATHS } from "../machine.ts";
 import type { Feature } from "../setup.ts";
 import type { Site } from "../site.ts";
 import type { Event, Scene } from "./event.ts";
@@ -83,6 +83,17 @@ export const FAULTS: readonly Event[] = [
     if (random.chance(0.5)) computer.syncMs = random.pick([30, 300]);
     else computer.stalledUntilMs = site.nowMs + durationMs;
     await site.sleep(durationMs);
+    computer.healDisk();
+  }),
+  fault("stalled WAL, then a power loss", "processes", async ({ site, random, machine, durationMs }) => {
+    const { computer } = machine;
+    computer.stalledPaths = WAL_PATHS;
+    computer.stalledUntilMs = site.nowMs + durationMs;
+    await site.sleep(durationMs - 1);
+    if (random.chance(0.4)) return computer.losePower();
+    // The power goes while the backlog is written, perhaps by a member that is stopping.
+    computer.operationsLeft = random.below(20);
+    await (random.chance(0.5) ? machine.whileDown(() => machine.stop()) : site.sleep(1000));
     computer.healDisk();
   }),
   fault("isolation", "network", ({ site, machine, durationMs }) => separate(site, [[machine]], 2 * durationMs)),

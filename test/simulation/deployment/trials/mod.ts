@@ -24,6 +24,7 @@ import { replacedVolume, revertedFollower, revertedFounder, revertedQuorum } fro
 import { drawResource, type Resource } from "./resources.ts";
 import { Rig } from "./rig.ts";
 import { smallMembers } from "./small_members.ts";
+import { stalledWal } from "./stalled_wal.ts";
 import { mistakenDelete, steadyUpdates } from "./steady_updates.ts";
 import { awaitedCompaction, shortStall, slowRewrite } from "./waiting_puts.ts";
 
@@ -77,6 +78,7 @@ const TRIALS: readonly Trial[] = [
   { name: "logins", needs: "processes", share: 0.4, run: logins },
   { name: "faulty listings", needs: "backup", share: 0.3, run: faultyListings },
   { name: "busy sidecar", needs: "backup", share: 0.2, run: busySidecar },
+  { name: "backup beside a stalled WAL", needs: "backup", share: 0.3, run: stalledWal },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {

@@ -1,0 +1,42 @@
+/**
+ * The WAL of one member of three stalls for longer than an archiver waits for missing entries. The member keeps serving,
+ * and the backup loses nothing and stays on its timeline, also if the power then goes.
+ */
+
+import { startCommand } from "../../os/mod.ts";
+import { DATA_DIRECTORY, WAL_PATHS } from "../machine.ts";
+import { Archive, URL } from "./archive.ts";
+import { type Flags, type Rig, times } from "./rig.ts";
+import { makeLeader } from "./small_members.ts";
+
+/** An archiver waits for 30 s. */
+const STALL_MS = 36_000;
+const PAUSE_MS = 2000;
+
+export async function stalledWal(rig: Rig): Promise<void> {
+  const { site, random } = rig, archive = new Archive(rig), hasSidecar = random.chance(0.6);
+  site.cloud.objects.clear();
+  // The archiver of another member can take over. A sidecar is the only archiver here.
+  const flags: Flags = hasSidecar ? {} : { "backup-to": URL, "backup-interval": "1s" };
+  await rig.start({ "snapshot-count": 5, ...flags }, times(3, () => ({})));
+  const [member] = rig.members, { computer } = member;
+  const startSidecar = (): void => {
+    const flags = [`--to=${URL}`, `--data-dir=${DATA_DIRECTORY}`, `--endpoints=${computer.address}:2379`];
+    if (hasSidecar) startCommand(computer, ["backup", "run", ...flags, "--backup-interval=1s"]);
+  };
+  await makeLeader(rig, random.pick(rig.members));
+  startSidecar();
+  await archive.syncTimeline();
+  const { timelineCount } = archive, endMs = site.nowMs + STALL_MS;
+  computer.stalledPaths = WAL_PATHS;
+  computer.stalledUntilMs = endMs;
+  for (; site.nowMs < endMs - 2 * PAUSE_MS; await site.sleep(PAUSE_MS)) await archive.write();
+  if (random.chance(0.5)) {
+    computer.losePower();
+    rig.relaunch(member);
+    await rig.awaitService(member);
+    startSidecar();
+  }
+  await archive.syncTimeline();
+  rig.checkRange("the timelines", archive.timelineCount, timelineCount, timelineCount);
+}
