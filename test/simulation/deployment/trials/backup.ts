@@ -70,6 +70,8 @@ export async function damagedBackup(rig: Rig): Promise<void> {
     await archive.sync();
     states.push([["--to-revision", `${writes.at(-1)!.revision}`], writes.length]);
   }
+  // The last chunk's pointer is stored after it. Until then, nothing shows that the chunk existed.
+  await site.sleep(POLL_MS);
   for (let round = 0; round < DAMAGE_COUNT; round++) {
     const url = archive.damagedCopy();
     const isSound = (await site.run(["backup", "verify", "--from", url])).code === 0;
