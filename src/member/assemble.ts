@@ -74,6 +74,7 @@ export function assemble(
       capacity.admitWrite(operation, body) ?? facade.namespaces.admitAgain(caller, call, operation, body),
   });
   const { replica } = core;
+  const whenDurable = (index: number): Promise<void> => loop.log.whenDurable(index);
 
   const walCatchUp: WalCatchUp = new WalCatchUp({
     ...core,
@@ -88,7 +89,7 @@ export function assemble(
     retention: walCatchUp,
     checkpoint,
     recordSnapshot: (snapshot) => loop.recordSnapshot(snapshot),
-    whenDurable: (index) => loop.log.whenDurable(index),
+    whenDurable,
     beforeCheckpoint: () => tokens.save(),
     // Fetch the peers' auth tokens before installing a snapshot. Otherwise the tokens of open streams would be refused
     // briefly afterwards.
@@ -209,6 +210,7 @@ export function assemble(
     requests,
     tokens,
     history,
+    whenDurable,
     timeline: () => loop.timeline,
   });
   const { facade, appliedOperations } = serving;

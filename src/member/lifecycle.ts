@@ -222,6 +222,15 @@ export class Lifecycle {
     if (compaction !== undefined) compactions.start(compaction);
   }
 
+  /** Writes the applied entries that the WAL lacks. Returns whether it has all of them now. */
+  async #completeWal(): Promise<boolean> {
+    if (await this.#parts.loop.log.writeApplied()) return true;
+    this.#parts.core.log.warn(
+      "stopping before a received snapshot is saved; the next start catches up from the leader",
+    );
+    return false;
+  }
+
   /** Stops all timers and background tasks. */
   #stopDuties(): void {
     this.#parts.core.tasks.stop(new WriteGivenUp("the member is stopped"));
@@ -236,7 +245,6 @@ export class Lifecycle {
     parts.loop.log.dropWaits();
     await parts.integrity.quarantine.settled();
     await parts.integrity.lineage.settled();
-    await parts.serving.revisionTimes.stop();
     await parts.database.checkpointer.stop();
     const stopped = parts.loop.stop();
     await parts.database.install.settled();
@@ -247,11 +255,11 @@ export class Lifecycle {
     parts.core.appliedWaits.stop();
     this.#ready.reject(new Error("the member is stopped"));
     // After a failure it is unknown what the disk does with another write.
-    const maySave = !this.#hasFailed && parts.core.replica.phase === "whole" &&
-      await parts.loop.log.writeApplied(() => parts.core.nowMs() >= saveEndMs);
+    const isWalComplete = !this.#hasFailed && await this.#completeWal();
+    await parts.serving.revisionTimes.stop();
     if (!this.#hasFailed) await parts.tokens.stop();
     if (!this.#hasFailed) await parts.bootstrapped.data.failover.save();
-    if (maySave) await parts.database.checkpointer.saveLast(saveEndMs);
+    if (isWalComplete && parts.core.replica.phase === "whole") await parts.database.checkpointer.saveLast(saveEndMs);
     await parts.bootstrapped.wal.close();
     await parts.bootstrapped.directory.close();
   }

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { MessageType } from "../../src/cluster/raft/mod.ts";
-import type { MemberOptions } from "../../src/member/mod.ts";
+import { type MemberOptions, newestRevisionTime } from "../../src/member/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 import { beginPut, put, read, untilEqual, valueAt } from "./cluster_support.ts";
 
@@ -102,6 +102,8 @@ test("no checkpoint passes a stalled WAL, so the member starts after a power los
   stall();
   await longestOf(cluster, slow, 50);
   await cluster.clock.advance(40_000);
+  // The times of revisions wait for the WAL too, since `recover` judges the age of the data by them.
+  expect((await cluster.wait(newestRevisionTime(slow.disk, "data/member/times")))?.revision ?? 1).toBe(1);
   cluster.crash(slow);
   await cluster.restart(slow);
   await put(cluster, leader, "last", "value");
@@ -110,11 +112,11 @@ test("no checkpoint passes a stalled WAL, so the member starts after a power los
   await cluster.stopAll();
 });
 
-test("a stop first writes the applied entries to the WAL", async () => {
+test("a stop first writes the applied entries to the WAL, however long that takes", async () => {
   const { cluster, slow, stall } = await start("follower");
   const resume = stall();
   await longestOf(cluster, slow, 50);
-  cluster.clock.after(100, resume);
+  cluster.clock.after(5000, resume);
   await cluster.stop(slow);
   await cluster.stopAll();
   await cluster.restart(slow);

@@ -3,6 +3,7 @@ import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { TaskGroup } from "../../io/tasks.ts";
+import { WriteGivenUp } from "../../storage/database.ts";
 
 /** The interval between notes. A note pairs a revision with a time. */
 const REVISION_TIMES_NOTE_MS = 1000;
@@ -16,6 +17,8 @@ export interface RevisionTimesParts {
   readonly log: Logger;
   /** Returns the store's current revision. */
   readonly revision: () => number;
+  /** Resolves once the WAL has the entries of all revisions so far. Rejects with WriteGivenUp. */
+  readonly whenDurable: () => Promise<void>;
   readonly disk: Disk;
   readonly path: string;
   /** The maximum number of (revision, time) notes that are kept. Default: REVISION_TIMES_MAX. */
@@ -64,7 +67,7 @@ export class RevisionTimes {
   /** How many of the first notes the file holds. With 0, the file has to be rewritten. */
   #savedCount = 0;
   readonly #tasks: TaskGroup;
-  #saving: Promise<void> = Promise.resolve();
+  #saving: Promise<void> | undefined;
   /** The store's revision and the time when this process began to record revision times. */
   #started: Note | undefined;
   #canSave = true;
@@ -77,7 +80,7 @@ export class RevisionTimes {
   async start(): Promise<void> {
     const current = this.#parts.revision();
     await this.#tryOnDisk(async () => this.#notes = (await this.#load()).filter((note) => note.revision <= current));
-    // The file may have notes of revisions that were applied but lost from the WAL, and must then be rewritten.
+    // The file may have notes of revisions that are not known to be committed yet, and must then be rewritten.
     if (this.#savedCount > this.#notes.length) this.#savedCount = 0;
     if (this.#tasks.isStopped) return;
     // Revisions after the file's last note were written at some point before this start, so record an unknown time.
@@ -92,6 +95,7 @@ export class RevisionTimes {
   async stop(): Promise<void> {
     this.#tasks.stop();
     if (this.#started !== undefined) this.#note();
+    await this.#saving;
     await this.#save();
   }
 
@@ -150,16 +154,24 @@ export class RevisionTimes {
   }
 
   #save(): Promise<void> {
-    return this.#saving = this.#saving.then(() => this.#tryOnDisk(() => this.#write()));
+    return this.#saving ??= this.#tryOnDisk(() => this.#write()).finally(() => this.#saving = undefined);
   }
 
   async #write(): Promise<void> {
-    const { disk, path } = this.#parts;
+    const { disk, path, whenDurable } = this.#parts;
     const from = this.#savedCount;
     const notes = this.#notes.slice(from);
     if (notes.length === 0) return;
     const written = from === 0 ? `${path}.tmp` : path;
     this.#savedCount = this.#notes.length;
+    try {
+      // `recover` takes the last note for the age of this member's data, so the file must not be ahead of the WAL.
+      await whenDurable();
+    } catch (error) {
+      if (!(error instanceof WriteGivenUp)) throw error;
+      this.#savedCount = Math.min(this.#savedCount, from);
+      return;
+    }
     const file = await disk.open(written, { write: true, create: true });
     try {
       if (from === 0) await file.truncate(0);

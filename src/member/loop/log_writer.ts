@@ -54,6 +54,8 @@ export class LogWriter {
   #commitAtTick = 0;
   #hasBegun: boolean;
   #isStopped = false;
+  /** Whether `writeApplied` has written the last entries, of which Raft is not told any more. */
+  #isComplete = false;
   #idle: (() => void) | undefined;
 
   constructor(parts: LogWriterParts) {
@@ -141,7 +143,7 @@ export class LogWriter {
       index <= replica.appliedIndex,
       "only applied entries are awaited, since no others are safe from replacement",
     );
-    if (index <= raft.durableIndex) return Promise.resolve();
+    if (index <= raft.durableIndex || this.#isComplete) return Promise.resolve();
     if (this.#isStopped) return Promise.reject(stopped());
     return new Promise((resolve, reject) => this.#waits.push({ index, resolve, reject }));
   }
@@ -175,20 +177,19 @@ export class LogWriter {
   }
 
   /**
-   * Writes the queued entries after `stop`, until the WAL has all that were applied. Returns false if it cannot, because
-   * a received snapshot has superseded them, or if the time is up. Rejects if the WAL fails.
+   * Writes the queued entries after `stop`, until the WAL has all that were applied. There is no deadline, since callers
+   * may have been told of them. Returns false if a received snapshot has superseded them. Rejects if the WAL fails.
    */
-  async writeApplied(isTimeUp: () => boolean): Promise<boolean> {
+  async writeApplied(): Promise<boolean> {
     const { raft, replica, wal } = this.#parts;
     assert(this.#isStopped && !this.isWriting, "the last entries are written after all other writes");
     if (replica.appliedIndex <= raft.durableIndex) return true;
     if (this.#queue.first.snapshot !== undefined) return false;
     while (this.#queue.size > 0) {
-      if (isTimeUp()) return false;
       const { hardState, entries } = this.#takeAppend();
       await wal.append(hardState, entries, true);
     }
-    return true;
+    return this.#isComplete = true;
   }
 
   /**

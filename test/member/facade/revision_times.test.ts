@@ -13,7 +13,15 @@ interface World {
 async function startTimes(world: World, path = "times"): Promise<RevisionTimes> {
   const { clock, disk } = world;
   const revision = () => world.revision;
-  const times = new RevisionTimes({ clock, disk, log: silentLogger, path, revision, countMax: 1000 });
+  const times = new RevisionTimes({
+    clock,
+    disk,
+    log: silentLogger,
+    path,
+    revision,
+    whenDurable: () => Promise.resolve(),
+    countMax: 1000,
+  });
   await clock.run(times.start());
   return times;
 }
