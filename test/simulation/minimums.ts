@@ -104,6 +104,7 @@ const MEMBERS: Minimums = {
   "failovers: events in a row": 25,
   "failovers: a call failed because its member installed a snapshot": 15,
   "failovers: a call failed because it met an older program": 50,
+  "late proposals": 40,
   "failovers: repeated writes": 450,
   "failovers: writes in order": 3000,
   "judged: committed requests": 10_000,

@@ -112,6 +112,30 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     "identifyAgain(source.caller!, operation, body, source.requester)",
     "this.#parts.keyspace.auth.requesterOf(source.requester.username)",
   ],
+  // The rules by which a write that was lost on the way to its leader is repeated.
+  ["send-no-barrier", "proposer", "isFenced && raft.leaderChecksEpochs", "false"],
+  ["send-no-epoch", "raft/proposal", "message.logTerm = fence.epoch;", ""],
+  ["send-no-run", "raft/proposal", "message.index = fence.run;", ""],
+  [
+    "append-an-old-epoch",
+    "raft/proposal",
+    "!takeEpoch(state, index, logTerm)",
+    "!takeEpoch(state, index, logTerm) && false",
+  ],
+  ["append-a-held-old-epoch", "raft/proposal", "!takeEpoch(state, fence.run, fence.epoch)", "false"],
+  ["repeat-before-the-barrier-is-applied", "barrier", "if (!this.#ids.includes(sequence)) return [];", ""],
+  [
+    "repeat-before-the-barrier-is-applied",
+    "pending_proposals",
+    "this.#reviewMs = nowMs +",
+    "this.onApplied(this.#parts.ids.member, -1); this.#reviewMs = nowMs +",
+  ],
+  [
+    "send-a-barrier-to-an-older-leader",
+    "raft/following",
+    "state.commitTo(message.commit);",
+    "state.commitTo(message.commit); state.leaderChecksEpochs = true;",
+  ],
   // The rules by which a member serves while its disk is stalled.
   ["apply-only-durable-entries", "bootstrap", "appliesBeforeDurable: true,", ""],
   ["checkpoint-ahead-of-the-wal", "checkpointer", "await whenDurable(state.index);", ""],

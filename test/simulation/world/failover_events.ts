@@ -13,10 +13,16 @@ export const ELECTION_MS = ELECTION_TICKS * TICK_MS;
 /** Requests time out after 7.4 s. */
 const LONG_PAUSE_MS = 8000;
 
+/** The longest loss of its peers that a follower's calls must outlast. */
+const LOSS_MS_MAX = 4000;
+
+/** This is an excuse only if the member or its leader runs an older program. */
+export const LOST_LINK = "it lost its link to the leader";
+
 /** A time in which the calls at a machine may fail, because of what the simulation has done to it. */
 export interface Excuse {
   readonly machine: Machine;
-  readonly reason: "it was cut off" | "it was behind" | "its connection to the leader broke";
+  readonly reason: "it was cut off" | "it was behind" | typeof LOST_LINK;
   readonly startMs: number;
   readonly endMs: number;
 }
@@ -60,13 +66,7 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     delay(scene, scene.leader, scene.third, scene.random.between(0.2, 0.8) * ELECTION_MS);
     move(scene, scene.leader, scene.third);
   },
-  "aborted transfer"(scene) {
-    const { leader: { process }, third } = scene;
-    process!.unheardBy = [third.memberId];
-    moveLeader(scene, scene.leader, third);
-    scene.wait(ELECTION_MS + 2 * TICK_MS);
-    process!.unheardBy = undefined;
-  },
+  "aborted transfer": abortTransfer,
   "delayed proposals meet a former leader"(scene) {
     delay(scene, scene.follower, scene.leader, 1500);
     scene.wait(700);
@@ -84,11 +84,38 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
   "connection broken before a failover"(scene) {
     const { world, leader, follower } = scene;
     delay(scene, follower, leader, 800);
-    scene.excuse(follower, "its connection to the leader broke", 1500);
+    scene.excuse(follower, LOST_LINK, 1500);
     scene.wait(700);
     world.network.reset(follower.name, leader.name);
     scene.wait(1500);
     move(scene, leader, scene.third);
+  },
+  "connections reset"(scene) {
+    const { world, random, leader, follower } = scene;
+    // Either the proposals are lost, or the appends that show them.
+    if (random.chance(0.5)) delay(scene, follower, leader, 800);
+    else delay(scene, leader, follower, 800);
+    scene.excuse(follower, LOST_LINK, 1500);
+    scene.wait(700);
+    for (let left = random.pick([1, 8]); left > 0; left--, scene.wait(50)) {
+      world.network.reset(follower.name, leader.name);
+    }
+  },
+  "follower cut off"(scene) {
+    const { random, leader, follower, third } = scene, ms = random.between(TICK_MS, LOSS_MS_MAX);
+    const restore = cut(scene, follower, [leader, third]);
+    scene.excuse(follower, LOST_LINK, 2 * ms);
+    scene.wait(ms);
+    restore();
+    scene.wait(ELECTION_MS);
+  },
+  "old connections deliver proposals late"(scene) {
+    deliverLate(scene);
+    scene.wait(ELECTION_MS);
+  },
+  "old connections deliver proposals during a transfer"(scene) {
+    deliverLate(scene);
+    abortTransfer(scene);
   },
   "follower misses a failover, and gets a snapshot"(scene) {
     const { leader, follower, third } = scene, processes = [leader.process!, third.process!];
@@ -129,6 +156,26 @@ function restart({ world, random, leader, follower, wait }: Scene, end: () => vo
   leader.start();
   wait(600);
   Object.assign(link, usual);
+}
+
+/** The leader holds the proposals that arrive meanwhile, and appends them afterwards. */
+function abortTransfer(scene: Scene): void {
+  const { leader: { process }, third } = scene;
+  process!.unheardBy = [third.memberId];
+  moveLeader(scene, scene.leader, third);
+  scene.wait(ELECTION_MS + 2 * TICK_MS);
+  process!.unheardBy = undefined;
+}
+
+/** The followers' connections break with proposals in them, which reach the leader shortly after this returns. */
+function deliverLate({ world, leader, follower, third, wait, excuse }: Scene): void {
+  const process = leader.process!;
+  process.proposalsArriveMs = world.scheduler.nowMs + 1500;
+  for (const machine of [follower, third]) excuse(machine, LOST_LINK, 1500);
+  wait(700);
+  for (const { name } of [follower, third]) world.network.reset(name, leader.name);
+  process.proposalsArriveMs = undefined;
+  wait(600);
 }
 
 /** Cuts the links between a machine and others, in both directions. Returns what restores them. */

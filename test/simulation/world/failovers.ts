@@ -1,10 +1,10 @@
 /**
- * A short world of its own, in which the leader fails again and again while clients that never retry write at every member. Nothing
+ * A short world of its own, in which the leader or a link fails again and again while clients that never retry write at every member. Nothing
  * else disturbs it, so it can judge what the main world cannot:
  * 1. a call at a member that stays up fails only for a reason in `#reasonFor`;
  * 2. each write is applied at most once, and an acknowledged one exactly once;
  * 3. the writes of a client are applied in the order in which it sent them;
- * 4. no write is proposed again after its caller has left, or applied behind a change of its user's password.
+ * 4. no write that had to wait is proposed after its caller has left, or applied behind a change of its user's password.
  *
  * In every second seed, disks stall instead (stall_events.ts).
  */
@@ -14,9 +14,10 @@ import { Permission_Type } from "../../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { NO_ROW, RecordView } from "../../../src/state/mvcc/mod.ts";
 import type { SeedOptions } from "../seed_result.ts";
-import { administer, type Excuse, FAILOVER_EVENTS, type Scene } from "./failover_events.ts";
+import { administer, type Excuse, FAILOVER_EVENTS, LOST_LINK, type Scene } from "./failover_events.ts";
 import { FailoverWriter, INVALID_TOKEN, TOO_MANY_REQUESTS, type Write } from "./failover_writer.ts";
-import type { Process } from "./machine.ts";
+import { TICK_MS } from "./machine.ts";
+import type { Program } from "./older_program.ts";
 import { Random } from "./random.ts";
 import type { Setup } from "./setup.ts";
 import { STALL_EVENTS } from "./stall_events.ts";
@@ -169,6 +170,8 @@ class Failovers {
       const repeatedMs = this.#proposedMs.get(key)?.slice(1) ?? [];
       if (repeatedMs.length > 0) world.coverage.count("failovers: repeated writes");
       if (repeatedMs.some((ms) => ms > canceledMs)) fail("was proposed again after its caller had left");
+      const isLate = (this.#proposedMs.get(key)?.[0] ?? 0) > canceledMs + 2 * TICK_MS;
+      if (isLate) fail("was proposed long after its caller had left");
       const row = store.getRow(utf8(key), 0);
       if (row === NO_ROW) {
         if (end !== undefined && end.error === undefined) fail("was acknowledged, and is lost");
@@ -206,28 +209,38 @@ class Failovers {
     if (process.stoppedMs <= endMs) return "its member stopped";
     if (process.installedMs.some(isDuring)) return "its member installed a snapshot";
     const hasLeaderChanged = this.#world.leaders.some(({ sinceMs }) => isDuring(sinceMs));
-    if (hasLeaderChanged && this.#meetsOlderProgram(process, beganMs, endMs)) return "it met an older program";
-    const excuse = this.#excuses.find((one) =>
-      one.machine === process.machine && one.startMs <= endMs && one.endMs >= beganMs
-    );
+    if (hasLeaderChanged && this.#meets("etcd", write, endMs)) return "it met an older program";
+    const excuse = this.#excuseFor(write, endMs);
     if (excuse !== undefined) return excuse.reason;
     const campaigns = raft.filter(({ role, ms }) => role.endsWith("candidate") && ms <= endMs);
     const isOverdue = endMs - beganMs > 5000 && campaigns.at(-1)!.ms > endMs - RECOVERY_MS;
     return isOverdue ? "elections took all its time" : undefined;
   }
 
-  /** Whether the process, or one that led shortly before or during this time, runs an older program. */
-  #meetsOlderProgram(process: Process, startMs: number, endMs: number): boolean {
-    const { leaders } = this.#world;
-    const first = leaders.findLastIndex(({ sinceMs }) => sinceMs <= startMs - RECOVERY_MS);
-    return process.isOlder ||
-      leaders.slice(Math.max(first, 0)).some((leader) => leader.sinceMs <= endMs && leader.process.isOlder);
+  #excuseFor(write: Write, endMs: number): Excuse | undefined {
+    const lacksEpochs = this.#meets("etcd", write, endMs) || this.#meets("0.7.0", write, endMs);
+    return this.#excuses.find((one) =>
+      one.machine === write.process.machine && one.startMs <= endMs && one.endMs >= write.beganMs &&
+      (one.reason !== LOST_LINK || lacksEpochs)
+    );
   }
 
-  /** Order holds for acknowledged writes, unless an older program passes them on or they are posted without a stream. */
-  #isOrdered({ process, beganMs, end }: Write): boolean {
+  /** Whether the write's process, or one that led shortly before or during the call, runs this program. */
+  #meets(program: Program, { process, beganMs }: Write, endMs: number): boolean {
+    const { leaders } = this.#world;
+    const first = leaders.findLastIndex(({ sinceMs }) => sinceMs <= beganMs - RECOVERY_MS);
+    return process.program === program ||
+      leaders.slice(Math.max(first, 0)).some((leader) => leader.sinceMs <= endMs && leader.process.program === program);
+  }
+
+  /**
+   * Order holds for acknowledged writes, unless etcd passes them on, they are posted without a stream, or an old
+   * connection delivers them to a leader that has no epochs to check.
+   */
+  #isOrdered(write: Write): boolean {
+    const { process, beganMs, end } = write;
     if (end === undefined || end.error !== undefined) return false;
     const wasPosted = process.postedMs.some((ms) => ms >= beganMs && ms <= end.ms);
-    return !wasPosted && !this.#meetsOlderProgram(process, beganMs, end.ms);
+    return !wasPosted && !this.#meets("etcd", write, end.ms) && this.#excuseFor(write, end.ms)?.reason !== LOST_LINK;
   }
 }

@@ -26,6 +26,7 @@ import { simulatedZstd } from "../../harness/simulated_zstd.ts";
 import { MachineTime, ProcessTime } from "./clock.ts";
 import { MemberObserver } from "./observer.ts";
 import { type SimulatedFront, startFront } from "./front.ts";
+import type { Program } from "./older_program.ts";
 import type { Random } from "./random.ts";
 import type { World } from "./world.ts";
 
@@ -45,6 +46,7 @@ const MEMORY_BUDGET = 16 << 20;
 const LEARNERS_MAX = 2;
 /** Where members listen for one another. */
 export const PEER_PORTS = [2380, 2381];
+const PROGRAM_WEIGHTS: Readonly<Record<Program, number>> = { "this release": 4, "0.7.0": 3, "etcd": 3 };
 const TOKEN = "simulated";
 /** A member that only the other cluster has. */
 const ELSEWHERE: InitialMember = { name: "elsewhere", peerUrls: ["http://elsewhere:2380"] };
@@ -94,8 +96,9 @@ export class Process {
   readonly installedMs: number[] = [];
   /** When it posted proposals, for lack of a stream. Posts may overtake each other. */
   readonly postedMs: number[] = [];
-  /** See older_program.ts. */
-  isOlder = false;
+  program: Program = "this release";
+  /** While this is set, the proposals that other members send to it arrive only at that time. */
+  proposalsArriveMs: number | undefined;
   /** A disk operation was made to fail: the member may end itself. */
   hasFailedDisk = false;
   /** A disk operation has taken so long that the member may be behind because of it. */
@@ -200,12 +203,10 @@ export class Machine {
     const process: Process = new Process(this, time, world.network.host(this.name, time), new MemberObserver(world));
     this.process = process;
     process.startedMs = world.scheduler.nowMs;
-    process.isOlder = world.setup.hasOlderPrograms && this.#programs.chance(0.4);
+    if (world.setup.hasOlderPrograms) process.program = this.#programs.weighted(PROGRAM_WEIGHTS);
     world.coverage.count("starts");
-    if (process.isOlder) world.coverage.count("starts of older programs");
-    world.story.tell(() =>
-      `${this.name} starts${process.isOlder ? " an older program" : ""}${readingCostMs > 0 ? ", slowly" : ""}`
-    );
+    if (process.program !== "this release") world.coverage.count("starts of older programs");
+    world.story.tell(() => `${this.name} starts ${process.program}${readingCostMs > 0 ? ", slowly" : ""}`);
     time.run(0, () => {
       const transport = process.transport = this.#listen(process);
       Member.start(this.#memberOptions(process, transport)).then(

@@ -19,6 +19,7 @@ import type { Member } from "../../../src/member/mod.ts";
 import { type CompactionJob, RecordView, type Store } from "../../../src/state/mvcc/mod.ts";
 import { Loads } from "../../../src/state/mvcc/values/loads.ts";
 import { PeerTransport, type SnapshotView } from "../../../src/cluster/peer/mod.ts";
+import { HandlerGate } from "../../../src/cluster/peer/handler_gate.ts";
 import { Pipeline } from "../../../src/cluster/peer/pipeline.ts";
 import { type Entry, EntryType, type Message, MessageType, Raft } from "../../../src/cluster/raft/mod.ts";
 import { WatchHub } from "../../../src/state/watch/mod.ts";
@@ -352,6 +353,16 @@ function wrapDoors(): void {
     }
     process?.observer.onSendSnapshot(message);
     return sendSnapshot.call(this, message, view);
+  };
+  const { receive } = HandlerGate.prototype;
+  HandlerGate.prototype.receive = function (this: HandlerGate, message) {
+    const process = current?.entered;
+    if (message.type !== MessageType.PROPOSAL || process?.proposalsArriveMs === undefined) {
+      return receive.call(this, message);
+    }
+    const late = structuredClone(message);
+    current!.coverage.count("late proposals");
+    process.time.run(process.proposalsArriveMs - current!.scheduler.nowMs, () => receive.call(this, late));
   };
   const { send: post } = Pipeline.prototype;
   Pipeline.prototype.send = function (this: Pipeline, message) {

@@ -1,7 +1,10 @@
 /**
- * Lets a process stand for etcd or a release up to 0.6.0, as far as its messages go: it gives its own proposals no fence, announces no
- * support for them, and refuses the path of fenced posts. The real programs would panic at a fenced proposal or pass it on, so
- * one that reaches such a process is a violation. Nor does it ask for receipts or send any, and it must get none.
+ * Lets a process stand for an older program, as far as its messages go.
+ *
+ * - No older program asks for receipts or sends any, so one that reaches it is a violation. None sends or checks epochs.
+ * - etcd also stands for the releases up to 0.6.0, which know no fences. It gives its own proposals none, announces no
+ *   support for them, and refuses the path of fenced posts. The real programs would panic at a fenced proposal or pass it
+ *   on, so one that reaches such a process is a violation.
  */
 
 import { FENCE_FIELD, FENCED_PROPOSAL_PATH, isFenced } from "../../../src/cluster/peer/fence.ts";
@@ -9,9 +12,11 @@ import { HandlerGate } from "../../../src/cluster/peer/handler_gate.ts";
 import { HttpClient } from "../../../src/cluster/peer/http/mod.ts";
 import { PeerTransport } from "../../../src/cluster/peer/mod.ts";
 import { Routes } from "../../../src/cluster/peer/routes.ts";
-import { type Message, MessageType } from "../../../src/cluster/raft/mod.ts";
+import { type Message, MessageType, Raft } from "../../../src/cluster/raft/mod.ts";
 import type { HttpField } from "../../../src/io/net.ts";
 import type { World } from "./world.ts";
+
+export type Program = "this release" | "0.7.0" | "etcd";
 
 const withoutFence = (fields: readonly HttpField[]) => fields.filter(([name]) => name !== FENCE_FIELD[0]);
 
@@ -20,23 +25,34 @@ function withoutReceipt(message: Message): Message {
   return isHeartbeat ? { ...message, index: 0 } : message;
 }
 
+function withoutEpoch(message: Message): Message {
+  return message.type === MessageType.PROPOSAL ? { ...message, index: 0, logTerm: 0 } : message;
+}
+
 /** Call it once. `current` gives the world that runs. */
 export function wrapOlderPrograms(current: () => World | undefined): void {
-  const isOlder = (): boolean => current()?.entered?.isOlder === true;
+  const program = (): Program => current()?.entered?.program ?? "this release";
+  const isOlder = (): boolean => program() !== "this release", isEtcd = (): boolean => program() === "etcd";
   const { honorsFences, send } = PeerTransport.prototype;
   PeerTransport.prototype.send = function (this: PeerTransport, messages) {
-    send.call(this, isOlder() ? messages.map(withoutReceipt) : messages);
+    send.call(this, isOlder() ? messages.map(withoutReceipt).map(withoutEpoch) : messages);
   };
   PeerTransport.prototype.honorsFences = function (this: PeerTransport, id) {
-    return !isOlder() && honorsFences.call(this, id);
+    return !isEtcd() && honorsFences.call(this, id);
   };
+  const leaderChecksEpochs = Object.getOwnPropertyDescriptor(Raft.prototype, "leaderChecksEpochs")!.get!;
+  Object.defineProperty(Raft.prototype, "leaderChecksEpochs", {
+    get(this: Raft): boolean {
+      return !isOlder() && leaderChecksEpochs.call(this);
+    },
+  });
   const { request } = HttpClient.prototype;
   HttpClient.prototype.request = function (this: HttpClient, to, sent, listener) {
-    return request.call(this, to, isOlder() ? { ...sent, headers: withoutFence(sent.headers) } : sent, listener);
+    return request.call(this, to, isEtcd() ? { ...sent, headers: withoutFence(sent.headers) } : sent, listener);
   };
   const { handle } = Routes.prototype;
   Routes.prototype.handle = function (this: Routes, exchange) {
-    if (isOlder()) {
+    if (isEtcd()) {
       if (exchange.path === FENCED_PROPOSAL_PATH) Object.assign(exchange, { path: "/raft/unknown" });
       const respond = exchange.respond.bind(exchange);
       exchange.respond = (status, fields, ...rest) => respond(status, withoutFence(fields), ...rest);
@@ -45,16 +61,13 @@ export function wrapOlderPrograms(current: () => World | undefined): void {
   };
   const { receive } = HandlerGate.prototype;
   HandlerGate.prototype.receive = function (this: HandlerGate, message) {
-    if (isOlder() && isFenced(message)) {
-      current()!.violation(`${current()!.entered!.machine.name} runs an older program, and gets a fenced proposal`);
-    }
-    if (isOlder() && message.type === MessageType.HEARTBEAT_RESPONSE && message.index > 0) {
-      const { machine, observer: { raft } } = current()!.entered!;
-      // An earlier process on this machine may have asked for it, but not in a term that this one leads.
-      if (raft?.role === "leader" && raft.term === message.term) {
-        current()!.violation(`${machine.name} runs an older program, and gets a receipt`);
-      }
-    }
-    receive.call(this, message);
+    if (!isOlder()) return receive.call(this, message);
+    const world = current()!, { machine, observer: { raft } } = world.entered!;
+    const fail = (what: string): void => world.violation(`${machine.name} runs ${program()}, and gets ${what}`);
+    if (isEtcd() && isFenced(message)) fail("a fenced proposal");
+    // An earlier process on this machine may have asked for a receipt, but not in a term that this one leads.
+    const isReceipt = message.type === MessageType.HEARTBEAT_RESPONSE && message.index > 0;
+    if (isReceipt && raft?.role === "leader" && raft.term === message.term) fail("a receipt");
+    receive.call(this, withoutEpoch(message));
   };
 }

@@ -35,9 +35,7 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
     const { world, leader, follower } = scene;
     whileStalled(scene, follower, () => {
       scene.wait(scene.random.between(0, ELECTION_MS));
-      scene.excuse(follower, "its connection to the leader broke", PAUSE_MS);
       world.network.reset(follower.name, leader.name);
-      scene.wait(PAUSE_MS);
       call(scene, follower, HAND_OVER_MS);
     });
   },
@@ -152,9 +150,10 @@ function fallBehind(scene: Scene, cause: () => void): void {
     cause();
     callFor(scene, leader, BEHIND_MS, PROMPT_MS);
     const startMs = world.scheduler.nowMs;
-    const isRight = !CALLS.put(scene, follower) && administer(scene, follower, Maintenance.method.status, {});
+    const isRight = !CALLS.put(scene, follower) && !CALLS["linearizable get"](scene, follower) &&
+      administer(scene, follower, Maintenance.method.status, {});
     if (isRight && world.scheduler.nowMs - startMs < PROMPT_MS) return;
-    world.violation(`${follower.name} cannot follow, but does not refuse a put and report its status at once`);
+    world.violation(`${follower.name} cannot follow, but does not refuse calls and report its status at once`);
   }, leader);
 }
 
