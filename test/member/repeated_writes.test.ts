@@ -14,7 +14,7 @@ import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
 import { enableAccess, permissionOf } from "../harness/users.ts";
-import { put, untilEqual } from "./cluster_support.ts";
+import { put, untilEqual, valueAt } from "./cluster_support.ts";
 
 const { APPEND, PROPOSAL, TIMEOUT_NOW } = MessageType;
 const QUOTA = 1_000_000;
@@ -130,6 +130,56 @@ describe("while the leader stays in office", () => {
     await cluster.clock.advance(1000);
     cluster.network.heal();
     expect([await results(before, during), history()]).toEqual([["done", "done"], ["a", "b"]]);
+  });
+
+  test("a write that is lost before the new leader's first heartbeat is repeated too", async () => {
+    const release = intercept(({ type }) => type === MessageType.HEARTBEAT);
+    await moveLeader(leader, third);
+    await results(write("a"));
+    cluster.network.cut(follower.running.id, third.running.id);
+    const lost = write("b");
+    await cluster.clock.advance(20);
+    cluster.network.heal();
+    release();
+    expect([await results(write("c"), lost), history()]).toEqual([["done", "done"], ["a", "c", "b"]]);
+  });
+
+  test("slow commits bring barriers, but no write waits for those", async () => {
+    cluster.network.filter = (message) =>
+      message.type !== MessageType.APPEND_RESPONSE || !cluster.clock.after(4000, () => deliver([message]));
+    const calls = [];
+    for (let i = 0; i < 10; i++) calls.push(write(`${i}`)), await cluster.clock.advance(500);
+    expect(await cluster.wait(results(...calls), 3700)).toEqual(Array(10).fill("done"));
+    expect(history()).toHaveLength(10);
+  });
+
+  test("a write that has waited behind a barrier sees all that was committed meanwhile", async () => {
+    cluster.network.cut(leader.running.id, follower.running.id);
+    void propose(ANONYMOUS, { key: utf8("first") });
+    await cluster.until(() => valueAt(leader, "first") !== undefined);
+    cluster.network.endpoints.get(follower.running.id)!.handler.reportUnreachable(leader.running.id);
+    await cluster.clock.advance(10);
+    const call = write("a"), root = new ClusterClient(cluster, leader);
+    await root.call(Auth.method.roleAdd, { name: "r".repeat(QUOTA) });
+    await root.call(Auth.method.roleAdd, { name: "s".repeat(QUOTA) });
+    await root.call(Namespaces.method.create, { name: utf8("acme"), prefix: utf8("a"), limits: { readOnly: true } });
+    cluster.network.filter = (message) => message.type !== APPEND || !cluster.clock.after(50, () => deliver([message]));
+    cluster.network.heal();
+    expect(await results(call)).toEqual([expect.stringContaining("is read-only")]);
+  });
+
+  test("a write is not repeated with a token that has expired meanwhile", async () => {
+    let isExpired = false;
+    const caller: Caller = {
+      ...ANONYMOUS,
+      proof: "jwt",
+      identify: () => isExpired ? "invalid_auth_token" : ANONYMOUS.identify(),
+    };
+    const release = intercept(({ type }) => type === PROPOSAL), outcome = propose(caller, { key: utf8("a") });
+    await cluster.clock.advance(50);
+    isExpired = true;
+    release();
+    expect([await cluster.wait(outcome), history()]).toMatchObject([{ error: "invalid_auth_token" }, []]);
   });
 
   test("a leader that has not confirmed epochs gets no barrier and no second attempt", async () => {

@@ -1,4 +1,4 @@
-import { isVoteRequest, type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
+import { isVoteRequest, type Message, MessageType, NO_MEMBER, type Raft } from "../../cluster/raft/mod.ts";
 import type { Core, Inbox, TurnClock } from "../core/mod.ts";
 import type { Capacity } from "../space/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
@@ -34,7 +34,8 @@ export class RaftMessages {
     for (const { id, hasArrived } of inbox.takeSnapshotReports()) raft.reportSnapshot(id, hasArrived);
     for (const id of inbox.takeUnreachable()) {
       raft.reportUnreachable(id);
-      if (id === raft.leader) proposals.onInterrupted();
+      // A member that has lost its leader may still have proposals on the way to it.
+      if (id === raft.leader || raft.leader === NO_MEMBER) proposals.onInterrupted();
     }
     for (const id of inbox.takeGone()) raft.reportGone(id);
     for (let count = 1;; count++) {

@@ -25,7 +25,7 @@ export class Attempts {
   #interrupted = 0;
   /**
    * Unapplied proposal attempts up to this number were lost on the way to the leader, and a later attempt was applied.
-   * They are not repeated, because that would reverse the order of the writes.
+   * They are not repeated after a failover, because that would reverse the order of the writes.
    */
   #overtaken = 0;
   /**
@@ -67,11 +67,15 @@ export class Attempts {
   }
 
   /**
-   * Whether a proposal may be repeated, given that an entry of a later term or a barrier has been applied, and the
-   * proposal has not.
+   * Whether a proposal is known to have had no effect, given that an entry of a later term or a barrier has been applied,
+   * and the proposal has not.
    */
-  mayRepeat({ stage, attempt }: Proposal): boolean {
-    return stage === "fenced" && attempt > this.#skipped && attempt > this.#overtaken;
+  isLost({ stage, attempt }: Proposal): boolean {
+    return stage === "fenced" && attempt > this.#skipped;
+  }
+
+  isOvertaken({ attempt }: Proposal): boolean {
+    return attempt <= this.#overtaken;
   }
 
   /** Whether new proposals must wait, so that they do not overtake an earlier one that may have to be repeated. */

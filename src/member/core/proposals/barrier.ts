@@ -5,7 +5,10 @@
  * it has appended (see raft/proposal.ts). When attempts may have been lost, the follower raises its epoch, and proposes
  * a barrier: an entry without effect. Every earlier attempt is then either before the barrier in the log, or will never
  * be appended, even if an old connection still delivers it. So those that are unseen when the barrier is applied can be
- * repeated. Newer writes wait meanwhile, which keeps the order of the writes.
+ * repeated.
+ *
+ * After messages were lost, newer writes wait for the barrier, so that they do not overtake the lost ones. They do not
+ * wait for a barrier that only a timeout has caused: commits may just be slow, and each write would then wait for two.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Fence } from "../../../cluster/raft/mod.ts";
@@ -20,12 +23,18 @@ export interface BarrierParts {
   readonly options: Pick<MemberOptions, "entropy" | "tickMs" | "electionTicks">;
 }
 
+interface Suspect {
+  readonly proposal: Proposal;
+  readonly attempt: number;
+}
+
 export class Barrier {
   readonly #parts: BarrierParts;
   #fence: Fence;
-  /** The proposals that were in flight when the epoch was raised, and the term of their attempts. */
-  #suspects: Proposal[] = [];
+  /** The attempts that were in flight when the epoch was raised, and their term. */
+  #suspects: Suspect[] = [];
   #term = 0;
+  #wasInterrupted = false;
   /** The request IDs of the barriers of this epoch. A barrier can be lost too, and any one of them suffices. */
   #ids: number[] = [];
   #sentMs = -Infinity;
@@ -37,11 +46,9 @@ export class Barrier {
     this.#fence = { term: 0, run: Number(random >> 12n), epoch: 1 };
   }
 
-  /** Whether newer writes must wait, because the fate of earlier attempts is not known yet. */
-  get isPending(): boolean {
-    const suspects = this.#suspects;
-    while (suspects.length > 0 && suspects[suspects.length - 1].stage !== "fenced") suspects.pop();
-    return suspects.length > 0;
+  /** Whether newer writes must wait, because messages were lost and the fate of earlier attempts is not known yet. */
+  get holdsWrites(): boolean {
+    return this.#wasInterrupted && this.#isPending;
   }
 
   /** The fence for a proposal that is made now. */
@@ -56,11 +63,14 @@ export class Barrier {
    */
   review(nowMs: number, link: LeaderLink, proposals: readonly Proposal[], wasInterrupted: boolean): void {
     const { ids, options: { tickMs, electionTicks } } = this.#parts, timeoutMs = electionTicks * tickMs;
-    if (!this.isPending) {
+    const isHolding = this.holdsWrites;
+    // If newer writes did not wait for the pending barrier, an interruption may have lost them too.
+    if (wasInterrupted ? !isHolding : !this.#isPending) {
       const inFlight = proposals.filter(({ stage, term }) => stage === "fenced" && term === link.term);
       if (!inFlight.some(({ attemptMs }) => wasInterrupted || nowMs - attemptMs >= timeoutMs)) return;
       this.#fence = { ...this.#fence, epoch: this.#fence.epoch + 1 };
-      [this.#suspects, this.#term, this.#ids, this.#dueMs] = [inFlight, link.term, [], nowMs];
+      this.#suspects = inFlight.map((proposal) => ({ proposal, attempt: proposal.attempt }));
+      [this.#term, this.#wasInterrupted, this.#ids, this.#dueMs] = [link.term, wasInterrupted, [], nowMs];
     } else if (wasInterrupted) this.#dueMs = Math.min(this.#dueMs, this.#sentMs + tickMs);
     // After an election, the new leader's first entry decides the fate of the suspects.
     if (nowMs < this.#dueMs || link.term !== this.#term) return;
@@ -77,6 +87,17 @@ export class Barrier {
   onApplied(sequence: number): Proposal[] {
     if (!this.#ids.includes(sequence)) return [];
     this.#ids = [];
-    return this.#suspects.splice(0).filter(({ stage }) => stage === "fenced");
+    return this.#suspects.splice(0).filter(isUnseen).map(({ proposal }) => proposal);
   }
+
+  get #isPending(): boolean {
+    const suspects = this.#suspects;
+    while (suspects.length > 0 && !isUnseen(suspects[suspects.length - 1])) suspects.pop();
+    return suspects.length > 0;
+  }
+}
+
+/** Whether the suspected attempt is still in flight. A later attempt of the same proposal has the higher epoch. */
+function isUnseen({ proposal, attempt }: Suspect): boolean {
+  return proposal.stage === "fenced" && proposal.attempt === attempt;
 }

@@ -128,6 +128,9 @@ export class PendingProposals {
     const { ids, options, nowMs } = this.#parts, id = ids.next(), sinceMs = nowMs();
     const data = encodeRaftRequest(operation, body, id, encodeRequester(source.requester));
     if (data.length > options.requestSizeMax) return settle(undefined, "request_too_large");
+    // A member that is connected to its leader rarely lags, so only changes of users and roles always wait for a read.
+    const needsRead = this.#barrier.holdsWrites ||
+      (source.requester.authRevision !== 0 && raisesAuthRevision(operation));
     const proposal: Proposal = {
       id: id.sequence,
       order: id.sequence,
@@ -138,9 +141,7 @@ export class PendingProposals {
       timedFromMs: sinceMs,
       data,
       authRevision: source.requester.authRevision,
-      // 0 forces a linearizable read before the proposal. A member with a leader rarely lags, so only changes of users
-      // and roles always pay for that read.
-      checkedTerm: source.requester.authRevision !== 0 && raisesAuthRevision(operation) ? 0 : checkedTerm,
+      checkedTerm: needsRead ? 0 : checkedTerm,
       refusalCount: 0,
       stage: "queued",
       term: 0,
@@ -160,6 +161,8 @@ export class PendingProposals {
 
   /** Looks for attempts that may have been lost on the way to the leader. Call it before `drain` when it is due. */
   review(nowMs: number, link: LeaderLink): void {
+    // This member may lag after an interruption, so the writes that wait for a barrier need a read too (see `add`).
+    if (this.#wasInterrupted) { for (const waiting of this.#queue) waiting.checkedTerm = 0; }
     if (link.checksEpochs) this.#barrier.review(nowMs, link, this.#pending.values(), this.#wasInterrupted);
     else if (this.#wasInterrupted) this.#attempts.onInterrupted();
     this.#wasInterrupted = false;
@@ -168,7 +171,7 @@ export class PendingProposals {
 
   /** Gives Raft the queued proposals that need not wait. */
   drain(nowMs: number, link: LeaderLink): void {
-    if (this.#barrier.isPending) return;
+    if (this.#barrier.holdsWrites) return;
     const { term, isFenced } = link, { revision } = this.#parts.keyspace.auth;
     if (this.#attempts.mustWait(term, isFenced, revision, this.#pending) || this.#isWindowFull(link)) {
       return link.checksEpochs ? undefined : this.#limitWait(nowMs);
@@ -199,7 +202,10 @@ export class PendingProposals {
     if (member !== this.#parts.ids.member) return;
     const proposal = this.#pending.get(sequence);
     if (proposal === undefined) {
-      for (const lost of this.#barrier.onApplied(sequence)) this.#onLost(lost, "timeout_connection_lost");
+      for (const unseen of this.#barrier.onApplied(sequence)) {
+        if (this.#attempts.isLost(unseen)) this.#repeat(unseen);
+        else this.#giveUp(unseen, "timeout_connection_lost");
+      }
       return;
     }
     this.#setStage(proposal, "applied");
@@ -231,7 +237,9 @@ export class PendingProposals {
     if (term <= this.#appliedTerm) return;
     this.#appliedTerm = term;
     for (const proposal of this.#pending.values()) {
-      if (isWithRaft(proposal) && proposal.term < term) this.#onLost(proposal, "timeout_leader_failure");
+      if (!isWithRaft(proposal) || proposal.term >= term) continue;
+      if (this.#attempts.isLost(proposal) && !this.#attempts.isOvertaken(proposal)) this.#repeat(proposal);
+      else this.#giveUp(proposal, "timeout_leader_failure");
     }
   }
 
@@ -288,14 +296,10 @@ export class PendingProposals {
     return this.#attempts.windowSize >= link.windowSize;
   }
 
-  /**
-   * Handles a proposal that was not seen before an entry that no fenced attempt of it can follow. If it cannot be
-   * repeated, its outcome is unknown, and it fails with `error`.
-   */
-  #onLost(proposal: Proposal, error: MemberError): void {
-    if (this.#attempts.mayRepeat(proposal)) this.#repeat(proposal);
+  /** Fails a proposal that was not seen before a barrier or a later term, and that cannot be repeated. */
+  #giveUp(proposal: Proposal, error: MemberError): void {
     // A login is safe to repeat, so fail it with an error after which its caller retries.
-    else if (proposal.operation === RaftOperation.AUTHENTICATE) this.#end(proposal, undefined, "leader_changed");
+    if (proposal.operation === RaftOperation.AUTHENTICATE) this.#end(proposal, undefined, "leader_changed");
     else if (proposal.stage === "fenced") {
       this.#parts.statistics.failedProposalCount++;
       this.#end(proposal, undefined, error);
@@ -334,7 +338,9 @@ export class PendingProposals {
     const hasWaited = proposal.attempt > 0 || nowMs - proposal.sinceMs >= options.tickMs;
     if (hasWaited && isAbandoned(proposal.source.call)) this.#end(proposal, undefined, "not_taken");
     else {
-      const refusal = isOutdated(proposal, keyspace.auth.revision) ? this.#renew(proposal) : tokenRefusalOf(proposal);
+      const refusal = isOutdated(proposal, keyspace.auth.revision)
+        ? this.#renew(proposal)
+        : tokenRefusalOf(proposal, hasWaited);
       if (refusal !== undefined) this.#end(proposal, failed(refusal), undefined);
       else if (hasWaited) this.#admitAgain(proposal);
     }

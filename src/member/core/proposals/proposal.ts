@@ -116,7 +116,7 @@ export interface Proposal {
   /** The proposal's encoded log entry. `authRevision` is the auth revision recorded in that entry. */
   data: Uint8Array;
   authRevision: number;
-  /** The term whose leader this member followed when it last checked the caller; 0 if it had no leader. */
+  /** The term whose leader this member followed when it last checked the caller; 0 if it may have lagged then. */
   checkedTerm: number;
   /** How many attempts of this proposal were refused because their auth revision was outdated. */
   refusalCount: number;
@@ -155,10 +155,10 @@ export function isOutdated(proposal: Proposal, authRevision: number): boolean {
 }
 
 /**
- * Why the caller's simple token is no longer valid. A logout does not raise the auth revision, so applying would not
- * notice it.
+ * Why the caller's token is no longer valid, which applying would not notice. A simple token can be logged out at any
+ * moment. Any other token is checked only if the write has waited, since it may have expired meanwhile.
  */
-export function tokenRefusalOf({ source: { caller } }: Proposal): AuthError | undefined {
-  const user = caller?.proof === "simple token" ? caller.identify() : undefined;
+export function tokenRefusalOf({ source: { caller } }: Proposal, hasWaited: boolean): AuthError | undefined {
+  const user = hasWaited || caller?.proof === "simple token" ? caller?.identify() : undefined;
   return typeof user === "string" ? user : undefined;
 }

@@ -9,7 +9,7 @@ import { seededEntropy } from "../../../harness/member.ts";
 function setUp(seed = 1) {
   const options = { entropy: seededEntropy(seed), tickMs: 100, electionTicks: 10 };
   const barrier = new Barrier({ ids: new RequestIds(1n, 0), options }), sent: { id: number; epoch: number }[] = [];
-  const proposal = { stage: "fenced", term: 2, attemptMs: 0 } as Proposal;
+  const proposal = { stage: "fenced", term: 2, attempt: 1, attemptMs: 0 } as Proposal;
   const propose: LeaderLink["propose"] = (data, fence) =>
     sent.push({ id: decodeRaftRequest(data).sequence, epoch: fence!.epoch }) > 0;
   const review = (nowMs: number, wasInterrupted = false, term = 2) => {
@@ -22,8 +22,8 @@ function setUp(seed = 1) {
 test("an attempt that stays unseen gets a barrier, which is repeated in the same epoch until one is applied", () => {
   const { barrier, proposal, sent, review } = setUp();
   expect([999, 1000, 1499, 1500].map((ms) => review(ms))).toEqual([0, 1, 1, 2]);
-  expect([sent.map(({ epoch }) => epoch), barrier.isPending, barrier.onApplied(99)]).toEqual([[2, 2], true, []]);
-  expect([barrier.onApplied(sent[0].id), barrier.isPending, barrier.onApplied(sent[1].id)]).toEqual([
+  expect([sent.map(({ epoch }) => epoch), barrier.holdsWrites, barrier.onApplied(99)]).toEqual([[2, 2], false, []]);
+  expect([barrier.onApplied(sent[0].id), barrier.holdsWrites, barrier.onApplied(sent[1].id)]).toEqual([
     [proposal],
     false,
     [],
@@ -46,11 +46,29 @@ test("the barrier of an earlier epoch proves nothing about later attempts", () =
 
 test("newer writes stop waiting once no suspect is left, and a later term needs no barrier", () => {
   const { barrier, proposal, review } = setUp();
-  expect([review(10, true), review(2000, true, 3), barrier.isPending]).toEqual([1, 1, true]);
+  expect([review(10, true), review(2000, true, 3), barrier.holdsWrites]).toEqual([1, 1, true]);
   proposal.stage = "applied";
-  expect(barrier.isPending).toBe(false);
+  expect(barrier.holdsWrites).toBe(false);
 });
 
 test("each process has a run of its own", () => {
   expect(setUp(1).barrier.fenceIn(2).run).not.toBe(setUp(2).barrier.fenceIn(2).run);
+});
+
+test("an interruption raises the epoch again if newer writes did not wait for the pending barrier", () => {
+  const { barrier, sent, review } = setUp();
+  review(1000);
+  review(1010, true);
+  expect([sent.map(({ epoch }) => epoch), barrier.onApplied(sent[0].id), barrier.holdsWrites]).toEqual([
+    [2, 3],
+    [],
+    true,
+  ]);
+});
+
+test("a barrier proves nothing about a later attempt of the same proposal", () => {
+  const { barrier, proposal, sent, review } = setUp();
+  review(1000);
+  proposal.attempt++;
+  expect(barrier.onApplied(sent[0].id)).toEqual([]);
 });
