@@ -10,11 +10,11 @@ import { deletion, lease, transaction } from "../failover/scripts.ts";
 
 const PAUSE_MS = 15;
 /** It continues while its lost writes wait for the request timeout. */
-const PIPELINE: Pipeline = { pauseMs: PAUSE_MS, openCountMax: 2000, isOrdered: false };
+export const PIPELINE: Pipeline = { pauseMs: PAUSE_MS, openCountMax: 2000, isOrdered: false };
 /** Between two transfers, and before a fault, so that writes are on their way to the leader again. */
 const STEP_MS = 150;
 /** A member that was away catches up from the log, so every WAL stays complete. */
-const LONG_LOG = ["--snapshot-count", "1000000", "--snapshot-catchup-entries", "1000000"];
+export const LONG_LOG = ["--snapshot-count", "1000000", "--snapshot-catchup-entries", "1000000"];
 
 export const failoverBesideEtcd: Case = {
   name: "failover_etcd",

@@ -7,11 +7,12 @@ import {
   type DescMessage,
   type DescMethodUnary,
   fromBinary,
-  fromJsonString,
+  fromJson,
   type MessageInitShape,
   type MessageShape,
   toJsonString,
 } from "@bufbuild/protobuf";
+import type { Transport } from "@connectrpc/connect";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
 import { GATEWAY_ROUTES } from "../../../src/gen/gateway_routes.ts";
 import { within } from "../../harness/until.ts";
@@ -21,7 +22,7 @@ import { Connection } from "../../processes/connection.ts";
 /** Longer than the time after which a member gives up on a write, so that a failure has the member's own error. */
 export const DEADLINE_MS = 20_000;
 
-/** A member, a proxy or a load balancer on the loopback address. */
+/** A member, a proxy or a load balancer. */
 export interface Target {
   readonly url: string;
   /** The CA's certificate, if the URL has TLS. */
@@ -46,7 +47,7 @@ export function grpc({ url, ca, token }: Target, protocol = "gRPC"): Caller {
   if (token !== undefined) fields.push(["token", token]);
   let opened: Promise<Connection> | undefined;
   const open = async () => {
-    const connection = await Connection.open(Number(new URL(url).port), { ca }).catch((error) => {
+    const connection = await connectTo({ url, ca }).catch((error) => {
       opened = undefined;
       throw error;
     });
@@ -66,6 +67,11 @@ export function grpc({ url, ca, token }: Target, protocol = "gRPC"): Caller {
   };
 }
 
+export function connectTo({ url, ca }: Target): Promise<Connection> {
+  const { hostname, port } = new URL(url);
+  return Connection.open(Number(port), { host: hostname, ca });
+}
+
 export function connect(target: Target): Caller {
   return throughLibrary("Connect", createConnectTransport, target);
 }
@@ -82,7 +88,9 @@ export function jsonGateway(target: Target): Caller {
     async call(method, request) {
       const body = toJsonString(method.input, create(method.input, request));
       const response = await fetchText(target, "POST", GATEWAY_PATHS.get(pathOf(method))!, body);
-      return fromJsonString(method.output, response);
+      const message = JSON.parse(response);
+      // A stream wraps each of its messages.
+      return fromJson(method.output, message.result ?? message);
     },
   };
 }
@@ -95,9 +103,13 @@ export async function fetchText(target: Target, method: string, path: string, bo
   return text;
 }
 
-function throughLibrary(protocol: string, createTransport: typeof createConnectTransport, target: Target): Caller {
+export function transportTo(target: Target, createTransport: typeof createConnectTransport): Transport {
   const fetch = (url: string, init: RequestInit) => send(target, url, init);
-  const transport = createTransport({ baseUrl: target.url, fetch: fetch as typeof globalThis.fetch });
+  return createTransport({ baseUrl: target.url, fetch: fetch as typeof globalThis.fetch });
+}
+
+function throughLibrary(protocol: string, createTransport: typeof createConnectTransport, target: Target): Caller {
+  const transport = transportTo(target, createTransport);
   return {
     protocol,
     call: async (method, request) =>
@@ -105,8 +117,14 @@ function throughLibrary(protocol: string, createTransport: typeof createConnectT
   };
 }
 
-function send({ ca, token }: Target, url: string, init: RequestInit): Promise<Response> {
+/** Without a signal of its own, the request has the usual deadline. */
+export function send({ ca, token }: Target, url: string, init: RequestInit): Promise<Response> {
   const headers = new Headers(init.headers);
   if (token !== undefined) headers.set("authorization", token);
-  return fetch(url, { ...init, headers, signal: AbortSignal.timeout(DEADLINE_MS), ...ca && { tls: { ca } } });
+  return fetch(url, {
+    ...init,
+    headers,
+    signal: init.signal ?? AbortSignal.timeout(DEADLINE_MS),
+    ...ca && { tls: { ca } },
+  });
 }

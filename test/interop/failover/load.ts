@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { delay, until } from "../../harness/until.ts";
 import { bytes, prefixEnd, text } from "../../processes/client.ts";
+import { STALL_TEXT, TooSlow } from "../../runner/starvation.ts";
 import type { Call, Caller } from "./callers.ts";
 
 /** A pipeline sends so many puts at once. */
@@ -59,6 +60,7 @@ export class Load {
   readonly #violations: string[] = [];
   readonly #clients: Promise<void>[] = [];
   readonly #callers = new Set<Caller>();
+  readonly #open = new Set<Promise<unknown>>();
   #endMs = Date.now() + LOAD_MS_MAX;
   #keyCount = 0;
 
@@ -115,6 +117,11 @@ export class Load {
     await until(() => this.calls.length >= goal, `${count} calls end`);
   }
 
+  /** Waits until the calls that are open now have ended, such as the first ones on new connections. */
+  async settle(): Promise<void> {
+    await Promise.allSettled([...this.#open]);
+  }
+
   /** Runs `work` beside the clients. Then it stops them, waits for their calls, and closes their callers. */
   async during<T>(work: () => Promise<T>): Promise<T> {
     try {
@@ -161,11 +168,14 @@ export class Load {
   async #record<T>(member: string, kind: string, send: () => Promise<T>): Promise<T> {
     const startMs = Date.now();
     let error: string | undefined;
+    const response = send();
+    this.#open.add(response);
     try {
-      return await send();
+      return await response;
     } catch (cause) {
       throw new FailedCall(error = (cause as Error).message);
     } finally {
+      this.#open.delete(response);
       this.calls.push({ member, kind, startMs, endMs: Date.now(), error });
     }
   }
@@ -181,4 +191,13 @@ export function describeFailures(calls: readonly CallRecord[]): string[] {
   return [...byError].map(([error, failed]) =>
     `${failed.length} x ${error} (${[...new Set(failed.map(({ kind }) => kind))].sort().join(", ")})`
   );
+}
+
+/** If all failures are timeouts, the runner checks whether the machine starved a process since the first began. */
+export function expectNoFailure(event: string, calls: readonly CallRecord[]): void {
+  const failed = calls.filter(({ error }) => error !== undefined);
+  if (failed.length === 0) return;
+  const message = [`${event}:`, ...describeFailures(failed)].join("\n");
+  if (!failed.every(({ error }) => STALL_TEXT.test(error!))) throw new Error(message);
+  throw new TooSlow(message, Date.now() - failed[0].startMs);
 }

@@ -59,9 +59,10 @@ export async function moveOn(cluster: Cluster, leader: Member): Promise<Member> 
 
 /**
  * Stops the member, and throws if its log has a request twice. This also finds a repeated write that has changed nothing, such
- * as a second delete. The member must never have installed a snapshot.
+ * as a second delete. The member must never have installed a snapshot. `wrapper` enters the mounts of its disk.
  */
-export async function expectNoRepeatedEntry(member: Member): Promise<void> {
+export async function expectNoRepeatedEntry(member: Member, wrapper: readonly string[] = []): Promise<void> {
   await member.stop("SIGKILL");
-  await executeOrThrow(programPath("waldump"), ["-unique", member.dataDirectory]);
+  const [program, ...args] = [...wrapper, programPath("waldump"), "-unique", member.dataDirectory];
+  await executeOrThrow(program, args);
 }

@@ -4,6 +4,7 @@ import { Permission_Type } from "../../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { Compare_CompareTarget, KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
+import { Lease as UnaryLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Election } from "../../../src/gen/v3electionpb/election_pb.ts";
 import { Lock } from "../../../src/gen/v3lockpb/lock_pb.ts";
 import { bytes, text } from "../../processes/client.ts";
@@ -50,6 +51,17 @@ export async function lease({ key, call, deleted }: Pass): Promise<void> {
   await call(KV.method.put, { key: bytes(key), lease: ID });
   await call(Lease.method.leaseRevoke, { ID });
   deleted.add(key);
+}
+
+export async function keepAlive({ call }: Pass): Promise<void> {
+  const { ID } = await call(Lease.method.leaseGrant, { TTL });
+  assert.equal((await call(UnaryLease.method.keepAlive, { ID })).TTL, TTL);
+}
+
+/** Only for gRPC and the gateway, where a stream of one request and one response looks like a unary call. */
+export async function keepAliveStream({ call }: Pass): Promise<void> {
+  const { ID } = await call(Lease.method.leaseGrant, { TTL });
+  assert.equal((await call({ ...Lease.method.leaseKeepAlive, methodKind: "unary" }, { ID })).TTL, TTL);
 }
 
 export async function lock({ key, call, deleted }: Pass): Promise<void> {
