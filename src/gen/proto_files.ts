@@ -1329,7 +1329,8 @@ import "mvccpb/kv.proto";
 // Folders, matches, sizes and slow calls then cover only the keys that the caller may read. Any user may call Overview
 // and Series.
 //
-// The member that receives a call responds from its own state, even without a leader, so results may be stale.
+// The member that receives a call responds from its own state, even without a leader, so results may be stale. Only
+// ListLeases and ListUsers need a leader.
 // Timestamps are milliseconds since the Unix epoch, and sizes are in bytes.
 service Inspect {
   // Returns the caller's user and roles, and the member's version. It needs no token, so a page can call it to learn
@@ -1355,6 +1356,17 @@ service Inspect {
   }
   // Returns the puts and deletes of one key that have not been compacted, newest first.
   rpc History(HistoryRequest) returns (HistoryResponse) {
+    option (keelson.options.v1.client) = {repeatable: true};
+    option (keelson.options.v1.gateway) = {};
+  }
+  // Lists a page of leases with their TTLs. A caller that may not read all keys gets only the leases of keys that it
+  // may read, and only those keys.
+  rpc ListLeases(ListLeasesRequest) returns (ListLeasesResponse) {
+    option (keelson.options.v1.client) = {repeatable: true};
+    option (keelson.options.v1.gateway) = {};
+  }
+  // Lists the users of a role, or looks up one user. The read is linearizable, and needs the root role.
+  rpc ListUsers(ListUsersRequest) returns (ListUsersResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
   }
@@ -1425,6 +1437,21 @@ message WhoAmIResponse {
   string grpc_url = 12;
   // Set only by \`keelson console\`: its program and connection flags, without passwords or tokens, quoted for a shell.
   string command_prefix = 13;
+  // The keys that the caller may access. Unset for Keelson 0.7.0 or earlier.
+  PermittedKeys permitted = 14;
+}
+
+// The permissions of all of a user's roles. The spans of each list are sorted, and do not touch or overlap.
+message PermittedKeys {
+  repeated KeySpan read = 1;
+  repeated KeySpan write = 2;
+}
+
+// The keys from \`start\` to before \`end\`.
+message KeySpan {
+  bytes start = 1;
+  // Empty if the span has no upper limit.
+  bytes end = 2;
 }
 
 // The setting of a member's --console flag. It does not restrict other clients.
@@ -1589,6 +1616,8 @@ message Backup {
   string timeline = 7;
   // The URL of --backup-to. Empty unless the caller is an administrator.
   string location = 8;
+  // The number of failed attempts to store something since the member started. Its server log has the errors.
+  int64 failure_count = 9;
 }
 
 enum Severity {
@@ -1686,6 +1715,53 @@ message Change {
   bool is_delete = 2;
   // When this member applied the change, to the second; 0 if it has no record of that time.
   int64 time_ms = 3;
+}
+
+message ListLeasesRequest {
+  // To get the next page, the \`id\` of the previous page's last lease.
+  int64 after = 1;
+  // The maximum number of leases. Default: 100, at most 1000. A page may have fewer if the keys are long.
+  int64 limit = 2;
+  // Considers only the keys of locks and elections, which end in "/" and their lease's ID in hexadecimal.
+  bool only_locks = 3;
+}
+
+message ListLeasesResponse {
+  // Sorted by \`id\` as an unsigned number.
+  repeated ListedLease leases = 1;
+  // Whether another page follows.
+  bool more = 2;
+  // The number of leases on all pages.
+  int64 lease_count = 3;
+}
+
+message ListedLease {
+  int64 id = 1;
+  // The remaining TTL in seconds; negative if the lease has just expired or was revoked.
+  int64 ttl = 2;
+  int64 granted_ttl = 3;
+  // The number of its keys.
+  int64 key_count = 4;
+  // The first of those keys in bytewise order, or the first 100 with \`only_locks\`.
+  repeated bytes keys = 5;
+}
+
+message ListUsersRequest {
+  // Lists the users that have this role.
+  string role = 1;
+  // If set, lists only the user of this name, whatever its roles.
+  string name = 2;
+}
+
+message ListUsersResponse {
+  // Sorted by name.
+  repeated ListedUser users = 1;
+}
+
+message ListedUser {
+  string name = 1;
+  // Whether it was added with \`no_password\`. Such a user cannot log in with a password, even after a password change.
+  bool no_password = 2;
 }
 
 message RevisionAtRequest {

@@ -1,4 +1,4 @@
-/** keelson.v1.Inspect: ListFolder and History, the unary methods that read keys. */
+/** keelson.v1.Inspect: ListFolder, History and ListLeases, the unary methods that read keys. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { utf8 } from "../../base/bytes.ts";
 import { clampInt64 } from "../../base/varint.ts";
@@ -7,10 +7,12 @@ import type {
   HistoryResponseSchema,
   ListFolderRequest,
   ListFolderResponseSchema,
+  ListLeasesRequest,
+  ListLeasesResponseSchema,
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import type { KeyValueSchema } from "../../gen/mvccpb/kv_pb.ts";
 import type { KeyHead, Member } from "../../member/mod.ts";
-import { fromApply } from "../errors.ts";
+import { fromApply, fromMember } from "../errors.ts";
 import type { CallContext } from "../implementation.ts";
 
 export interface InspectContext extends CallContext {
@@ -65,6 +67,26 @@ export async function listFolder(
       : { name, key: keyValueOf(head), valueSize: BigInt(head.valueSize) }
   );
   return { items, more: page.more, revision: BigInt(page.revision), keyCount: BigInt(page.keyCount) };
+}
+
+export async function listLeases(
+  { after, limit, onlyLocks }: ListLeasesRequest,
+  { member: { facade }, call, caller }: InspectContext,
+): Promise<MessageInitShape<typeof ListLeasesResponseSchema>> {
+  const page = await facade.inspection.leases(caller, call, { after, limit: limitOf(limit, 100), onlyLocks });
+  if (typeof page === "string") throw fromApply(page);
+  // Only the leader knows the remaining TTLs. A follower forwards these queries in one batch.
+  const leases = await Promise.all(
+    page.leases.map((lease) =>
+      new Promise<typeof lease & { ttl: bigint; grantedTtl: bigint }>((resolve, reject) =>
+        facade.leases.findTime(lease.id, (status, error) => {
+          if (error !== undefined) reject(fromMember(error));
+          else resolve({ ...lease, ttl: BigInt(status?.ttl ?? -1), grantedTtl: BigInt(status?.grantedTtl ?? 0) });
+        }, call)
+      )
+    ),
+  );
+  return { ...page, leases };
 }
 
 export async function history(

@@ -2,10 +2,11 @@ import { prefixEnd } from "../../base/bytes.ts";
 import { Inspect } from "../../gen/keelson/v1/inspect_pb.ts";
 import { ownError } from "../../transport/rpc/call/mod.ts";
 import type { AuditSubject } from "../declaration.ts";
+import { fromMember } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import type { ClusterEvents } from "./events.ts";
-import { history, listFolder } from "./keys.ts";
+import { history, listFolder, listLeases } from "./keys.ts";
 import { search, space } from "./long.ts";
 import { Overviews } from "./overview.ts";
 import { LongOperations } from "./progress.ts";
@@ -51,6 +52,16 @@ export const inspectService = implement(Inspect, setUp, {
     access: "request",
     audit: ({ key }) => ({ keys: [{ use: "read", key }] }),
     handle: history,
+  },
+  listLeases: { access: "user", effect: "read", handle: listLeases },
+  listUsers: {
+    access: "admin",
+    effect: "read",
+    async handle({ name, role }, { member, call }) {
+      const users = await member.facade.access.readUsers(name, role, call);
+      if (typeof users === "string") throw fromMember(users);
+      return { users: users.map(({ name, options }) => ({ name, noPassword: options?.noPassword })) };
+    },
   },
   revisionAt: {
     ...LOCAL_READ,

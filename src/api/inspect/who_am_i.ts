@@ -39,6 +39,7 @@ export function whoAmI(
     clusterId: member.clusterId,
     memberId: member.id,
     memberName: isKnown ? member.name : "",
+    permitted: isKnown ? { read: access.spansOf(caller, "read"), write: access.spansOf(caller, "write") } : {},
     roles: user === "" ? [] : [...new Set(names.flatMap((name) => [...access.rolesOf(name)]))],
   };
 }

@@ -15,6 +15,7 @@ export interface BackupMetrics {
   readonly lagMs: number;
   readonly baseMs: number;
   readonly verifiedMs: number;
+  readonly failureCount: number;
 }
 
 /** An action that this member's autopilot has taken or refused. The text includes the reason. */

@@ -1,5 +1,6 @@
 import { prefixEnd } from "../../base/bytes.ts";
-import { type AuthError, failsToReduce, type Permission } from "../../state/auth/mod.ts";
+import { type KeySpan, unite } from "../../base/key_spans.ts";
+import { type AuthError, failsToReduce, type Permission, type User } from "../../state/auth/mod.ts";
 import type { Alarm } from "../../state/keyspace/mod.ts";
 import {
   type AccessOptions,
@@ -8,6 +9,7 @@ import {
   isRestricted,
   type MemberError,
   type Patience,
+  permittedSpans,
   type Replica,
 } from "../core/mod.ts";
 import type { Requests } from "../loop/mod.ts";
@@ -60,6 +62,18 @@ export class StateAccess {
   /** The names of a user's roles. */
   rolesOf(username: string): readonly string[] {
     return this.#replica.keyspace.auth.user(username)?.roles ?? [];
+  }
+
+  /** Reads linearizably the user `name`, or the users of `role` if `name` is empty. */
+  async readUsers(name: string, role: string, call: Patience): Promise<readonly User[] | MemberError> {
+    const unreadable = await this.#catchUp(call), { auth } = this.#replica.keyspace;
+    return unreadable ?? (name === "" ? auth.holdersOf(role) : [name]).flatMap((each) => auth.user(each) ?? []);
+  }
+
+  /** Returns the keys that the caller may read, or write, as sorted spans. */
+  spansOf(caller: Caller, kind: "read" | "write"): KeySpan[] {
+    const spans = permittedSpans(this.#replica.keyspace.auth, caller, kind);
+    return typeof spans === "string" ? [] : unite(spans);
   }
 
   /** Returns an error unless the caller may read the range. `key` and `rangeEnd` are as in a RangeRequest. */

@@ -1,7 +1,7 @@
 import type { Steps } from "../../base/steps.ts";
 import { INSPECTION_RESPONSE_SIZE_MAX } from "./limits.ts";
 import { InspectionError, type KeyHead, keyHead, type Reader } from "./reader.ts";
-import { includes } from "./spans.ts";
+import { includes } from "../../base/key_spans.ts";
 
 /** One revision of a key. */
 export interface KeyChange {

@@ -3,7 +3,7 @@ import { compareBytes, concatBytes, successor } from "../../base/bytes.ts";
 import { INSPECTION_LOOKUPS_PER_STEP, INSPECTION_RESPONSE_SIZE_MAX } from "./limits.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { KeyHead, Reader } from "./reader.ts";
-import { clip, prefixSpan } from "./spans.ts";
+import { clip, prefixSpan } from "../../base/key_spans.ts";
 
 export interface FolderQuery {
   readonly prefix: Uint8Array;

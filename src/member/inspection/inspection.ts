@@ -6,6 +6,7 @@ import { beginJob, type Job, jobOf, type JobState, type Steps } from "../../base
 import { type Caller, repeatWhileOutdated, type Replica, type WaitingCall } from "../core/mod.ts";
 import { changesOf, type KeyChanges } from "./changes.ts";
 import { type FolderPage, type FolderQuery, listFolder } from "./folder.ts";
+import { type LeasePage, type LeaseQuery, listLeases } from "./leases.ts";
 import { InspectionError, Reader } from "./reader.ts";
 import { search, type SearchProgress, type SearchQuery } from "./search.ts";
 import { measureSpace, type SpaceProgress, type SpaceQuery } from "./space.ts";
@@ -35,6 +36,10 @@ export class Inspection {
     { key, beforeRevision, limit }: { key: Uint8Array; beforeRevision: number; limit: number },
   ): Promise<KeyChanges | ApplyError> {
     return this.#run(caller, call, (reader) => changesOf(reader, key, beforeRevision, limit));
+  }
+
+  leases(caller: Caller, call: WaitingCall, query: LeaseQuery): Promise<LeasePage | ApplyError> {
+    return this.#run(caller, call, (reader) => listLeases(reader, query));
   }
 
   /** Runs a query in steps, with the caller's read permissions. Rejects with CANCELED if the call ends first. */

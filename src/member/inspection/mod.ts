@@ -1,6 +1,6 @@
 /**
- * Queries for browsing keys: folders with counts, a key's history, text search, and space usage. Each covers only the
- * keys that the caller may read.
+ * Queries for browsing keys: folders with counts, a key's history, leases, text search, and space usage. Each covers
+ * only the keys that the caller may read.
  *
  * It knows nothing of messages and calls.
  *
@@ -10,7 +10,7 @@
  * 2. Work that grows with the data is done in steps. No step keeps a store, a row or a view for the next one: a
  *    snapshot may replace the state in between.
  *
- * Read: spans, reader, folder, changes, search (needle), space, inspection.
+ * Read: reader, folder, changes, leases, search (needle), space, inspection.
  */
 export { Inspection } from "./inspection.ts";
 export { InspectionError, type KeyHead } from "./reader.ts";

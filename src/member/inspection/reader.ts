@@ -4,8 +4,9 @@ import type { ApplyError } from "../../state/apply/mod.ts";
 import type { KeySpan } from "../../state/auth/mod.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../state/mvcc/mod.ts";
+import type { Lessor } from "../../state/lease/mod.ts";
 import { accessVersion, type Caller, permittedSpans, type Replica } from "../core/mod.ts";
-import { unite } from "./spans.ts";
+import { unite } from "../../base/key_spans.ts";
 
 /** Thrown by a step of an inspection that cannot continue. */
 export class InspectionError extends Error {
@@ -42,6 +43,10 @@ export class Reader {
 
   get store(): Store {
     return this.#replica.keyspace.store;
+  }
+
+  get lessor(): Lessor {
+    return this.#replica.keyspace.lessor;
   }
 
   /** Returns the sorted spans of keys that the caller may read now. */

@@ -3,7 +3,7 @@ import { INSPECTION_LOOKUPS_PER_STEP } from "./limits.ts";
 import { RECORD_FULL, RecordView, type Store } from "../../state/mvcc/mod.ts";
 import { Needle } from "./needle.ts";
 import { type KeyHead, keyHead, type Reader } from "./reader.ts";
-import { clip, prefixSpan } from "./spans.ts";
+import { clip, prefixSpan } from "../../base/key_spans.ts";
 
 /** Bytes that a search looks at in one step: about half a millisecond. */
 const SEARCH_SIZE_PER_STEP = 512 * 1024;

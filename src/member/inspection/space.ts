@@ -3,7 +3,7 @@ import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { RecordView } from "../../state/mvcc/mod.ts";
 import { folderEnd } from "./folder.ts";
 import type { Reader } from "./reader.ts";
-import { clip, includes, prefixSpan } from "./spans.ts";
+import { clip, includes, prefixSpan } from "../../base/key_spans.ts";
 
 /** Maximum folders that are tracked. At the limit, the smaller half is forgotten. */
 const SPACE_FOLDERS_MAX = 4096;

@@ -67,14 +67,14 @@ export class BackupSupervisor {
     this.#start();
   }
 
-  get statistics(): ArchiverMetrics & { readonly location: string } {
-    const silentMs = performance.now() - this.#toldMs;
-    const statistics = { ...this.#statistics ?? NO_STATISTICS, location: this.#parts.settings.address };
+  get statistics(): ArchiverMetrics & { readonly location: string; readonly failureCount: number } {
+    const silentMs = performance.now() - this.#toldMs, failureCount = this.#failuresBefore + this.#failures;
+    const statistics = { ...this.#statistics ?? NO_STATISTICS, location: this.#parts.settings.address, failureCount };
     return silentMs > OLD_ROUNDS * BACKUP_POLL_MS ? { ...statistics, lagMs: statistics.lagMs + silentMs } : statistics;
   }
 
   metrics(): Metric[] {
-    return backupMetrics(this.statistics, this.#failuresBefore + this.#failures);
+    return backupMetrics(this.statistics, this.statistics.failureCount);
   }
 
   /**

@@ -1,13 +1,8 @@
 import { partitionPoint } from "../../base/binary_search.ts";
 import { compareBytes, EMPTY_BYTES, isFromKey } from "../../base/bytes.ts";
 import { BackwardRanges } from "./backward_ranges.ts";
+import type { KeySpan } from "../../base/key_spans.ts";
 import { endOf, type Permission, PermissionType } from "./permission.ts";
-
-/** The keys in [start, end). An undefined `end` means all keys from `start` on. */
-export interface KeySpan {
-  readonly start: Uint8Array;
-  readonly end: Uint8Array | undefined;
-}
 
 /** A union of key ranges that can tell whether it covers another range. Adjacent and overlapping ranges are merged. */
 export class KeyRanges {

@@ -21,7 +21,7 @@
  *   member handles that request or `--bcrypt-cost` has changed.
  */
 export { type AuthError, AuthRecordError } from "./errors.ts";
-export type { KeySpan } from "./key_ranges.ts";
+export type { KeySpan } from "../../base/key_spans.ts";
 export { failsToReduce, type Permission, PermissionType } from "./permission.ts";
 export { type User } from "./record.ts";
 export { type AuthRecords, AuthStore, NO_USER, type Requester, ROOT } from "./store.ts";

@@ -3,7 +3,8 @@ import { compareBytes, equalBytes, latin1, type Pair, uint64Bytes, utf8 } from "
 import { rawBytes } from "../../base/text/raw_text.ts";
 import { pairs, readNumber, restoreAll, type Stored } from "./buckets.ts";
 import type { AuthError } from "./errors.ts";
-import { type KeyRanges, type KeySpan, type UserRanges, userRanges } from "./key_ranges.ts";
+import type { KeySpan } from "../../base/key_spans.ts";
+import { type KeyRanges, type UserRanges, userRanges } from "./key_ranges.ts";
 import { decodeHash } from "./password.ts";
 import {
   isValidRange,
@@ -218,6 +219,11 @@ export class AuthStore {
   /** Returns the names sorted by their bytes. */
   userNames(): string[] {
     return [...this.#users.keys()].sort(compareNames);
+  }
+
+  /** Returns the names of a role's users, sorted by their bytes. */
+  holdersOf(role: string): string[] {
+    return this.#rights.holdersOf(role).sort(compareNames);
   }
 
   // --- roles

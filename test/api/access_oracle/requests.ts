@@ -274,6 +274,8 @@ const SOURCES = [
   source(1, Inspect.method.overview, NOTHING),
   source(1, Inspect.method.series, NOTHING),
   source(1, Inspect.method.revisionAt, NOTHING),
+  source(1, Inspect.method.listLeases, NOTHING),
+  source(1, Inspect.method.listUsers, () => ({ role: "root" })),
   source(2, Inspect.method.listFolder, (random) => ({ prefix: key(random) })),
   source(4, Inspect.method.history, (random) => ({ key: key(random) })),
   source(1, Inspect.method.search, (random) => ({ text: key(random), inValues: random.chance(0.5) })),

@@ -309,8 +309,10 @@ rule(Inspect.method.whoAmI, open);
 rule(Inspect.method.overview, user);
 rule(Inspect.method.series, user);
 rule(Inspect.method.revisionAt, user);
+rule(Inspect.method.listUsers, admin);
 // They leave out what the user may not read: see test/api/inspect.
 rule(Inspect.method.listFolder, user);
+rule(Inspect.method.listLeases, user);
 rule(Inspect.method.search, user);
 rule(Inspect.method.space, user);
 rule(Inspect.method.slowCalls, user);

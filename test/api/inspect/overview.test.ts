@@ -41,6 +41,7 @@ test("the overview tells how the backup is doing, and only an administrator wher
     restorableMs: 3000,
     lagMs: 2500.4,
     baseMs: 1000,
+    failureCount: 0,
     verifiedMs: 0,
   };
   const member = await TestMember.start({

@@ -9,6 +9,7 @@ import { PROJECT_DIRECTORY } from "../tools.ts";
 const NOISE = [
   "AuthenticateResponse.token",
   "LeaseTimeToLiveResponse.TTL",
+  "ListedLease.ttl",
   "Change.time_ms",
   "ClusterEvent.time_ms",
   ...["now_ms", "start_ms", "sync_p99_ms", "calls_per_second"].map((name) => `MemberState.${name}`),

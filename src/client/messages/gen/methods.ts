@@ -72,6 +72,8 @@ export const Inspect = /* @__PURE__ */ removable(() => ({
   overview: repeatable("/keelson.v1.Inspect/Overview", tables.OverviewRequest, tables.OverviewResponse),
   listFolder: repeatable("/keelson.v1.Inspect/ListFolder", tables.ListFolderRequest, tables.ListFolderResponse),
   history: repeatable("/keelson.v1.Inspect/History", tables.HistoryRequest, tables.HistoryResponse),
+  listLeases: repeatable("/keelson.v1.Inspect/ListLeases", tables.ListLeasesRequest, tables.ListLeasesResponse),
+  listUsers: repeatable("/keelson.v1.Inspect/ListUsers", tables.ListUsersRequest, tables.ListUsersResponse),
   revisionAt: repeatable("/keelson.v1.Inspect/RevisionAt", tables.RevisionAtRequest, tables.RevisionAtResponse),
   search: repeatable("/keelson.v1.Inspect/Search", tables.SearchRequest, tables.SearchResponse),
   space: repeatable("/keelson.v1.Inspect/Space", tables.SpaceRequest, tables.SpaceResponse),

@@ -570,8 +570,21 @@ export const WhoAmIResponse = /* @__PURE__ */ schema("WhoAmIResponse", () => ({
   has_http_keys: bool(11),
   grpc_url: string(12),
   command_prefix: string(13),
+  permitted: message(14, () => PermittedKeys),
 }));
 export type WhoAmIResponse = Of<typeof WhoAmIResponse>;
+
+export const PermittedKeys = /* @__PURE__ */ schema("PermittedKeys", () => ({
+  read: repeated(message(1, () => KeySpan)),
+  write: repeated(message(2, () => KeySpan)),
+}));
+export type PermittedKeys = Of<typeof PermittedKeys>;
+
+export const KeySpan = /* @__PURE__ */ schema("KeySpan", () => ({
+  start: bytes(1),
+  end: bytes(2),
+}));
+export type KeySpan = Of<typeof KeySpan>;
 
 export const OverviewRequest = /* @__PURE__ */ schema("OverviewRequest", () => ({}));
 export type OverviewRequest = Of<typeof OverviewRequest>;
@@ -638,6 +651,7 @@ export const Backup = /* @__PURE__ */ schema("Backup", () => ({
   restorable_ms: int64(6),
   timeline: string(7),
   location: string(8),
+  failure_count: int64(9),
 }));
 export type Backup = Of<typeof Backup>;
 
@@ -723,6 +737,46 @@ export const Change = /* @__PURE__ */ schema("Change", () => ({
   time_ms: int64(3),
 }));
 export type Change = Of<typeof Change>;
+
+export const ListLeasesRequest = /* @__PURE__ */ schema("ListLeasesRequest", () => ({
+  after: int64(1),
+  limit: int64(2),
+  only_locks: bool(3),
+}));
+export type ListLeasesRequest = Of<typeof ListLeasesRequest>;
+
+export const ListLeasesResponse = /* @__PURE__ */ schema("ListLeasesResponse", () => ({
+  leases: repeated(message(1, () => ListedLease)),
+  more: bool(2),
+  lease_count: int64(3),
+}));
+export type ListLeasesResponse = Of<typeof ListLeasesResponse>;
+
+export const ListedLease = /* @__PURE__ */ schema("ListedLease", () => ({
+  id: int64(1),
+  ttl: int64(2),
+  granted_ttl: int64(3),
+  key_count: int64(4),
+  keys: repeated(bytes(5)),
+}));
+export type ListedLease = Of<typeof ListedLease>;
+
+export const ListUsersRequest = /* @__PURE__ */ schema("ListUsersRequest", () => ({
+  role: string(1),
+  name: string(2),
+}));
+export type ListUsersRequest = Of<typeof ListUsersRequest>;
+
+export const ListUsersResponse = /* @__PURE__ */ schema("ListUsersResponse", () => ({
+  users: repeated(message(1, () => ListedUser)),
+}));
+export type ListUsersResponse = Of<typeof ListUsersResponse>;
+
+export const ListedUser = /* @__PURE__ */ schema("ListedUser", () => ({
+  name: string(1),
+  no_password: bool(2),
+}));
+export type ListedUser = Of<typeof ListedUser>;
 
 export const RevisionAtRequest = /* @__PURE__ */ schema("RevisionAtRequest", () => ({
   time_ms: int64(1),

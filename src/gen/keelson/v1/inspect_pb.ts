@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file keelson/v1/inspect.proto.
  */
 export const file_keelson_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrZWVsc29uL3YxL2luc3BlY3QucHJvdG8SCmtlZWxzb24udjEiDwoNV2hvQW1JUmVxdWVzdCK1AgoOV2hvQW1JUmVzcG9uc2USDAoEdXNlchgBIAEoCRIhChlpc19hY2Nlc3NfY29udHJvbF9lbmFibGVkGAIgASgIEhAKCGlzX2FkbWluGAMgASgIEi0KDGNvbnNvbGVfbW9kZRgEIAEoDjIXLmtlZWxzb24udjEuQ29uc29sZU1vZGUSDwoHdmVyc2lvbhgFIAEoCRIUCgxldGNkX3ZlcnNpb24YBiABKAkSEgoKY2x1c3Rlcl9pZBgHIAEoBBIRCgltZW1iZXJfaWQYCCABKAQSEwoLbWVtYmVyX25hbWUYCSABKAkSDQoFcm9sZXMYCiADKAkSFQoNaGFzX2h0dHBfa2V5cxgLIAEoCBIQCghncnBjX3VybBgMIAEoCRIWCg5jb21tYW5kX3ByZWZpeBgNIAEoCSIRCg9PdmVydmlld1JlcXVlc3QikwMKEE92ZXJ2aWV3UmVzcG9uc2USKAoHbWVtYmVycxgBIAMoCzIXLmtlZWxzb24udjEuTWVtYmVyU3RhdGUSJQoIZmluZGluZ3MYAiADKAsyEy5rZWVsc29uLnYxLkZpbmRpbmcSIAoFcXVvdGEYAyABKAsyES5rZWVsc29uLnYxLlF1b3RhEiIKBmJhY2t1cBgEIAEoCzISLmtlZWxzb24udjEuQmFja3VwEg8KB3N1bW1hcnkYBSABKAkSEgoKaXNfc2VydmluZxgGIAEoCBISCgpjbHVzdGVyX2lkGAcgASgEEhAKCHJldmlzaW9uGAggASgDEhgKEGNvbXBhY3RfcmV2aXNpb24YCSABKAMSEQoJa2V5X2NvdW50GAogASgDEigKBmV2ZW50cxgLIAMoCzIYLmtlZWxzb24udjEuQ2x1c3RlckV2ZW50EjIKEGF1dG9waWxvdF9ldmVudHMYDCADKAsyGC5rZWVsc29uLnYxLkNsdXN0ZXJFdmVudBISCgppc19oZWFsdGh5GA0gASgIIlUKDENsdXN0ZXJFdmVudBIPCgd0aW1lX21zGAEgASgDEgwKBHRleHQYAiABKAkSJgoIc2V2ZXJpdHkYAyABKA4yFC5rZWVsc29uLnYxLlNldmVyaXR5IukFCgtNZW1iZXJTdGF0ZRIRCgltZW1iZXJfaWQYASABKAQSDAoEbmFtZRgCIAEoCRIeCgRyb2xlGAMgASgOMhAua2VlbHNvbi52MS5Sb2xlEg0KBWlzX3VwGAQgASgIEg8KB3Byb2JsZW0YBSABKAkSEwoLY2xpZW50X3VybHMYBiADKAkSEgoKaXNfbGVhcm5lchgHIAEoCBIPCgd2ZXJzaW9uGAggASgJEhIKCmlzX2tlZWxzb24YCSABKAgSFgoOZW50cmllc19iZWhpbmQYCiABKAMSEwoLc3luY19wOTlfbXMYCyABKAESEQoJZGF0YV9zaXplGAwgASgDEhEKCWZpbGVfc2l6ZRgNIAEoAxITCgttZW1vcnlfc2l6ZRgOIAEoAxIYChBjYWxsc19wZXJfc2Vjb25kGA8gASgBEhoKEmNlcnRpZmljYXRlX2VuZF9tcxgQIAEoAxIQCghzdGFydF9tcxgRIAEoAxIRCglsZWFkZXJfaWQYEiABKAQSFAoMY29tbWl0X2luZGV4GBMgASgDEhUKDWFwcGxpZWRfaW5kZXgYFCABKAMSEgoKcXVvdGFfc2l6ZRgVIAEoAxIiCgZiYWNrdXAYFiABKAsyEi5rZWVsc29uLnYxLkJhY2t1cBIOCgZub3dfbXMYFyABKAMSLwoOcGVlcl9sYXRlbmNpZXMYGCADKAsyFy5rZWVsc29uLnYxLlBlZXJMYXRlbmN5EigKCWF1dG9waWxvdBgZIAEoCzIVLmtlZWxzb24udjEuQXV0b3BpbG90EhIKCmlzX2RhbWFnZWQYGiABKAgSEgoKZGlza19lcnJvchgbIAEoCRIXCg9rZWVsc29uX3ZlcnNpb24YHCABKAkSFwoPY2FwYWNpdHlfZXJyb3JzGB0gAygJEhMKC2ZvcmtfZXJyb3JzGB4gAygJEhIKCmNvbmRpdGlvbnMYHyABKAkSFQoNY29ubmVjdGVkX2lkcxggIAMoBCJGCglBdXRvcGlsb3QSKAoGZXZlbnRzGAEgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnQSDwoHcmVmdXNhbBgCIAEoCSIwCgtQZWVyTGF0ZW5jeRIRCgltZW1iZXJfaWQYASABKAQSDgoGcDk5X21zGAIgASgBIp8BCgZCYWNrdXASEgoKaXNfb25fZHV0eRgBIAEoCBIQCghmaXJzdF9tcxgCIAEoAxIOCgZsYWdfbXMYAyABKAMSDwoHYmFzZV9tcxgEIAEoAxITCgt2ZXJpZmllZF9tcxgFIAEoAxIVCg1yZXN0b3JhYmxlX21zGAYgASgDEhAKCHRpbWVsaW5lGAcgASgJEhAKCGxvY2F0aW9uGAggASgJIn8KB0ZpbmRpbmcSJgoIc2V2ZXJpdHkYASABKA4yFC5rZWVsc29uLnYxLlNldmVyaXR5EgwKBHdoYXQYAiABKAkSDgoGcmVtZWR5GAMgASgJEhEKCW1lbWJlcl9pZBgEIAEoBBINCgVhYm91dBgFIAEoCRIMCgRjb2RlGAYgASgJIk0KBVF1b3RhEg0KBWxpbWl0GAEgASgDEgwKBHVzZWQYAiABKAMSDgoGbGVhc2VzGAMgASgDEhcKD2lzX2FsYXJtX3JhaXNlZBgEIAEoCCJmChFMaXN0Rm9sZGVyUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSEQoJZGVsaW1pdGVyGAIgASgMEg0KBWFmdGVyGAMgASgMEg0KBWxpbWl0GAQgASgDEhAKCHJldmlzaW9uGAUgASgDImgKEkxpc3RGb2xkZXJSZXNwb25zZRIfCgVpdGVtcxgBIAMoCzIQLmtlZWxzb24udjEuSXRlbRIMCgRtb3JlGAIgASgIEhAKCHJldmlzaW9uGAMgASgDEhEKCWtleV9jb3VudBgEIAEoAyJaCgRJdGVtEgwKBG5hbWUYASABKAwSEQoJa2V5X2NvdW50GAIgASgDEh0KA2tleRgDIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRISCgp2YWx1ZV9zaXplGAQgASgDIkUKDkhpc3RvcnlSZXF1ZXN0EgsKA2tleRgBIAEoDBIXCg9iZWZvcmVfcmV2aXNpb24YAiABKAMSDQoFbGltaXQYAyABKAMiXgoPSGlzdG9yeVJlc3BvbnNlEiMKB2NoYW5nZXMYASADKAsyEi5rZWVsc29uLnYxLkNoYW5nZRIYChBjb21wYWN0X3JldmlzaW9uGAIgASgDEgwKBG1vcmUYAyABKAgiSgoGQ2hhbmdlEhwKAmt2GAEgASgLMhAubXZjY3BiLktleVZhbHVlEhEKCWlzX2RlbGV0ZRgCIAEoCBIPCgd0aW1lX21zGAMgASgDIiQKEVJldmlzaW9uQXRSZXF1ZXN0Eg8KB3RpbWVfbXMYASABKAMinwEKElJldmlzaW9uQXRSZXNwb25zZRIQCghyZXZpc2lvbhgBIAEoAxIPCgd0aW1lX21zGAIgASgDEhUKDW5leHRfcmV2aXNpb24YAyABKAMSFAoMbmV4dF90aW1lX21zGAQgASgDEhAKCGlzX2V4YWN0GAUgASgIEg4KBm5vd19tcxgGIAEoAxIXCg91bmhlYXJkX21lbWJlcnMYByABKA0iTwoNU2VhcmNoUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSDAoEdGV4dBgCIAEoDBIRCglpbl92YWx1ZXMYAyABKAgSDQoFbGltaXQYBCABKAMifgoOU2VhcmNoUmVzcG9uc2USIgoHbWF0Y2hlcxgBIAMoCzIRLmtlZWxzb24udjEuTWF0Y2gSFQoNc2VhcmNoZWRfa2V5cxgCIAEoAxISCgp0b3RhbF9rZXlzGAMgASgDEg8KB2lzX2RvbmUYBCABKAgSDAoEbW9yZRgFIAEoCCJjCgVNYXRjaBIdCgNrZXkYASABKAsyEC5tdmNjcGIuS2V5VmFsdWUSEgoKdmFsdWVfc2l6ZRgCIAEoAxIPCgdleGNlcnB0GAMgASgMEhYKDmV4Y2VycHRfb2Zmc2V0GAQgASgDIkAKDFNwYWNlUmVxdWVzdBIOCgZwcmVmaXgYASABKAwSEQoJZGVsaW1pdGVyGAIgASgMEg0KBWxpbWl0GAMgASgDIpMBCg1TcGFjZVJlc3BvbnNlEh0KBHVzZXMYASADKAsyDy5rZWVsc29uLnYxLlVzZRIeCgV0b3RhbBgCIAEoCzIPLmtlZWxzb24udjEuVXNlEhkKEWNvdW50ZWRfcmV2aXNpb25zGAMgASgDEhcKD3RvdGFsX3JldmlzaW9ucxgEIAEoAxIPCgdpc19kb25lGAUgASgIIn4KA1VzZRIMCgRuYW1lGAEgASgMEhEKCWlzX2ZvbGRlchgCIAEoCBIRCglrZXlfY291bnQYAyABKAMSGgoSb2xkX3JldmlzaW9uX2NvdW50GAQgASgDEhEKCWxpdmVfc2l6ZRgFIAEoAxIUCgxoaXN0b3J5X3NpemUYBiABKAMiEgoQU2xvd0NhbGxzUmVxdWVzdCLdAQoIU2xvd0NhbGwSDwoHdGltZV9tcxgBIAEoAxIOCgZtZXRob2QYAiABKAkSCwoDa2V5GAMgASgMEhEKCXJhbmdlX2VuZBgEIAEoDBIMCgR1c2VyGAUgASgJEiIKBnBoYXNlcxgGIAEoCzISLmtlZWxzb24udjEuUGhhc2VzEhMKC2R1cmF0aW9uX21zGAcgASgBEhQKDHJlcXVlc3Rfc2l6ZRgIIAEoAxIVCg1yZXNwb25zZV9zaXplGAkgASgDEg4KBnJlbW90ZRgKIAEoCRIMCgRjb2RlGAsgASgFImQKBlBoYXNlcxIQCghxdWV1ZV9tcxgBIAEoARIPCgdkaXNrX21zGAIgASgBEhEKCXF1b3J1bV9tcxgDIAEoARIQCghhcHBseV9tcxgEIAEoARISCgpzZW5kaW5nX21zGAUgASgBIjIKDVNlcmllc1JlcXVlc3QSDgoGaXNfZGF5GAEgASgIEhEKCW1lbWJlcl9pZBgCIAEoBCJUCg5TZXJpZXNSZXNwb25zZRIQCghzdGFydF9tcxgBIAEoAxIPCgdzdGVwX21zGAIgASgDEh8KBWxpbmVzGAMgAygLMhAua2VlbHNvbi52MS5MaW5lIjcKBExpbmUSDAoEbmFtZRgBIAEoCRIRCgltZW1iZXJfaWQYAiABKAQSDgoGdmFsdWVzGAMgAygCKnIKC0NvbnNvbGVNb2RlEhwKGENPTlNPTEVfTU9ERV9VTlNQRUNJRklFRBAAEhQKEENPTlNPTEVfTU9ERV9PRkYQARIaChZDT05TT0xFX01PREVfUkVBRF9PTkxZEAISEwoPQ09OU09MRV9NT0RFX09OEAMqZgoEUm9sZRIUChBST0xFX1VOU1BFQ0lGSUVEEAASDwoLUk9MRV9MRUFERVIQARIRCg1ST0xFX0ZPTExPV0VSEAISEAoMUk9MRV9MRUFSTkVSEAMSEgoOUk9MRV9DQU5ESURBVEUQBCpQCghTZXZlcml0eRIYChRTRVZFUklUWV9VTlNQRUNJRklFRBAAEhQKEFNFVkVSSVRZX1BST0JMRU0QARIUChBTRVZFUklUWV9XQVJOSU5HEAIy+AQKB0luc3BlY3QSPwoGV2hvQW1JEhkua2VlbHNvbi52MS5XaG9BbUlSZXF1ZXN0Ghoua2VlbHNvbi52MS5XaG9BbUlSZXNwb25zZRJHCghPdmVydmlldxIbLmtlZWxzb24udjEuT3ZlcnZpZXdSZXF1ZXN0Ghwua2VlbHNvbi52MS5PdmVydmlld1Jlc3BvbnNlMAESSwoKTGlzdEZvbGRlchIdLmtlZWxzb24udjEuTGlzdEZvbGRlclJlcXVlc3QaHi5rZWVsc29uLnYxLkxpc3RGb2xkZXJSZXNwb25zZRJCCgdIaXN0b3J5Ehoua2VlbHNvbi52MS5IaXN0b3J5UmVxdWVzdBobLmtlZWxzb24udjEuSGlzdG9yeVJlc3BvbnNlEksKClJldmlzaW9uQXQSHS5rZWVsc29uLnYxLlJldmlzaW9uQXRSZXF1ZXN0Gh4ua2VlbHNvbi52MS5SZXZpc2lvbkF0UmVzcG9uc2USQQoGU2VhcmNoEhkua2VlbHNvbi52MS5TZWFyY2hSZXF1ZXN0Ghoua2VlbHNvbi52MS5TZWFyY2hSZXNwb25zZTABEj4KBVNwYWNlEhgua2VlbHNvbi52MS5TcGFjZVJlcXVlc3QaGS5rZWVsc29uLnYxLlNwYWNlUmVzcG9uc2UwARJBCglTbG93Q2FsbHMSHC5rZWVsc29uLnYxLlNsb3dDYWxsc1JlcXVlc3QaFC5rZWVsc29uLnYxLlNsb3dDYWxsMAESPwoGU2VyaWVzEhkua2VlbHNvbi52MS5TZXJpZXNSZXF1ZXN0Ghoua2VlbHNvbi52MS5TZXJpZXNSZXNwb25zZWIGcHJvdG8z", [file_mvccpb_kv]);
+  fileDesc("ChhrZWVsc29uL3YxL2luc3BlY3QucHJvdG8SCmtlZWxzb24udjEiDwoNV2hvQW1JUmVxdWVzdCLjAgoOV2hvQW1JUmVzcG9uc2USDAoEdXNlchgBIAEoCRIhChlpc19hY2Nlc3NfY29udHJvbF9lbmFibGVkGAIgASgIEhAKCGlzX2FkbWluGAMgASgIEi0KDGNvbnNvbGVfbW9kZRgEIAEoDjIXLmtlZWxzb24udjEuQ29uc29sZU1vZGUSDwoHdmVyc2lvbhgFIAEoCRIUCgxldGNkX3ZlcnNpb24YBiABKAkSEgoKY2x1c3Rlcl9pZBgHIAEoBBIRCgltZW1iZXJfaWQYCCABKAQSEwoLbWVtYmVyX25hbWUYCSABKAkSDQoFcm9sZXMYCiADKAkSFQoNaGFzX2h0dHBfa2V5cxgLIAEoCBIQCghncnBjX3VybBgMIAEoCRIWCg5jb21tYW5kX3ByZWZpeBgNIAEoCRIsCglwZXJtaXR0ZWQYDiABKAsyGS5rZWVsc29uLnYxLlBlcm1pdHRlZEtleXMiVgoNUGVybWl0dGVkS2V5cxIhCgRyZWFkGAEgAygLMhMua2VlbHNvbi52MS5LZXlTcGFuEiIKBXdyaXRlGAIgAygLMhMua2VlbHNvbi52MS5LZXlTcGFuIiUKB0tleVNwYW4SDQoFc3RhcnQYASABKAwSCwoDZW5kGAIgASgMIhEKD092ZXJ2aWV3UmVxdWVzdCKTAwoQT3ZlcnZpZXdSZXNwb25zZRIoCgdtZW1iZXJzGAEgAygLMhcua2VlbHNvbi52MS5NZW1iZXJTdGF0ZRIlCghmaW5kaW5ncxgCIAMoCzITLmtlZWxzb24udjEuRmluZGluZxIgCgVxdW90YRgDIAEoCzIRLmtlZWxzb24udjEuUXVvdGESIgoGYmFja3VwGAQgASgLMhIua2VlbHNvbi52MS5CYWNrdXASDwoHc3VtbWFyeRgFIAEoCRISCgppc19zZXJ2aW5nGAYgASgIEhIKCmNsdXN0ZXJfaWQYByABKAQSEAoIcmV2aXNpb24YCCABKAMSGAoQY29tcGFjdF9yZXZpc2lvbhgJIAEoAxIRCglrZXlfY291bnQYCiABKAMSKAoGZXZlbnRzGAsgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnQSMgoQYXV0b3BpbG90X2V2ZW50cxgMIAMoCzIYLmtlZWxzb24udjEuQ2x1c3RlckV2ZW50EhIKCmlzX2hlYWx0aHkYDSABKAgiVQoMQ2x1c3RlckV2ZW50Eg8KB3RpbWVfbXMYASABKAMSDAoEdGV4dBgCIAEoCRImCghzZXZlcml0eRgDIAEoDjIULmtlZWxzb24udjEuU2V2ZXJpdHki6QUKC01lbWJlclN0YXRlEhEKCW1lbWJlcl9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEh4KBHJvbGUYAyABKA4yEC5rZWVsc29uLnYxLlJvbGUSDQoFaXNfdXAYBCABKAgSDwoHcHJvYmxlbRgFIAEoCRITCgtjbGllbnRfdXJscxgGIAMoCRISCgppc19sZWFybmVyGAcgASgIEg8KB3ZlcnNpb24YCCABKAkSEgoKaXNfa2VlbHNvbhgJIAEoCBIWCg5lbnRyaWVzX2JlaGluZBgKIAEoAxITCgtzeW5jX3A5OV9tcxgLIAEoARIRCglkYXRhX3NpemUYDCABKAMSEQoJZmlsZV9zaXplGA0gASgDEhMKC21lbW9yeV9zaXplGA4gASgDEhgKEGNhbGxzX3Blcl9zZWNvbmQYDyABKAESGgoSY2VydGlmaWNhdGVfZW5kX21zGBAgASgDEhAKCHN0YXJ0X21zGBEgASgDEhEKCWxlYWRlcl9pZBgSIAEoBBIUCgxjb21taXRfaW5kZXgYEyABKAMSFQoNYXBwbGllZF9pbmRleBgUIAEoAxISCgpxdW90YV9zaXplGBUgASgDEiIKBmJhY2t1cBgWIAEoCzISLmtlZWxzb24udjEuQmFja3VwEg4KBm5vd19tcxgXIAEoAxIvCg5wZWVyX2xhdGVuY2llcxgYIAMoCzIXLmtlZWxzb24udjEuUGVlckxhdGVuY3kSKAoJYXV0b3BpbG90GBkgASgLMhUua2VlbHNvbi52MS5BdXRvcGlsb3QSEgoKaXNfZGFtYWdlZBgaIAEoCBISCgpkaXNrX2Vycm9yGBsgASgJEhcKD2tlZWxzb25fdmVyc2lvbhgcIAEoCRIXCg9jYXBhY2l0eV9lcnJvcnMYHSADKAkSEwoLZm9ya19lcnJvcnMYHiADKAkSEgoKY29uZGl0aW9ucxgfIAEoCRIVCg1jb25uZWN0ZWRfaWRzGCAgAygEIkYKCUF1dG9waWxvdBIoCgZldmVudHMYASADKAsyGC5rZWVsc29uLnYxLkNsdXN0ZXJFdmVudBIPCgdyZWZ1c2FsGAIgASgJIjAKC1BlZXJMYXRlbmN5EhEKCW1lbWJlcl9pZBgBIAEoBBIOCgZwOTlfbXMYAiABKAEitgEKBkJhY2t1cBISCgppc19vbl9kdXR5GAEgASgIEhAKCGZpcnN0X21zGAIgASgDEg4KBmxhZ19tcxgDIAEoAxIPCgdiYXNlX21zGAQgASgDEhMKC3ZlcmlmaWVkX21zGAUgASgDEhUKDXJlc3RvcmFibGVfbXMYBiABKAMSEAoIdGltZWxpbmUYByABKAkSEAoIbG9jYXRpb24YCCABKAkSFQoNZmFpbHVyZV9jb3VudBgJIAEoAyJ/CgdGaW5kaW5nEiYKCHNldmVyaXR5GAEgASgOMhQua2VlbHNvbi52MS5TZXZlcml0eRIMCgR3aGF0GAIgASgJEg4KBnJlbWVkeRgDIAEoCRIRCgltZW1iZXJfaWQYBCABKAQSDQoFYWJvdXQYBSABKAkSDAoEY29kZRgGIAEoCSJNCgVRdW90YRINCgVsaW1pdBgBIAEoAxIMCgR1c2VkGAIgASgDEg4KBmxlYXNlcxgDIAEoAxIXCg9pc19hbGFybV9yYWlzZWQYBCABKAgiZgoRTGlzdEZvbGRlclJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhEKCWRlbGltaXRlchgCIAEoDBINCgVhZnRlchgDIAEoDBINCgVsaW1pdBgEIAEoAxIQCghyZXZpc2lvbhgFIAEoAyJoChJMaXN0Rm9sZGVyUmVzcG9uc2USHwoFaXRlbXMYASADKAsyEC5rZWVsc29uLnYxLkl0ZW0SDAoEbW9yZRgCIAEoCBIQCghyZXZpc2lvbhgDIAEoAxIRCglrZXlfY291bnQYBCABKAMiWgoESXRlbRIMCgRuYW1lGAEgASgMEhEKCWtleV9jb3VudBgCIAEoAxIdCgNrZXkYAyABKAsyEC5tdmNjcGIuS2V5VmFsdWUSEgoKdmFsdWVfc2l6ZRgEIAEoAyJFCg5IaXN0b3J5UmVxdWVzdBILCgNrZXkYASABKAwSFwoPYmVmb3JlX3JldmlzaW9uGAIgASgDEg0KBWxpbWl0GAMgASgDIl4KD0hpc3RvcnlSZXNwb25zZRIjCgdjaGFuZ2VzGAEgAygLMhIua2VlbHNvbi52MS5DaGFuZ2USGAoQY29tcGFjdF9yZXZpc2lvbhgCIAEoAxIMCgRtb3JlGAMgASgIIkoKBkNoYW5nZRIcCgJrdhgBIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRIRCglpc19kZWxldGUYAiABKAgSDwoHdGltZV9tcxgDIAEoAyJFChFMaXN0TGVhc2VzUmVxdWVzdBINCgVhZnRlchgBIAEoAxINCgVsaW1pdBgCIAEoAxISCgpvbmx5X2xvY2tzGAMgASgIImAKEkxpc3RMZWFzZXNSZXNwb25zZRInCgZsZWFzZXMYASADKAsyFy5rZWVsc29uLnYxLkxpc3RlZExlYXNlEgwKBG1vcmUYAiABKAgSEwoLbGVhc2VfY291bnQYAyABKAMiXAoLTGlzdGVkTGVhc2USCgoCaWQYASABKAMSCwoDdHRsGAIgASgDEhMKC2dyYW50ZWRfdHRsGAMgASgDEhEKCWtleV9jb3VudBgEIAEoAxIMCgRrZXlzGAUgAygMIi4KEExpc3RVc2Vyc1JlcXVlc3QSDAoEcm9sZRgBIAEoCRIMCgRuYW1lGAIgASgJIjoKEUxpc3RVc2Vyc1Jlc3BvbnNlEiUKBXVzZXJzGAEgAygLMhYua2VlbHNvbi52MS5MaXN0ZWRVc2VyIi8KCkxpc3RlZFVzZXISDAoEbmFtZRgBIAEoCRITCgtub19wYXNzd29yZBgCIAEoCCIkChFSZXZpc2lvbkF0UmVxdWVzdBIPCgd0aW1lX21zGAEgASgDIp8BChJSZXZpc2lvbkF0UmVzcG9uc2USEAoIcmV2aXNpb24YASABKAMSDwoHdGltZV9tcxgCIAEoAxIVCg1uZXh0X3JldmlzaW9uGAMgASgDEhQKDG5leHRfdGltZV9tcxgEIAEoAxIQCghpc19leGFjdBgFIAEoCBIOCgZub3dfbXMYBiABKAMSFwoPdW5oZWFyZF9tZW1iZXJzGAcgASgNIk8KDVNlYXJjaFJlcXVlc3QSDgoGcHJlZml4GAEgASgMEgwKBHRleHQYAiABKAwSEQoJaW5fdmFsdWVzGAMgASgIEg0KBWxpbWl0GAQgASgDIn4KDlNlYXJjaFJlc3BvbnNlEiIKB21hdGNoZXMYASADKAsyES5rZWVsc29uLnYxLk1hdGNoEhUKDXNlYXJjaGVkX2tleXMYAiABKAMSEgoKdG90YWxfa2V5cxgDIAEoAxIPCgdpc19kb25lGAQgASgIEgwKBG1vcmUYBSABKAgiYwoFTWF0Y2gSHQoDa2V5GAEgASgLMhAubXZjY3BiLktleVZhbHVlEhIKCnZhbHVlX3NpemUYAiABKAMSDwoHZXhjZXJwdBgDIAEoDBIWCg5leGNlcnB0X29mZnNldBgEIAEoAyJACgxTcGFjZVJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhEKCWRlbGltaXRlchgCIAEoDBINCgVsaW1pdBgDIAEoAyKTAQoNU3BhY2VSZXNwb25zZRIdCgR1c2VzGAEgAygLMg8ua2VlbHNvbi52MS5Vc2USHgoFdG90YWwYAiABKAsyDy5rZWVsc29uLnYxLlVzZRIZChFjb3VudGVkX3JldmlzaW9ucxgDIAEoAxIXCg90b3RhbF9yZXZpc2lvbnMYBCABKAMSDwoHaXNfZG9uZRgFIAEoCCJ+CgNVc2USDAoEbmFtZRgBIAEoDBIRCglpc19mb2xkZXIYAiABKAgSEQoJa2V5X2NvdW50GAMgASgDEhoKEm9sZF9yZXZpc2lvbl9jb3VudBgEIAEoAxIRCglsaXZlX3NpemUYBSABKAMSFAoMaGlzdG9yeV9zaXplGAYgASgDIhIKEFNsb3dDYWxsc1JlcXVlc3Qi3QEKCFNsb3dDYWxsEg8KB3RpbWVfbXMYASABKAMSDgoGbWV0aG9kGAIgASgJEgsKA2tleRgDIAEoDBIRCglyYW5nZV9lbmQYBCABKAwSDAoEdXNlchgFIAEoCRIiCgZwaGFzZXMYBiABKAsyEi5rZWVsc29uLnYxLlBoYXNlcxITCgtkdXJhdGlvbl9tcxgHIAEoARIUCgxyZXF1ZXN0X3NpemUYCCABKAMSFQoNcmVzcG9uc2Vfc2l6ZRgJIAEoAxIOCgZyZW1vdGUYCiABKAkSDAoEY29kZRgLIAEoBSJkCgZQaGFzZXMSEAoIcXVldWVfbXMYASABKAESDwoHZGlza19tcxgCIAEoARIRCglxdW9ydW1fbXMYAyABKAESEAoIYXBwbHlfbXMYBCABKAESEgoKc2VuZGluZ19tcxgFIAEoASIyCg1TZXJpZXNSZXF1ZXN0Eg4KBmlzX2RheRgBIAEoCBIRCgltZW1iZXJfaWQYAiABKAQiVAoOU2VyaWVzUmVzcG9uc2USEAoIc3RhcnRfbXMYASABKAMSDwoHc3RlcF9tcxgCIAEoAxIfCgVsaW5lcxgDIAMoCzIQLmtlZWxzb24udjEuTGluZSI3CgRMaW5lEgwKBG5hbWUYASABKAkSEQoJbWVtYmVyX2lkGAIgASgEEg4KBnZhbHVlcxgDIAMoAipyCgtDb25zb2xlTW9kZRIcChhDT05TT0xFX01PREVfVU5TUEVDSUZJRUQQABIUChBDT05TT0xFX01PREVfT0ZGEAESGgoWQ09OU09MRV9NT0RFX1JFQURfT05MWRACEhMKD0NPTlNPTEVfTU9ERV9PThADKmYKBFJvbGUSFAoQUk9MRV9VTlNQRUNJRklFRBAAEg8KC1JPTEVfTEVBREVSEAESEQoNUk9MRV9GT0xMT1dFUhACEhAKDFJPTEVfTEVBUk5FUhADEhIKDlJPTEVfQ0FORElEQVRFEAQqUAoIU2V2ZXJpdHkSGAoUU0VWRVJJVFlfVU5TUEVDSUZJRUQQABIUChBTRVZFUklUWV9QUk9CTEVNEAESFAoQU0VWRVJJVFlfV0FSTklORxACMo8GCgdJbnNwZWN0Ej8KBldob0FtSRIZLmtlZWxzb24udjEuV2hvQW1JUmVxdWVzdBoaLmtlZWxzb24udjEuV2hvQW1JUmVzcG9uc2USRwoIT3ZlcnZpZXcSGy5rZWVsc29uLnYxLk92ZXJ2aWV3UmVxdWVzdBocLmtlZWxzb24udjEuT3ZlcnZpZXdSZXNwb25zZTABEksKCkxpc3RGb2xkZXISHS5rZWVsc29uLnYxLkxpc3RGb2xkZXJSZXF1ZXN0Gh4ua2VlbHNvbi52MS5MaXN0Rm9sZGVyUmVzcG9uc2USQgoHSGlzdG9yeRIaLmtlZWxzb24udjEuSGlzdG9yeVJlcXVlc3QaGy5rZWVsc29uLnYxLkhpc3RvcnlSZXNwb25zZRJLCgpMaXN0TGVhc2VzEh0ua2VlbHNvbi52MS5MaXN0TGVhc2VzUmVxdWVzdBoeLmtlZWxzb24udjEuTGlzdExlYXNlc1Jlc3BvbnNlEkgKCUxpc3RVc2VycxIcLmtlZWxzb24udjEuTGlzdFVzZXJzUmVxdWVzdBodLmtlZWxzb24udjEuTGlzdFVzZXJzUmVzcG9uc2USSwoKUmV2aXNpb25BdBIdLmtlZWxzb24udjEuUmV2aXNpb25BdFJlcXVlc3QaHi5rZWVsc29uLnYxLlJldmlzaW9uQXRSZXNwb25zZRJBCgZTZWFyY2gSGS5rZWVsc29uLnYxLlNlYXJjaFJlcXVlc3QaGi5rZWVsc29uLnYxLlNlYXJjaFJlc3BvbnNlMAESPgoFU3BhY2USGC5rZWVsc29uLnYxLlNwYWNlUmVxdWVzdBoZLmtlZWxzb24udjEuU3BhY2VSZXNwb25zZTABEkEKCVNsb3dDYWxscxIcLmtlZWxzb24udjEuU2xvd0NhbGxzUmVxdWVzdBoULmtlZWxzb24udjEuU2xvd0NhbGwwARI/CgZTZXJpZXMSGS5rZWVsc29uLnYxLlNlcmllc1JlcXVlc3QaGi5rZWVsc29uLnYxLlNlcmllc1Jlc3BvbnNlYgZwcm90bzM", [file_mvccpb_kv]);
 
 /**
  * @generated from message keelson.v1.WhoAmIRequest
@@ -122,6 +122,13 @@ export type WhoAmIResponse = Message<"keelson.v1.WhoAmIResponse"> & {
    * @generated from field: string command_prefix = 13;
    */
   commandPrefix: string;
+
+  /**
+   * The keys that the caller may access. Unset for Keelson 0.7.0 or earlier.
+   *
+   * @generated from field: keelson.v1.PermittedKeys permitted = 14;
+   */
+  permitted?: PermittedKeys | undefined;
 };
 
 /**
@@ -130,6 +137,56 @@ export type WhoAmIResponse = Message<"keelson.v1.WhoAmIResponse"> & {
  */
 export const WhoAmIResponseSchema: GenMessage<WhoAmIResponse> = /*@__PURE__*/
   messageDesc(file_keelson_v1_inspect, 1);
+
+/**
+ * The permissions of all of a user's roles. The spans of each list are sorted, and do not touch or overlap.
+ *
+ * @generated from message keelson.v1.PermittedKeys
+ */
+export type PermittedKeys = Message<"keelson.v1.PermittedKeys"> & {
+  /**
+   * @generated from field: repeated keelson.v1.KeySpan read = 1;
+   */
+  read: KeySpan[];
+
+  /**
+   * @generated from field: repeated keelson.v1.KeySpan write = 2;
+   */
+  write: KeySpan[];
+};
+
+/**
+ * Describes the message keelson.v1.PermittedKeys.
+ * Use `create(PermittedKeysSchema)` to create a new message.
+ */
+export const PermittedKeysSchema: GenMessage<PermittedKeys> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 2);
+
+/**
+ * The keys from `start` to before `end`.
+ *
+ * @generated from message keelson.v1.KeySpan
+ */
+export type KeySpan = Message<"keelson.v1.KeySpan"> & {
+  /**
+   * @generated from field: bytes start = 1;
+   */
+  start: Uint8Array;
+
+  /**
+   * Empty if the span has no upper limit.
+   *
+   * @generated from field: bytes end = 2;
+   */
+  end: Uint8Array;
+};
+
+/**
+ * Describes the message keelson.v1.KeySpan.
+ * Use `create(KeySpanSchema)` to create a new message.
+ */
+export const KeySpanSchema: GenMessage<KeySpan> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 3);
 
 /**
  * @generated from message keelson.v1.OverviewRequest
@@ -142,7 +199,7 @@ export type OverviewRequest = Message<"keelson.v1.OverviewRequest"> & {
  * Use `create(OverviewRequestSchema)` to create a new message.
  */
 export const OverviewRequestSchema: GenMessage<OverviewRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 2);
+  messageDesc(file_keelson_v1_inspect, 4);
 
 /**
  * @generated from message keelson.v1.OverviewResponse
@@ -244,7 +301,7 @@ export type OverviewResponse = Message<"keelson.v1.OverviewResponse"> & {
  * Use `create(OverviewResponseSchema)` to create a new message.
  */
 export const OverviewResponseSchema: GenMessage<OverviewResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 3);
+  messageDesc(file_keelson_v1_inspect, 5);
 
 /**
  * A change of the leader, the membership, a peer's connection or an alarm.
@@ -277,7 +334,7 @@ export type ClusterEvent = Message<"keelson.v1.ClusterEvent"> & {
  * Use `create(ClusterEventSchema)` to create a new message.
  */
 export const ClusterEventSchema: GenMessage<ClusterEvent> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 4);
+  messageDesc(file_keelson_v1_inspect, 6);
 
 /**
  * The status of one member.
@@ -509,7 +566,7 @@ export type MemberState = Message<"keelson.v1.MemberState"> & {
  * Use `create(MemberStateSchema)` to create a new message.
  */
 export const MemberStateSchema: GenMessage<MemberState> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 5);
+  messageDesc(file_keelson_v1_inspect, 7);
 
 /**
  * The automatic membership management of a member with --cluster-peers, which adds, promotes and removes members.
@@ -537,7 +594,7 @@ export type Autopilot = Message<"keelson.v1.Autopilot"> & {
  * Use `create(AutopilotSchema)` to create a new message.
  */
 export const AutopilotSchema: GenMessage<Autopilot> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 6);
+  messageDesc(file_keelson_v1_inspect, 8);
 
 /**
  * The round-trip time from a member to one of its peers, over the last 5 minutes.
@@ -561,7 +618,7 @@ export type PeerLatency = Message<"keelson.v1.PeerLatency"> & {
  * Use `create(PeerLatencySchema)` to create a new message.
  */
 export const PeerLatencySchema: GenMessage<PeerLatency> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 7);
+  messageDesc(file_keelson_v1_inspect, 9);
 
 /**
  * The state of the continuous backup (--backup-to). A backup consists of full snapshots, called bases, and the changes
@@ -626,6 +683,13 @@ export type Backup = Message<"keelson.v1.Backup"> & {
    * @generated from field: string location = 8;
    */
   location: string;
+
+  /**
+   * The number of failed attempts to store something since the member started. Its server log has the errors.
+   *
+   * @generated from field: int64 failure_count = 9;
+   */
+  failureCount: bigint;
 };
 
 /**
@@ -633,7 +697,7 @@ export type Backup = Message<"keelson.v1.Backup"> & {
  * Use `create(BackupSchema)` to create a new message.
  */
 export const BackupSchema: GenMessage<Backup> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 8);
+  messageDesc(file_keelson_v1_inspect, 10);
 
 /**
  * A problem or warning, as `keelson doctor` prints it.
@@ -687,7 +751,7 @@ export type Finding = Message<"keelson.v1.Finding"> & {
  * Use `create(FindingSchema)` to create a new message.
  */
 export const FindingSchema: GenMessage<Finding> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 9);
+  messageDesc(file_keelson_v1_inspect, 11);
 
 /**
  * A member's storage quota (--quota-backend-bytes) and its usage, in bytes.
@@ -729,7 +793,7 @@ export type Quota = Message<"keelson.v1.Quota"> & {
  * Use `create(QuotaSchema)` to create a new message.
  */
 export const QuotaSchema: GenMessage<Quota> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 10);
+  messageDesc(file_keelson_v1_inspect, 12);
 
 /**
  * @generated from message keelson.v1.ListFolderRequest
@@ -776,7 +840,7 @@ export type ListFolderRequest = Message<"keelson.v1.ListFolderRequest"> & {
  * Use `create(ListFolderRequestSchema)` to create a new message.
  */
 export const ListFolderRequestSchema: GenMessage<ListFolderRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 11);
+  messageDesc(file_keelson_v1_inspect, 13);
 
 /**
  * @generated from message keelson.v1.ListFolderResponse
@@ -816,7 +880,7 @@ export type ListFolderResponse = Message<"keelson.v1.ListFolderResponse"> & {
  * Use `create(ListFolderResponseSchema)` to create a new message.
  */
 export const ListFolderResponseSchema: GenMessage<ListFolderResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 12);
+  messageDesc(file_keelson_v1_inspect, 14);
 
 /**
  * A key, or a folder that stands for all keys with a common prefix.
@@ -858,7 +922,7 @@ export type Item = Message<"keelson.v1.Item"> & {
  * Use `create(ItemSchema)` to create a new message.
  */
 export const ItemSchema: GenMessage<Item> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 13);
+  messageDesc(file_keelson_v1_inspect, 15);
 
 /**
  * @generated from message keelson.v1.HistoryRequest
@@ -890,7 +954,7 @@ export type HistoryRequest = Message<"keelson.v1.HistoryRequest"> & {
  * Use `create(HistoryRequestSchema)` to create a new message.
  */
 export const HistoryRequestSchema: GenMessage<HistoryRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 14);
+  messageDesc(file_keelson_v1_inspect, 16);
 
 /**
  * @generated from message keelson.v1.HistoryResponse
@@ -921,7 +985,7 @@ export type HistoryResponse = Message<"keelson.v1.HistoryResponse"> & {
  * Use `create(HistoryResponseSchema)` to create a new message.
  */
 export const HistoryResponseSchema: GenMessage<HistoryResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 15);
+  messageDesc(file_keelson_v1_inspect, 17);
 
 /**
  * One put or delete of a key.
@@ -954,7 +1018,185 @@ export type Change = Message<"keelson.v1.Change"> & {
  * Use `create(ChangeSchema)` to create a new message.
  */
 export const ChangeSchema: GenMessage<Change> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 16);
+  messageDesc(file_keelson_v1_inspect, 18);
+
+/**
+ * @generated from message keelson.v1.ListLeasesRequest
+ */
+export type ListLeasesRequest = Message<"keelson.v1.ListLeasesRequest"> & {
+  /**
+   * To get the next page, the `id` of the previous page's last lease.
+   *
+   * @generated from field: int64 after = 1;
+   */
+  after: bigint;
+
+  /**
+   * The maximum number of leases. Default: 100, at most 1000. A page may have fewer if the keys are long.
+   *
+   * @generated from field: int64 limit = 2;
+   */
+  limit: bigint;
+
+  /**
+   * Considers only the keys of locks and elections, which end in "/" and their lease's ID in hexadecimal.
+   *
+   * @generated from field: bool only_locks = 3;
+   */
+  onlyLocks: boolean;
+};
+
+/**
+ * Describes the message keelson.v1.ListLeasesRequest.
+ * Use `create(ListLeasesRequestSchema)` to create a new message.
+ */
+export const ListLeasesRequestSchema: GenMessage<ListLeasesRequest> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 19);
+
+/**
+ * @generated from message keelson.v1.ListLeasesResponse
+ */
+export type ListLeasesResponse = Message<"keelson.v1.ListLeasesResponse"> & {
+  /**
+   * Sorted by `id` as an unsigned number.
+   *
+   * @generated from field: repeated keelson.v1.ListedLease leases = 1;
+   */
+  leases: ListedLease[];
+
+  /**
+   * Whether another page follows.
+   *
+   * @generated from field: bool more = 2;
+   */
+  more: boolean;
+
+  /**
+   * The number of leases on all pages.
+   *
+   * @generated from field: int64 lease_count = 3;
+   */
+  leaseCount: bigint;
+};
+
+/**
+ * Describes the message keelson.v1.ListLeasesResponse.
+ * Use `create(ListLeasesResponseSchema)` to create a new message.
+ */
+export const ListLeasesResponseSchema: GenMessage<ListLeasesResponse> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 20);
+
+/**
+ * @generated from message keelson.v1.ListedLease
+ */
+export type ListedLease = Message<"keelson.v1.ListedLease"> & {
+  /**
+   * @generated from field: int64 id = 1;
+   */
+  id: bigint;
+
+  /**
+   * The remaining TTL in seconds; negative if the lease has just expired or was revoked.
+   *
+   * @generated from field: int64 ttl = 2;
+   */
+  ttl: bigint;
+
+  /**
+   * @generated from field: int64 granted_ttl = 3;
+   */
+  grantedTtl: bigint;
+
+  /**
+   * The number of its keys.
+   *
+   * @generated from field: int64 key_count = 4;
+   */
+  keyCount: bigint;
+
+  /**
+   * The first of those keys in bytewise order, or the first 100 with `only_locks`.
+   *
+   * @generated from field: repeated bytes keys = 5;
+   */
+  keys: Uint8Array[];
+};
+
+/**
+ * Describes the message keelson.v1.ListedLease.
+ * Use `create(ListedLeaseSchema)` to create a new message.
+ */
+export const ListedLeaseSchema: GenMessage<ListedLease> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 21);
+
+/**
+ * @generated from message keelson.v1.ListUsersRequest
+ */
+export type ListUsersRequest = Message<"keelson.v1.ListUsersRequest"> & {
+  /**
+   * Lists the users that have this role.
+   *
+   * @generated from field: string role = 1;
+   */
+  role: string;
+
+  /**
+   * If set, lists only the user of this name, whatever its roles.
+   *
+   * @generated from field: string name = 2;
+   */
+  name: string;
+};
+
+/**
+ * Describes the message keelson.v1.ListUsersRequest.
+ * Use `create(ListUsersRequestSchema)` to create a new message.
+ */
+export const ListUsersRequestSchema: GenMessage<ListUsersRequest> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 22);
+
+/**
+ * @generated from message keelson.v1.ListUsersResponse
+ */
+export type ListUsersResponse = Message<"keelson.v1.ListUsersResponse"> & {
+  /**
+   * Sorted by name.
+   *
+   * @generated from field: repeated keelson.v1.ListedUser users = 1;
+   */
+  users: ListedUser[];
+};
+
+/**
+ * Describes the message keelson.v1.ListUsersResponse.
+ * Use `create(ListUsersResponseSchema)` to create a new message.
+ */
+export const ListUsersResponseSchema: GenMessage<ListUsersResponse> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 23);
+
+/**
+ * @generated from message keelson.v1.ListedUser
+ */
+export type ListedUser = Message<"keelson.v1.ListedUser"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * Whether it was added with `no_password`. Such a user cannot log in with a password, even after a password change.
+   *
+   * @generated from field: bool no_password = 2;
+   */
+  noPassword: boolean;
+};
+
+/**
+ * Describes the message keelson.v1.ListedUser.
+ * Use `create(ListedUserSchema)` to create a new message.
+ */
+export const ListedUserSchema: GenMessage<ListedUser> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 24);
 
 /**
  * @generated from message keelson.v1.RevisionAtRequest
@@ -971,7 +1213,7 @@ export type RevisionAtRequest = Message<"keelson.v1.RevisionAtRequest"> & {
  * Use `create(RevisionAtRequestSchema)` to create a new message.
  */
 export const RevisionAtRequestSchema: GenMessage<RevisionAtRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 17);
+  messageDesc(file_keelson_v1_inspect, 25);
 
 /**
  * Each member samples its revision once a second, and keeps fewer samples as they age. The response has the samples
@@ -1036,7 +1278,7 @@ export type RevisionAtResponse = Message<"keelson.v1.RevisionAtResponse"> & {
  * Use `create(RevisionAtResponseSchema)` to create a new message.
  */
 export const RevisionAtResponseSchema: GenMessage<RevisionAtResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 18);
+  messageDesc(file_keelson_v1_inspect, 26);
 
 /**
  * @generated from message keelson.v1.SearchRequest
@@ -1076,7 +1318,7 @@ export type SearchRequest = Message<"keelson.v1.SearchRequest"> & {
  * Use `create(SearchRequestSchema)` to create a new message.
  */
 export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 19);
+  messageDesc(file_keelson_v1_inspect, 27);
 
 /**
  * @generated from message keelson.v1.SearchResponse
@@ -1121,7 +1363,7 @@ export type SearchResponse = Message<"keelson.v1.SearchResponse"> & {
  * Use `create(SearchResponseSchema)` to create a new message.
  */
 export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 20);
+  messageDesc(file_keelson_v1_inspect, 28);
 
 /**
  * @generated from message keelson.v1.Match
@@ -1159,7 +1401,7 @@ export type Match = Message<"keelson.v1.Match"> & {
  * Use `create(MatchSchema)` to create a new message.
  */
 export const MatchSchema: GenMessage<Match> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 21);
+  messageDesc(file_keelson_v1_inspect, 29);
 
 /**
  * @generated from message keelson.v1.SpaceRequest
@@ -1192,7 +1434,7 @@ export type SpaceRequest = Message<"keelson.v1.SpaceRequest"> & {
  * Use `create(SpaceRequestSchema)` to create a new message.
  */
 export const SpaceRequestSchema: GenMessage<SpaceRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 22);
+  messageDesc(file_keelson_v1_inspect, 30);
 
 /**
  * @generated from message keelson.v1.SpaceResponse
@@ -1238,7 +1480,7 @@ export type SpaceResponse = Message<"keelson.v1.SpaceResponse"> & {
  * Use `create(SpaceResponseSchema)` to create a new message.
  */
 export const SpaceResponseSchema: GenMessage<SpaceResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 23);
+  messageDesc(file_keelson_v1_inspect, 31);
 
 /**
  * The storage used by one key or folder.
@@ -1290,7 +1532,7 @@ export type Use = Message<"keelson.v1.Use"> & {
  * Use `create(UseSchema)` to create a new message.
  */
 export const UseSchema: GenMessage<Use> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 24);
+  messageDesc(file_keelson_v1_inspect, 32);
 
 /**
  * @generated from message keelson.v1.SlowCallsRequest
@@ -1303,7 +1545,7 @@ export type SlowCallsRequest = Message<"keelson.v1.SlowCallsRequest"> & {
  * Use `create(SlowCallsRequestSchema)` to create a new message.
  */
 export const SlowCallsRequestSchema: GenMessage<SlowCallsRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 25);
+  messageDesc(file_keelson_v1_inspect, 33);
 
 /**
  * @generated from message keelson.v1.SlowCall
@@ -1385,7 +1627,7 @@ export type SlowCall = Message<"keelson.v1.SlowCall"> & {
  * Use `create(SlowCallSchema)` to create a new message.
  */
 export const SlowCallSchema: GenMessage<SlowCall> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 26);
+  messageDesc(file_keelson_v1_inspect, 34);
 
 /**
  * A call's latency by phase, in milliseconds.
@@ -1434,7 +1676,7 @@ export type Phases = Message<"keelson.v1.Phases"> & {
  * Use `create(PhasesSchema)` to create a new message.
  */
 export const PhasesSchema: GenMessage<Phases> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 27);
+  messageDesc(file_keelson_v1_inspect, 35);
 
 /**
  * @generated from message keelson.v1.SeriesRequest
@@ -1460,7 +1702,7 @@ export type SeriesRequest = Message<"keelson.v1.SeriesRequest"> & {
  * Use `create(SeriesRequestSchema)` to create a new message.
  */
 export const SeriesRequestSchema: GenMessage<SeriesRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 28);
+  messageDesc(file_keelson_v1_inspect, 36);
 
 /**
  * @generated from message keelson.v1.SeriesResponse
@@ -1493,7 +1735,7 @@ export type SeriesResponse = Message<"keelson.v1.SeriesResponse"> & {
  * Use `create(SeriesResponseSchema)` to create a new message.
  */
 export const SeriesResponseSchema: GenMessage<SeriesResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 29);
+  messageDesc(file_keelson_v1_inspect, 37);
 
 /**
  * The time series of one metric.
@@ -1527,7 +1769,7 @@ export type Line = Message<"keelson.v1.Line"> & {
  * Use `create(LineSchema)` to create a new message.
  */
 export const LineSchema: GenMessage<Line> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 30);
+  messageDesc(file_keelson_v1_inspect, 38);
 
 /**
  * The setting of a member's --console flag. It does not restrict other clients.
@@ -1647,7 +1889,8 @@ export const SeveritySchema: GenEnum<Severity> = /*@__PURE__*/
  * Folders, matches, sizes and slow calls then cover only the keys that the caller may read. Any user may call Overview
  * and Series.
  *
- * The member that receives a call responds from its own state, even without a leader, so results may be stale.
+ * The member that receives a call responds from its own state, even without a leader, so results may be stale. Only
+ * ListLeases and ListUsers need a leader.
  * Timestamps are milliseconds since the Unix epoch, and sizes are in bytes.
  *
  * @generated from service keelson.v1.Inspect
@@ -1695,6 +1938,27 @@ export const Inspect: GenService<{
     methodKind: "unary";
     input: typeof HistoryRequestSchema;
     output: typeof HistoryResponseSchema;
+  },
+  /**
+   * Lists a page of leases with their TTLs. A caller that may not read all keys gets only the leases of keys that it
+   * may read, and only those keys.
+   *
+   * @generated from rpc keelson.v1.Inspect.ListLeases
+   */
+  listLeases: {
+    methodKind: "unary";
+    input: typeof ListLeasesRequestSchema;
+    output: typeof ListLeasesResponseSchema;
+  },
+  /**
+   * Lists the users of a role, or looks up one user. The read is linearizable, and needs the root role.
+   *
+   * @generated from rpc keelson.v1.Inspect.ListUsers
+   */
+  listUsers: {
+    methodKind: "unary";
+    input: typeof ListUsersRequestSchema;
+    output: typeof ListUsersResponseSchema;
   },
   /**
    * Returns the revision that the store had at a given time. Use it in a Range request to read the keys of that time.

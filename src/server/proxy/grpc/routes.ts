@@ -126,6 +126,8 @@ export const ROUTES: ReadonlyMap<DescMethod, Route> = new Map([
     overview: NOT_SERVED,
     listFolder: NOT_SERVED,
     history: NOT_SERVED,
+    listLeases: NOT_SERVED,
+    listUsers: NOT_SERVED,
     revisionAt: NOT_SERVED,
     search: NOT_SERVED,
     space: NOT_SERVED,

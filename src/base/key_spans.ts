@@ -1,7 +1,16 @@
 /** Operations on spans of keys, used to intersect a caller's permissions with its query. */
-import { partitionPoint } from "../../base/binary_search.ts";
-import type { KeySpan } from "../../state/auth/mod.ts";
-import { compareBytes, isFromKey, prefixEnd } from "../../base/bytes.ts";
+import { partitionPoint } from "./binary_search.ts";
+import { compareBytes, isFromKey, prefixEnd, successor } from "./bytes.ts";
+
+/** The keys from `start` to before `end`, or to the last key if `end` is undefined. */
+export interface KeySpan {
+  readonly start: Uint8Array;
+  readonly end: Uint8Array | undefined;
+}
+
+export function singleSpan(key: Uint8Array): KeySpan {
+  return { start: key, end: successor(key) };
+}
 
 /** All keys that begin with `prefix`. */
 export function prefixSpan(prefix: Uint8Array): KeySpan {
@@ -35,6 +44,13 @@ export function unite(spans: readonly KeySpan[]): KeySpan[] {
     }
   }
   return united;
+}
+
+/** Whether the united `spans` contain every key of `span`. No key is empty, so "\0" is the first one. */
+export function contains(spans: readonly KeySpan[], { start, end }: KeySpan): boolean {
+  const first = start.length === 0 ? new Uint8Array(1) : start, found = spans[firstReaching(spans, first)];
+  if (found === undefined || compareBytes(found.start, first) > 0) return false;
+  return found.end === undefined || (end !== undefined && compareBytes(end, found.end) <= 0);
 }
 
 export function includes(spans: readonly KeySpan[], key: Uint8Array): boolean {
