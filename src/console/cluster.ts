@@ -17,6 +17,8 @@ export const isMemberUnreachable = signal(false);
 
 /** Keeps `overview` up to date until `signal` is aborted. */
 export function followOverview(signal: AbortSignal): void {
+  // The last overview may be that of another user.
+  overview.value = undefined;
   follow(Inspect.overview, {}, signal, (response) => {
     overview.value = response;
     overviewProblem.value = "";

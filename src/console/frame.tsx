@@ -10,15 +10,18 @@ import { ShownNotice } from "./parts/notice.tsx";
 import { isUsingKeyboard, useShortcuts } from "./parts/shortcuts.ts";
 import { isHelpShown, ShortcutHelp } from "./parts/shortcut_help.tsx";
 import { switchTheme } from "./parts/theme.ts";
-import { useRunning } from "./parts/use_loaded.ts";
+import { useEvery, useRunning } from "./parts/use_loaded.ts";
 import { go, href, replace, route } from "./route.ts";
 import { isBackupBehind } from "./screens/backups.tsx";
 import { SCREENS } from "./screens.ts";
-import { logOut, mayWrite, who } from "./session.ts";
+import { logOut, mayWrite, refreshWho, who } from "./session.ts";
 import { isLoopbackHost } from "../base/addresses.ts";
+
+const PERMISSIONS_REFRESH_MS = 5000;
 
 export function Frame() {
   useRunning(followOverview, []);
+  useEvery(PERMISSIONS_REFRESH_MS, refreshWho);
   const main = useRef<HTMLElement>(null);
   const { screen } = route.value;
   const { title, Screen } = SCREENS.find(({ name }) => name === screen) ?? SCREENS[0];
@@ -100,7 +103,7 @@ function Top() {
       {!mayWrite.value && <span class="tag">Read only</span>}
       {user !== "" && (
         <>
-          <span class="cut">{user}</span>
+          <span class="cut user" title={user}>{user}</span>
           <button type="button" class="plain" onClick={signOut}>Sign out</button>
         </>
       )}
@@ -140,7 +143,7 @@ function Bar() {
       <p class="bar bad" role="alert">
         <Icon name="bad" />
         <span>
-          {overviewProblem}
+          {overviewProblem} What is shown may be out of date.
           {isMemberUnreachable.value && otherMembers.value.map(({ name, url }, index) => (
             <span key={url}>
               {index === 0 ? " Continue at " : ", "}
@@ -182,7 +185,7 @@ function Bar() {
   }
   if (state.backup !== undefined && isBackupBehind(state.backup)) {
     return (
-      <p class="bar">
+      <p class="bar" role="status">
         <Icon name="warn" />
         The backup is behind. <a href={href("backups")}>Details</a>
       </p>
@@ -190,7 +193,7 @@ function Bar() {
   }
   if (who.value?.is_access_control_enabled === false && !isLoopbackHost(location.hostname)) {
     return (
-      <p class="bar">
+      <p class="bar" role="status">
         <Icon name="warn" />
         Any client that can reach this port can read all keys. <a href={href("access")}>Enable authentication</a>
       </p>

@@ -2,17 +2,19 @@
 
 import type { ComponentType } from "preact";
 import type { IconName } from "./parts/icons.tsx";
-import { Access } from "./screens/access/mod.tsx";
+import { lazy } from "./parts/lazy.tsx";
 import { Backups } from "./screens/backups.tsx";
 import { History } from "./screens/history.tsx";
 import { Keys } from "./screens/keys/mod.tsx";
 import { Leases } from "./screens/leases.tsx";
 import { Metrics } from "./screens/metrics.tsx";
-import { Namespaces } from "./screens/namespaces/mod.tsx";
 import { Overview } from "./screens/overview.tsx";
 import { Requests } from "./screens/requests.tsx";
 import { Space } from "./screens/space.tsx";
 import { Watch } from "./screens/watch.tsx";
+
+const Access = lazy(async () => (await import("./screens/access/mod.tsx")).Access);
+const Namespaces = lazy(async () => (await import("./screens/namespaces/mod.tsx")).Namespaces);
 
 export interface ScreenEntry {
   /** The screen's name in the URL, which is also the name of its icon. */

@@ -1,6 +1,7 @@
 /** The console's client, which calls the member that served this page, and the user's cookie-based session. */
 
 import { computed, signal } from "@preact/signals";
+import { contains, type KeySpan, prefixSpan } from "../base/key_spans.ts";
 import { Inspect, type WhoAmIResponse } from "../client/messages/mod.ts";
 import { connect, EtcdError } from "../client/mod.ts";
 
@@ -17,6 +18,34 @@ const READ_ONLY = 2;
 
 /** False if the console is read-only. Buttons that write are then hidden, since the server would refuse them. */
 export const mayWrite = computed(() => who.value !== undefined && who.value.console_mode !== READ_ONLY);
+
+export const mayAdminister = computed(() => mayWrite.value && who.value!.is_admin);
+
+/** Returns the keys that the user may access. An older member does not tell, so all are offered, and it may refuse. */
+export function permitted(kind: "read" | "write"): KeySpan[] {
+  if (kind === "write" && !mayWrite.value) return [];
+  const spans = who.value?.permitted?.[kind].map(({ start, end }) => ({
+    start,
+    end: end.length > 0 ? end : undefined,
+  }));
+  return spans ?? [prefixSpan(new Uint8Array(0))];
+}
+
+/** Whether the user may change all keys of `span`. That needs both permissions, since the console compares first. */
+export function mayChange(span: KeySpan): boolean {
+  return contains(permitted("read"), span) && contains(permitted("write"), span);
+}
+
+/** The number of writes that this page has attempted. Screens reload their data when it changes. */
+export const writeCount = signal(0);
+
+/** Follows changes of the user's permissions. The end of a session is left to `explain`, as one member may lag. */
+export async function refreshWho(): Promise<void> {
+  const fresh = await etcd.call(Inspect.whoAmI, {}).catch(() => undefined);
+  if (fresh !== undefined && !mustLogIn.value && (fresh.user !== "" || !fresh.is_access_control_enabled)) {
+    who.value = { ...fresh, permitted: fresh.permitted ?? who.value!.permitted };
+  }
+}
 
 export async function learnWho(): Promise<void> {
   who.value = await etcd.call(Inspect.whoAmI, {});
@@ -95,7 +124,8 @@ export function explain(error: unknown): string {
   if (error instanceof TypeError && error.message.includes("module")) {
     return "Part of this page failed to load. The server may have been upgraded: reload the page.";
   }
-  if (!(error instanceof EtcdError)) return String(error);
+  if (!(error instanceof EtcdError)) return error instanceof Error ? error.message : String(error);
+  if (error.status === "UNIMPLEMENTED") return "The member that responded runs an older release, which cannot do this.";
   if (error.status === "UNAUTHENTICATED" || error.reason === "USER_NAME_IS_EMPTY") {
     learnWho().catch(() => {});
   }

@@ -1,8 +1,8 @@
 /** Detects a prefix that selects more keys than the user probably intends. The commands that take a prefix share it. */
 
-import { bytesFromLatin1, equalBytes, latin1, startsWith } from "../../base/bytes.ts";
+import { bytesFromLatin1, concatBytes, equalBytes, latin1, prefixEnd, startsWith } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
-import { Namespaces } from "../messages/mod.ts";
+import { type Init, Namespaces, type RangeRequest, type RangeResponse } from "../messages/mod.ts";
 import { Layout } from "./layout.ts";
 import { callPatiently, type Cluster, ifOffered } from "./requests.ts";
 import { readTenants } from "./tenants.ts";
@@ -10,6 +10,8 @@ import { readTenants } from "./tenants.ts";
 const SLASH = 0x2f;
 /** The maximum number of tenants that a warning lists. */
 const NAMED_MAX = 3;
+/** How many keys before and after `PREFIX/` are searched for a sibling folder, such as `/acme2/` for `/acme`. */
+const SIBLING_KEYS_MAX = 100n;
 
 export class PrefixCheck {
   readonly #prefix: Uint8Array;
@@ -62,6 +64,20 @@ export class PrefixCheck {
     if (this.#isTenant || size <= 1) return undefined;
     const named = [...this.#covered].sort().slice(0, NAMED_MAX).map((one) => keyText(bytesFromLatin1(one)));
     return `The prefix ${text} covers ${size} tenants: ${named.join(", ")}${size > NAMED_MAX ? ", ..." : "."}`;
+  }
+
+  /** Returns a warning if a new namespace's prefix lacks its final "/", with any sibling folder that it includes. */
+  async namespaceCaution(
+    read: (range: Init<RangeRequest>) => Promise<RangeResponse>,
+    isEach: boolean,
+  ): Promise<string> {
+    const prefix = this.#prefix, folder = concatBytes([prefix, Uint8Array.of(SLASH)]);
+    if (this.note === "" || isEach) return this.note;
+    for (const [key, range_end] of [[prefix, folder], [prefixEnd(folder), prefixEnd(prefix)]]) {
+      for (const kv of (await read({ key, range_end, keys_only: true, limit: SIBLING_KEYS_MAX })).kvs) this.add(kv.key);
+    }
+    const doubt = this.doubt(true);
+    return doubt === undefined ? this.note : `Warning: ${doubt} That key now belongs to this namespace.\n`;
   }
 
   /** A note for standard error if the prefix does not end in "/", and so may match unintended keys. Otherwise "". */

@@ -1,28 +1,29 @@
-/** Confirmation dialogs for actions that lose data or affect other clients. */
+/** Dialogs that confirm an action, or ask for its details. */
 
 import { signal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { explain } from "../session.ts";
 import { Dialog } from "./dialog.tsx";
+import { WriteForm, type WriteFormProps } from "./write.tsx";
 
 export interface Question {
   readonly title: string;
   /** Explains what will happen, and whether it can be undone. */
-  readonly text: string;
+  readonly text?: string;
   /** The label of the confirm button, such as "Delete 12 keys". */
   readonly action: string;
   /** A text that the user must type to confirm a high-risk action. */
   readonly confirmation?: string;
-  readonly isHarmless?: boolean;
-  /** Makes Enter cancel. Set it if the dialog may appear unexpectedly while the user is typing. */
-  readonly prefersCancel?: boolean;
+  /** Inputs that `run` reads. Without any, Cancel has the focus, so that a stray Enter confirms nothing. */
+  readonly fields?: ComponentChildren;
   /** Performs the action. If it rejects, the dialog stays open and shows the error. */
-  readonly run: () => Promise<unknown>;
+  readonly run: WriteFormProps["run"];
 }
 
 const asked = signal<Question | undefined>(undefined);
 
-export function ask(question: Question): void {
+/** Shows a question, or closes the open one if `question` is undefined. */
+export function ask(question: Question | undefined): void {
   asked.value = question;
 }
 
@@ -32,52 +33,29 @@ export function AskedQuestion() {
 }
 
 function Form({ question }: { readonly question: Question }) {
-  const { title, text, action, confirmation, isHarmless = false, prefersCancel = false, run } = question;
+  const { title, text, action, confirmation, fields, run } = question;
   const [typed, setTyped] = useState("");
-  const [problem, setProblem] = useState("");
-  const [isRunning, setRunning] = useState(false);
-  const close = () => asked.value = undefined;
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    setRunning(true);
-    try {
-      await run();
-      close();
-    } catch (error) {
-      setProblem(explain(error));
-      setRunning(false);
-    }
-  };
+  const close = () => asked.value === question && ask(undefined);
   return (
     <Dialog title={title} onClose={close}>
-      <form class="stack" onSubmit={submit}>
-        <p class="wrap">{text}</p>
+      <WriteForm class="stack" run={(...form) => run(...form).then((written) => (close(), written))}>
+        {text !== undefined && <p class="wrap">{text}</p>}
+        {fields}
         {confirmation !== undefined && (
           <label class="field">
             <span>
               Type <code class="wrap">{confirmation}</code> to confirm
             </span>
-            <input
-              value={typed}
-              onInput={(event) => setTyped(event.currentTarget.value)}
-              autocomplete="off"
-              autofocus
-            />
+            <input value={typed} onInput={(event) => setTyped(event.currentTarget.value)} autocomplete="off" />
           </label>
         )}
-        {problem !== "" && <p class="problem" role="alert">{problem}</p>}
         <div class="tools end">
-          <button type="button" onClick={close} autofocus={prefersCancel}>Cancel</button>
-          <button
-            type="submit"
-            class={isHarmless ? "primary" : "danger"}
-            disabled={isRunning || (confirmation !== undefined && typed !== confirmation)}
-            autofocus={confirmation === undefined && !prefersCancel}
-          >
+          <button type="button" onClick={close}>Cancel</button>
+          <button type="submit" class={fields ? "primary" : "danger"} disabled={typed !== (confirmation ?? "")}>
             {action}
           </button>
         </div>
-      </form>
+      </WriteForm>
     </Dialog>
   );
 }

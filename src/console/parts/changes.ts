@@ -1,6 +1,7 @@
 /** Compare-and-swap writes to keys, and the functions that undo them. */
 
 import { compareBytes } from "../../base/bytes.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import { type KeyValue, KV } from "../../client/messages/mod.ts";
 import { ANY_LEASE, conditionalWrite, prefixRange } from "../../client/mod.ts";
 import {
@@ -13,28 +14,64 @@ import {
 } from "../../client/rollback/mod.ts";
 import { etcd } from "../session.ts";
 import { ask } from "./ask.tsx";
-import { counted } from "./format.ts";
-import { notify } from "./notice.tsx";
+import { count, counted } from "./format.ts";
+import type { Written } from "./write.tsx";
 
 /**
- * Writes `value` if the key's mod revision is still `revision`, where 0 means that the key must not exist. The key
- * keeps its lease. Resolves to the new revision, or to undefined if another client has changed the key.
+ * Writes `value`, or deletes the key if that is undefined, provided that its mod revision is still `revision`. With 0,
+ * the key must not exist. The key keeps its lease. Resolves to the new revision, or to undefined on a conflict.
  */
-export function saveValue(key: Uint8Array, value: Uint8Array, revision: bigint): Promise<bigint | undefined> {
-  return write(key, value, revision);
-}
-
-async function write(key: Uint8Array, value: Uint8Array | undefined, revision: bigint): Promise<bigint | undefined> {
+export async function saveValue(
+  key: Uint8Array,
+  value: Uint8Array | undefined,
+  revision: bigint,
+): Promise<bigint | undefined> {
   const current = revision === 0n ? undefined : { mod_revision: revision };
   const { succeeded, header } = await etcd.call(KV.txn, conditionalWrite([{ key, current, value }], ANY_LEASE));
   return succeeded ? header!.revision : undefined;
 }
 
-/** Undoes the write of `revision`. Rejects with an Error if a client has changed the key since. */
-export async function takeBack(key: Uint8Array, revision: bigint): Promise<void> {
-  const [before] = await readBefore(key, revision);
-  const done = await write(key, before?.value, revision);
-  if (done === undefined) throw new Error("The key has changed again since, so nothing was undone.");
+/** Reports a put at `revision`. Its undo fails if a client has changed the key since. */
+export function savedAs(key: Uint8Array, revision: bigint, text?: string): Written {
+  const run = async () => {
+    const [before] = await readBefore(key, revision);
+    if (await saveValue(key, before?.value, revision) === undefined) {
+      throw new Error("The key has changed again since, so nothing was undone.");
+    }
+  };
+  return { text: text ?? `Saved as revision ${count(revision)}: ${keyText(key)}`, undo: { of: keyText(key), run } };
+}
+
+/** Like `saveValue`, but rejects with an Error on a conflict. */
+export async function saveOrFail(...change: Parameters<typeof saveValue>): Promise<bigint> {
+  const revision = await saveValue(...change);
+  if (revision === undefined) throw new Error("Another client has changed this key, so nothing was written.");
+  return revision;
+}
+
+/**
+ * Copies or moves a key in one transaction, which fails if the key has changed since `revision` or if `to` exists.
+ * Resolves to the new revision.
+ */
+export async function transfer(
+  key: Uint8Array,
+  revision: bigint,
+  to: Uint8Array,
+  { isMove, lease }: { readonly isMove: boolean; readonly lease: bigint },
+): Promise<bigint> {
+  const [kv] = (await etcd.call(KV.range, { key })).kvs;
+  const { compare, success } = conditionalWrite([
+    { key: to, current: undefined, value: kv?.value, lease },
+    { key, current: { mod_revision: revision }, value: undefined },
+  ], ANY_LEASE);
+  const { succeeded, header, responses } = await etcd.call(KV.txn, {
+    compare,
+    success: success.slice(0, isMove ? 2 : 1),
+    failure: [{ request_range: { key: to, count_only: true } }],
+  });
+  if (succeeded) return header!.revision;
+  const cause = responses[0].response_range!.count > 0n ? `${keyText(to)} exists` : `${keyText(key)} has changed`;
+  throw new Error(`The key ${cause}, so nothing was written.`);
 }
 
 /** Reads a key as it was before `revision`. The page may not have that value, because it does not load large ones. */
@@ -42,17 +79,9 @@ async function readBefore(key: Uint8Array, revision: bigint): Promise<readonly K
   return (await etcd.call(KV.range, { key, revision: revision - 1n })).kvs;
 }
 
-/**
- * Deletes a key if its mod revision is still `revision`. Resolves to the revision of the deletion, or to undefined if
- * another client has changed the key.
- */
-export function deleteKey(key: Uint8Array, revision: bigint): Promise<bigint | undefined> {
-  return write(key, undefined, revision);
-}
-
-/** Restores a key that was deleted at `revision`, unless it has been created again. */
-export async function restoreKey(key: Uint8Array, revision: bigint): Promise<void> {
-  await restore(await readBefore(key, revision));
+/** Restores keys that were deleted at `revision`, unless they have been created again. */
+export async function restoreKeys(keys: readonly Uint8Array[], revision: bigint): Promise<void> {
+  await restore((await Promise.all(keys.map((key) => readBefore(key, revision)))).flat());
 }
 
 export async function countBelow(prefix: Uint8Array): Promise<bigint> {
@@ -77,12 +106,16 @@ export function restore(kvs: readonly KeyValue[]): Promise<void> {
 }
 
 /**
- * Recreates the keys of `source` that do not exist. If some had a lease, it skips them, opens a dialog that offers to
- * restore them too, and rejects with an Error.
+ * Recreates the keys of `source` that do not exist, and rejects with an Error unless that was all of them. If some had
+ * a lease, it skips them, and opens a dialog that offers to restore them too.
  */
 async function restoreAll(source: Source): Promise<void> {
-  const skippedCount = await create(source, SKIP_LEASED);
-  if (skippedCount === 0) return;
+  const { skippedCount, existingCount } = await create(source, SKIP_LEASED);
+  const existing = existingCount === 0
+    ? ""
+    : `Left ${counted(existingCount, "key")} alone that had been created again.`;
+  if (skippedCount === 0 && existing === "") return;
+  if (skippedCount === 0) throw new Error(existing);
   const keys = counted(skippedCount, "key");
   async function* leased(): ReturnType<Source> {
     for await (const page of source()) yield page.filter(({ lease }) => lease !== 0n);
@@ -92,23 +125,19 @@ async function restoreAll(source: Source): Promise<void> {
     text: "A key returns to its lease if that still exists, and otherwise never expires. A lock or an election that " +
       "its holder has given up would then block other clients.",
     action: `Restore ${keys}`,
-    run: async () => {
-      await create(leased, ANY_LEASE);
-      notify(`Restored ${keys}`);
-    },
+    run: async () => ({ text: `Restored ${counted((await create(leased, ANY_LEASE)).createdCount, "key")}` }),
   });
-  throw new Error(`${keys} had a lease and stayed deleted.`);
+  throw new Error(`${keys} had a lease and stayed deleted. ${existing}`);
 }
 
-/**
- * Creates the keys page by page, to limit memory use. Resolves to the number of keys that were skipped because they had
- * a lease.
- */
-async function create(source: Source, leases: LeasePolicy): Promise<number> {
-  let skippedCount = 0;
+/** Creates the keys page by page, to limit memory use. `skippedCount` counts those that were left out for a lease. */
+async function create(source: Source, leases: LeasePolicy) {
+  let total = 0, createdCount = 0, skippedCount = 0;
   for await (const page of source()) {
-    const plan = await planCreation(etcd, page, leases), { leaseSkipped } = await applyPlan(etcd, plan);
-    skippedCount += plan.summary.leaseSkipped + plan.summary.liveLeaseSkipped + leaseSkipped;
+    const plan = await planCreation(etcd, page, leases), outcome = await applyPlan(etcd, plan);
+    total += page.length;
+    createdCount += outcome.create;
+    skippedCount += plan.summary.leaseSkipped + plan.summary.liveLeaseSkipped + outcome.leaseSkipped;
   }
-  return skippedCount;
+  return { createdCount, skippedCount, existingCount: total - createdCount - skippedCount };
 }

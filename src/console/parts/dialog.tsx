@@ -27,7 +27,7 @@ export function Dialog({ title, onClose, children, isWide = false }: DialogProps
       class={isWide ? "wide" : ""}
       aria-labelledby="dialog-title"
       onClose={onClose}
-      onClick={(event) => event.target === element.current && onClose()}
+      onClick={(event) => event.target === element.current && event.detail < 2 && onClose()}
     >
       <div class="sheet">
         <h2 id="dialog-title">{title}</h2>

@@ -1,6 +1,7 @@
 /** Rolls one prefix back from the cluster's history: choose a state, see the difference, confirm. */
 
 import { useEffect, useRef, useState } from "preact/hooks";
+import { prefixSpan } from "../../base/key_spans.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import {
   applyPlan,
@@ -13,16 +14,17 @@ import {
   planRest,
   planRollback,
   planUndo,
+  PrefixCheck,
   RollbackError,
   type RollbackErrorKind,
   SKIP_LEASED,
 } from "../../client/rollback/mod.ts";
-import { etcd, explain, mayWrite } from "../session.ts";
+import { etcd, explain, mayChange, mayWrite } from "../session.ts";
 import { ask } from "./ask.tsx";
 import { count, counted } from "./format.ts";
-import { notify } from "./notice.tsx";
 import { loadPreview, type Preview, PreviewView } from "./rollback_preview.tsx";
 import { Problem } from "./screen.tsx";
+import { write, type Written } from "./write.tsx";
 
 /**
  * The maximum number of conflicting keys that are listed. Those that the rollback has overwritten are always listed.
@@ -111,13 +113,15 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
     show(async (signal) => ({
       preview: await loadPreview(plan.baseRevision, (onChange) => planUndo(etcd, plan, { leases, signal, onChange })),
     }));
-  const write = (preview: Preview, isContinued = false) => {
+  const apply = (preview: Preview, isContinued = false): Promise<Written> => {
+    // The progress is shown on the screen, so the dialog closes first.
+    ask(undefined);
     choose(choice);
-    execute(preview, isContinued, setRun).then(
-      (outcome) => notify(`Rollback of ${name}: ${outcomeText(outcome)}.`),
+    return execute(preview, isContinued, setRun).then(
+      (outcome) => ({ text: `Rollback of ${name}: ${outcomeText(outcome)}.` }),
       (error) => {
         setProblem(problemOf(error));
-        notify(`The rollback of ${name} stopped before its end.`);
+        return { text: `The rollback of ${name} stopped before its end.` };
       },
     );
   };
@@ -128,7 +132,7 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
         "preview are left alone. You can undo it while this screen is open, or until the history is compacted.",
       action: `Change ${counted(preview.plan.changeCount, "key")}`,
       confirmation: name || "all keys",
-      run: async () => write(preview),
+      run: () => apply(preview),
     });
 
   const isWriting = run?.state === "writing";
@@ -137,13 +141,15 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
       <h2>Rollback</h2>
       <p class="quiet">
         Restores the keys under <span class="mono wrap">{name}</span> to an earlier state. The preview changes nothing.
+        {" "}
+        {new PrefixCheck(prefix).note}
       </p>
       <ChoiceForm choice={choice} isDisabled={isWriting} onChange={choose} onSubmit={showChoice} />
       {problem !== "" && <Problem text={problem} />}
       {run !== undefined && shown === undefined && (
         <RunView
           run={run}
-          onContinue={() => write(run.preview, true)}
+          onContinue={() => write(() => apply(run.preview, true))}
           onUndo={() => showUndo(run.preview)}
         />
       )}
@@ -152,13 +158,16 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
         <>
           {shown.caveat !== undefined && <p>{shown.caveat}</p>}
           <PreviewView preview={shown.preview} />
-          {shown.preview.plan.changeCount > 0 && shown.preview.findings.obstacles.length === 0 && (mayWrite.value
-            ? (
-              <div class="tools">
-                <button type="button" class="danger" onClick={() => confirm(shown.preview)}>Roll back</button>
-              </div>
-            )
-            : <p class="quiet">This console is read-only. The command keelson rollback writes these changes.</p>)}
+          {shown.preview.plan.changeCount > 0 && shown.preview.findings.obstacles.length === 0 &&
+            (mayChange(prefixSpan(prefix))
+              ? (
+                <div class="tools">
+                  <button type="button" class="danger" onClick={() => confirm(shown.preview)}>Roll back</button>
+                </div>
+              )
+              : mayWrite.value
+              ? <p class="quiet">You may not write all keys of this prefix.</p>
+              : <p class="quiet">This console is read-only. The command keelson rollback writes these changes.</p>)}
         </>
       )}
     </section>
@@ -243,6 +252,9 @@ function RunView({ run: { preview, state, outcome, conflicts }, onContinue, onUn
           <span class="mono wrap">{keyText(key)}</span>
         </p>
       ))}
+      {outcome !== undefined && outcome.conflicts > conflicts.length && (
+        <p class="quiet">And {counted(outcome.conflicts - conflicts.length, "more key")}.</p>
+      )}
       {state !== "writing" && (
         <div class="tools">
           {state === "stopped" && <button type="button" class="primary" onClick={onContinue}>Continue</button>}

@@ -3,6 +3,7 @@ import { useLatest, useRunning } from "./use_loaded.ts";
 
 /** Changes of a key within this time are coalesced into one reload. */
 const PAUSE_MS = 200;
+const RETRY_MS = 5000;
 
 /** If `isFollowed` is set, calls `run` shortly after the key changes, for as long as the component is mounted. */
 export function useChangesOf(key: Uint8Array, isFollowed: boolean, run: () => void): void {
@@ -14,10 +15,18 @@ export function useChangesOf(key: Uint8Array, isFollowed: boolean, run: () => vo
       timer = undefined;
       if (!signal.aborted) latest.current();
     };
-    try {
-      for await (const _ of etcd.watch({ key }, { signal })) timer ??= setTimeout(look, PAUSE_MS);
-    } catch {
-      // Keep showing the old data. If the error persists, the next load reports it.
+    const onChange = () => timer ??= setTimeout(look, PAUSE_MS);
+    while (!signal.aborted) {
+      try {
+        const watch = etcd.watch({ key }, { signal });
+        // The key may have changed between the last load and the start of the watch.
+        watch.begun.then(onChange, () => {});
+        for await (const _ of watch) onChange();
+      } catch {
+        // The load reports the error, if it persists.
+        onChange();
+      }
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }, []);
 }

@@ -1,31 +1,38 @@
-import { useEffect, useRef, useState } from "preact/hooks";
-import { explain } from "../session.ts";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { explain, writeCount } from "../session.ts";
 
 export interface Loaded<Value> {
-  /** The previous value is kept while a reload is in progress. */
+  /** The previous value is kept during a reload, but not after a failure or a change of the inputs. */
   readonly value: Value | undefined;
   readonly problem: string;
   readonly isLoading: boolean;
   readonly reload: () => void;
 }
 
-/** Calls `load` on mount and whenever `inputs` change. The result of a superseded call is dropped. */
+const LOADING = { value: undefined, problem: "", isLoading: true };
+
+/**
+ * Calls `load` on mount, whenever `inputs` change, after every write of this page, and every `refreshMs` unless a call
+ * is in progress. The result of a superseded call is dropped.
+ */
 export function useLoaded<Value>(
   load: (signal: AbortSignal) => Promise<Value>,
   inputs: readonly unknown[],
+  refreshMs?: number,
 ): Loaded<Value> {
   const [count, setCount] = useState(0);
-  const [state, setState] = useState<Omit<Loaded<Value>, "reload">>({ value: undefined, problem: "", isLoading: true });
-  useEffect(() => {
-    const abort = new AbortController();
-    setState(({ value }) => ({ value, problem: "", isLoading: true }));
-    load(abort.signal).then(
-      (value) => abort.signal.aborted || setState({ value, problem: "", isLoading: false }),
-      (error) => abort.signal.aborted || setState({ value: undefined, problem: explain(error), isLoading: false }),
+  const [state, setState] = useState<Omit<Loaded<Value>, "reload">>(LOADING);
+  const reload = () => setCount((before) => before + 1);
+  useLayoutEffect(() => setState(LOADING), [...inputs]);
+  useRunning((signal) => {
+    setState((before) => ({ ...before, isLoading: true }));
+    load(signal).then(
+      (value) => signal.aborted || setState({ value, problem: "", isLoading: false }),
+      (error) => signal.aborted || setState({ value: undefined, problem: explain(error), isLoading: false }),
     );
-    return () => abort.abort();
-  }, [...inputs, count]);
-  return { ...state, reload: () => setCount((before) => before + 1) };
+  }, [...inputs, count, writeCount.value]);
+  useEvery(refreshMs, () => state.isLoading || reload());
+  return { ...state, reload };
 }
 
 /** Calls `run` with a signal that aborts on unmount. A change of `inputs` aborts it too, and calls `run` again. */
@@ -38,9 +45,10 @@ export function useRunning(run: (signal: AbortSignal) => void, inputs: readonly 
 }
 
 /** Calls `run` periodically, except while the page is hidden. */
-export function useEvery(intervalMs: number, run: () => void): void {
+export function useEvery(intervalMs: number | undefined, run: () => void): void {
   const latest = useLatest(run);
   useEffect(() => {
+    if (intervalMs === undefined) return;
     const timer = setInterval(() => document.hidden || latest.current(), intervalMs);
     return () => clearInterval(timer);
   }, []);

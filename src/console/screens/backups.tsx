@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
 import type { Backup } from "../../client/messages/mod.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
-import { overview } from "../cluster.ts";
+import { overview, overviewProblem } from "../cluster.ts";
 import { word } from "../parts/command.tsx";
-import { ago, duration, time } from "../parts/format.ts";
+import { ago, counted, duration, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { Empty, Head } from "../parts/screen.tsx";
 
@@ -40,8 +40,9 @@ export function Backups() {
 }
 
 function NoBackup() {
+  const isAllKnown = overview.value!.members.every((member) => member.is_up);
   return (
-    <Empty title="No member keeps a backup">
+    <Empty title={isAllKnown ? "No member keeps a backup" : "No reachable member keeps a backup"}>
       <p>
         With this flag on every member, each change is stored within seconds, and any moment within the retention period
         can be restored:
@@ -54,8 +55,9 @@ function NoBackup() {
   );
 }
 
-export function isBackupBehind({ lag_ms: lagMs, restorable_ms: restorableMs }: Backup): boolean {
-  return lagMs >= BACKUP_LAG_WARNING_MS ||
+export function isBackupBehind(backup: Backup): boolean {
+  const { first_ms: firstMs, lag_ms: lagMs, restorable_ms: restorableMs, failure_count: failureCount } = backup;
+  return (firstMs === 0n && failureCount > 0n) || lagMs >= BACKUP_LAG_WARNING_MS ||
     (restorableMs > 0n && Date.now() - Number(restorableMs) > RESTORABLE_AGE_MS_MAX);
 }
 
@@ -68,13 +70,15 @@ function BackupView({ backup }: { readonly backup: Backup }) {
       <div class="section">
         <p class={`verdict ${isLate ? "bad" : firstMs > 0n ? "good" : ""}`} role="status">
           {(isLate || firstMs > 0n) && <Icon name={isLate ? "bad" : "good"} />}
+          {overviewProblem.value !== "" && "Last known state: "}
           {verdictOf(backup, isLate)}
         </p>
         {isLate
           ? (
             <p>
               The server log of {keeper ?? "the members"}{" "}
-              has the cause. Nothing is lost while the members keep their disks.
+              has the cause. Check that the location exists and is writable. Nothing is lost while the members keep
+              their disks.
             </p>
           )
           : keeper !== undefined && (
@@ -124,6 +128,9 @@ function BackupView({ backup }: { readonly backup: Backup }) {
 function verdictOf(backup: Backup, isLate: boolean): string {
   const { is_on_duty: isOnDuty, first_ms: firstMs, lag_ms: lagMs, restorable_ms: restorableMs } = backup;
   const lag = duration(Number(lagMs) / 1000);
+  if (firstMs === 0n && backup.failure_count > 0n) {
+    return `Nothing is being stored: ${counted(backup.failure_count, "attempt has", "attempts have")} failed`;
+  }
   if (isLate && lagMs < BACKUP_LAG_WARNING_MS) return `The backup was last confirmed ${ago(restorableMs)}`;
   if (isLate) return `Changes of the last ${lag} are not stored`;
   if (!isOnDuty) return "No member is storing the backup";

@@ -1,17 +1,19 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { singleSpan } from "../../base/key_spans.ts";
+import { overview } from "../cluster.ts";
 import { type Change, type HistoryResponse, Inspect } from "../../client/messages/mod.ts";
-import { restore, saveValue, takeBack } from "../parts/changes.ts";
+import { restore, savedAs, saveOrFail } from "../parts/changes.ts";
 import { Diff } from "../parts/diff.tsx";
 import { takeFocus } from "../parts/focus.ts";
 import { ago, count, size, time } from "../parts/format.ts";
 import { keyBytes } from "../../base/text/key_text.ts";
-import { notify } from "../parts/notice.tsx";
 import { Rows } from "../parts/rows.tsx";
 import { Empty, Head, Problem } from "../parts/screen.tsx";
 import { useChangesOf } from "../parts/use_changes.ts";
 import { Value } from "../parts/value.tsx";
+import { write } from "../parts/write.tsx";
 import { go, href, route } from "../route.ts";
-import { etcd, explain, mayWrite } from "../session.ts";
+import { etcd, explain, mayChange } from "../session.ts";
 import { commandsOf } from "./history_commands.ts";
 
 const PAGE_LENGTH = 100n;
@@ -93,13 +95,14 @@ function Changes({ name }: { readonly name: string }) {
       const before_revision = last?.kv?.mod_revision ?? 0n;
       const response = await etcd.call(Inspect.history, { key, before_revision, limit: PAGE_LENGTH });
       setKnown((known) => last === undefined ? withNewest(known, response) : withOlder(known!, last, response));
+      setProblem("");
     } catch (error) {
       setProblem(explain(error));
     }
   };
-  useEffect(() => void load(), []);
+  useEffect(() => void load(), [overview.value?.compact_revision]);
   useChangesOf(key, true, load);
-  if (known === undefined) {
+  if (known === undefined || problem !== "") {
     return <div class="body">{problem === "" ? <p class="quiet">Loading</p> : <Problem text={problem} />}</div>;
   }
   const { changes } = known;
@@ -146,11 +149,17 @@ function Changes({ name }: { readonly name: string }) {
             </>
           )}
         />
+        {!known.isWhole && (
+          <p class="foot quiet small">The newest {count(changes.length)} changes. Scroll for older ones.</p>
+        )}
         {known.isWhole && known.compactRevision > 0n && (
           <p class="foot quiet small">Changes before revision {count(known.compactRevision)} were compacted.</p>
         )}
       </section>
       <section class="detail" aria-label="Selected change">
+        {wanted !== "" && wanted !== String(changes[chosen].kv!.mod_revision) && (
+          <Problem text={`Revision ${wanted} is not among the listed changes. This is the newest one.`} />
+        )}
         <ChangeView key={wanted} name={name} changes={changes} chosen={chosen} other={get("with")} />
       </section>
     </div>
@@ -179,20 +188,10 @@ function ChangeView({ name, changes, chosen, other }: ChangeViewProps) {
   const now = changes[0];
   const isOld = chosen > 0 && !isDelete;
   const putBack = async () => {
-    try {
-      if (now.is_delete && kv!.lease !== 0n) return await restore([kv!]);
-      const expected = now.is_delete ? 0n : now.kv!.mod_revision;
-      const saved = await saveValue(kv!.key, kv!.value, expected);
-      if (saved === undefined) return notify("Another client just changed this key, so nothing was written.");
-      notify(
-        `Restored ${name} from revision ${revision}, as revision ${count(saved)}.`,
-        () => takeBack(kv!.key, saved),
-        name,
-      );
-      go("history", { key: name });
-    } catch (error) {
-      notify(explain(error));
-    }
+    if (now.is_delete && kv!.lease !== 0n) return await restore([kv!]);
+    const saved = await saveOrFail(kv!.key, kv!.value, now.is_delete ? 0n : now.kv!.mod_revision);
+    go("history", { key: name });
+    return savedAs(kv!.key, saved, `Restored ${name} from revision ${revision}, as revision ${count(saved)}.`);
   };
   return (
     <>
@@ -205,8 +204,12 @@ function ChangeView({ name, changes, chosen, other }: ChangeViewProps) {
       </div>
       <p class="quiet">{timeMs === 0n ? "Time not recorded" : `${time(timeMs)}, ${ago(timeMs)}`}</p>
       <div class="tools">
-        {isOld && mayWrite.value && (
-          <button type="button" class="primary" onClick={putBack}>
+        {isOld && mayChange(singleSpan(kv!.key)) && (
+          <button
+            type="button"
+            class="primary"
+            onClick={() => write(putBack)}
+          >
             Restore this value
           </button>
         )}

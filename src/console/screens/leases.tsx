@@ -1,66 +1,28 @@
 import { leaseIdOf } from "../../base/text/scalars.ts";
-import { type KeyValue, KV, Lease, type LeaseTimeToLiveResponse } from "../../client/messages/mod.ts";
+import { Inspect, KV, Lease, type ListedLease, type ListLeasesResponse } from "../../client/messages/mod.ts";
 import { prefixRange } from "../../client/mod.ts";
-import { utf8Text } from "../../base/bytes.ts";
+import { compareBytes, utf8Text } from "../../base/bytes.ts";
+import { singleSpan } from "../../base/key_spans.ts";
 import { ask } from "../parts/ask.tsx";
-import { restore } from "../parts/changes.ts";
-import { base64, type Commands, gateway, keelson, typescript, word } from "../parts/command.tsx";
+import { restoreKeys } from "../parts/changes.ts";
+import { base64, type Commands, curlCall, gateway, keelson, typescript, word } from "../parts/command.tsx";
 import { count, counted, duration, id } from "../parts/format.ts";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
-import { notify } from "../parts/notice.tsx";
 import { Rows } from "../parts/rows.tsx";
 import { Choice, Empty, Head, Meter, Problem } from "../parts/screen.tsx";
-import { useEvery, useLoaded } from "../parts/use_loaded.ts";
+import { useLoaded } from "../parts/use_loaded.ts";
 import { go, href, route } from "../route.ts";
-import { etcd, mayWrite } from "../session.ts";
+import { etcd, mayChange, permitted, who } from "../session.ts";
 
-/** The maximum number of leases shown, because each needs its own TimeToLive request. */
-const LEASES_MAX = 2000;
-/** The number of concurrent TimeToLive requests. */
-const BATCH = 50;
+/** The most leases on a page, and the most keys that are shown of one lease or lock. */
+const PAGE_LENGTH = 1000;
 const REFRESH_MS = 5000;
-/** A refresh waits at least this many times as long as the last one took, to limit the load with many leases. */
-const PAUSE_FACTOR = 20;
-
-interface KnownLease {
-  readonly id: bigint;
-  readonly ttl: number;
-  readonly grantedTtl: number;
-  readonly keys: readonly string[];
-}
-
-interface Known {
-  readonly leases: readonly KnownLease[];
-  /** The number of all leases, including the ones beyond LEASES_MAX. */
-  readonly total: number;
-  readonly nextMs: number;
-}
-
-async function readLeases(signal: AbortSignal): Promise<Known> {
-  const startMs = performance.now();
-  const { leases: all } = await etcd.call(Lease.leases, {}, { signal });
-  const leases: KnownLease[] = [];
-  for (let at = 0; at < Math.min(all.length, LEASES_MAX); at += BATCH) {
-    const responses = await Promise.all(
-      all.slice(at, at + BATCH).map(({ ID }) => etcd.call(Lease.timeToLive, { ID, keys: true }, { signal })),
-    );
-    leases.push(...responses.filter(({ TTL }) => TTL >= 0n).map(leaseOf));
-  }
-  const nowMs = performance.now();
-  return {
-    leases: leases.sort((a, b) => a.ttl - b.ttl),
-    total: all.length,
-    nextMs: nowMs + PAUSE_FACTOR * (nowMs - startMs),
-  };
-}
-
-function leaseOf({ ID, TTL, grantedTTL, keys }: LeaseTimeToLiveResponse): KnownLease {
-  return { id: ID, ttl: Number(TTL), grantedTtl: Number(grantedTTL), keys: keys.map(keyText).sort() };
-}
+/** Enum values of etcdserverpb.RangeRequest. */
+const ASCEND = 1, SORT_BY_CREATE = 2;
 
 /** Summarizes a lease's keys, as in "workers/1 and 2 more". */
-function keysText(keys: readonly string[]): string {
-  return keys.length <= 1 ? keys[0] ?? "no keys" : `${keys[0]} and ${count(keys.length - 1)} more`;
+function keysText([first]: readonly Uint8Array[], keyCount: number): string {
+  return first === undefined ? "no keys" : keyText(first) + (keyCount > 1 ? ` and ${count(keyCount - 1)} more` : "");
 }
 
 interface Queue {
@@ -68,15 +30,12 @@ interface Queue {
   readonly length: number;
 }
 
-/** Finds locks and elections by their keys, which etcd clients name "<name>/<lease ID in hexadecimal>". */
-function queuesOf(leases: readonly KnownLease[]): Queue[] {
+/** Groups the keys of locks and elections, which etcd clients name "<name>/<lease ID in hexadecimal>". */
+function queuesOf(leases: readonly ListedLease[]): Queue[] {
   const lengths = new Map<string, number>();
-  for (const lease of leases) {
-    for (const key of lease.keys) {
-      if (!key.endsWith(`/${id(lease.id)}`)) continue;
-      const name = key.slice(0, key.lastIndexOf("/"));
-      lengths.set(name, (lengths.get(name) ?? 0) + 1);
-    }
+  for (const key of leases.flatMap(({ keys }) => keys.map(keyText))) {
+    const name = key.slice(0, key.lastIndexOf("/"));
+    lengths.set(name, (lengths.get(name) ?? 0) + 1);
   }
   return [...lengths].sort().map(([name, length]) => ({ name, length }));
 }
@@ -85,14 +44,19 @@ const VIEWS = ["Leases", "Locks and elections"] as const;
 
 export function Leases() {
   const { get } = route.value;
-  const view = get("lock") !== "" || get("view") === "locks" ? VIEWS[1] : VIEWS[0];
-  const { value: known, problem, reload } = useLoaded(readLeases, []);
-  useEvery(REFRESH_MS, () => performance.now() >= (known?.nextMs ?? 0) && reload());
-  const lease = known?.leases.find((each) => id(each.id) === get("lease"));
-  const isChosen = get("lease") !== "" || get("lock") !== "";
+  const [lease, lock, after] = [get("lease"), get("lock"), get("after")];
+  const isLocks = lock !== "" || get("view") === "locks", view = VIEWS[isLocks ? 1 : 0];
+  const request = { after: leaseIdOf(after) ?? 0n, limit: BigInt(PAGE_LENGTH), only_locks: isLocks };
+  const { value: page, problem } = useLoaded(
+    (signal) => etcd.call(Inspect.listLeases, request, { signal }),
+    [after, isLocks],
+    REFRESH_MS,
+  );
+  const pageAfter = (after: string) => href("leases", { view: isLocks ? "locks" : "", after });
+  const isChosen = lease !== "" || lock !== "";
   return (
     <>
-      <Head title="Leases" commands={commandsOf(get("lease"), get("lock"))}>
+      <Head title="Leases" commands={commandsOf(lease, lock)}>
         <Choice
           label="What is shown"
           names={VIEWS}
@@ -103,27 +67,34 @@ export function Leases() {
       <div class={`split${isChosen ? " chosen" : ""}`}>
         <section class="list" aria-label={view}>
           <Problem text={problem} />
-          {known !== undefined && (view === VIEWS[0]
-            ? <LeaseList known={known} chosen={get("lease")} />
-            : <QueueList queues={queuesOf(known.leases)} chosen={get("lock")} />)}
+          {page === undefined ? problem === "" && <p class="tools quiet">Loading</p> : (
+            <>
+              {page.lease_count > 0n && (
+                <div class="tools">
+                  <span class="quiet push-most">
+                    {isWhole(page) ? "" : `${count(page.leases.length)} of `}
+                    {counted(page.lease_count, "lease")}
+                    {isLocks ? " with locks" : isWhole(page) ? ", sorted by remaining TTL" : ", sorted by ID"}
+                  </span>
+                  {after !== "" && <a href={pageAfter("")}>First page</a>}
+                  {page.more && <a href={pageAfter(id(page.leases.at(-1)!.id))}>Next page</a>}
+                </div>
+              )}
+              {isLocks
+                ? <QueueList page={page} chosen={lock} after={after} />
+                : <LeaseList page={page} chosen={lease} after={after} />}
+            </>
+          )}
         </section>
         <section class="detail" aria-label="Selection">
-          {isChosen && <a class="button back" href={href("leases", { view: view === VIEWS[1] ? "locks" : "" })}>All</a>}
-          {lease !== undefined
-            ? <LeaseView lease={lease} onRevoked={reload} />
-            : get("lock") !== ""
-            ? <QueueView key={get("lock")} name={get("lock")} known={known} />
-            : get("lease") !== "" && known !== undefined
-            ? (
-              <Empty title="This lease has expired or was revoked">
-                <p>Its keys were deleted.</p>
-              </Empty>
-            )
-            : known !== undefined && known.total > 0 && (
+          {isChosen && <a class="button back" href={pageAfter(after)}>All</a>}
+          {lease !== ""
+            ? <LeaseView key={lease} name={lease} />
+            : lock !== ""
+            ? <QueueView key={lock} name={lock} leases={page?.leases ?? []} />
+            : page !== undefined && page.leases.length > 0 && (
               <Empty
-                title={view === VIEWS[0]
-                  ? "Select a lease to see its keys"
-                  : "Select a lock to see its holder and waiters"}
+                title={isLocks ? "Select a lock to see its holder and waiters" : "Select a lease to see its keys"}
               />
             )}
         </section>
@@ -132,8 +103,19 @@ export function Leases() {
   );
 }
 
-function LeaseList({ known: { leases, total }, chosen }: { readonly known: Known; readonly chosen: string }) {
-  if (total === 0) {
+function isWhole({ leases, lease_count: total }: ListLeasesResponse): boolean {
+  return leases.length === Number(total);
+}
+
+interface ListProps {
+  readonly page: ListLeasesResponse;
+  readonly chosen: string;
+  readonly after: string;
+}
+
+function LeaseList({ page, chosen, after }: ListProps) {
+  if (page.lease_count === 0n) {
+    if (!who.value!.is_admin) return <Empty title="No key that you may read has a lease" />;
     return (
       <Empty title="There are no leases">
         <p>A key with a lease is deleted when the lease's TTL expires. Try it:</p>
@@ -141,43 +123,40 @@ function LeaseList({ known: { leases, total }, chosen }: { readonly known: Known
       </Empty>
     );
   }
+  const leases = isWhole(page) ? page.leases.toSorted((a, b) => Number(a.ttl - b.ttl)) : page.leases;
   return (
-    <>
-      <div class="tools">
-        <span class="quiet">
-          {total > LEASES_MAX ? `${count(leases.length)} of ${count(total)} leases` : counted(total, "lease")}, sorted
-          by remaining TTL
-        </span>
-      </div>
-      <Rows
-        label="Leases"
-        head={
-          <>
-            <span>Keys</span>
-            <span class="push">Lease ID</span>
-            <span class="c6 number">Time left</span>
-          </>
-        }
-        rows={leases}
-        chosen={leases.findIndex((lease) => id(lease.id) === chosen)}
-        nameOf={(lease) => id(lease.id)}
-        onChoose={(lease) => go("leases", { lease: id(lease.id) })}
-        draw={(lease) => (
-          <>
-            <span class="mono cut">{keysText(lease.keys)}</span>
-            <span class="mono quiet small push nowrap">{id(lease.id)}</span>
-            <span class="c6 number">{duration(lease.ttl)}</span>
-          </>
-        )}
-      />
-    </>
+    <Rows
+      label="Leases"
+      head={
+        <>
+          <span>Keys</span>
+          <span class="push">Lease ID</span>
+          <span class="c6 number">Time left</span>
+        </>
+      }
+      rows={leases}
+      chosen={leases.findIndex((lease) => id(lease.id) === chosen)}
+      nameOf={(lease) => id(lease.id)}
+      onChoose={(lease) => go("leases", { lease: id(lease.id), after })}
+      draw={(lease) => (
+        <>
+          <span class="mono cut">{keysText(lease.keys, Number(lease.key_count))}</span>
+          <span class="mono quiet small push nowrap">{id(lease.id)}</span>
+          <span class="c6 number">{duration(Number(lease.ttl))}</span>
+        </>
+      )}
+    />
   );
 }
 
-function LeaseView({ lease, onRevoked }: { readonly lease: KnownLease; readonly onRevoked: () => void }) {
-  const name = id(lease.id);
-  const revoke = () => {
-    const keys = counted(lease.keys.length, "key");
+function LeaseView({ name }: { readonly name: string }) {
+  const ID = leaseIdOf(name) ?? 0n;
+  const read = (signal?: AbortSignal) => etcd.call(Lease.timeToLive, { ID, keys: true }, { signal });
+  const { value: lease, problem } = useLoaded(read, [], REFRESH_MS);
+  if (lease === undefined) return <Problem text={problem} />;
+  if (lease.TTL < 0n) return <Empty title="This lease does not exist. It may have expired or been revoked." />;
+  const [ttl, grantedTtl, keys] = [Number(lease.TTL), Number(lease.grantedTTL), counted(lease.keys.length, "key")];
+  const revoke = () =>
     ask({
       title: "Revoke this lease?",
       text: lease.keys.length === 0
@@ -185,37 +164,34 @@ function LeaseView({ lease, onRevoked }: { readonly lease: KnownLease; readonly 
         : `${keys} will be deleted with it, and its holder will see it expire. The keys can be restored, but without a lease.`,
       action: lease.keys.length === 0 ? "Revoke" : `Revoke, and delete ${keys}`,
       run: async () => {
-        const kvs = await Promise.all(lease.keys.map((key) => etcd.call(KV.range, { key: keyBytes(key) })));
-        await etcd.call(Lease.revoke, { ID: lease.id });
-        if (lease.keys.length === 0) notify(`Revoked ${name}`);
-        else {
-          const deleted = keysText(lease.keys);
-          notify(`Revoked ${name} and deleted ${deleted}`, () => restore(kvs.flatMap(({ kvs }) => kvs)), deleted);
-        }
-        onRevoked();
+        const { keys } = await read(), of = keysText(keys, keys.length);
+        if (keys.length > lease.keys.length) throw new Error("The lease has gained keys, so it was not revoked.");
+        const { header } = await etcd.call(Lease.revoke, { ID });
+        if (keys.length === 0) return { text: `Revoked ${name}` };
+        return {
+          text: `Revoked ${name} and deleted ${of}`,
+          undo: { of, run: () => restoreKeys(keys, header!.revision) },
+        };
       },
     });
-  };
   return (
     <>
       <div class="title">
         <h2 class="mono wrap">{name}</h2>
       </div>
       <div class="section">
-        <p>
-          {duration(lease.ttl)} left of {duration(lease.grantedTtl)}
-        </p>
-        <Meter label="Time left" parts={[[lease.ttl / Math.max(1, lease.grantedTtl), "all"]]} />
+        <p>{duration(ttl)} left of {duration(grantedTtl)}</p>
+        <Meter label="Time left" parts={[[ttl / Math.max(1, grantedTtl), "all"]]} />
       </div>
-      {mayWrite.value && (
+      {permitted("write").length > 0 && lease.keys.every((key) => mayChange(singleSpan(key))) && (
         <div class="tools">
           <button type="button" onClick={revoke}>Revoke</button>
         </div>
       )}
       <section class="section">
-        <h3>{counted(lease.keys.length, "key")}</h3>
+        <h3>{lease.keys.length > PAGE_LENGTH && `The first ${count(PAGE_LENGTH)} of `}{keys}</h3>
         <ul class="links">
-          {lease.keys.map((key) => (
+          {lease.keys.toSorted(compareBytes).slice(0, PAGE_LENGTH).map(keyText).map((key) => (
             <li key={key}>
               <a class="mono wrap" href={href("keys", { key })}>{key}</a>
             </li>
@@ -226,54 +202,63 @@ function LeaseView({ lease, onRevoked }: { readonly lease: KnownLease; readonly 
   );
 }
 
-function QueueList({ queues, chosen }: { readonly queues: readonly Queue[]; readonly chosen: string }) {
-  if (queues.length === 0) {
+function QueueList({ page, chosen, after }: ListProps) {
+  const queues = queuesOf(page.leases);
+  const isCut = page.leases.some(({ keys, key_count }) => keys.length < key_count);
+  if (page.lease_count === 0n) {
     return (
-      <Empty title="No locks are held">
+      <Empty title={who.value!.is_admin ? "No locks are held" : "No lock that you may read is held"}>
         <p>Locks and elections appear here with their waiters. Try it:</p>
         <pre class="code" tabIndex={0}>{keelson()} lock nightly</pre>
       </Empty>
     );
   }
   return (
-    <Rows
-      label="Locks and elections"
-      head={
-        <>
-          <span>Name</span>
-          <span class="push">State</span>
-        </>
-      }
-      rows={queues}
-      chosen={queues.findIndex(({ name }) => name === chosen)}
-      nameOf={({ name }) => name}
-      onChoose={({ name }) => go("leases", { lock: name })}
-      draw={({ name, length }) => (
-        <>
-          <span class="mono cut">{name}</span>
-          <span class="quiet push">{length === 1 ? "held" : `held, ${count(length - 1)} waiting`}</span>
-        </>
-      )}
-    />
+    <>
+      {isCut && <Problem text="A lease has more locks than are listed here." />}
+      <Rows
+        label="Locks and elections"
+        head={
+          <>
+            <span>Name</span>
+            <span class="push">State</span>
+          </>
+        }
+        rows={queues}
+        chosen={queues.findIndex(({ name }) => name === chosen)}
+        nameOf={({ name }) => name}
+        onChoose={({ name }) => go("leases", { lock: name, after })}
+        draw={({ name, length }) => (
+          <>
+            <span class="mono cut">{name}</span>
+            <span class="quiet push">
+              {length === 1 || isCut || !isWhole(page) ? "held" : `held, ${count(length - 1)} waiting`}
+            </span>
+          </>
+        )}
+      />
+    </>
   );
 }
 
-/** Returns a lock's keys sorted by create revision, so the first one is the holder's. */
-async function readQueue(name: string, signal: AbortSignal): Promise<readonly KeyValue[]> {
-  const { kvs } = await etcd.call(KV.range, { ...prefixRange(keyBytes(`${name}/`)), limit: 1000n }, { signal });
-  return kvs.filter((kv) => kv.lease !== 0n).sort((a, b) => Number(a.create_revision - b.create_revision));
-}
-
-function QueueView({ name, known }: { readonly name: string; readonly known: Known | undefined }) {
-  const { value: queue = [], problem, isLoading } = useLoaded((signal) => readQueue(name, signal), [known]);
-  const ttls = new Map(known?.leases.map((lease) => [lease.id, lease.ttl]));
+function QueueView({ name, leases }: { readonly name: string; readonly leases: readonly ListedLease[] }) {
+  // The holder's key is the oldest one.
+  const order = { sort_target: SORT_BY_CREATE, sort_order: ASCEND, limit: BigInt(PAGE_LENGTH) };
+  const { value: range, problem } = useLoaded(
+    (signal) => etcd.call(KV.range, { ...prefixRange(keyBytes(`${name}/`)), ...order }, { signal }),
+    [],
+    REFRESH_MS,
+  );
+  const queue = range?.kvs.filter((kv) => kv.lease !== 0n) ?? [];
+  const ttls = new Map(leases.map((lease) => [lease.id, Number(lease.ttl)]));
   return (
     <>
       <div class="title">
         <h2 class="mono wrap">{name}</h2>
       </div>
       <Problem text={problem} />
-      {queue.length === 0 && !isLoading && <p>This lock is not held.</p>}
+      {range?.more && <p>Only the oldest {count(PAGE_LENGTH)} of {counted(range.count, "key")} were read.</p>}
+      {range?.more === false && queue.length === 0 && <p>This lock is not held.</p>}
       {queue.length > 0 && (
         <div class="scroll" tabIndex={0} role="group" aria-label="Queue">
           <table>
@@ -300,6 +285,7 @@ function QueueView({ name, known }: { readonly name: string; readonly known: Kno
                   </td>
                   <td class="wrap">
                     {kv.value.length === 0 ? <span class="quiet">none</span> : utf8Text(kv.value.subarray(0, 200))}
+                    {kv.value.length > 200 && "…"}
                   </td>
                   <td class="number">{ttls.has(kv.lease) ? duration(ttls.get(kv.lease)!) : "–"}</td>
                 </tr>
@@ -333,6 +319,8 @@ function commandsOf(lease: string, lock: string): Commands {
       ),
     };
   }
+  // etcd's list of leases needs permission for the keys of all of them.
+  if (!who.value!.is_admin) return { curl: curlCall(Inspect.listLeases, {}) };
   return {
     keelson: `${keelson()} lease list`,
     curl: gateway("lease/leases", {}),

@@ -6,7 +6,7 @@ import { type Commands, curlCall, typescript } from "../parts/command.tsx";
 import { count, id, ms, size, time } from "../parts/format.ts";
 import { Choice, Empty, Head, Problem } from "../parts/screen.tsx";
 import { isDark } from "../parts/theme.ts";
-import { useEvery, useLoaded } from "../parts/use_loaded.ts";
+import { useLoaded } from "../parts/use_loaded.ts";
 import { replace, route } from "../route.ts";
 import { etcd, explain, who } from "../session.ts";
 
@@ -57,12 +57,14 @@ export function Metrics() {
   const { get } = route.value;
   const isDay = get("span") === "day";
   const members = overview.value?.members.filter((member) => member.is_keelson && member.is_up) ?? [];
-  const shownId = (members.find((member) => id(member.member_id) === get("member")) ?? who.value)!.member_id;
-  const { value: series, problem, reload } = useLoaded(
+  // Behind a load balancer, `who` alternates between members.
+  const [firstId] = useState(who.value!.member_id);
+  const shownId = members.find((member) => id(member.member_id) === get("member"))?.member_id ?? firstId;
+  const { value: series, problem } = useLoaded(
     (signal) => etcd.call(Inspect.series, { is_day: isDay, member_id: shownId }, { signal }),
     [isDay, shownId],
+    REFRESH_MS,
   );
-  useEvery(REFRESH_MS, reload);
   const [cursor, setCursor] = useState<number>();
   const isEmpty = series !== undefined &&
     !series.lines.some(({ values }) => values.some((value) => !Number.isNaN(value)));

@@ -6,13 +6,13 @@ import {
   type MemberState,
   type OverviewResponse,
 } from "../../client/messages/mod.ts";
-import { overview } from "../cluster.ts";
+import { overview, overviewProblem } from "../cluster.ts";
 import { type Commands, gateway, keelson, typescript } from "../parts/command.tsx";
 import { count, counted, duration, id, ms, size, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { Head, Meter } from "../parts/screen.tsx";
 import { Spark } from "../parts/charts/spark.tsx";
-import { useEvery, useLoaded } from "../parts/use_loaded.ts";
+import { useLoaded } from "../parts/use_loaded.ts";
 import { href } from "../route.ts";
 import { etcd, who } from "../session.ts";
 
@@ -61,11 +61,13 @@ function State({ state }: { readonly state: OverviewResponse }) {
   );
   const calls = members.reduce((sum, member) => sum + member.calls_per_second, 0);
   const share = quota === undefined || quota.limit === 0n ? 0 : Number(quota.used) / Number(quota.limit);
-  const isBad = !state.is_healthy || state.findings.some(({ severity }) => severity === PROBLEM);
+  const isStale = overviewProblem.value !== "";
+  const isBad = isStale || !state.is_healthy || state.findings.some(({ severity }) => severity === PROBLEM);
   return (
     <div class="body">
       <p class={`verdict ${isBad ? "bad" : "good"}`} role="status">
         <Icon name={isBad ? "bad" : "good"} />
+        {isStale && "Last known state: "}
         {state.summary}
       </p>
       {whole !== undefined && <Remedy text={whole.remedy} />}
@@ -135,6 +137,7 @@ function State({ state }: { readonly state: OverviewResponse }) {
       </dl>
       {state.autopilot_events.length > 0 && <Events title="Autopilot" events={state.autopilot_events} />}
       {state.events.length > 0 && <Events title="Recent events" events={state.events.slice(0, EVENTS_SHOWN)} />}
+      {state.events.length > EVENTS_SHOWN && <p class="quiet small">Only the last {EVENTS_SHOWN} events are listed.</p>}
       <p class="quiet small">
         Cluster {id(state.cluster_id)}, Keelson {who.value?.version}, compatible with etcd {who.value?.etcd_version}
       </p>
@@ -144,8 +147,7 @@ function State({ state }: { readonly state: OverviewResponse }) {
 
 /** A sparkline of the last hour's request rate on the member that serves this page. */
 function CallsSpark() {
-  const { value: series, reload } = useLoaded((signal) => etcd.call(Inspect.series, {}, { signal }), []);
-  useEvery(SPARK_MS, reload);
+  const { value: series } = useLoaded((signal) => etcd.call(Inspect.series, {}, { signal }), [], SPARK_MS);
   const line = series?.lines.find(({ name }) => name === "calls_per_second");
   return <Spark values={line?.values ?? []} />;
 }

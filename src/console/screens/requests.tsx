@@ -57,11 +57,14 @@ export function Requests() {
       <div class={`split${chosen === undefined ? "" : " chosen"}`}>
         <section class="list" aria-label="Slow requests">
           <div class="tools">
-            <span class="quiet" role="status">{counted(calls.length, "slow request")}</span>
+            <span class="quiet" role="status">
+              {counted(calls.length, "recent slow request")}{" "}
+              of this member{calls.length === CALLS_MAX && "; older ones are dropped"}
+            </span>
           </div>
           <Problem text={problem} />
           {calls.length === 0
-            ? (
+            ? problem === "" && (
               <Empty title="No slow requests">
                 <p>Requests that take longer than --warning-unary-request-duration on this member appear here.</p>
               </Empty>

@@ -4,14 +4,14 @@ import { Inspect, KV, Maintenance, type SpaceResponse, type Use } from "../../cl
 import { overview } from "../cluster.ts";
 import { ask } from "../parts/ask.tsx";
 import { base64, type Commands, curlCall, keelson, typescript } from "../parts/command.tsx";
-import { count, size } from "../parts/format.ts";
+import { count, size, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
-import { notify } from "../parts/notice.tsx";
 import { Empty, Head, Meter, Problem } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";
+import { write, type Written } from "../parts/write.tsx";
 import { href, route } from "../route.ts";
-import { etcd, explain, mayWrite, who } from "../session.ts";
+import { etcd, explain, mayAdminister, who, writeCount } from "../session.ts";
 
 /** Enum values of etcdserverpb.AlarmRequest. */
 const DEACTIVATE = 2, NOSPACE = 1;
@@ -21,7 +21,7 @@ const ROWS_MAX = 100n;
 export function Space() {
   const prefix = route.value.get("prefix");
   const [counting, setCounting] = useState(0);
-  const mayCompact = mayWrite.value && who.value!.is_admin && overview.value !== undefined;
+  const mayCompact = mayAdminister.value && overview.value !== undefined;
   return (
     <>
       <Head title="Space" commands={commandsOf(prefix)}>
@@ -30,13 +30,13 @@ export function Space() {
       </Head>
       <div class="body">
         <QuotaView />
-        <Largest key={`${prefix} ${counting}`} prefix={prefix} />
+        <Largest key={`${prefix} ${counting} ${writeCount.value}`} prefix={prefix} />
       </div>
     </>
   );
 }
 
-/** The space that all keys use, as of the last complete scan. */
+/** The space that all keys use, once the current scan has counted all of them. */
 const total = signal<Use | undefined>(undefined);
 
 function QuotaView() {
@@ -79,9 +79,9 @@ function QuotaView() {
               Compact the history or delete keys, then disarm the alarm. Or restart the members with a larger
               --quota-backend-bytes.
             </p>
-            {mayWrite.value && who.value!.is_admin && (
+            {mayAdminister.value && (
               <p>
-                <button type="button" onClick={disarm}>Disarm the alarm</button>
+                <button type="button" onClick={() => write(disarm)}>Disarm the alarm</button>
               </p>
             )}
           </div>
@@ -91,14 +91,10 @@ function QuotaView() {
   );
 }
 
-async function disarm(): Promise<void> {
-  try {
-    const { alarms } = await etcd.call(Maintenance.alarm, { alarm: NOSPACE });
-    for (const alarm of alarms) await etcd.call(Maintenance.alarm, { ...alarm, action: DEACTIVATE });
-    notify("The alarm is disarmed.");
-  } catch (error) {
-    notify(explain(error));
-  }
+async function disarm(): Promise<Written> {
+  const read = async () => (await etcd.call(Maintenance.alarm, { alarm: NOSPACE })).alarms;
+  for (const alarm of await read()) await etcd.call(Maintenance.alarm, { ...alarm, action: DEACTIVATE });
+  return { text: (await read()).length === 0 ? "The alarm is disarmed." : "The alarm was raised again at once." };
 }
 
 function askToCompact(): void {
@@ -111,7 +107,7 @@ function askToCompact(): void {
     action: "Compact the history",
     run: async () => {
       await etcd.call(KV.compact, { revision });
-      notify(`Compacted the history before revision ${count(revision)}. The space is freed shortly.`);
+      return { text: `Compacted the history before revision ${count(revision)}. The space is freed shortly.` };
     },
   });
 }
@@ -119,12 +115,14 @@ function askToCompact(): void {
 function Largest({ prefix }: { readonly prefix: string }) {
   const [response, setResponse] = useState<SpaceResponse>();
   const [problem, setProblem] = useState("");
+  const [startMs] = useState(Date.now);
   useRunning(async (signal) => {
+    total.value = undefined;
     try {
       const request = { prefix: keyBytes(prefix), limit: ROWS_MAX };
       for await (const next of etcd.stream(Inspect.space, request, { signal })) {
         setResponse(next);
-        if (next.is_done && prefix === "") total.value = next.total;
+        if (next.is_done && prefix === "" && who.value!.is_admin) total.value = next.total;
       }
     } catch (error) {
       if (!signal.aborted) setProblem(explain(error));
@@ -147,7 +145,9 @@ function Largest({ prefix }: { readonly prefix: string }) {
             </span>
           ))}
         </h2>
-        <span class="quiet push" role="status">{response === undefined ? "Counting" : progressOf(response)}</span>
+        <span class="quiet push" role="status">
+          {problem === "" && (response === undefined ? "Counting" : progressOf(response))}
+        </span>
       </div>
       <Problem text={problem} />
       {response?.is_done && response.uses.length === 0
@@ -181,6 +181,12 @@ function Largest({ prefix }: { readonly prefix: string }) {
             </table>
           </div>
         )}
+      <p class="quiet small">
+        Counted at {time(startMs)}
+        {!who.value!.is_admin && ", among the keys that you may read"}.
+        {response?.uses.length === Number(ROWS_MAX) &&
+          ` Only the ${ROWS_MAX} largest entries are listed. Among thousands, their sizes are lower bounds.`}
+      </p>
     </section>
   );
 }

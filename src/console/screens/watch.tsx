@@ -1,4 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
+import { clip, contains, prefixSpan } from "../../base/key_spans.ts";
 import { prefixRange, type WatchEvent } from "../../client/mod.ts";
 import { base64, type Commands, gateway, keelson, plainHttp, typescript, word } from "../parts/command.tsx";
 import { excerptOf } from "../parts/decode_value.ts";
@@ -11,11 +12,13 @@ import { Empty, Head, Problem } from "../parts/screen.tsx";
 import { useLatest, useRunning } from "../parts/use_loaded.ts";
 import { Value } from "../parts/value.tsx";
 import { href, replace, route } from "../route.ts";
-import { etcd, explain } from "../session.ts";
+import { etcd, explain, permitted } from "../session.ts";
 
 const EVENTS_MAX = 1000;
 /** The maximum total size in bytes of the retained events' values. */
 const EVENTS_SIZE_MAX = 50_000_000;
+/** The maximum number of separate key ranges that are watched. */
+const RANGES_MAX = 100;
 const NOTHING = new Uint8Array(0);
 
 interface EventRow {
@@ -51,6 +54,10 @@ export function Watch() {
   const [isBegun, setBegun] = useState(false);
   const paused = useLatest(isPaused);
   const drawNow = useRef(() => {});
+  // A watch is refused unless its whole range is readable, so each readable part of the prefix gets its own.
+  const span = prefixSpan(keyBytes(prefix));
+  const parts = key !== "" || contains(permitted("read"), span) ? [] : clip(permitted("read"), span);
+  const example = parts.length === 0 ? prefix : keyText(parts[0].start);
 
   useRunning(async (signal) => {
     const recent = new Recent<EventRow>(EVENTS_MAX, EVENTS_SIZE_MAX);
@@ -67,29 +74,32 @@ export function Watch() {
     setChosen(undefined);
     setProblem("");
     setBegun(false);
-    const range = key === "" ? keyBytes(prefix) : { key: keyBytes(key) };
-    const watch = etcd.watch(range, { signal, hasPrevious: true });
-    watch.begun.then(() => signal.aborted || setBegun(true), () => {});
-    try {
+    const ranges = parts.length > 0
+      ? parts.slice(0, RANGES_MAX).map(({ start, end }) => ({ from: start, to: end }))
+      : [key === "" ? keyBytes(prefix) : { key: keyBytes(key) }];
+    const watches = ranges.map((range) => etcd.watch(range, { signal, hasPrevious: true }));
+    Promise.all(watches.map(({ begun }) => begun)).then(() => signal.aborted || setBegun(true), () => {});
+    await Promise.all(watches.map(async (watch) => {
       for await (const event of watch) {
-        if (event.type === "reset") continue;
+        if (event.type === "reset") {
+          setProblem("Some events are missing, because they were compacted before they arrived.");
+          continue;
+        }
         const next = rowOf(event, ++number);
         recent.add(next, (next.value?.length ?? 0) + (next.previous?.length ?? 0));
         // Render at most once per animation frame, however many events arrive.
         if (!isDue) requestAnimationFrame(draw);
         isDue = true;
       }
-    } catch (error) {
-      if (!signal.aborted) setProblem(explain(error));
-    }
-  }, [key, prefix]);
+    })).catch((error) => signal.aborted || setProblem(explain(error)));
+  }, [key, prefix, JSON.stringify(parts)]);
   useEffect(() => {
     if (!isPaused) drawNow.current();
   }, [isPaused]);
 
   return (
     <>
-      <Head title="Watch" commands={commandsOf(key, prefix)}>
+      <Head title="Watch" commands={commandsOf(key, example)}>
         <button type="button" aria-pressed={isPaused} onClick={() => setPaused(!isPaused)}>
           {isPaused ? "Resume" : "Pause"}
         </button>
@@ -102,7 +112,7 @@ export function Watch() {
               <input
                 class="mono grow"
                 value={key || prefix}
-                placeholder="all keys"
+                placeholder={parts.length > 0 ? "all that you may read" : "all keys"}
                 spellcheck={false}
                 onChange={(event) => replace("watch", { prefix: event.currentTarget.value })}
               />
@@ -116,13 +126,19 @@ export function Watch() {
             </span>
           </div>
           <Problem text={problem} />
+          {parts.length > RANGES_MAX && (
+            <Problem text={`Only the first ${RANGES_MAX} of your ${count(parts.length)} key ranges are watched.`} />
+          )}
           {events.length === 0 && problem === ""
             ? isBegun && (
               <Empty title="No events yet">
                 <p>
-                  Every change of {key || (prefix === "" ? "any key" : `a key below ${prefix}`)} appears here. Try it:
+                  Every change of {key || (prefix === "" ? "any key" : `a key below ${prefix}`)}
+                  {parts.length > 0 && " that you may read"} appears here.
                 </p>
-                <pre class="code" tabIndex={0}>{`${keelson()} put ${word(key || `${prefix}hello`)} "$(date)"`}</pre>
+                {permitted("write").length > 0 && (
+                  <pre class="code" tabIndex={0}>{`${keelson()} put ${word(key || `${example}hello`)} "$(date)"`}</pre>
+                )}
               </Empty>
             )
             : (

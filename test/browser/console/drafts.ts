@@ -1,6 +1,6 @@
 import { Auth } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
-import { check, sees, type Trial } from "./trial.ts";
+import { check, pause, sees, type Trial } from "./trial.ts";
 
 /** An unsaved edit survives everything but a confirmed discard, and broken syntax is not saved without a question. */
 export async function drafts(trial: Trial): Promise<void> {
@@ -33,6 +33,7 @@ export async function drafts(trial: Trial): Promise<void> {
     await shows("mine");
     await click("Save");
     await sees(page, "Another client deleted this key");
+    await pause(page);
     await click("Save");
     await sees(page, /^Saved as revision/);
     await holds("plain", "mine");
@@ -46,6 +47,7 @@ export async function drafts(trial: Trial): Promise<void> {
     await click("Save");
     await sees(page, /recreates it without a lease, so it never expires/);
     await holds("leased", undefined);
+    await pause(page);
     await click("Save");
     await sees(page, /^Saved as revision.*leased/);
     await holds("leased", "mine");

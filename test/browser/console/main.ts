@@ -4,6 +4,8 @@
  * members that stop, pages that attack, and more data than anybody wants to see.
  *
  *     --only keys,cluster   only these screens and stories
+ *     --checks REGEXP       only checks with such a name
+ *     --executable PATH     test this executable, such as an earlier release, instead of building one
  *
  * KEELSON_PICTURES names a folder, in which pictures of all screens are then saved.
  */
@@ -19,15 +21,20 @@ import { much } from "./much.ts";
 import { restart } from "./restart.ts";
 import { rollback } from "./rollback.ts";
 import { secret } from "./secret.ts";
+import { tenants } from "./tenants.ts";
 import { Trial } from "./trial.ts";
+import { truth } from "./truth.ts";
+import { writes } from "./writes.ts";
 
 /** Only a hang should reach it. */
-const TIMEOUT_MS = 900_000;
+const TIMEOUT_MS = 1_800_000;
 
-const { only } = parseArgs({ options: { only: { type: "string" } } }).values;
+const TEXT = { type: "string" } as const;
+const { only, checks, executable } = parseArgs({ options: { only: TEXT, checks: TEXT, executable: TEXT } }).values;
 const isWanted = (name: string) => only === undefined || only.split(",").includes(name);
 
-const trial = await Trial.start(NAMES);
+const trial = await Trial.start(NAMES, executable);
+trial.wanted = new RegExp(checks ?? "");
 setTimeout(() => {
   console.error(`the console's checks take longer than ${TIMEOUT_MS / 1000} s`);
   void trial.end().finally(() => process.exit(1));
@@ -35,7 +42,21 @@ setTimeout(() => {
 
 try {
   await useEveryScreen(trial, isWanted);
-  for (const story of [everyday, drafts, restart, secret, rollback, cluster, hostile, much]) {
+  for (
+    const story of [
+      everyday,
+      drafts,
+      restart,
+      secret,
+      rollback,
+      cluster,
+      hostile,
+      much,
+      writes,
+      truth,
+      tenants,
+    ]
+  ) {
     await trial.clear();
     if (isWanted(story.name)) await story(trial);
   }

@@ -36,13 +36,29 @@ export async function much(trial: Trial): Promise<void> {
     await sees(page, "0000000");
     await page.waitForFunction(() => {
       document.querySelector('[role="tree"]')!.scrollTop += 4000;
-      return [...document.querySelectorAll(".row")].some((row) => parseInt(row.textContent!) > 3000);
+      return [...document.querySelectorAll(".row .mono")].some((row) => parseInt(row.textContent!) > 3000);
     });
     await session.detach();
     await hasFewRows();
     // Each key alone has 16 bytes.
     check(size < KEYS * 16, `the page has read ${size} bytes`);
     return `${size} bytes for 3,000 rows`;
+  });
+
+  await trial.run("a large folder says when it is out of date, and a jump reaches any of its keys", async () => {
+    await etcd.delete("sessions/0003001");
+    await sees(page, /^Large folders are as of revision/);
+    await page.getByRole("button", { name: "Refresh" }).click();
+    await page.getByText(/^Large folders/).waitFor({ state: "detached" });
+    for (const [typed, found] of [["sessions/009000", "0090000"], ["sessions/0003001", "0003002"]]) {
+      await page.getByLabel("Jump to a key").fill(typed);
+      await page.keyboard.press("Enter");
+      await page.getByRole("treeitem", { name: found, selected: true }).waitFor();
+    }
+    await trial.look(page, "keys-jump");
+    await page.getByRole("tree").press("Home");
+    await page.getByRole("treeitem", { name: /^Earlier keys are skipped/ }).click();
+    await sees(page, "0000000");
   });
 
   await trial.run("ten thousand events at once", async () => {
@@ -97,7 +113,7 @@ async function crowd(etcd: Client): Promise<void> {
   }
 }
 
-async function putMany(etcd: Client, folder: string, start: number, count = OPERATIONS): Promise<void> {
+export async function putMany(etcd: Client, folder: string, start: number, count = OPERATIONS): Promise<void> {
   const key = (index: number) => utf8(`${folder}${String(index).padStart(7, "0")}`);
   await etcd.call(KV.txn, {
     success: Array.from({ length: count }, (_, index) => ({ request_put: { key: key(start + index), value: key(0) } })),

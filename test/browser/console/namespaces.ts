@@ -68,7 +68,6 @@ export const NAMESPACES_SCREEN: ScreenCase = {
     await page.getByLabel("Storage quota").fill("9TB");
     await press("Create");
     await sees(/quotas of all namespaces add up to/);
-    await press("Done");
     await sees("Keys that begin with /new/");
     await press("Edit limits");
     check(await page.getByLabel("Storage quota").inputValue() === "9 TB", "the size has no unit");

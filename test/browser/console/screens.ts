@@ -311,6 +311,7 @@ export const SCREENS: readonly ScreenCase[] = [
       await page.getByLabel("Password").fill("wonderland");
       await button(page, "Create the user").click();
       await page.getByLabel("Grant a role").selectOption("reader");
+      await button(page, "Grant").click();
       await sees("Read keys that begin with app/");
       await page.getByLabel(/^Can alice read/).fill("app/config/theme");
       await sees(/can read it, through reader/);

@@ -21,6 +21,8 @@ export class Trial {
   readonly browser: Browser;
   readonly failures: string[] = [];
   passedCount = 0;
+  /** Checks whose names do not match are skipped. */
+  wanted = /^/;
   readonly #host: TemporaryHost;
   /** What is being tried. */
   #current = "";
@@ -31,8 +33,8 @@ export class Trial {
   }
 
   /** `names`: what a browser is to believe about names of hosts, as `--host-resolver-rules` has it. */
-  static async start(names: string): Promise<Trial> {
-    const host = await TemporaryHost.create([builtExecutable()]);
+  static async start(names: string, executable = builtExecutable()): Promise<Trial> {
+    const host = await TemporaryHost.create([executable]);
     const args = ["--no-sandbox", `--host-resolver-rules=${names}`];
     return new Trial(await chromium.launch({ executablePath: findBrowser(), args }), host);
   }
@@ -82,6 +84,7 @@ export class Trial {
 
   /** `action` may resolve to figures, which are printed. */
   async run(name: string, action: () => Promise<string | void>): Promise<void> {
+    if (!this.wanted.test(name)) return;
     const startMs = performance.now(), before = this.failures.length;
     this.#current = name;
     const told = await action().catch((error: Error) => void this.failures.push(`${name}: ${error.stack ?? error}`));
@@ -89,6 +92,7 @@ export class Trial {
     if (isGood) this.passedCount++;
     const figures = told === undefined ? "" : `: ${told}`;
     console.log(`${isGood ? "ok    " : "FAILED"} ${name}${figures} (${Math.round(performance.now() - startMs)} ms)`);
+    if (!isGood) console.log(this.failures[before].split("\n    at ")[0]);
   }
 
   /** `axe` looks in both themes for what some people could not use. */
@@ -135,6 +139,11 @@ async function findings(page: Page, options: RunOptions): Promise<string[]> {
 
 export function check(condition: boolean, what: string): asserts condition {
   if (!condition) throw new Error(what);
+}
+
+/** Waits until the console takes a second press of the same button for a new decision. */
+export function pause(page: Page): Promise<void> {
+  return page.waitForTimeout(600);
 }
 
 /** Waits for a text on the page. */

@@ -1,6 +1,6 @@
 /** `namespace create`, `update` and `delete`. */
 
-import { concatBytes, equalBytes, prefixEnd, utf8 } from "../../../base/bytes.ts";
+import { equalBytes, prefixEnd } from "../../../base/bytes.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import {
@@ -27,9 +27,6 @@ import { namespaceJson, tenantJson, warningsText } from "./report.ts";
 import { addRole, hasRole, roleName } from "./role.ts";
 import { callService } from "./service.ts";
 
-/** How many keys before and after `PREFIX/` are searched for a sibling folder, such as `/acme2/` for `/acme`. */
-const SIBLING_KEYS_MAX = 100n;
-
 export async function createNamespace(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
   const name = readName(invocation, "create"), limits = readLimits(flags);
@@ -41,7 +38,7 @@ export async function createNamespace(invocation: Invocation): Promise<number> {
   const role = flags.boolean("role") ? roleName(name) : undefined;
   const session = await openSession(invocation);
   const asJson = isJson(session.display.format);
-  const caution = await cautionOf(session, prefix, each);
+  const caution = await new PrefixCheck(prefix).namespaceCaution((range) => session.call(KV.range, range), each);
   const needsRole = role !== undefined && !await hasRole(session, role, prefix);
   const response = await callService(session, Namespaces.create, { name, prefix, each, limits });
   const namespace = response.namespace!;
@@ -53,18 +50,6 @@ export async function createNamespace(invocation: Invocation): Promise<number> {
   if (role !== undefined) console.out(`Role ${keyText(name)} can read and write ${keyText(prefix)}\n`);
   if (!namespace.is_counting) console.error(warningsText(namespace));
   return ExitCode.SUCCESS;
-}
-
-/** Returns a warning if the prefix lacks its final "/", with any sibling folder that the namespace would include. */
-async function cautionOf(session: Session, prefix: Uint8Array, isEach: boolean): Promise<string> {
-  const check = new PrefixCheck(prefix), folder = concatBytes([prefix, utf8("/")]);
-  if (check.note === "" || isEach) return check.note;
-  for (const [key, range_end] of [[prefix, folder], [prefixEnd(folder), prefixEnd(prefix)]]) {
-    const { kvs } = await session.call(KV.range, { key, range_end, keys_only: true, limit: SIBLING_KEYS_MAX });
-    for (const { key } of kvs) check.add(key);
-  }
-  const doubt = check.doubt(true);
-  return doubt === undefined ? check.note : `Warning: ${doubt} That key now belongs to this namespace.\n`;
 }
 
 export async function updateNamespace(invocation: Invocation): Promise<number> {

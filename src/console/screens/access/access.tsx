@@ -1,17 +1,16 @@
-import { useState } from "preact/hooks";
 import { Auth } from "../../../client/messages/mod.ts";
 import type { EtcdError } from "../../../client/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { type Commands, gateway, keelson, typescript, word } from "../../parts/command.tsx";
 import { Icon } from "../../parts/icons.tsx";
-import { notify } from "../../parts/notice.tsx";
 import { Rows } from "../../parts/rows.tsx";
 import { Choice, Empty, Head, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { go, href, route } from "../../route.ts";
-import { etcd, learnWho, mayWrite, who } from "../../session.ts";
-import { Enabling } from "./enabling.tsx";
+import { etcd, learnWho, mayAdminister, mayWrite, who } from "../../session.ts";
+import { askToEnable } from "./enabling.tsx";
 import type { Names } from "./permissions.ts";
+import { REFRESH_MS } from "./read.ts";
 import { NewRole, RoleView } from "./role_view.tsx";
 import { NewUser, UserView } from "./user_view.tsx";
 
@@ -37,9 +36,8 @@ export function Access() {
   const view = role !== "" || get("view") === "roles" ? VIEWS[1] : VIEWS[0];
   const isRoles = view === VIEWS[1];
   const back = href("access", { view: isRoles ? "roles" : "" });
-  const { value: names, problem, reload } = useLoaded(readNames, []);
-  const [isEnabling, setEnabling] = useState(false);
-  const mayChange = mayWrite.value && who.value!.is_admin;
+  const { value: names, problem } = useLoaded(readNames, [], REFRESH_MS);
+  const mayChange = mayAdminister.value;
   const isEnabled = who.value!.is_access_control_enabled;
   const shown = (isRoles ? names?.roles : names?.users) ?? [];
   const isChosen = user !== "" || role !== "" || isNew;
@@ -67,7 +65,7 @@ export function Access() {
         )}
         {mayChange && (isEnabled
           ? <button type="button" onClick={askToDisable}>Disable authentication</button>
-          : <button type="button" onClick={() => setEnabling(true)}>Enable authentication</button>)}
+          : names && <button type="button" onClick={() => askToEnable(names)}>Enable authentication</button>)}
       </Head>
       <div class={`split${isChosen ? " chosen" : ""}`}>
         <section class="list" aria-label={view}>
@@ -110,15 +108,14 @@ export function Access() {
         <section class="detail" aria-label="Selection">
           {isChosen && <a class="button back" href={back}>All {isRoles ? "roles" : "users"}</a>}
           {isNew
-            ? isRoles ? <NewRole onMade={reload} /> : <NewUser onMade={reload} />
+            ? isRoles ? <NewRole /> : <NewUser />
             : user !== ""
-            ? <UserView key={user} name={user} allRoles={names?.roles ?? []} mayChange={mayChange} onGone={reload} />
+            ? <UserView key={user} name={user} allRoles={names?.roles ?? []} mayChange={mayChange} />
             : role !== ""
-            ? <RoleView key={role} name={role} mayChange={mayChange} onGone={reload} />
+            ? <RoleView key={role} name={role} mayChange={mayChange} />
             : shown.length > 0 && <Empty title={`Select a ${isRoles ? "role" : "user"} to see its permissions`} />}
         </section>
       </div>
-      {isEnabling && names !== undefined && <Enabling names={names} onClose={() => setEnabling(false)} />}
     </>
   );
 }
@@ -130,8 +127,8 @@ function askToDisable(): void {
     action: "Disable",
     run: async () => {
       await etcd.call(Auth.disable, {});
-      notify("Authentication is disabled.");
       await learnWho();
+      return { text: "Authentication is disabled." };
     },
   });
 }

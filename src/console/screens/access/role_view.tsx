@@ -1,64 +1,59 @@
 import { useState } from "preact/hooks";
-import { Auth, type Permission } from "../../../client/messages/mod.ts";
+import { Auth } from "../../../client/messages/mod.ts";
 import { prefixRange } from "../../../client/mod.ts";
+import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
-import { notify } from "../../parts/notice.tsx";
+import { count, counted } from "../../parts/format.ts";
 import { Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
+import { write, WriteForm, type Written } from "../../parts/write.tsx";
 import { go, href } from "../../route.ts";
-import { etcd, explain } from "../../session.ts";
+import { etcd, who } from "../../session.ts";
+import { changePermission } from "./grants.ts";
 import { KINDS, rangeText, ROOT } from "./permissions.ts";
-import { readRole } from "./read.ts";
+import { listUsers, readRole, REFRESH_MS } from "./read.ts";
+
+/** The most users that are listed for a role. */
+const USERS_MAX = 2000;
 
 export interface RoleViewProps {
   readonly name: string;
   readonly mayChange: boolean;
-  readonly onGone: () => void;
 }
 
-export function RoleView({ name, mayChange, onGone }: RoleViewProps) {
-  const { value: role, problem, reload } = useLoaded((signal) => readRole(name, signal), []);
-  const [failure, setFailure] = useState("");
-  const revoke = ({ key, range_end }: Permission) =>
-    etcd.call(Auth.roleRevokePermission, { role: name, key, range_end }).then(
-      reload,
-      (error) => setFailure(explain(error)),
-    );
+export function RoleView({ name, mayChange }: RoleViewProps) {
+  const { value: role, problem } = useLoaded((signal) => readRole(name, signal), [], REFRESH_MS);
   const remove = () =>
     ask({
       title: `Delete the role ${name}?`,
       text: "Its users lose its permissions immediately.",
       action: "Delete the role",
-      run: async () => {
-        await etcd.call(Auth.roleDelete, { role: name });
-        notify(`Deleted the role ${name}.`);
-        onGone();
-        go("access", { view: "roles" });
-      },
+      run: () => deleteRole(name),
     });
   return (
     <>
       <div class="title">
         <h2 class="wrap">{name}</h2>
       </div>
-      <Problem text={problem || failure} />
+      <Problem text={problem} />
       {name === ROOT && <p>This role has all permissions.</p>}
+      {name === ROOT && <Users role={name} />}
       {role !== undefined && name !== ROOT && (
         <>
           <section class="section">
             <h3>Permissions</h3>
             {role.permissions.length === 0 && <p>No permissions.</p>}
             <ul class="grants">
-              {role.permissions.map((each, index) => (
-                <li key={index}>
+              {role.permissions.map((each) => (
+                <li key={`${each.permType} ${rangeText(each)}`}>
                   <p class="wrap">{KINDS[each.permType]} {rangeText(each)}</p>
                   {mayChange && (
                     <button
                       type="button"
                       aria-label={`Revoke: ${rangeText(each)}`}
-                      onClick={() => revoke(each)}
+                      onClick={() => write(() => changePermission(name, each, "revoke"))}
                     >
                       Revoke
                     </button>
@@ -67,7 +62,8 @@ export function RoleView({ name, mayChange, onGone }: RoleViewProps) {
               ))}
             </ul>
           </section>
-          {mayChange && <Grant role={name} onGranted={reload} />}
+          {mayChange && <Grant role={name} />}
+          <Users role={name} />
           {mayChange && (
             <div class="tools">
               <button type="button" onClick={remove}>Delete the role</button>
@@ -79,74 +75,110 @@ export function RoleView({ name, mayChange, onGone }: RoleViewProps) {
   );
 }
 
-/** A new permission applies either to a prefix or to a single key. */
-const SCOPES = ["keys that begin with", "the key"] as const;
-
-function Grant({ role, onGranted }: { readonly role: string; readonly onGranted: () => void }) {
-  const [problem, setProblem] = useState("");
-  const submit = async (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = event.currentTarget as HTMLFormElement;
-    const fields = new FormData(form);
-    const key = keyBytes(String(fields.get("key")));
-    const isPrefix = fields.get("scope") === SCOPES[0];
-    if (key.length === 0 && !isPrefix) return setProblem("Enter a key.");
-    try {
-      const range = isPrefix ? prefixRange(key) : { key };
-      await etcd.call(Auth.roleGrantPermission, {
-        name: role,
-        perm: { permType: Number(fields.get("kind")), ...range },
-      });
-      setProblem("");
-      form.reset();
-      onGranted();
-    } catch (error) {
-      setProblem(explain(error));
-    }
+async function deleteRole(name: string): Promise<Written> {
+  // An older member cannot list the users, so the deletion cannot be undone.
+  const [{ permissions }, users] = await Promise.all([
+    readRole(name),
+    listUsers({ role: name }).catch(() => undefined),
+  ]);
+  await etcd.call(Auth.roleDelete, { role: name });
+  go("access", { view: "roles" });
+  const run = async () => {
+    await etcd.call(Auth.roleAdd, { name });
+    for (const perm of permissions) await etcd.call(Auth.roleGrantPermission, { name, perm });
+    for (const user of users!) await etcd.call(Auth.userGrantRole, { user: user.name, role: name });
   };
-  return (
+  return { text: `Deleted the role ${name}.`, undo: users && { of: `the role ${name}`, run } };
+}
+
+function Users({ role }: { readonly role: string }) {
+  const isAdmin = who.value!.is_admin;
+  const { value: users, problem } = useLoaded(
+    async (signal) => isAdmin ? await listUsers({ role }, signal) : undefined,
+    [isAdmin],
+    REFRESH_MS,
+  );
+  return users === undefined ? <Problem text={problem} /> : (
     <section class="section">
-      <h3>Grant a permission</h3>
-      <form class="tools" onSubmit={submit}>
-        <select name="kind" aria-label="Permission type">
-          {KINDS.map((kind, index) => <option key={kind} value={index}>{kind}</option>)}
-        </select>
-        <select name="scope" aria-label="Key range">
-          {SCOPES.map((scope) => <option key={scope}>{scope}</option>)}
-        </select>
-        <input class="mono" name="key" aria-label="Key" placeholder="all keys" spellcheck={false} autocomplete="off" />
-        <button type="submit">Grant</button>
-      </form>
-      <Problem text={problem} />
+      <h3>{users.length > USERS_MAX && `The first ${count(USERS_MAX)} of `}{counted(users.length, "user")}</h3>
+      <p class="tools">
+        {users.slice(0, USERS_MAX).map(({ name }) => (
+          <a key={name} class="wrap" href={href("access", { user: name })}>{name}</a>
+        ))}
+      </p>
     </section>
   );
 }
 
-export function NewRole({ onMade }: { readonly onMade: () => void }) {
-  const [problem, setProblem] = useState("");
-  const submit = async (event: SubmitEvent) => {
-    event.preventDefault();
-    const name = String(new FormData(event.currentTarget as HTMLFormElement).get("name"));
-    try {
-      await etcd.call(Auth.roleAdd, { name });
-      onMade();
-      go("access", { role: name });
-    } catch (error) {
-      setProblem(explain(error));
-    }
+const SCOPES = ["keys that begin with", "the key", "all keys"] as const;
+const NOTHING = new Uint8Array(0);
+
+function Grant({ role }: { readonly role: string }) {
+  const [scope, setScope] = useState<string>(SCOPES[0]);
+  const [text, setText] = useState("");
+  const isPrefix = scope === SCOPES[0], isAll = scope === SCOPES[2], key = isAll ? NOTHING : keyBytes(text);
+  const submit = async (field: (name: string) => string) => {
+    const permType = Number(field("kind"));
+    const perm = { permType, ...isPrefix || isAll ? prefixRange(key) : { key, range_end: NOTHING } };
+    const run = () => changePermission(role, perm, "grant").then((written) => (setText(""), written));
+    const doubt = isAll
+      ? "This includes the keys of every tenant."
+      : isPrefix && (await PrefixCheck.in(etcd, key)).doubt(false);
+    if (!doubt) return await run();
+    return ask({
+      title: `Let ${role} ${KINDS[permType].toLowerCase()} ${rangeText(perm)}?`,
+      text: doubt,
+      action: "Grant",
+      run,
+    });
   };
   return (
-    <form class="stack narrow" onSubmit={submit}>
+    <section class="section">
+      <h3>Grant a permission</h3>
+      <WriteForm class="tools" run={submit}>
+        <select name="kind" aria-label="Permission type">
+          {KINDS.map((kind, index) => <option key={kind} value={index}>{kind}</option>)}
+        </select>
+        <select aria-label="Key range" value={scope} onChange={(event) => setScope(event.currentTarget.value)}>
+          {SCOPES.map((scope) => <option key={scope}>{scope}</option>)}
+        </select>
+        {!isAll && (
+          <input
+            class="mono"
+            aria-label="Key"
+            value={text}
+            onInput={(event) => setText(event.currentTarget.value)}
+            required
+            spellcheck={false}
+            autocomplete="off"
+          />
+        )}
+        <button type="submit">Grant</button>
+      </WriteForm>
+      {isPrefix && <p class="quiet wrap">{new PrefixCheck(key).note}</p>}
+    </section>
+  );
+}
+
+export function NewRole() {
+  const create = async (field: (name: string) => string) => {
+    const name = field("name"), of = `the role ${name}`;
+    await etcd.call(Auth.roleAdd, { name });
+    go("access", { role: name });
+    const run = () => etcd.call(Auth.roleDelete, { role: name }).then(() => go("access", { view: "roles" }));
+    return { text: `Created ${of}.`, undo: { of, run } };
+  };
+  return (
+    <WriteForm class="stack narrow" run={create}>
       <h2>New role</h2>
       <label class="field">
         <span>Name</span>
         <input name="name" autocomplete="off" required ref={takeFocus} />
       </label>
-      <Problem text={problem} />
       <div class="tools">
         <button type="submit" class="primary">Create the role</button>
         <a class="button" href={href("access", { view: "roles" })}>Cancel</a>
       </div>
-    </form>
+    </WriteForm>
   );
 }

@@ -3,29 +3,31 @@ import { Auth } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
-import { notify } from "../../parts/notice.tsx";
 import { PasswordOwner, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
+import { write, WriteForm } from "../../parts/write.tsx";
 import { go, href } from "../../route.ts";
-import { etcd, explain } from "../../session.ts";
+import { etcd, who } from "../../session.ts";
+import { changeRole } from "./grants.ts";
 import { KINDS, rangeText, rolesThatAllow, ROOT, type User } from "./permissions.ts";
-import { readUser } from "./read.ts";
+import { listUsers, readUser, REFRESH_MS } from "./read.ts";
 
 export interface UserViewProps {
   readonly name: string;
   readonly allRoles: readonly string[];
   readonly mayChange: boolean;
-  readonly onGone: () => void;
 }
 
-export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
-  const { value: user, problem, reload } = useLoaded((signal) => readUser(name, signal), []);
-  const [failure, setFailure] = useState("");
-  const change = (action: Promise<unknown>) =>
-    action.then(() => {
-      setFailure("");
-      reload();
-    }, (error) => setFailure(explain(error)));
+export function UserView({ name, allRoles, mayChange }: UserViewProps) {
+  const { value: user, problem } = useLoaded((signal) => readUser(name, signal), [], REFRESH_MS);
+  // The store refuses to remove the user root, or its role, while authentication is enabled.
+  const isProtected = name === ROOT && who.value!.is_access_control_enabled;
+  const grant = async (field: (name: string) => string) => {
+    const role = field("role"), run = () => changeRole(name, role, "grant");
+    if (role !== ROOT) return await run();
+    const text = `${name} will be able to read and write all keys, and to change users, roles and members.`;
+    return ask({ title: `Grant the role root to ${name}?`, text, action: "Grant the role root", run });
+  };
   const remove = () =>
     ask({
       title: `Delete the user ${name}?`,
@@ -34,9 +36,8 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
       action: "Delete the user",
       run: async () => {
         await etcd.call(Auth.userDelete, { name });
-        notify(`Deleted the user ${name}.`);
-        onGone();
         go("access");
+        return { text: `Deleted the user ${name}.` };
       },
     });
   const others = allRoles.filter((role) => !user?.roles.some((own) => own.name === role));
@@ -45,7 +46,7 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
       <div class="title">
         <h2 class="wrap">{name}</h2>
       </div>
-      <Problem text={problem || failure} />
+      <Problem text={problem} />
       {user !== undefined && (
         <>
           <section class="section">
@@ -66,11 +67,11 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
                       by the role <a href={href("access", { role: role.name })}>{role.name}</a>
                     </p>
                   </div>
-                  {mayChange && (
+                  {mayChange && !(isProtected && role.name === ROOT) && (
                     <button
                       type="button"
                       aria-label={`Revoke the role ${role.name}`}
-                      onClick={() => change(etcd.call(Auth.userRevokeRole, { name, role: role.name }))}
+                      onClick={() => write(() => changeRole(name, role.name, "revoke"))}
                     >
                       Revoke
                     </button>
@@ -79,15 +80,13 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
               ))}
             </ul>
             {mayChange && others.length > 0 && (
-              <select
-                aria-label="Grant a role"
-                value=""
-                onChange={(event) =>
-                  change(etcd.call(Auth.userGrantRole, { user: name, role: event.currentTarget.value }))}
-              >
-                <option value="">Grant a role</option>
-                {others.map((role) => <option key={role}>{role}</option>)}
-              </select>
+              <WriteForm key={user.roles.length} class="tools" run={grant}>
+                <select name="role" aria-label="Grant a role" required>
+                  <option value="">Choose a role</option>
+                  {others.map((role) => <option key={role} value={role}>{role}</option>)}
+                </select>
+                <button type="submit">Grant</button>
+              </WriteForm>
             )}
           </section>
           <AccessCheck user={user} />
@@ -97,7 +96,7 @@ export function UserView({ name, allRoles, mayChange, onGone }: UserViewProps) {
               <PasswordForm name={name} />
             </section>
           )}
-          {mayChange && (
+          {mayChange && !isProtected && (
             <div class="tools">
               <button type="button" onClick={remove}>Delete the user</button>
             </div>
@@ -150,46 +149,34 @@ function AccessCheck({ user }: { readonly user: User }) {
 }
 
 function PasswordForm({ name }: { readonly name: string }) {
-  const submit = async (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = event.currentTarget as HTMLFormElement;
-    try {
-      await etcd.call(Auth.userChangePassword, { name, password: String(new FormData(form).get("password")) });
-      form.reset();
-      notify(`${name} has a new password.`);
-    } catch (error) {
-      notify(explain(error));
+  const change = async (field: (name: string) => string, form: HTMLFormElement) => {
+    // The store accepts a password for such a user, and ignores it.
+    if ((await listUsers({ name }))[0]?.no_password) {
+      throw new Error(`${name} was added with --no-password. To give it a password, delete it and create it again.`);
     }
+    await etcd.call(Auth.userChangePassword, { name, password: field("password") });
+    form.reset();
+    return { text: `${name} has a new password.` };
   };
   return (
-    <form class="tools" onSubmit={submit}>
+    <WriteForm class="tools" run={change}>
       <PasswordOwner name={name} />
       <input type="password" name="password" aria-label="New password" autocomplete="new-password" required />
       <button type="submit">Change password</button>
-    </form>
+    </WriteForm>
   );
 }
 
-export function NewUser({ onMade }: { readonly onMade: () => void }) {
-  const [problem, setProblem] = useState("");
-  const submit = async (event: SubmitEvent) => {
-    event.preventDefault();
-    const fields = new FormData(event.currentTarget as HTMLFormElement);
-    const name = String(fields.get("name"));
-    try {
-      await etcd.call(Auth.userAdd, {
-        name,
-        password: String(fields.get("password")),
-        options: { no_password: false },
-      });
-      onMade();
-      go("access", { user: name });
-    } catch (error) {
-      setProblem(explain(error));
-    }
+export function NewUser() {
+  const create = async (field: (name: string) => string) => {
+    const name = field("name"), of = `the user ${name}`;
+    await etcd.call(Auth.userAdd, { name, password: field("password"), options: { no_password: false } });
+    go("access", { user: name });
+    const run = () => etcd.call(Auth.userDelete, { name }).then(() => go("access"));
+    return { text: `Created ${of}.`, undo: { of, run } };
   };
   return (
-    <form class="stack narrow" onSubmit={submit}>
+    <WriteForm class="stack narrow" run={create}>
       <h2>New user</h2>
       <label class="field">
         <span>Name</span>
@@ -199,11 +186,10 @@ export function NewUser({ onMade }: { readonly onMade: () => void }) {
         <span>Password</span>
         <input name="password" type="password" autocomplete="new-password" required />
       </label>
-      <Problem text={problem} />
       <div class="tools">
         <button type="submit" class="primary">Create the user</button>
         <a class="button" href={href("access")}>Cancel</a>
       </div>
-    </form>
+    </WriteForm>
   );
 }

@@ -2,13 +2,13 @@ import { useState } from "preact/hooks";
 import { Inspect, type Match } from "../../../client/messages/mod.ts";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { isSecretKey } from "../../parts/decode_value.ts";
-import { count, counted, size } from "../../parts/format.ts";
+import { count, counted, size, time } from "../../parts/format.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import { Rows } from "../../parts/rows.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
 import { useRunning } from "../../parts/use_loaded.ts";
 import { go, replace } from "../../route.ts";
-import { etcd, explain } from "../../session.ts";
+import { etcd, explain, writeCount } from "../../session.ts";
 
 const MATCHES_MAX = 1000;
 /** The debounce delay between the last keystroke and the search. */
@@ -32,6 +32,7 @@ export interface FoundProps {
 export function Found({ text, isInValues, chosen }: FoundProps) {
   const [{ matches, status, problem, isDone }, setState] = useState(NOTHING);
   useRunning(async (signal) => {
+    setState(NOTHING);
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     if (signal.aborted) return;
     const found: Match[] = [];
@@ -44,13 +45,13 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
           ? `${counted(found.length, "match", "matches")}, scanned ${share} keys`
           : response.more
           ? `The first ${count(found.length)} matches`
-          : counted(found.length, "match", "matches");
+          : `${counted(found.length, "match", "matches")} at ${time(Date.now())}`;
         setState({ matches: [...found], status, problem: "", isDone: response.is_done });
       }
     } catch (error) {
       if (!signal.aborted) setState({ ...NOTHING, status: "", problem: explain(error), isDone: true });
     }
-  }, [text, isInValues]);
+  }, [text, isInValues, writeCount.value]);
 
   const names = matches.map((match) => keyText(match.key!.key));
   const values = isInValues ? "1" : "";
@@ -73,7 +74,7 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
         ? (
           <Empty title="Nothing found">
             <p>
-              No key {isInValues ? "or value " : ""}contains “{text}”.
+              No key that you may read contains “{text}”{isInValues && ", nor does the first MiB of its value"}.
               {!isInValues && " Select “Search values” to search them too."}
             </p>
           </Empty>

@@ -4,17 +4,16 @@ import { parseTtl } from "../../../base/text/duration.ts";
 import { Inspect, type KeyValue, KV } from "../../../client/messages/mod.ts";
 import { SKIP } from "../../../client/mod.ts";
 import { ask } from "../../parts/ask.tsx";
-import { saveValue, takeBack } from "../../parts/changes.ts";
+import { savedAs, saveValue } from "../../parts/changes.ts";
 import { type Format, formatsOf, SHOWN_SIZE_MAX, shownAs } from "../../parts/decode_value.ts";
 import { type Draft, dropDraft, findDraft, keepDraft } from "../../drafts.ts";
 import { isMinifiedJson, textToEdit, textToSave } from "../../parts/editable_text.ts";
 import type { Editor, EditorOptions } from "../../parts/editor.ts";
 import { takeFocus } from "../../parts/focus.ts";
-import { count } from "../../parts/format.ts";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
-import { notify } from "../../parts/notice.tsx";
 import { Choice, Problem } from "../../parts/screen.tsx";
 import { useLatest } from "../../parts/use_loaded.ts";
+import { write, type Written } from "../../parts/write.tsx";
 import { go } from "../../route.ts";
 import { etcd, explain } from "../../session.ts";
 
@@ -28,10 +27,14 @@ export function newDraft({ key, value, mod_revision, lease }: KeyValue): Draft |
 }
 
 /** Calls `save`, after a confirmation if `problem` reports a syntax error. */
-function confirmSave(problem: string | undefined, save: () => Promise<unknown>): void {
-  if (problem === undefined) return void save();
+function confirmSave(
+  problem: string | undefined,
+  save: () => Promise<Written | void>,
+  onProblem: (text: string) => void,
+): void {
+  if (problem === undefined) return void write(save, onProblem);
   const text = `${problem} Programs that read this key may fail.`;
-  ask({ title: "Save invalid text?", text, action: "Save anyway", prefersCancel: true, run: save });
+  ask({ title: "Save invalid text?", text, action: "Save anyway", run: save });
 }
 
 /**
@@ -122,34 +125,33 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
   const [isMinified] = useState(() => isMinifiedJson(base.current.text));
   const onChange = (text: string) =>
     text === original.text ? dropDraft(findDraft(name)) : keepDraft({ name, text, format, base: base.current });
-  const write = async () => {
+  const store = async () => {
     const text = editor.current!.text();
     setProblem("");
-    try {
-      const saved = textToSave(base.current.text, text);
-      const revision = await saveValue(key, utf8(saved), expected.current);
-      if (revision !== undefined) {
-        notify(`Saved as revision ${count(revision)}: ${name}`, () => takeBack(key, revision), name);
-        base.current = { ...base.current, text: saved, revision: String(revision) };
-        expected.current = revision;
-        original.text = text;
-        // The user may have typed more while the request was under way.
-        const latest = findDraft(name)?.text ?? editor.current!.text();
-        onChange(latest);
-        return latest === text ? onClose() : undefined;
-      }
-      const [now] = (await etcd.call(KV.range, { key })).kvs;
-      const conflict = now === undefined
-        ? await explainGone(key, base.current.hasLease)
-        : "Another client saved this key while you were editing. Merge what you want to keep, then save again.";
-      expected.current = now?.mod_revision ?? 0n;
-      setShown({ text: editor.current!.text(), theirs: now === undefined ? "" : newDraft(now)?.text ?? "" });
-      setProblem(conflict);
-    } catch (error) {
-      setProblem(explain(error));
+    const saved = textToSave(base.current.text, text);
+    const revision = await saveValue(key, utf8(saved), expected.current);
+    if (revision !== undefined) {
+      base.current = { ...base.current, text: saved, revision: String(revision) };
+      expected.current = revision;
+      original.text = text;
+      // The user may have typed more while the request was under way.
+      const latest = findDraft(name)?.text ?? editor.current!.text();
+      onChange(latest);
+      if (latest === text) onClose();
+      return savedAs(key, revision);
     }
+    const [now] = (await etcd.call(KV.range, { key })).kvs, theirs = now && newDraft(now)?.text;
+    const conflict = now === undefined
+      ? await explainGone(key, base.current.hasLease)
+      : theirs === undefined
+      ? "Another client saved a value that cannot be shown here while you were editing. Saving again replaces it."
+      : "Another client saved this key while you were editing. Merge what you want to keep, then save again.";
+    expected.current = now?.mod_revision ?? 0n;
+    setShown({ text: editor.current!.text(), theirs: theirs ?? "" });
+    return setProblem(conflict);
   };
-  const save = () => editor.current && confirmSave(editor.current.problem({ replaces: base.current.text }), write);
+  const save = () =>
+    editor.current && confirmSave(editor.current.problem({ replaces: base.current.text }), store, setProblem);
   return (
     <>
       <Problem text={problem} />
@@ -206,28 +208,24 @@ export function NewKey({ folder }: { readonly folder: string }) {
   // A layout effect saves the draft at once. `useEffect` waits for the next frame, and never runs if the user leaves
   // before that.
   useLayoutEffect(() => keep(editor.current?.text() ?? text), [name, format, ttl]);
-  const save = () => confirmSave(format === "Text" ? undefined : editor.current?.problem(format), write);
-  const write = async () => {
-    try {
-      if (name === "") return setProblem("Enter a name for the key.");
-      const key = keyBytes(name), seconds = ttlOf(ttl.trim());
-      if (seconds === undefined) {
-        return setProblem("The TTL must be a number of seconds or a duration such as 10m, or empty.");
-      }
-      const saved = editor.current?.text() ?? text;
-      const revision = await createKey(key, utf8(saved), seconds);
-      if (revision === undefined) return setProblem("This key already exists. Nothing was changed.");
-      notify(`Created ${name}.`, () => takeBack(key, revision), name);
-      const latest = findDraft();
-      dropDraft(latest);
-      // The user may have typed more while the request was under way.
-      if (latest && latest.text !== saved) {
-        keepDraft({ ...latest, name, base: { text: saved, revision: String(revision), hasLease: seconds > 0 } });
-      }
-      go("keys", { key: name });
-    } catch (error) {
-      setProblem(explain(error));
+  const save = () => confirmSave(format === "Text" ? undefined : editor.current?.problem(format), store, setProblem);
+  const store = async () => {
+    if (name === "") return setProblem("Enter a name for the key.");
+    const key = keyBytes(name), seconds = ttlOf(ttl.trim());
+    if (seconds === undefined) {
+      return setProblem("The TTL must be a number of seconds or a duration such as 10m, or empty.");
     }
+    const saved = editor.current?.text() ?? text;
+    const revision = await createKey(key, utf8(saved), seconds);
+    if (revision === undefined) return setProblem("This key already exists. Nothing was changed.");
+    const latest = findDraft();
+    dropDraft(latest);
+    // The user may have typed more while the request was under way.
+    if (latest && latest.text !== saved) {
+      keepDraft({ ...latest, name, base: { text: saved, revision: String(revision), hasLease: seconds > 0 } });
+    }
+    go("keys", { key: name });
+    return savedAs(key, revision, `Created ${name}.`);
   };
   return (
     <form

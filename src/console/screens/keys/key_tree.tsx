@@ -1,4 +1,6 @@
-import { useEffect, useMemo } from "preact/hooks";
+import { useEffect, useMemo, useRef } from "preact/hooks";
+import { contains, prefixSpan } from "../../../base/key_spans.ts";
+import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { overview } from "../../cluster.ts";
 import { keelson } from "../../parts/command.tsx";
 import { ask } from "../../parts/ask.tsx";
@@ -9,11 +11,12 @@ import { keyBytes } from "../../../base/text/key_text.ts";
 import { notify } from "../../parts/notice.tsx";
 import { Rows } from "../../parts/rows.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
+import { useEvery } from "../../parts/use_loaded.ts";
 import { go, href } from "../../route.ts";
-import { explain, mayWrite } from "../../session.ts";
+import { etcd, explain, mayChange, permitted, who, writeCount } from "../../session.ts";
 import { type Node, type Rest, type Row, Tree } from "./tree.ts";
 
-/** The delay between a new cluster revision and the reload of the open folders. */
+/** How often the open folders are reloaded while the keys or the permissions change. */
 const REFRESH_MS = 1500;
 
 /** To delete a folder with more keys than this, the user must type its name. */
@@ -35,17 +38,24 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
     () => chosen === "" ? -1 : rows.findIndex((row) => !isRest(row) && row.text === chosen),
     [rows, chosen],
   );
-  useEffect(() => tree.reveal(chosen), [chosen]);
+  useEffect(() => void tree.reveal(chosen), [chosen]);
 
   const newest = revision === "" ? overview.value?.revision : undefined;
-  useEffect(() => {
-    if (newest === undefined) return;
-    const timer = setTimeout(() => tree.refresh(), REFRESH_MS);
-    return () => clearTimeout(timer);
-  }, [newest]);
+  const state = JSON.stringify([String(newest), permitted("read")]), refreshed = useRef("");
+  useEvery(REFRESH_MS, async () => {
+    const hasFailed = rows.some((row) => isRest(row) && row.problem !== "");
+    if ((state !== refreshed.current || hasFailed) && await tree.refresh(1)) refreshed.current = state;
+  });
+  useEffect(() => void tree.refresh(Infinity), [writeCount.value]);
+  const frozen = tree.frozenRevision;
 
+  const jump = async (event: SubmitEvent) => {
+    event.preventDefault();
+    const node = await tree.reveal(String(new FormData(event.currentTarget as HTMLFormElement).get("to")));
+    if (node !== undefined) go("keys", { [node.keyCount > 0n ? "folder" : "key"]: node.text, revision });
+  };
   const choose = (row: Row) => {
-    if (isRest(row)) return void tree.load(row.folder);
+    if (isRest(row)) return void (row.isEarlier ? tree.rewind(row.folder) : tree.load(row.folder));
     if (row.keyCount > 0n) {
       tree.toggle(row.text);
       return go("keys", { folder: row.text, revision });
@@ -69,7 +79,8 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
   };
 
   const isFolderChosen = chosenIndex >= 0 && (rows[chosenIndex] as Node).keyCount > 0n;
-  if (tree.keyCount.value === 0n) return <NoKeys />;
+  const span = prefixSpan(keyBytes(chosen)), parent = chosen.slice(0, chosen.lastIndexOf("/") + 1);
+  if (tree.keyCount.value === 0n && rows.length === 0) return <NoKeys />;
   return (
     <section class="list" aria-label="All keys">
       <div class="tools">
@@ -77,10 +88,33 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
         {isFolderChosen && revision === "" && (
           <span class="tools push">
             <a class="button plain" href={href("watch", { prefix: chosen })}>Watch</a>
-            {mayWrite.value && <button type="button" onClick={() => askToDelete(chosen)}>Delete folder</button>}
+            {contains(permitted("read"), span) && (
+              <a class="button plain" href={href("keys", { folder: chosen, rollback: "1" })}>Rollback</a>
+            )}
+            {mayChange(span) && <button type="button" onClick={() => askToDelete(chosen)}>Delete folder</button>}
           </span>
         )}
       </div>
+      <form class="tools" onSubmit={jump}>
+        <input
+          key={parent}
+          class="mono grow"
+          name="to"
+          aria-label="Jump to a key"
+          placeholder="Jump to a key"
+          defaultValue={parent}
+          required
+          autocomplete="off"
+          spellcheck={false}
+        />
+        <button type="submit">Jump</button>
+      </form>
+      {frozen !== undefined && frozen < (newest ?? 0n) && (
+        <p class="tools">
+          <span class="quiet">Large folders are as of revision {count(frozen)}.</span>
+          <button type="button" class="plain push" onClick={() => tree.refresh(Infinity)}>Refresh</button>
+        </p>
+      )}
       <Problem text={(rows[0] !== undefined && isRest(rows[0]) && rows[0].problem) || ""} />
       <Rows
         label="Keys"
@@ -94,7 +128,7 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
         chosen={chosenIndex}
         onChoose={choose}
         onKey={onKey}
-        nameOf={(row) => isRest(row) ? `${row.folder}\n` : row.text}
+        nameOf={(row) => isRest(row) ? `${row.folder}\n${row.isEarlier}` : row.text}
         tree={{
           depth: ({ depth }) => depth,
           isOpen: (row) => isRest(row) || row.keyCount === 0n ? undefined : tree.isOpen(row.text),
@@ -102,7 +136,11 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
           size: (row) => isRest(row) ? -1 : tree.sizeOf(row),
         }}
         draw={(row) =>
-          isRest(row) ? <More rest={row} tree={tree} /> : <NodeRow node={row} isOpen={tree.isOpen(row.text)} />}
+          isRest(row)
+            ? row.isEarlier
+              ? <span class="quiet cut">Earlier keys are skipped. Show them</span>
+              : <More rest={row} tree={tree} />
+            : <NodeRow node={row} isOpen={tree.isOpen(row.text)} />}
       />
     </section>
   );
@@ -128,13 +166,20 @@ function NodeRow({ node, isOpen }: { readonly node: Node; readonly isOpen: boole
 }
 
 function NoKeys() {
+  if (!who.value!.is_admin) return <Empty title="There are no keys that you may read" />;
   return (
     <section class="list" aria-label="All keys">
       <Empty title="There are no keys yet">
         <p>Create the first one here, or from a terminal:</p>
         <pre class="code" tabIndex={0}>{keelson()} put greeting "good morning"</pre>
-        {mayWrite.value && (
-          <button type="button" class="primary" onClick={() => go("keys", { new: "1" })}>New key</button>
+        {permitted("write").length > 0 && (
+          <button
+            type="button"
+            class="primary"
+            onClick={() => go("keys", { new: "1" })}
+          >
+            New key
+          </button>
         )}
       </Empty>
     </section>
@@ -144,17 +189,20 @@ function NoKeys() {
 async function askToDelete(folder: string): Promise<void> {
   const prefix = keyBytes(folder);
   try {
-    const number = await countBelow(prefix);
+    const [number, check] = await Promise.all([countBelow(prefix), PrefixCheck.in(etcd, prefix)]);
     const keys = counted(number, "key");
     ask({
       title: `Delete ${folder}?`,
-      text: `${keys} below it will be deleted. You can undo this until the history is compacted.`,
+      text: `${keys} below it will be deleted. You can undo this until the history is compacted. ${
+        check.doubt(false) ?? ""
+      }`,
       action: `Delete ${keys}`,
       confirmation: number > ONE_CLICK_KEYS_MAX ? folder : undefined,
       run: async () => {
         const { deleted, revision } = await deleteBelow(prefix);
-        notify(`Deleted ${counted(deleted, "key")} below ${folder}`, () => restoreBelow(prefix, revision), folder);
         go("keys");
+        const undo = deleted === 0n ? undefined : { of: folder, run: () => restoreBelow(prefix, revision) };
+        return { text: `Deleted ${counted(deleted, "key")} below ${folder}`, undo };
       },
     });
   } catch (error) {

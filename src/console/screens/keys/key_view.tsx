@@ -1,21 +1,21 @@
 import { useEffect, useState } from "preact/hooks";
+import { singleSpan } from "../../../base/key_spans.ts";
 import { type Change, Inspect, type KeyValue } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
-import { deleteKey, restoreKey, saveValue, takeBack } from "../../parts/changes.ts";
+import { restoreKeys, savedAs, saveOrFail, transfer } from "../../parts/changes.ts";
 import { CopyButton } from "../../parts/command.tsx";
 import { SHOWN_SIZE_MAX } from "../../parts/decode_value.ts";
 import { findDraft } from "../../drafts.ts";
 import { ago, count, id, size, time } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
-import { notify } from "../../parts/notice.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useChangesOf } from "../../parts/use_changes.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { Value } from "../../parts/value.tsx";
 import { go, href } from "../../route.ts";
-import { etcd, explain, mayWrite } from "../../session.ts";
+import { etcd, mayChange, permitted } from "../../session.ts";
 import { KeyEditor, newDraft } from "./key_editor.tsx";
 
 interface Found {
@@ -62,9 +62,10 @@ export function KeyView({ name, revision, find }: KeyViewProps) {
   }, [isStale, isLoading]);
   const kv = found?.change?.kv;
   const isThere = kv !== undefined && found?.change?.is_delete === false;
-  const mayChange = mayWrite.value && revision === "";
+  const mayEdit = revision === "" && mayChange(singleSpan(key));
+  const mayCopy = revision === "" && permitted("write").length > 0;
   const isText = isThere && found.largeSize === 0 && newDraft(kv) !== undefined;
-  const edit = () => mayChange && isText && setDraft(draft ?? newDraft(kv));
+  const edit = () => mayEdit && isText && setDraft(draft ?? newDraft(kv));
   useShortcuts([
     { keys: "e", text: "Edit the value", run: edit },
     { keys: "h", text: "History of the key", run: () => go("history", { key: name }) },
@@ -90,13 +91,15 @@ export function KeyView({ name, revision, find }: KeyViewProps) {
         ? <Gone name={name} change={found.change} revision={revision} />
         : (
           <>
-            <Facts kv={kv} change={found.change!} />
+            <Facts kv={kv} change={found.change!} valueSize={found.largeSize || kv.value.length} />
             <div class="tools">
-              {mayChange && isText && <button type="button" class="primary" onClick={edit}>Edit</button>}
-              {mayChange && !isText && <Replace kv={kv} />}
+              {mayEdit && isText && <button type="button" class="primary" onClick={edit}>Edit</button>}
+              {mayEdit && !isText && <Replace kv={kv} />}
               <a class="button" href={href("history", { key: name })}>History</a>
               <a class="button" href={href("watch", { key: name })}>Watch</a>
-              {mayChange && <button type="button" class="push" onClick={() => askToDelete(name, kv)}>Delete</button>}
+              {mayEdit && <button type="button" onClick={() => askToTransfer(name, kv, "Rename")}>Rename</button>}
+              {mayCopy && <button type="button" onClick={() => askToTransfer(name, kv, "Duplicate")}>Duplicate</button>}
+              {mayEdit && <button type="button" class="push" onClick={() => askToDelete(name, kv)}>Delete</button>}
             </div>
             {found.largeSize > 0
               ? (
@@ -113,26 +116,23 @@ export function KeyView({ name, revision, find }: KeyViewProps) {
 
 /** Replaces a value with an uploaded file. It is offered for values that cannot be edited as text. */
 function Replace({ kv }: { readonly kv: KeyValue }) {
-  const replace = async (file: File | undefined) => {
+  const confirm = (input: HTMLInputElement) => {
+    const file = input.files?.[0];
+    // Otherwise choosing the same file again would raise no event.
+    input.value = "";
     if (file === undefined) return;
-    try {
-      const revision = await saveValue(kv.key, new Uint8Array(await file.arrayBuffer()), kv.mod_revision);
-      if (revision === undefined) {
-        return notify("Another client just changed this key, so nothing was written.");
-      }
-      notify(
-        `Saved as revision ${count(revision)}: ${keyText(kv.key)}`,
-        () => takeBack(kv.key, revision),
-        keyText(kv.key),
-      );
-    } catch (error) {
-      notify(explain(error));
-    }
+    ask({
+      title: "Replace the value?",
+      text: `${keyText(kv.key)} will hold the ${size(file.size)} of ${file.name}.`,
+      action: "Replace the value",
+      run: async () =>
+        savedAs(kv.key, await saveOrFail(kv.key, new Uint8Array(await file.arrayBuffer()), kv.mod_revision)),
+    });
   };
   return (
     <label class="button">
       Replace with a file
-      <input type="file" class="hidden" onChange={(event) => replace(event.currentTarget.files?.[0])} />
+      <input type="file" class="hidden" onChange={(event) => confirm(event.currentTarget)} />
     </label>
   );
 }
@@ -153,12 +153,14 @@ function Path({ name, revision }: { readonly name: string; readonly revision: st
   );
 }
 
-function Facts({ kv, change }: { readonly kv: KeyValue; readonly change: Change }) {
+function Facts(
+  { kv, change, valueSize }: { readonly kv: KeyValue; readonly change: Change; readonly valueSize: number },
+) {
   return (
     <dl class="facts">
       <div>
         <dt>Changed</dt>
-        <dd>{change.time_ms === 0n ? "long ago" : <time title={time(change.time_ms)}>{ago(change.time_ms)}</time>}</dd>
+        <dd>{change.time_ms === 0n ? "unknown" : <time title={time(change.time_ms)}>{ago(change.time_ms)}</time>}</dd>
       </div>
       <div>
         <dt>Revision</dt>
@@ -170,7 +172,7 @@ function Facts({ kv, change }: { readonly kv: KeyValue; readonly change: Change 
       </div>
       <div>
         <dt>Size</dt>
-        <dd>{size(kv.value.length)}</dd>
+        <dd>{size(valueSize)}</dd>
       </div>
       {kv.lease !== 0n && (
         <div>
@@ -209,11 +211,39 @@ function askToDelete(name: string, kv: KeyValue): void {
     text: `${name} will be deleted. You can undo this until the history is compacted.`,
     action: "Delete the key",
     run: async () => {
-      const revision = await deleteKey(kv.key, kv.mod_revision);
-      if (revision === undefined) {
-        return notify("Another client just changed this key, so it was not deleted.");
-      }
-      notify(`Deleted ${name}`, () => restoreKey(kv.key, revision), name);
+      const revision = await saveOrFail(kv.key, undefined, kv.mod_revision);
+      return { text: `Deleted ${name}`, undo: { of: name, run: () => restoreKeys([kv.key], revision) } };
+    },
+  });
+}
+
+function askToTransfer(name: string, { key, mod_revision, lease }: KeyValue, action: "Rename" | "Duplicate"): void {
+  const isMove = action === "Rename";
+  ask({
+    title: `${action} this key`,
+    text: `No existing key is overwritten. The history stays with ${name}.`,
+    action,
+    fields: (
+      <>
+        <label class="field">
+          <span>New name</span>
+          <input class="mono" name="to" defaultValue={name} required autocomplete="off" spellcheck={false} />
+        </label>
+        {lease !== 0n && (
+          <label class="check">
+            <input type="checkbox" name="lease" defaultChecked={isMove} /> Keep the lease; otherwise it never expires
+          </label>
+        )}
+      </>
+    ),
+    run: async (field) => {
+      const to = keyBytes(field("to")), other = keyText(to);
+      if (other === name) throw new Error("Enter another name.");
+      const revision = await transfer(key, mod_revision, to, { isMove, lease: field("lease") ? lease : 0n });
+      go("keys", { key: other });
+      if (!isMove) return savedAs(to, revision, `Created ${other} as a copy of ${name}.`);
+      const run = () => transfer(to, revision, key, { isMove, lease }).then(() => go("keys", { key: name }));
+      return { text: `Renamed ${name} to ${other}.`, undo: { of: name, run } };
     },
   });
 }

@@ -1,3 +1,4 @@
+import { clip, prefixSpan } from "../../../base/key_spans.ts";
 import { Inspect } from "../../../client/messages/mod.ts";
 import { overview } from "../../cluster.ts";
 import {
@@ -10,12 +11,13 @@ import {
   typescript,
   word,
 } from "../../parts/command.tsx";
-import { keyBytes } from "../../../base/text/key_text.ts";
+import { keyBytes, keyText } from "../../../base/text/key_text.ts";
+import { lazy } from "../../parts/lazy.tsx";
 import { Empty, Head } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { go, href, route } from "../../route.ts";
-import { mayWrite, who } from "../../session.ts";
+import { permitted, who } from "../../session.ts";
 import type { Role } from "../access/permissions.ts";
 import { readRole } from "../access/read.ts";
 import { Found } from "./found.tsx";
@@ -24,18 +26,22 @@ import { KeyTree } from "./key_tree.tsx";
 import { KeyView } from "./key_view.tsx";
 import { searchCommand } from "./search_command.ts";
 
+const Rollback = lazy(async () => (await import("../../parts/rollback.tsx")).Rollback);
+
 export function Keys() {
   const { get } = route.value;
   const [key, folder, find, revision] = [get("key"), get("folder"), get("find"), get("revision")];
-  const isNew = get("new") !== "";
+  const isNew = get("new") !== "", isRollback = get("rollback") !== "" && folder !== "";
   const parent = folder || key.slice(0, key.lastIndexOf("/") + 1);
   const roleNames = find === "" || who.value!.is_admin ? [] : who.value!.roles;
   const { value: roles = [] } = useLoaded(
     (signal) => Promise.all(roleNames.map((name) => readRole(name, signal))),
     [roleNames.join()],
   );
-  const create = () => go("keys", { new: "1", folder: parent });
-  useShortcuts(mayWrite.value ? [{ keys: "n", text: "New key", run: create }] : []);
+  // A new key begins in the chosen folder if the user may write there, and otherwise where the user may.
+  const [writable] = [...clip(permitted("write"), prefixSpan(keyBytes(parent))), ...permitted("write")];
+  const create = () => go("keys", { new: "1", folder: keyText(writable.start).replace(/^\\x00$/, "") });
+  useShortcuts(writable ? [{ keys: "n", text: "New key", run: create }] : []);
   return (
     <>
       <Head title="Keys" commands={commandsOf(key, parent, find, revision, roles)}>
@@ -44,9 +50,9 @@ export function Keys() {
             As it was at revision {revision} · <a href={href("keys", { key, folder })}>back to now</a>
           </span>
         )}
-        {mayWrite.value && <button type="button" onClick={create}>New key</button>}
+        {writable && <button type="button" onClick={create}>New key</button>}
       </Head>
-      <div class={`split${key !== "" || isNew ? " chosen" : ""}`}>
+      <div class={`split${key !== "" || isNew || isRollback ? " chosen" : ""}`}>
         {find === ""
           ? <KeyTree key={revision} chosen={key || folder} revision={revision} />
           : <Found text={find} isInValues={get("values") !== ""} chosen={key} />}
@@ -55,6 +61,13 @@ export function Keys() {
             ? <NewKey key={folder} folder={folder} />
             : key !== ""
             ? <KeyView key={`${key} ${revision}`} name={key} revision={revision} find={find} />
+            : isRollback
+            ? (
+              <>
+                <a class="button back" href={href("keys", { folder })}>All keys</a>
+                <Rollback key={folder} prefix={keyBytes(folder)} />
+              </>
+            )
             : <Nothing />}
         </section>
       </div>

@@ -1,16 +1,15 @@
 /** Creates a namespace, or changes the limits of a namespace or of one child. */
 
-import { useState } from "preact/hooks";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { type LimitRow, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import { parseSize } from "../../../base/text/size.ts";
-import { type NamespaceLimits, type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
-import { Dialog } from "../../parts/dialog.tsx";
+import { KV, type NamespaceLimits, Namespaces } from "../../../client/messages/mod.ts";
+import { PrefixCheck } from "../../../client/rollback/mod.ts";
+import { ask } from "../../parts/ask.tsx";
 import { exactSize } from "../../parts/format.ts";
-import { notify } from "../../parts/notice.tsx";
-import { Problem } from "../../parts/screen.tsx";
+import type { Written } from "../../parts/write.tsx";
 import { go } from "../../route.ts";
-import { etcd, explain, mayWrite } from "../../session.ts";
+import { etcd, mayWrite } from "../../session.ts";
 
 const LABELS: Readonly<Record<LimitRow["name"], readonly [label: string, hint: string]>> = {
   bytes: ["Storage quota", "Live data, such as 500 MB"],
@@ -28,55 +27,20 @@ export interface Edited {
   /** The prefix of the edited child, or undefined if the namespace itself is edited. */
   readonly child: Uint8Array | undefined;
   readonly limits: NamespaceLimits;
+  /** Whether the child overrides any limit of its namespace. */
+  readonly hasOwnLimits: boolean;
 }
 
-interface FormProps {
-  /** If this is undefined, the form creates a namespace. */
-  readonly edited?: Edited;
-  readonly onClose: () => void;
-}
+type Field = (name: string) => string;
 
-function NamespaceForm({ edited, onClose }: FormProps) {
-  // Keep the limits from when the form was opened, because the screen keeps reloading them.
-  const [initial] = useState(edited?.limits);
-  const [problem, setProblem] = useState("");
-  const [isRunning, setRunning] = useState(false);
-  const [warned, setWarned] = useState<NamespaceResponse>();
-  const finish = ({ namespace }: NamespaceResponse) => {
-    const name = keyText(namespace!.name);
-    notify(`${edited === undefined ? "Created" : "Updated"} namespace ${name}`);
-    onClose();
-    if (edited === undefined) go("namespaces", { name });
-  };
-  const submit = async (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget as HTMLFormElement);
-    setRunning(true);
-    try {
-      const response = await save(form, edited, changedLimits(form, initial));
-      if (response.warnings.length === 0) finish(response);
-      else setWarned(response);
-    } catch (error) {
-      setProblem(explain(error));
-      setRunning(false);
-    }
-  };
-  if (warned !== undefined) {
-    return (
-      <Dialog title="Saved, with warnings" onClose={() => finish(warned)}>
-        <div class="stack">
-          {warned.warnings.map((text) => <p key={text} class="wrap">Warning: {text}</p>)}
-          <div class="tools end">
-            <button type="button" class="primary" autofocus onClick={() => finish(warned)}>Done</button>
-          </div>
-        </div>
-      </Dialog>
-    );
-  }
-  const title = edited === undefined ? "New namespace" : `Limits of ${keyText(edited.child ?? edited.name)}`;
-  return (
-    <Dialog title={title} onClose={onClose}>
-      <form class="stack" onSubmit={submit}>
+/** Opens the form. Without `edited`, it creates a namespace. */
+function openForm(edited: Edited | undefined): void {
+  ask({
+    title: edited === undefined ? "New namespace" : `Limits of ${keyText(edited.child ?? edited.name)}`,
+    action: edited === undefined ? "Create" : "Save",
+    run: (field) => edited === undefined ? create(field) : update(field, edited),
+    fields: (
+      <>
         {edited === undefined && (
           <>
             <label class="field">
@@ -97,7 +61,7 @@ function NamespaceForm({ edited, onClose }: FormProps) {
             <LimitField
               key={limit.field}
               limit={limit}
-              value={initial?.[limit.field]}
+              value={edited?.limits[limit.field]}
             />
           ))}
         </div>
@@ -106,14 +70,9 @@ function NamespaceForm({ edited, onClose }: FormProps) {
             <input type="checkbox" name="reset" /> Return the limits not changed here to the namespace's
           </label>
         )}
-        <Problem text={problem} />
-        <div class="tools end">
-          <button type="button" onClick={onClose}>Cancel</button>
-          <button type="submit" class="primary" disabled={isRunning}>{edited === undefined ? "Create" : "Save"}</button>
-        </div>
-      </form>
-    </Dialog>
-  );
+      </>
+    ),
+  });
 }
 
 function LimitField({ limit, value }: { readonly limit: LimitRow; readonly value: bigint | boolean | undefined }) {
@@ -140,10 +99,10 @@ function LimitField({ limit, value }: { readonly limit: LimitRow; readonly value
 }
 
 /** Returns only the changed limits, so that a child keeps inheriting the others. Throws an Error for a bad value. */
-function changedLimits(form: FormData, initial: NamespaceLimits | undefined): Partial<NamespaceLimits> {
+function changedLimits(form: Field, initial: NamespaceLimits | undefined): Partial<NamespaceLimits> {
   return Object.fromEntries(NAMESPACE_LIMITS.flatMap((limit) => {
     const { field, kind } = limit;
-    const value = kind === "switch" ? form.has(field) : amountOf(limit, String(form.get(field)).trim());
+    const value = kind === "switch" ? form(field) !== "" : amountOf(limit, form(field).trim());
     return Number(value) === Number(initial?.[field] ?? 0) ? [] : [[field, value]];
   }));
 }
@@ -156,34 +115,38 @@ function amountOf({ kind, name }: LimitRow, text: string): bigint {
   );
 }
 
-function save(
-  form: FormData,
-  edited: Edited | undefined,
-  limits: Partial<NamespaceLimits>,
-): Promise<NamespaceResponse> {
-  if (edited === undefined) {
-    const [name, prefix] = ["name", "prefix"].map((field) => keyBytes(String(form.get(field))));
-    return etcd.call(Namespaces.create, { name, prefix, each: form.has("each"), limits });
-  }
-  const update = { name: edited.name, ...limits };
-  if (edited.child === undefined) return etcd.call(Namespaces.update, update);
-  return etcd.call(Namespaces.updateChild, { update, child: edited.child, reset: form.has("reset") });
+async function create(field: Field): Promise<Written> {
+  const name = keyBytes(field("name")), prefix = keyBytes(field("prefix")), each = field("each") !== "";
+  const limits = changedLimits(field, undefined), of = `namespace ${keyText(name)}`;
+  const caution = await new PrefixCheck(prefix).namespaceCaution((range) => etcd.call(KV.range, range), each);
+  const { warnings } = await etcd.call(Namespaces.create, { name, prefix, each, limits });
+  go("namespaces", { name: keyText(name) });
+  const run = () => etcd.call(Namespaces.delete, { name }).then(() => go("namespaces"));
+  return { text: `Created ${of}. ${caution}${warningsText(warnings)}`, undo: { of, run } };
+}
+
+async function update(field: Field, { name, child, limits: before, hasOwnLimits }: Edited): Promise<Written> {
+  const limits = changedLimits(field, before), of = `the limits of ${keyText(child ?? name)}`;
+  const send = (limits: Partial<NamespaceLimits>, reset: boolean) =>
+    child === undefined
+      ? etcd.call(Namespaces.update, { name, ...limits })
+      : etcd.call(Namespaces.updateChild, { update: { name, ...limits }, child, reset });
+  const { warnings } = await send(limits, field("reset") !== "");
+  const old = Object.fromEntries(Object.entries(before).filter(([name]) => name in limits));
+  // A child does not tell which of its limits it inherits, so its own limits cannot be restored exactly.
+  const undo = hasOwnLimits ? undefined : { of, run: () => send(child === undefined ? old : {}, true) };
+  return { text: `Updated ${of}. ${warningsText(warnings)}`, undo };
+}
+
+function warningsText(warnings: readonly string[]): string {
+  return warnings.map((text) => `Warning: ${text}`).join(" ");
 }
 
 /** The button that opens the form, unless the console is read-only. */
-export function FormButton({ edited, onSaved }: Pick<FormProps, "edited"> & { readonly onSaved: () => void }) {
-  const [isOpen, setOpen] = useState(false);
-  if (!mayWrite.value) return null;
-  const close = () => {
-    setOpen(false);
-    onSaved();
-  };
-  return (
-    <>
-      <div class="tools">
-        <button type="button" onClick={() => setOpen(true)}>{edited ? "Edit limits" : "New namespace"}</button>
-      </div>
-      {isOpen && <NamespaceForm edited={edited} onClose={close} />}
-    </>
+export function FormButton({ edited }: { readonly edited?: Edited }) {
+  return !mayWrite.value ? null : (
+    <div class="tools">
+      <button type="button" onClick={() => openForm(edited)}>{edited ? "Edit limits" : "New namespace"}</button>
+    </div>
   );
 }

@@ -1,26 +1,25 @@
 import { useState } from "preact/hooks";
-import { keyText } from "../../../base/text/key_text.ts";
+import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { type IgnoredNamespace, type Namespace, Namespaces } from "../../../client/messages/mod.ts";
 import { keelson } from "../../parts/command.tsx";
 import { count, counted } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
-import { useEvery, useLoaded } from "../../parts/use_loaded.ts";
+import { useLoaded } from "../../parts/use_loaded.ts";
 import { href } from "../../route.ts";
 import { etcd } from "../../session.ts";
 import { FormButton } from "./namespace_form.tsx";
-import { FullTag, REFRESH_MS, UsageCells, UsageHeads } from "./usage.tsx";
+import { FullTag, REFRESH_MS, Tenants, UsageCells, UsageHeads } from "./usage.tsx";
 
 /** The table shows at most this many namespaces. The user finds the others with the filter. */
 const ROWS_MAX = 200;
 
 export function NamespaceList() {
-  const { value, problem, isLoading, reload } = useLoaded((signal) => etcd.call(Namespaces.list, {}, { signal }), []);
-  useEvery(REFRESH_MS, () => isLoading || reload());
+  const { value, problem } = useLoaded((signal) => etcd.call(Namespaces.list, {}, { signal }), [], REFRESH_MS);
   if (value === undefined) return problem === "" ? <p class="quiet">Loading</p> : <Problem text={problem} />;
   return (
     <>
-      <FormButton onSaved={reload} />
+      <FormButton />
       {value.ignored.length > 0 && <Ignored ignored={value.ignored} />}
       {value.namespaces.length > 0 ? <Table namespaces={value.namespaces} /> : (
         <Empty title="There are no namespaces">
@@ -30,6 +29,19 @@ export function NamespaceList() {
       )}
     </>
   );
+}
+
+/** Shows a user without the root role the tenants whose keys it may read. */
+export function TenantList({ after }: { readonly after: string }) {
+  const { value, problem } = useLoaded(
+    (signal) => etcd.call(Namespaces.usage, { after: keyBytes(after) }, { signal }),
+    [after],
+    REFRESH_MS,
+  );
+  if (value === undefined) return problem === "" ? <p class="quiet">Loading</p> : <Problem text={problem} />;
+  if (value.tenants.length === 0) return <Empty title="There is no namespace whose keys you may all read" />;
+  const linkOf = (folder: string) => href("keys", { folder });
+  return <Tenants tenants={value.tenants} hasMore={value.has_more} place={{ after }} linkOf={linkOf} />;
 }
 
 function Ignored({ ignored }: { readonly ignored: readonly IgnoredNamespace[] }) {

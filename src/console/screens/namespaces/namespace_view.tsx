@@ -3,11 +3,11 @@ import { type NamespaceResponse, Namespaces } from "../../../client/messages/mod
 import { counted } from "../../parts/format.ts";
 import { Rollback } from "../../parts/rollback.tsx";
 import { Problem } from "../../parts/screen.tsx";
-import { useEvery, useLoaded } from "../../parts/use_loaded.ts";
+import { useLoaded } from "../../parts/use_loaded.ts";
 import { href } from "../../route.ts";
 import { etcd } from "../../session.ts";
 import { FormButton } from "./namespace_form.tsx";
-import { FullTag, REFRESH_MS, UsageCells, UsageHeads, UsageMetrics } from "./usage.tsx";
+import { FullTag, REFRESH_MS, Tenants, UsageMetrics } from "./usage.tsx";
 
 const CHILDREN_PER_PAGE = 100;
 
@@ -23,11 +23,11 @@ interface Place {
 export function NamespaceView(place: Place) {
   const { name, child, after } = place;
   const request = { name: keyBytes(name), children_after: keyBytes(after), children_limit: CHILDREN_PER_PAGE };
-  const { value, problem, isLoading, reload } = useLoaded(
+  const { value, problem } = useLoaded(
     (signal) => etcd.call(Namespaces.get, request, { signal }),
     [],
+    REFRESH_MS,
   );
-  useEvery(REFRESH_MS, () => isLoading || reload());
   return (
     <>
       <h2 class="wrap">
@@ -42,7 +42,7 @@ export function NamespaceView(place: Place) {
         )}
       </h2>
       <Problem text={problem} />
-      {value !== undefined && <Details place={place} response={value} reload={reload} />}
+      {value !== undefined && <Details place={place} response={value} />}
     </>
   );
 }
@@ -52,14 +52,19 @@ interface DetailsProps {
   readonly response: NamespaceResponse;
 }
 
-function Details({ place, response, reload }: DetailsProps & { readonly reload: () => void }) {
+function Details({ place, response }: DetailsProps) {
   const namespace = response.namespace!;
   const isSum = namespace.each && place.child === "";
   const prefix = place.child || keyText(namespace.prefix);
   const shown = place.child === "" ? namespace : response.children.find((one) => keyText(one.prefix) === prefix);
   if (shown === undefined) return <Problem text={`This page of the namespace has no child ${prefix}.`} />;
   const usage = { usage: shown.usage, limits: shown.limits, isSum };
-  const edited = { name: namespace.name, child: place.child === "" ? undefined : shown.prefix, limits: shown.limits! };
+  const edited = {
+    name: namespace.name,
+    child: place.child === "" ? undefined : shown.prefix,
+    limits: shown.limits!,
+    hasOwnLimits: "has_own_limits" in shown && shown.has_own_limits,
+  };
   return (
     <>
       <p class="wrap">
@@ -68,7 +73,7 @@ function Details({ place, response, reload }: DetailsProps & { readonly reload: 
       </p>
       <UsageMetrics {...usage} />
       <p class="quiet small">Leases, watchers and requests are those of the member that serves this page.</p>
-      <FormButton edited={edited} onSaved={reload} />
+      <FormButton edited={edited} />
       {isSum ? <Children place={place} response={response} /> : <Rollback key={prefix} prefix={shown.prefix} />}
     </>
   );
@@ -76,46 +81,19 @@ function Details({ place, response, reload }: DetailsProps & { readonly reload: 
 
 function Children({ place: { name, after }, response }: DetailsProps) {
   const { children, has_more_children: hasMore } = response;
-  const { prefix, child_count: childCount } = response.namespace!;
+  const { child_count: childCount } = response.namespace!;
   return (
     <section class="section" aria-labelledby="children">
       <div class="tools">
         <h2 id="children">{counted(childCount, "child", "children")}</h2>
         <span class="quiet">Each has the limits for itself, and can be rolled back alone.</span>
       </div>
-      {children.length > 0 && (
-        <div class="scroll" tabIndex={0} role="group" aria-label="Children">
-          <table>
-            <thead>
-              <tr>
-                <th>Prefix</th>
-                <UsageHeads />
-              </tr>
-            </thead>
-            <tbody>
-              {children.map((one) => {
-                const child = keyText(one.prefix);
-                return (
-                  <tr key={child}>
-                    <td class="wrap">
-                      {/* No link for the keys outside any child: a rollback of their prefix would include every child. */}
-                      {child === keyText(prefix)
-                        ? "All other keys"
-                        : <a class="mono" href={href("namespaces", { name, after, child })}>{child}</a>}{" "}
-                      <FullTag usage={one.usage} limits={one.limits} isSum={false} />
-                    </td>
-                    <UsageCells usage={one.usage} limits={one.limits} isSum={false} />
-                  </tr>
-                );
-              })}
-            </tbody>
-          </table>
-        </div>
-      )}
-      <div class="tools">
-        {after !== "" && <a href={href("namespaces", { name })}>First page</a>}
-        {hasMore && <a href={href("namespaces", { name, after: keyText(children.at(-1)!.prefix) })}>Next page</a>}
-      </div>
+      <Tenants
+        tenants={children}
+        hasMore={hasMore}
+        place={{ name, after }}
+        linkOf={(child) => href("namespaces", { name, after, child })}
+      />
     </section>
   );
 }

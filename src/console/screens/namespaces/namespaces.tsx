@@ -1,10 +1,10 @@
 import { keyBytes } from "../../../base/text/key_text.ts";
 import { Namespaces as Service } from "../../../client/messages/mod.ts";
 import { base64, type Commands, curlCall, keelson, word } from "../../parts/command.tsx";
-import { Empty, Head } from "../../parts/screen.tsx";
+import { Head } from "../../parts/screen.tsx";
 import { route } from "../../route.ts";
 import { who } from "../../session.ts";
-import { NamespaceList } from "./namespace_list.tsx";
+import { NamespaceList, TenantList } from "./namespace_list.tsx";
 import { NamespaceView } from "./namespace_view.tsx";
 
 export function Namespaces() {
@@ -15,11 +15,7 @@ export function Namespaces() {
       <Head title="Namespaces" commands={commandsOf(name)} />
       <div class="body">
         {!who.value!.is_admin
-          ? (
-            <Empty title="Namespaces need the root role">
-              <p>Space shows the size of the keys that you may read.</p>
-            </Empty>
-          )
+          ? <TenantList after={after} />
           : name === ""
           ? <NamespaceList />
           : <NamespaceView key={JSON.stringify([name, after])} name={name} child={child} after={after} />}
@@ -29,6 +25,7 @@ export function Namespaces() {
 }
 
 function commandsOf(name: string): Commands {
+  if (!who.value!.is_admin) return { keelson: `${keelson()} namespace usage`, curl: curlCall(Service.usage, {}) };
   // `keelson namespace get` decodes backslash escapes itself, so the shell must pass them on unchanged.
   const argument = name.includes("\\") ? `'${name.replaceAll("'", "'\\''")}'` : word(name);
   return {

@@ -1,10 +1,12 @@
 /** Usage beside its limit, in tables and as headline numbers. */
 
 import { NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
-import type { NamespaceLimits, NamespaceUsage } from "../../../client/messages/mod.ts";
+import { keyText } from "../../../base/text/key_text.ts";
+import type { NamespaceChild, NamespaceLimits, NamespaceUsage } from "../../../client/messages/mod.ts";
 import { count, size } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
 import { Meter } from "../../parts/screen.tsx";
+import { href } from "../../route.ts";
 
 export const REFRESH_MS = 5000;
 
@@ -75,6 +77,51 @@ export function UsageCells(props: UsageProps) {
           <QuotaMeter quota={quota} />
         </td>
       ))}
+    </>
+  );
+}
+
+export interface TenantsProps {
+  readonly tenants: readonly NamespaceChild[];
+  readonly hasMore: boolean;
+  /** The URL parameters of this page of tenants. */
+  readonly place: { readonly name?: string; readonly after: string };
+  readonly linkOf: (prefix: string) => string;
+}
+
+export function Tenants({ tenants, hasMore, place: { name, after }, linkOf }: TenantsProps) {
+  return (
+    <>
+      {tenants.length > 0 && (
+        <div class="scroll" tabIndex={0} role="group" aria-label="Tenants">
+          <table>
+            <thead>
+              <tr>
+                <th>Prefix</th>
+                <UsageHeads />
+              </tr>
+            </thead>
+            <tbody>
+              {tenants.map(({ prefix, usage, limits, is_parent: isParent }) => (
+                <tr key={keyText(prefix)}>
+                  <td class="wrap">
+                    {/* No link for the keys outside any child: a rollback of their prefix would include every child. */}
+                    {isParent
+                      ? `All other keys of ${keyText(prefix)}`
+                      : <a class="mono" href={linkOf(keyText(prefix))}>{keyText(prefix)}</a>}{" "}
+                    <FullTag usage={usage} limits={limits} isSum={false} />
+                  </td>
+                  <UsageCells usage={usage} limits={limits} isSum={false} />
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        </div>
+      )}
+      <div class="tools">
+        {after !== "" && <a href={href("namespaces", { name })}>First page</a>}
+        {hasMore && <a href={href("namespaces", { name, after: keyText(tenants.at(-1)!.prefix) })}>Next page</a>}
+      </div>
     </>
   );
 }

@@ -1,0 +1,100 @@
+/** The one path of every write: it ignores a second activation, reports the result, and offers Undo. */
+
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import { EtcdError } from "../../client/mod.ts";
+import { explain, writeCount } from "../session.ts";
+import { notify } from "./notice.tsx";
+import { Problem } from "./screen.tsx";
+
+export interface Written {
+  /** Says what the store now holds. */
+  readonly text: string;
+  /** Reverses the write. `of` names what it changes, because the notice outlives the screen that shows it. */
+  readonly undo?: { readonly of: string; readonly run: () => Promise<unknown> };
+}
+
+/** The same key, or a click on the same spot, counts as a repetition this long after the last one or after a write. */
+const REPEAT_MS = 500;
+
+let gesture = "", gestureMs = 0, isRepeated = false, isWriting = false, isInKeyEvent = false;
+
+// Repetitions are recognized by the gesture and not by the control, because a write may put another control under the
+// pointer or the focus.
+function note(next: string, isKnownRepeat: boolean): void {
+  isRepeated = isKnownRepeat || (next !== "" && next === gesture && performance.now() - gestureMs < REPEAT_MS);
+  [gesture, gestureMs] = [next, performance.now()];
+}
+
+function noteKey({ type, key, repeat }: KeyboardEvent): void {
+  isInKeyEvent = true;
+  setTimeout(() => isInKeyEvent = false);
+  if (type === "keydown" && key !== "Control" && key !== "Meta") note(key, repeat);
+}
+
+document.addEventListener("keydown", noteKey, true);
+document.addEventListener("keyup", noteKey, true);
+// A click without a count comes from a key, which is already noted, or from assistive technology.
+document.addEventListener(
+  "click",
+  ({ detail, x, y }) => (detail > 0 || !isInKeyEvent) && note(`${x} ${y}`, detail > 1),
+  true,
+);
+document.addEventListener("input", () => note("", false), true);
+
+/**
+ * Runs a write. Call it only for a pressed button or a submitted form. `run` resolves to nothing if it has left the
+ * store alone, for example to ask for a confirmation. `onProblem` gets the text of an error.
+ */
+export async function write(run: () => Promise<Written | void>, onProblem: (text: string) => void = notify) {
+  if (isRepeated) return;
+  if (isWriting) return notify("The previous change is still being written.");
+  isWriting = true;
+  try {
+    const { text, undo } = await run() ?? {};
+    if (text !== undefined) notify(text, undo && { of: undo.of, run: () => takeBack(undo) });
+  } catch (error) {
+    const isUnknown = error instanceof EtcdError && error.applied === "maybe";
+    onProblem(explain(error) + (isUnknown ? " The change may still have been made." : ""));
+  } finally {
+    isWriting = false;
+    gestureMs = performance.now();
+    writeCount.value++;
+  }
+}
+
+function takeBack({ of, run }: NonNullable<Written["undo"]>): void {
+  void write(async () => {
+    notify(`Undoing the change to ${of}`);
+    await run();
+    return { text: `Undid the change to ${of}` };
+  }, (problem) => notify(`${of}: ${problem}`));
+}
+
+export interface WriteFormProps {
+  readonly class: string;
+  /** Performs the write. `field` returns the text of a field, or "" for a missing or unchecked one. */
+  readonly run: (field: (name: string) => string, form: HTMLFormElement) => Promise<Written | void>;
+  readonly children: ComponentChildren;
+}
+
+/** A form that writes when it is submitted, and shows the error if that fails. */
+export function WriteForm({ class: className, run, children }: WriteFormProps) {
+  const [problem, setProblem] = useState("");
+  const [isBusy, setBusy] = useState(false);
+  const submit = (event: SubmitEvent) => {
+    event.preventDefault();
+    const form = event.currentTarget as HTMLFormElement, fields = new FormData(form);
+    void write(() => {
+      setProblem("");
+      setBusy(true);
+      return run((name) => String(fields.get(name) ?? ""), form).finally(() => setBusy(false));
+    }, setProblem);
+  };
+  return (
+    <>
+      <form class={className} aria-busy={isBusy} onSubmit={submit}>{children}</form>
+      <Problem text={problem} />
+    </>
+  );
+}

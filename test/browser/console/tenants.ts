@@ -1,0 +1,58 @@
+import { addUsers, reset } from "./controls_store.ts";
+import { signIn } from "./hostile.ts";
+import { check, sees, type Trial } from "./trial.ts";
+
+/** Users who are not root find their own data on each screen, and nothing of other tenants. */
+export async function tenants(trial: Trial): Promise<void> {
+  const [{ url }] = await trial.startMembers([{ name: "tenants" }]);
+  using etcd = await addUsers(url);
+  await reset(etcd);
+  const page = await trial.newPage();
+  await signIn(page, url, "tenant");
+
+  const shown = { leases: "/acme/lock/a", namespaces: "of 100", watch: "No events yet", space: "in 3 keys" };
+  for (const [screen, text] of Object.entries(shown)) {
+    await trial.run(`${screen} opens on what a tenant may see`, async () => {
+      await page.goto(`${url}/console/#/${screen}`);
+      await sees(page, text);
+      if (screen === "watch") {
+        for (const key of ["/zeta/text", "/acme/text"]) await etcd.put(key, "watched");
+        await sees(page, "1 event");
+      }
+      check(await page.getByText("zeta").count() === 0, "it shows another tenant");
+      await trial.look(page, `${screen}-tenant`);
+    });
+  }
+
+  await trial.run("a tenant rolls back a folder from Keys", async () => {
+    const revision = await etcd.put("/acme/app/mode", "good");
+    await etcd.put("/acme/app/mode", "bad");
+    await page.goto(`${url}/console/#/keys?folder=/acme/app/`);
+    await page.getByRole("link", { name: "Rollback" }).click();
+    await page.getByLabel("Select the state by").selectOption("revision");
+    await page.getByRole("spinbutton").fill(String(revision));
+    await page.getByRole("button", { name: "Preview" }).click();
+    await sees(page, "To update");
+    await trial.look(page, "keys-rollback");
+    await page.getByRole("button", { name: "Roll back" }).click();
+    await page.getByLabel("to confirm").fill("/acme/app/");
+    await page.getByRole("button", { name: "Change 1 key" }).click();
+    await sees(page, /^Rolled back to revision/);
+    check((await etcd.get("/acme/app/mode"))!.text() === "good", "the folder was not rolled back");
+  });
+
+  await trial.run("a reader is offered no change, and its name is whole on a phone", async () => {
+    const own = await trial.newPage();
+    await signIn(own, url, "reader");
+    await own.goto(`${url}/console/#/keys?key=/acme/text`);
+    await sees(own, "Version");
+    check(
+      await own.getByRole("button", { name: /Edit|Delete|Rename|Duplicate|New key/ }).count() === 0,
+      "it is offered",
+    );
+    await trial.look(own, "keys-reader");
+    await own.setViewportSize({ width: 320, height: 640 });
+    const name = own.getByRole("banner").getByText("reader");
+    check(await name.evaluate((name) => name.scrollWidth <= name.clientWidth), "the name is cut");
+  });
+}
