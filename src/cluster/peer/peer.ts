@@ -83,6 +83,8 @@ export class Peer {
   /** Hands a stream that the peer has opened to the `StreamWriter` of its kind, which then sends messages on it. */
   attach(kind: StreamKind, exchange: HttpExchange): void {
     (kind === APPEND_STREAM ? this.#appendWriter : this.#messageWriter).attach(exchange);
+    // The report makes this member hold its next proposals back until it knows the fate of the posted ones.
+    if (kind !== APPEND_STREAM && this.#pipeline.hasFenced) this.#context.handler.reportUnreachable(this.#id);
   }
 
   /**

@@ -13,8 +13,10 @@ export const PEER_PIPELINE_QUEUE_MAX = 64;
 export const PEER_PIPELINE_POSTS_MAX = 4;
 
 /**
- * Sends messages as POST requests while the peer has no stream open. They may arrive out of order, but none is sent
- * twice.
+ * Sends messages as POST requests while the peer has no stream open. None is sent twice.
+ *
+ * Most may arrive out of order. Fenced proposals are posted one at a time instead, and a failure drops those behind it.
+ * Their sender repeats the lost ones, which would otherwise be applied after later writes.
  */
 export class Pipeline {
   readonly #context: PeerContext;
@@ -23,6 +25,8 @@ export class Pipeline {
   readonly #metrics: PeerMetrics;
   readonly #picker: UrlPicker;
   readonly #queue: Message[] = [];
+  /** The fenced proposal that is being posted, and those that wait for it. */
+  readonly #fenced: Message[] = [];
   #postCount = 0;
   #isStopped = false;
 
@@ -40,10 +44,20 @@ export class Pipeline {
     this.#picker = picker;
   }
 
+  /** Whether fenced proposals are on their way, which a message on a stream could overtake. */
+  get hasFenced(): boolean {
+    return this.#fenced.length > 0;
+  }
+
   /** Posts or queues the message. Returns false if the queue is full. */
   send(message: Message): boolean {
+    if (isFenced(message)) {
+      if (this.#fenced.length > PEER_PIPELINE_QUEUE_MAX) return false;
+      if (this.#fenced.push(message) === 1) void this.#postFenced();
+      return true;
+    }
     if (this.#postCount < PEER_PIPELINE_POSTS_MAX) {
-      void this.#post(message);
+      void this.#postFrom(message);
       return true;
     }
     if (this.#queue.length >= PEER_PIPELINE_QUEUE_MAX) return false;
@@ -56,9 +70,22 @@ export class Pipeline {
     this.#queue.length = 0;
   }
 
-  async #post(message: Message): Promise<void> {
-    const { connectTimeoutMs, readTimeoutMs, writeTimeoutMs } = this.#context;
+  async #postFenced(): Promise<void> {
+    const fenced = this.#fenced;
+    while (fenced.length > 0 && !this.#isStopped && await this.#post(fenced[0])) fenced.shift();
+    fenced.length = 0;
+  }
+
+  /** Posts a message, and then queued ones until the queue is empty. */
+  async #postFrom(first: Message): Promise<void> {
     this.#postCount++;
+    for (let next: Message | undefined = first; next !== undefined; next = this.#queue.shift()) await this.#post(next);
+    this.#postCount--;
+  }
+
+  /** Returns whether the message has arrived. */
+  async #post(message: Message): Promise<boolean> {
+    const { connectTimeoutMs, readTimeoutMs, writeTimeoutMs } = this.#context;
     const writer = emptyWriter(this.#context);
     writeMessage(writer, message);
     const body = writer.finish();
@@ -79,11 +106,8 @@ export class Pipeline {
       action: "write",
       source: "pipeline",
     });
-    this.#postCount--;
     if (hasArrived) this.#metrics.sentBytes += body.length;
     else this.#metrics.sentFailures++;
-    if (this.#isStopped) return;
-    const next = this.#queue.shift();
-    if (next !== undefined) void this.#post(next);
+    return hasArrived;
   }
 }

@@ -40,3 +40,24 @@ test("a peer that returns as another program gets no fenced proposal on its stre
   expect((await streamed).match(/put with fence \d/g)).toEqual(["put with fence 0"]);
   expect([paths, a.transport.honorsFences(b.id)]).toEqual([["/raft/fenced"], false]);
 });
+
+test("fenced proposals are posted one at a time, and none follows one that has failed", async () => {
+  const world = new World(), a = new Machine(world, "a", 0xan).start(), statuses = [204, 500];
+  let openCount = 0, openCountMax = 0, postCount = 0;
+  const peer = world.impostor("b", (exchange) => {
+    const isPost = exchange.method === "POST", status = isPost ? statuses[postCount++] ?? 204 : 404;
+    if (isPost) openCountMax = Math.max(openCountMax, ++openCount);
+    world.clock.after(20, () => {
+      if (isPost) openCount--;
+      exchange.respond(status, []);
+      exchange.end();
+    });
+  });
+  a.transport.addPeer(0xbn, [peer.url]);
+  a.transport.send(Array.from({ length: 4 }, () => proposal(a.id, 0xbn, 7)));
+  await world.clock.advance(500);
+  expect([openCountMax, postCount]).toEqual([1, 2]);
+  a.transport.send([proposal(a.id, 0xbn, 7)]);
+  await world.clock.advance(500);
+  expect(postCount).toBe(3);
+});
