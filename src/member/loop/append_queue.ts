@@ -75,8 +75,10 @@ export class AppendQueue {
       if (earlier.type !== type || earlier.to !== to || earlier.snapshot !== undefined) continue;
       // An append that arrives late is acknowledged with a lower index than the one before it.
       const isLower = type === MessageType.APPEND_RESPONSE && term === earlier.term && index < earlier.index;
-      if (!isLower) messages[i] = message;
-      return;
+      if (isLower) return;
+      // The new message goes last, so that the messages leave in the order in which Raft made them.
+      messages.splice(i, 1);
+      break;
     }
     messages.push(message);
   }

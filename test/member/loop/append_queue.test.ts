@@ -23,13 +23,13 @@ test("a backlog is written in pieces, each of which acknowledges only its own en
   expect([pieces.map(({ hardState }) => hardState!.commit), queue.size]).toEqual([[3, 7, 9], 0]);
 });
 
-test("a message replaces only one that it makes needless", () => {
+test("a message replaces only one that it makes needless, and does not overtake the others", () => {
   const queue = queueOf(2), vote = { type: MessageType.VOTE_RESPONSE };
   const sent = () => queue.first.messages.map(({ type, to, term, index }) => [type, to, term, index].join());
   for (const fields of [{ term: 1, index: 1 }, { to: 2n }, vote]) queue.addMessage(acknowledgement(fields));
   expect(sent()).toEqual(["4,1,1,2", "4,2,0,0", "6,1,0,0"]);
   queue.addMessage(acknowledgement({ term: 2, index: 1 }));
-  expect(sent()[0]).toBe("4,1,2,1");
+  expect(sent()).toEqual(["4,2,0,0", "6,1,0,0", "4,1,2,1"]);
 });
 
 test("a snapshot supersedes the entries of all pieces, and keeps their messages", () => {
