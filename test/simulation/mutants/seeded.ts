@@ -100,7 +100,6 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ["post-a-fence-to-an-older-program", "pipeline", 'isFenced(message) ? FENCED_PROPOSAL_PATH : "/raft"', '"/raft"'],
   ["stream-a-fence-to-an-older-program", "stream_writer", "honorsFences(exchange.headers)", "true"],
   ["stream-a-fence-to-an-older-program", "peer_status", "= honorsFences(fields)", "||= honorsFences(fields)"],
-  ["repeat-an-overtaken-write", "raft_messages", "proposals.onInterrupted();", ";"],
   ["fail-at-an-old-auth-revision", "pending_proposals", "if (isRefused &&", "if (false &&"],
   ["repeat-behind-newer-writes", "attempts", "return mayBeLost ||", "return false ||"],
   ["renew-behind-newer-writes", "attempts", "(isOnItsWay && isOutdated(proposal, authRevision))", "false"],

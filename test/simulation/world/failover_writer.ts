@@ -56,7 +56,7 @@ export class FailoverWriter {
 
   #act(): void {
     const { process } = this.#machine;
-    if (!process?.isReady) return this.start();
+    if (!process?.isReady || !process.isPublished) return this.start();
     if (this.#login === undefined) return this.#logIn(process);
     const openCount = this.writes.filter((write) => write.process === process && write.end === undefined).length;
     for (let left = Math.min(this.#random.within(1, BURST_MAX), OPEN_MAX - openCount); left > 0; left--) {

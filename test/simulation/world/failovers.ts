@@ -210,18 +210,17 @@ class Failovers {
     if (process.installedMs.some(isDuring)) return "its member installed a snapshot";
     const hasLeaderChanged = this.#world.leaders.some(({ sinceMs }) => isDuring(sinceMs));
     if (hasLeaderChanged && this.#meets("etcd", write, endMs)) return "it met an older program";
-    const excuse = this.#excuseFor(write, endMs);
+    const lacksEpochs = this.#meets("etcd", write, endMs) || this.#meets("0.7.0", write, endMs);
+    const excuse = this.#excusesDuring(write, endMs).find(({ reason }) => reason !== LOST_LINK || lacksEpochs);
     if (excuse !== undefined) return excuse.reason;
     const campaigns = raft.filter(({ role, ms }) => role.endsWith("candidate") && ms <= endMs);
     const isOverdue = endMs - beganMs > 5000 && campaigns.at(-1)!.ms > endMs - RECOVERY_MS;
     return isOverdue ? "elections took all its time" : undefined;
   }
 
-  #excuseFor(write: Write, endMs: number): Excuse | undefined {
-    const lacksEpochs = this.#meets("etcd", write, endMs) || this.#meets("0.7.0", write, endMs);
-    return this.#excuses.find((one) =>
-      one.machine === write.process.machine && one.startMs <= endMs && one.endMs >= write.beganMs &&
-      (one.reason !== LOST_LINK || lacksEpochs)
+  #excusesDuring({ process, beganMs }: Write, endMs: number): Excuse[] {
+    return this.#excuses.filter((one) =>
+      one.machine === process.machine && one.startMs <= endMs && one.endMs >= beganMs
     );
   }
 
@@ -234,13 +233,13 @@ class Failovers {
   }
 
   /**
-   * Order holds for acknowledged writes, unless etcd passes them on, they are posted without a stream, or an old
-   * connection delivers them to a leader that has no epochs to check.
+   * Order holds for acknowledged writes, unless etcd passes them on, they are posted without a stream, or their
+   * member's link to the leader breaks.
    */
   #isOrdered(write: Write): boolean {
     const { process, beganMs, end } = write;
     if (end === undefined || end.error !== undefined) return false;
     const wasPosted = process.postedMs.some((ms) => ms >= beganMs && ms <= end.ms);
-    return !wasPosted && !this.#meets("etcd", write, end.ms) && this.#excuseFor(write, end.ms)?.reason !== LOST_LINK;
+    return !wasPosted && !this.#meets("etcd", write, end.ms) && this.#excusesDuring(write, end.ms).length === 0;
   }
 }

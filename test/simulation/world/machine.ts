@@ -89,6 +89,8 @@ export class Process {
   front: SimulatedFront | undefined;
   readonly #share = new Budget(MEMORY_BUDGET).share("clients");
   startedMs = 0;
+  /** Its member has published itself. A real server accepts clients only from then on. */
+  isPublished = false;
   /** It was told to stop. */
   isStopping = false;
   /** When it was told so, and when it replaced its state by a snapshot. */
@@ -306,6 +308,7 @@ export class Machine {
     }
     if (process.wrongVolume !== undefined) return;
     this.memberId = member.id;
+    member.whenReady.then(() => process.isPublished = true, () => {});
     const methods = services(member, {
       txnOperationsMax: 128,
       requestSizeMax: REQUEST_SIZE_MAX,

@@ -10,7 +10,7 @@ import { Cluster } from "../../../src/gen/etcdserverpb/cluster_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
-import { administer, begin, cut, ELECTION_MS, move, type Scene } from "./failover_events.ts";
+import { administer, begin, cut, ELECTION_MS, LOST_LINK, move, type Scene } from "./failover_events.ts";
 import { type Machine, peerUrlOf, TICK_MS } from "./machine.ts";
 
 /** The longest call. After a lost or overtaken append, a stalled follower reports its receipt with the next heartbeat. */
@@ -35,6 +35,7 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
     const { world, leader, follower } = scene;
     whileStalled(scene, follower, () => {
       scene.wait(scene.random.between(0, ELECTION_MS));
+      scene.excuse(follower, LOST_LINK, PAUSE_MS);
       world.network.reset(follower.name, leader.name);
       call(scene, follower, HAND_OVER_MS);
     });
