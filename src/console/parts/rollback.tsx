@@ -1,7 +1,6 @@
 /** Rolls one prefix back from the cluster's history: choose a state, see the difference, confirm. */
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { prefixSpan } from "../../base/key_spans.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import {
   applyPlan,
@@ -19,7 +18,7 @@ import {
   type RollbackErrorKind,
   SKIP_LEASED,
 } from "../../client/rollback/mod.ts";
-import { etcd, explain, mayChange, mayWrite } from "../session.ts";
+import { etcd, explain, mayWrite } from "../session.ts";
 import { ask } from "./ask.tsx";
 import { count, counted } from "./format.ts";
 import { loadPreview, type Preview, PreviewView } from "./rollback_preview.tsx";
@@ -159,14 +158,12 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
           {shown.caveat !== undefined && <p>{shown.caveat}</p>}
           <PreviewView preview={shown.preview} />
           {shown.preview.plan.changeCount > 0 && shown.preview.findings.obstacles.length === 0 &&
-            (mayChange(prefixSpan(prefix))
+            (mayWrite.value
               ? (
                 <div class="tools">
                   <button type="button" class="danger" onClick={() => confirm(shown.preview)}>Roll back</button>
                 </div>
               )
-              : mayWrite.value
-              ? <p class="quiet">You may not write all keys of this prefix.</p>
               : <p class="quiet">This console is read-only. The command keelson rollback writes these changes.</p>)}
         </>
       )}

@@ -210,12 +210,13 @@ export function NewKey({ folder }: { readonly folder: string }) {
   useLayoutEffect(() => keep(editor.current?.text() ?? text), [name, format, ttl]);
   const save = () => confirmSave(format === "Text" ? undefined : editor.current?.problem(format), store, setProblem);
   const store = async () => {
-    if (name === "") return setProblem("Enter a name for the key.");
+    const saved = editor.current?.text() ?? text;
+    // An untouched form is refused, since a second Enter on "New key" would submit it.
+    if (name === "" || (name === folder && saved === "")) return setProblem("Enter a name for the key.");
     const key = keyBytes(name), seconds = ttlOf(ttl.trim());
     if (seconds === undefined) {
       return setProblem("The TTL must be a number of seconds or a duration such as 10m, or empty.");
     }
-    const saved = editor.current?.text() ?? text;
     const revision = await createKey(key, utf8(saved), seconds);
     if (revision === undefined) return setProblem("This key already exists. Nothing was changed.");
     const latest = findDraft();

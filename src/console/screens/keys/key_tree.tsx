@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useRef } from "preact/hooks";
-import { contains, prefixSpan } from "../../../base/key_spans.ts";
+import { prefixSpan } from "../../../base/key_spans.ts";
 import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { overview } from "../../cluster.ts";
 import { keelson } from "../../parts/command.tsx";
@@ -88,7 +88,7 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
         {isFolderChosen && revision === "" && (
           <span class="tools push">
             <a class="button plain" href={href("watch", { prefix: chosen })}>Watch</a>
-            {contains(permitted("read"), span) && (
+            {mayChange(span) && (
               <a class="button plain" href={href("keys", { folder: chosen, rollback: "1" })}>Rollback</a>
             )}
             {mayChange(span) && <button type="button" onClick={() => askToDelete(chosen)}>Delete folder</button>}

@@ -17,7 +17,7 @@ import { Empty, Head } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { go, href, route } from "../../route.ts";
-import { permitted, who } from "../../session.ts";
+import { mayChange, permitted, who } from "../../session.ts";
 import type { Role } from "../access/permissions.ts";
 import { readRole } from "../access/read.ts";
 import { Found } from "./found.tsx";
@@ -31,7 +31,8 @@ const Rollback = lazy(async () => (await import("../../parts/rollback.tsx")).Rol
 export function Keys() {
   const { get } = route.value;
   const [key, folder, find, revision] = [get("key"), get("folder"), get("find"), get("revision")];
-  const isNew = get("new") !== "", isRollback = get("rollback") !== "" && folder !== "";
+  const isNew = get("new") !== "",
+    isRollback = get("rollback") !== "" && folder !== "" && mayChange(prefixSpan(keyBytes(folder)));
   const parent = folder || key.slice(0, key.lastIndexOf("/") + 1);
   const roleNames = find === "" || who.value!.is_admin ? [] : who.value!.roles;
   const { value: roles = [] } = useLoaded(
