@@ -4,7 +4,7 @@
  * members that stop, pages that attack, and more data than anybody wants to see.
  *
  *     --only keys,cluster   only these screens and stories
- *     --checks REGEXP       only checks with such a name
+ *     --checks REGEXP       only checks with such a name; those of `controls` do not depend on each other
  *     --executable PATH     test this executable, such as an earlier release, instead of building one
  *
  * KEELSON_PICTURES names a folder, in which pictures of all screens are then saved.
@@ -13,6 +13,7 @@
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { cluster } from "./cluster.ts";
+import { controls } from "./controls.ts";
 import { drafts } from "./drafts.ts";
 import { useEveryScreen } from "./every_screen.ts";
 import { everyday } from "./everyday.ts";
@@ -55,6 +56,7 @@ try {
       writes,
       truth,
       tenants,
+      controls,
     ]
   ) {
     await trial.clear();

@@ -1,0 +1,120 @@
+/**
+ * `npm run bench:console` measures how long each screen takes to show its first data, with much data and a slow link.
+ * Each sample loads the page with an empty cache, over plain HTTP. It fails if a median exceeds the limit.
+ */
+
+import { type AddressInfo, connect as dial, createServer, type Socket } from "node:net";
+import process from "node:process";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { Auth, Lease, Namespaces } from "../../../src/client/messages/mod.ts";
+import { connect } from "../../../src/client/grpc/mod.ts";
+import { addUsers, reset } from "./controls_store.ts";
+import { signIn } from "./hostile.ts";
+import { putMany } from "./much.ts";
+import { check, Trial } from "./trial.ts";
+
+const ROUND_TRIP_MS = 100, LIMIT_MS = 2000, GIVE_UP_MS = 30_000, SAMPLES = 3;
+const KEYS = 100_000, LEASES = 10_000, USERS = 2000;
+const BATCH = 100;
+
+/** Each place, and a selector for its first data. */
+const PLACES = {
+  overview: ".verdict",
+  keys: ".row .mono",
+  "keys?key=/acme/many/0090000": ".row[aria-selected=true]",
+  "keys?find=0099999": ".row mark",
+  "history?key=/acme/text": ".row",
+  watch: "text=No events yet",
+  leases: ".row",
+  "leases?view=locks": ".row",
+  access: ".row",
+  "access?role=tenant": ".grants li",
+  namespaces: "td",
+  space: "td",
+  requests: ".row, .empty",
+  metrics: "canvas",
+  backups: ".empty",
+};
+
+const trial = await Trial.start("");
+let slowest = { name: "", ms: 0 };
+try {
+  const [{ url }] = await trial.startMembers([{
+    name: "large",
+    flags: ["--max-txn-ops", "10000", "--unsafe-no-fsync"],
+  }]);
+  await fill(url);
+  const far = await delayed(Number(new URL(url).port));
+  for (const user of ["root", "tenant"]) {
+    const first = await trial.newPage();
+    await signIn(first, far, user);
+    const cookies = await first.context().cookies();
+    await first.context().close();
+    for (const [place, selector] of Object.entries(PLACES)) {
+      const samples: number[] = [];
+      while (samples.length < SAMPLES) {
+        const context = await trial.newContext(), page = await trial.newPage(context);
+        await context.addCookies(cookies);
+        await page.goto(`${far}/console/#/${place}`, { waitUntil: "commit" });
+        const now = () => page.waitForTimeout(20).then(() => page.evaluate(() => Math.round(performance.now())));
+        const data = page.locator(place.includes("role=") && user === "root" ? "text=user-0" : selector).first();
+        // `waitFor` polls only twice a second after a while, which would add to the sample.
+        while (!await data.isVisible()) check(await now() < GIVE_UP_MS, `${place} shows no data`);
+        samples.push(await now());
+        await context.close();
+      }
+      const ms = samples.toSorted((a, b) => a - b)[SAMPLES >> 1], name = `${place} as ${user}`;
+      console.log(`${name.padEnd(40)} ${String(ms).padStart(5)} ms  (${samples.join(", ")})`);
+      if (ms > slowest.ms) slowest = { name, ms };
+    }
+  }
+} finally {
+  await trial.end();
+}
+console.log(`slowest: ${slowest.name}, ${slowest.ms} ms; the limit is ${LIMIT_MS} ms`);
+process.exit(slowest.ms <= LIMIT_MS && trial.failures.length === 0 ? 0 : 1);
+
+async function fill(url: string): Promise<void> {
+  using root = await addUsers(url);
+  await reset(root);
+  using etcd = connect(url, { user: "root", password: "root" });
+  await etcd.call(Namespaces.update, { name: utf8("acme"), keys: 0n });
+  for (let start = 0; start < KEYS; start += 10_000) await putMany(etcd, "/acme/many/", start);
+  for (let start = 0; start < LEASES; start += BATCH) {
+    await inBatch(start, async (index) => {
+      const { ID } = await etcd.call(Lease.grant, { TTL: 36_000n });
+      await etcd.put(`/acme/workers/${index}`, "", { lease: ID });
+    });
+  }
+  for (let start = 0; start < USERS; start += BATCH) {
+    await inBatch(start, async (index) => {
+      await etcd.call(Auth.userAdd, { name: `user-${index}`, options: { no_password: true } });
+      await etcd.call(Auth.userGrantRole, { user: `user-${index}`, role: "tenant" });
+    });
+  }
+}
+
+function inBatch(start: number, run: (index: number) => Promise<unknown>): Promise<unknown> {
+  return Promise.all(Array.from({ length: BATCH }, (_, index) => run(start + index)));
+}
+
+/** Starts a TCP proxy that delays every connection and every byte. Unlike Chromium's emulation, it delays WebSockets. */
+async function delayed(port: number): Promise<string> {
+  const pipe = (from: Socket, to: Socket, openMs: number) => {
+    // Timers of different lengths may fire out of order, so each action waits for the one before it.
+    let last: Promise<unknown> = Promise.resolve();
+    const later = (action: () => void) => {
+      last = Promise.all([last, Bun.sleep(Math.max(0, openMs - performance.now()) + ROUND_TRIP_MS / 2)]).then(action);
+    };
+    from.setNoDelay().on("error", () => {});
+    from.on("data", (bytes) => later(() => to.write(bytes))).on("close", () => later(() => to.end()));
+  };
+  const proxy = createServer((browser) => {
+    const member = dial(port, "127.0.0.1");
+    // A TCP handshake takes one round trip before the first byte is sent.
+    pipe(browser, member, performance.now() + ROUND_TRIP_MS);
+    pipe(member, browser, 0);
+  });
+  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
