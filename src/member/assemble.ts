@@ -169,7 +169,7 @@ export function assemble(
     electionTicks: options.electionTicks,
     leaderCommitIndex: () => leadership.leaderCommitIndex,
     awaitsDisk: () => leading.diskWatch.stalledMs > 0 || capacity.backlog.awaitsDisk || loop.awaitsDisk,
-    isLeaderLost: () => leadership.isLost,
+    hasOtherLeader: () => !leadership.isLost && raft.role !== "leader",
     onOutOfService,
   });
 

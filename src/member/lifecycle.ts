@@ -189,7 +189,8 @@ export class Lifecycle {
     diskWatch.tick();
     this.#parts.diskLag.tick();
     keyspace.watchHub.tick(nowMs);
-    requests.expire(nowMs);
+    if (this.#parts.diskLag.isBehind) requests.expireAll(nowMs);
+    else requests.expire(nowMs);
     reconfiguration.expire(nowMs, timeoutMs, leadership.whyTimedOut);
     appliedWaits.expire(nowMs, timeoutMs);
     this.#parts.database.eviction.tick(nowMs);

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { MessageType } from "../../src/cluster/raft/mod.ts";
 import { type MemberOptions, newestRevisionTime } from "../../src/member/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
-import { beginPut, put, read, untilEqual, valueAt } from "./cluster_support.ts";
+import { beginPut, beginRead, put, read, untilEqual, valueAt } from "./cluster_support.ts";
 
 /** Three members. `stall` stops the writes to the first one's WAL, and returns the function that resumes them. */
 async function start(role: "leader" | "follower", options: Partial<MemberOptions> = {}) {
@@ -154,10 +154,29 @@ test("a membership change waits for the disk, so the member is behind until that
   const { cluster, slow, leader, stall } = await start("follower");
   const resume = stall();
   await cluster.add("learner", true, leader);
+  const waiting = beginPut(slow, "key", "value"), reading = beginRead(slow, "key");
   await cluster.until(() => slow.running.isBehindDisk, 4000);
-  expect(slow.running.members).toHaveLength(3);
+  expect([slow.running.members.length, waiting.answer, reading.result]).toEqual([3, "timeout", "timeout"]);
   resume();
   await cluster.until(() => slow.running.members.length === 4 && !slow.running.isBehindDisk);
+  await cluster.stopAll();
+});
+
+test("the only voter keeps its clients, however long an entry waits for its disk", async () => {
+  const cluster = await SimulatedCluster.start(1), [only] = cluster.machines;
+  const { promise: stalled, resolve: resume } = Promise.withResolvers<void>();
+  let commitIndex = Infinity;
+  // The disk stalls once the change is committed, so that the entry waits for its commit index to be durable.
+  const latency = () => (only.member?.raftStatus.commitIndex ?? 0) > commitIndex ? stalled : Promise.resolve();
+  cluster.crash(only, { seed: 1, latency });
+  await cluster.restart(only);
+  await cluster.healthy();
+  commitIndex = only.running.raftStatus.commitIndex;
+  only.running.addMember(["http://learner:2380"], true, () => {});
+  await cluster.clock.advance(5000);
+  const { appliedIndex, commitIndex: committed } = only.running.raftStatus;
+  expect([committed - appliedIndex, only.running.isBehindDisk]).toEqual([1, false]);
+  resume();
   await cluster.stopAll();
 });
 

@@ -124,7 +124,7 @@ export const MEMBER_ROWS = {
   ],
   DISK_TOO_SLOW: [
     "problem",
-    "serves no clients, because its disk is stalled or too slow to follow the leader",
+    "its disk is stalled or too slow to follow the leader",
     "check its disks: it catches up and serves again by itself once they respond",
   ],
   APPLY_BACKLOG: ["warning", "has {entryCount} committed entries to apply, so its reads wait", "check its CPU load"],

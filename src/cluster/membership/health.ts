@@ -181,7 +181,9 @@ function countMembers(members: readonly MemberHealth[]): Verdict {
     );
   if (causes.length > 0) return ["unhealthy", `${causes.join(", ")}, ${counts}`];
   if (voterCount === 1) return ["healthy", "single member, no fault tolerance"];
-  const { provenCount, possibleCount } = toleranceOf(following, voterCount);
+  // A voter whose disk is stalled still serves, but it can neither acknowledge an entry nor vote.
+  const able = following.filter(({ conditions }) => !find(conditions, "DISK_STALLED"));
+  const { provenCount, possibleCount } = toleranceOf(able, voterCount);
   const tolerance = possibleCount === 0
     ? "no fault tolerance"
     : `tolerates ${possibleCount} failure${possibleCount === 1 ? "" : "s"}`;

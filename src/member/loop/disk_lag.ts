@@ -13,8 +13,8 @@ export interface DiskLagParts extends Pick<Core, "log" | "memberId" | "replica">
   readonly leaderCommitIndex: () => number;
   /** Whether this member's disk is stalled, or something that applying needs waits for that disk. */
   readonly awaitsDisk: () => boolean;
-  /** Whether there has been no leader for longer than an election takes. */
-  readonly isLeaderLost: () => boolean;
+  /** Whether another member leads, or an election has only just begun. */
+  readonly hasOtherLeader: () => boolean;
   /** Called when this member begins to be behind. */
   readonly onOutOfService: () => void;
 }
@@ -40,13 +40,13 @@ export class DiskLag {
     this.#parts = parts;
   }
 
-  /** Whether clients should use other members. Without a leader it is false, since no other member may serve either. */
+  /** Whether clients should use other members. It is false unless another member leads, since none may serve better. */
   get isBehind(): boolean {
     return this.#isBehind;
   }
 
   tick(): void {
-    const { replica, electionTicks, leaderCommitIndex, awaitsDisk, isLeaderLost } = this.#parts;
+    const { replica, electionTicks, leaderCommitIndex, awaitsDisk, hasOtherLeader } = this.#parts;
     if (replica.appliedIndex >= Math.min(this.#targetIndex, leaderCommitIndex())) {
       // A member that took long to reach its target still lacks all that was committed meanwhile.
       if (this.#ticks < electionTicks / 2) this.#isLagging = false;
@@ -56,7 +56,7 @@ export class DiskLag {
       this.#ticks++;
       if (awaitsDisk() && ++this.#diskTicks >= PATIENCE_TIMEOUTS * electionTicks) this.#isLagging = true;
     }
-    this.#setBehind(this.#isLagging && !isLeaderLost());
+    this.#setBehind(this.#isLagging && hasOtherLeader());
   }
 
   #setBehind(isBehind: boolean): void {

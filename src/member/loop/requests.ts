@@ -122,6 +122,14 @@ export class Requests {
     reads.expire(nowMs, timeoutMs, (call) => isAdvancing && isPatient(call));
   }
 
+  /** Fails all requests at once, whatever their deadlines, so that their clients turn to other members. */
+  expireAll(nowMs: number): void {
+    const { proposals, reads } = this.#parts;
+    this.#expiredMs = nowMs;
+    proposals.expire(nowMs, 0, () => "timeout");
+    reads.failAll("timeout");
+  }
+
   /**
    * A process that was paused gets one election timeout to find the leader and catch up, before its overdue calls fail.
    */

@@ -42,8 +42,8 @@ export class MemberControls {
    */
   get canLead(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    const { diskStalledMs, capacity: { disk, memory } } = this.#member;
-    if (diskStalledMs > 0 || Math.max(disk, memory) >= Level.FULL) this.#unfitMs = nowMs;
+    const { diskStalledMs, isBehindDisk, capacity: { disk, memory } } = this.#member;
+    if (diskStalledMs > 0 || isBehindDisk || Math.max(disk, memory) >= Level.FULL) this.#unfitMs = nowMs;
     return nowMs - this.#unfitMs >= DISTRUST_MS;
   }
 

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { conditionOf } from "../../../src/base/conditions/condition.ts";
 import {
   findingsOf,
   isNeededForQuorum,
@@ -67,6 +68,12 @@ test.each([
 ])("of the voters %s with the faults '%s', a quorum needs '%s'", (names, faults, needed) => {
   const voters = membersOf(names, faults);
   expect([...names].filter((name) => isNeededForQuorum(voters, idOf(name))).join("")).toBe(needed);
+});
+
+test("a voter whose disk is stalled is up, but tolerates no failure of another", () => {
+  const [a, b, c] = membersOf("abc", ""), conditions = [conditionOf("DISK_STALLED", { stalledMs: 900 })];
+  expect(summaryOf({ members: [a, b, { ...c, conditions }] }).text)
+    .toBe("Degraded: 3 of 3 members up, no fault tolerance; c has a problem");
 });
 
 test("with any links between five voters, the promised failures leave a winner whichever logs are the newest", () => {
