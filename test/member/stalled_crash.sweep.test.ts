@@ -50,6 +50,8 @@ class Stall {
     await cluster.restart(member);
     await this.write(3, await cluster.untilLeader());
     await untilEqual(cluster);
+    // A checkpoint that was still running at the stall would keep the next one from starting.
+    await cluster.clock.advance(STALL_MS);
   }
 
   begin(): void {
@@ -82,7 +84,9 @@ class Stall {
 const SCENARIOS: Readonly<Record<string, (stall: Stall) => Promise<void>>> = {
   async "a checkpoint"(stall) {
     stall.begin();
-    await stall.write(12);
+    await stall.write(4);
+    stall.member.running.openSnapshot().catch(() => {});
+    await stall.write(8);
   },
   async "a rewrite"(stall) {
     stall.begin();
