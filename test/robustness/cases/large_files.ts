@@ -50,7 +50,8 @@ export const rewriteSpace: Case = {
     await disk.fillUp(DATA_SIZE);
     const refusal = await client.call(Maintenance.method.defragment, {}).catch((error) => error);
     check(refusal instanceof CallError && /no space left on device/.test(refusal.message), `it ended so: ${refusal}`);
-    check(linesOf(server, "put off rewriting the database").length === 1, "the log has no warning");
+    await server.logs("put off rewriting the database");
+    check(linesOf(server, "put off rewriting the database").length === 1, "the log repeats the warning");
     await checkNoLeftovers(disk, server);
     await write(context, client, DATA_SIZE, MIB);
 

@@ -296,7 +296,7 @@ async function tornTail({ server, segment, whole, offsets }: WrittenLog, end: nu
   const cut = Math.ceil((last + 64) / SECTOR_SIZE) * SECTOR_SIZE;
   overwrite(segment, cut, new Uint8Array(whole.length - cut));
   await startsWith(server, RECORDS - 1);
-  check(server.logLines().some((line) => /"repaired"/.test(line)), "the log does not speak of the repair");
+  await server.logs('"repaired"');
   const copies = readdirSync(dirname(segment)).filter((name) => name.endsWith(".broken"));
   check(copies.length === 1, `the torn bytes were not kept: ${copies.length} copies`);
 }

@@ -66,7 +66,7 @@ async function stall(context: Context, frontCount: number): Promise<void> {
   void times(8, (key) => overwrite(unread, key)).catch(() => {});
   await delay(500);
   await within(SERVED_MS_MAX, times(8, (key) => overwrite(client, key)));
-  check(server.logLines().some((line) => line.includes("see --max-buffered-bytes")), "no warning names the flag");
+  await server.logs("see --max-buffered-bytes");
 
   let text = "";
   watcher.on("data", (data) => text += data).resume();
