@@ -3,6 +3,8 @@
  * form are derived from this table. A new limit needs a row, its fields in namespace.proto, and its check.
  */
 
+import { keyText } from "./text/key_text.ts";
+
 export interface NamespaceLimit {
   /** The limit's name in the member's code, in generated messages and in `-w json`. */
   readonly name: string;
@@ -124,3 +126,18 @@ export function limitFields<Amount>(
 export const MAINTENANCE_METADATA = "keelson-maintenance";
 /** Requests with MAINTENANCE_METADATA may raise the cluster's usage up to this multiple of its quota. */
 export const MAINTENANCE_QUOTA_RATIO = 1.1;
+
+/** The fields of keelson.v1.Namespace that tell whether it exceeds its quota. */
+interface MeasuredNamespace {
+  readonly name: Uint8Array;
+  readonly each: boolean;
+  readonly usage?: { readonly live_bytes: bigint; readonly keys: bigint };
+  readonly limits?: { readonly bytes: bigint; readonly keys: bigint };
+}
+
+/** Returns a warning if the namespace exceeds its quota. */
+export function quotaWarning({ name, each, usage, limits }: MeasuredNamespace): string | undefined {
+  const exceeds = (used = 0n, limit = 0n): boolean => limit > 0n && used > limit;
+  if (each || !(exceeds(usage?.live_bytes, limits?.bytes) || exceeds(usage?.keys, limits?.keys))) return undefined;
+  return `namespace ${keyText(name)} exceeds its quota; writes that add to its usage are refused`;
+}

@@ -6,7 +6,7 @@ import { ask, AskedQuestion } from "./parts/ask.tsx";
 import { showCommands, ShownCommands } from "./parts/command.tsx";
 import { drafts, dropDraft } from "./drafts.ts";
 import { Icon, Mark } from "./parts/icons.tsx";
-import { ShownNotice } from "./parts/notice.tsx";
+import { dismissNotice, ShownNotice } from "./parts/notice.tsx";
 import { isUsingKeyboard, useShortcuts } from "./parts/shortcuts.ts";
 import { isHelpShown, ShortcutHelp } from "./parts/shortcut_help.tsx";
 import { switchTheme } from "./parts/theme.ts";
@@ -129,6 +129,7 @@ function DraftLink() {
 function signOut(): void {
   const run = async () => {
     drafts.value.forEach(dropDraft);
+    dismissNotice();
     await logOut();
   };
   if (drafts.value.length === 0) return void run();

@@ -3,7 +3,7 @@
 import { computed, signal } from "@preact/signals";
 import { contains, type KeySpan, prefixSpan } from "../base/key_spans.ts";
 import { Inspect, type WhoAmIResponse } from "../client/messages/mod.ts";
-import { connect, EtcdError } from "../client/mod.ts";
+import { connect, EtcdError, isTokenError } from "../client/mod.ts";
 
 const API = new URL("api", location.href).href;
 
@@ -111,6 +111,7 @@ const TOO_LATE = "The cluster did not respond in time. It may have no leader.";
 
 const EXPLAINED: Readonly<Record<string, string>> = {
   "PERMISSION_DENIED": "Permission denied.",
+  "REVISION_OF_AUTH_STORE_IS_OLD": "Users or roles have changed meanwhile.",
   "NO_LEADER": "The cluster has no leader at the moment. Try again later.",
   "REQUEST_TIMED_OUT": TOO_LATE,
   DEADLINE_EXCEEDED: TOO_LATE,
@@ -126,8 +127,6 @@ export function explain(error: unknown): string {
   }
   if (!(error instanceof EtcdError)) return error instanceof Error ? error.message : String(error);
   if (error.status === "UNIMPLEMENTED") return "The member that responded runs an older release, which cannot do this.";
-  if (error.status === "UNAUTHENTICATED" || error.reason === "USER_NAME_IS_EMPTY") {
-    learnWho().catch(() => {});
-  }
+  if (isTokenError(error)) learnWho().catch(() => {});
   return EXPLAINED[error.reason] ?? error.message.replace(/^etcdserver: /, "");
 }

@@ -16,7 +16,7 @@ export interface Question {
   readonly confirmation?: string;
   /** Inputs that `run` reads. Without any, Cancel has the focus, so that a stray Enter confirms nothing. */
   readonly fields?: ComponentChildren;
-  /** Performs the action. If it rejects, the dialog stays open and shows the error. */
+  /** Performs the action. If it rejects, the dialog stays open and shows the error. Cancel aborts it. */
   readonly run: WriteFormProps["run"];
 }
 
@@ -35,10 +35,16 @@ export function AskedQuestion() {
 function Form({ question }: { readonly question: Question }) {
   const { title, text, action, confirmation, fields, run } = question;
   const [typed, setTyped] = useState("");
+  const [abort] = useState(() => new AbortController());
   const close = () => asked.value === question && ask(undefined);
+  const cancel = () => asked.value === question && (abort.abort(), close());
   return (
-    <Dialog title={title} onClose={close}>
-      <WriteForm class="stack" run={(...form) => run(...form).then((written) => (close(), written))}>
+    <Dialog title={title} onClose={cancel}>
+      <WriteForm
+        class="stack"
+        canceled={abort.signal}
+        run={(...form) => run(...form).then((written) => (close(), written))}
+      >
         {text !== undefined && <p class="wrap">{text}</p>}
         {fields}
         {confirmation !== undefined && (
@@ -50,7 +56,7 @@ function Form({ question }: { readonly question: Question }) {
           </label>
         )}
         <div class="tools end">
-          <button type="button" onClick={close}>Cancel</button>
+          <button type="button" onClick={cancel}>Cancel</button>
           <button type="submit" class={fields ? "primary" : "danger"} disabled={typed !== (confirmation ?? "")}>
             {action}
           </button>

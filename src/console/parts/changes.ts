@@ -16,6 +16,10 @@ import { etcd } from "../session.ts";
 import { ask } from "./ask.tsx";
 import { count, counted } from "./format.ts";
 import type { Written } from "./write.tsx";
+import { readSignal, writer } from "./writer.ts";
+
+/** The most reads that are sent at once. A browser fails requests if thousands are pending. */
+const READS_MAX = 50;
 
 /**
  * Writes `value`, or deletes the key if that is undefined, provided that its mod revision is still `revision`. With 0,
@@ -27,7 +31,7 @@ export async function saveValue(
   revision: bigint,
 ): Promise<bigint | undefined> {
   const current = revision === 0n ? undefined : { mod_revision: revision };
-  const { succeeded, header } = await etcd.call(KV.txn, conditionalWrite([{ key, current, value }], ANY_LEASE));
+  const { succeeded, header } = await writer.call(KV.txn, conditionalWrite([{ key, current, value }], ANY_LEASE));
   return succeeded ? header!.revision : undefined;
 }
 
@@ -59,12 +63,12 @@ export async function transfer(
   to: Uint8Array,
   { isMove, lease }: { readonly isMove: boolean; readonly lease: bigint },
 ): Promise<bigint> {
-  const [kv] = (await etcd.call(KV.range, { key })).kvs;
+  const [kv] = (await etcd.call(KV.range, { key }, { signal: readSignal() })).kvs;
   const { compare, success } = conditionalWrite([
     { key: to, current: undefined, value: kv?.value, lease },
     { key, current: { mod_revision: revision }, value: undefined },
   ], ANY_LEASE);
-  const { succeeded, header, responses } = await etcd.call(KV.txn, {
+  const { succeeded, header, responses } = await writer.call(KV.txn, {
     compare,
     success: success.slice(0, isMove ? 2 : 1),
     failure: [{ request_range: { key: to, count_only: true } }],
@@ -76,12 +80,17 @@ export async function transfer(
 
 /** Reads a key as it was before `revision`. The page may not have that value, because it does not load large ones. */
 async function readBefore(key: Uint8Array, revision: bigint): Promise<readonly KeyValue[]> {
-  return (await etcd.call(KV.range, { key, revision: revision - 1n })).kvs;
+  return (await etcd.call(KV.range, { key, revision: revision - 1n }, { signal: readSignal() })).kvs;
 }
 
 /** Restores keys that were deleted at `revision`, unless they have been created again. */
 export async function restoreKeys(keys: readonly Uint8Array[], revision: bigint): Promise<void> {
-  await restore((await Promise.all(keys.map((key) => readBefore(key, revision)))).flat());
+  const kvs: KeyValue[] = [];
+  for (let start = 0; start < keys.length; start += READS_MAX) {
+    const reads = keys.slice(start, start + READS_MAX).map((key) => readBefore(key, revision));
+    kvs.push(...(await Promise.all(reads)).flat());
+  }
+  await restore(kvs);
 }
 
 export async function countBelow(prefix: Uint8Array): Promise<bigint> {
@@ -90,13 +99,13 @@ export async function countBelow(prefix: Uint8Array): Promise<bigint> {
 
 /** Deletes a prefix. Resolves to the number of deleted keys, and the last revision at which they existed. */
 export async function deleteBelow(prefix: Uint8Array): Promise<{ deleted: bigint; revision: bigint }> {
-  const { deleted, header } = await etcd.call(KV.deleteRange, prefixRange(prefix));
+  const { deleted, header } = await writer.call(KV.deleteRange, prefixRange(prefix));
   return { deleted, revision: header!.revision - 1n };
 }
 
 /** Restores all keys that were below a prefix at `revision`. */
 export function restoreBelow(prefix: Uint8Array, revision: bigint): Promise<void> {
-  return restoreAll(historySource(etcd, prefix, Number(revision)));
+  return restoreAll(historySource(writer, prefix, Number(revision)));
 }
 
 export function restore(kvs: readonly KeyValue[]): Promise<void> {
@@ -134,7 +143,7 @@ async function restoreAll(source: Source): Promise<void> {
 async function create(source: Source, leases: LeasePolicy) {
   let total = 0, createdCount = 0, skippedCount = 0;
   for await (const page of source()) {
-    const plan = await planCreation(etcd, page, leases), outcome = await applyPlan(etcd, plan);
+    const plan = await planCreation(writer, page, leases), outcome = await applyPlan(writer, plan);
     total += page.length;
     createdCount += outcome.create;
     skippedCount += plan.summary.leaseSkipped + plan.summary.liveLeaseSkipped + outcome.leaseSkipped;

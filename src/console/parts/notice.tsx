@@ -1,6 +1,7 @@
 /** A one-line notification that reports an action and may offer to undo it. */
 
 import { signal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
 import { Icon } from "./icons.tsx";
 
 interface Notice {
@@ -10,17 +11,26 @@ interface Notice {
 
 /** A notice is shown this long, and longer by the time that it takes to read. */
 const SHOWN_MS = 12_000, MS_PER_CHARACTER = 60;
-const shown = signal<Notice | undefined>(undefined);
-let timer: ReturnType<typeof setTimeout> | undefined;
+
+/** The current notice. It expires only while the frame shows it, so its Undo outlasts the sign-in form. */
+export const shownNotice = signal<Notice | undefined>(undefined);
 
 export function notify(text: string, undo?: Notice["undo"]): void {
-  shown.value = { text, undo };
-  clearTimeout(timer);
-  timer = setTimeout(() => shown.value = undefined, SHOWN_MS + MS_PER_CHARACTER * text.length);
+  shownNotice.value = { text, undo };
+}
+
+export function dismissNotice(): void {
+  shownNotice.value = undefined;
 }
 
 export function ShownNotice() {
-  const notice = shown.value;
+  const notice = shownNotice.value;
+  useEffect(() => {
+    if (notice === undefined) return;
+    const expire = () => shownNotice.value === notice && dismissNotice();
+    const timer = setTimeout(expire, SHOWN_MS + MS_PER_CHARACTER * notice.text.length);
+    return () => clearTimeout(timer);
+  }, [notice]);
   return (
     <div class="notice" role="status">
       {notice !== undefined && (
@@ -29,7 +39,7 @@ export function ShownNotice() {
           {notice.undo !== undefined && (
             <button type="button" title={`Undo the change to ${notice.undo.of}`} onClick={notice.undo.run}>Undo</button>
           )}
-          <button type="button" class="plain icon push" aria-label="Dismiss" onClick={() => shown.value = undefined}>
+          <button type="button" class="plain icon push" aria-label="Dismiss" onClick={dismissNotice}>
             <Icon name="close" />
           </button>
         </div>

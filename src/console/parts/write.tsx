@@ -1,11 +1,12 @@
 /** The one path of every write: it ignores a second activation, reports the result, and offers Undo. */
 
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { EtcdError } from "../../client/mod.ts";
 import { explain, writeCount } from "../session.ts";
 import { notify } from "./notice.tsx";
 import { Problem } from "./screen.tsx";
+import { beginWrite, mayBeWritten } from "./writer.ts";
 
 export interface Written {
   /** Says what the store now holds. */
@@ -44,18 +45,25 @@ document.addEventListener("input", () => note("", false), true);
 
 /**
  * Runs a write. Call it only for a pressed button or a submitted form. `run` resolves to nothing if it has left the
- * store alone, for example to ask for a confirmation. `onProblem` gets the text of an error.
+ * store alone, for example to ask for a confirmation, and sends its requests as writer.ts provides. `onProblem` gets an
+ * error and its text, unless `canceled` has ended the write, which the notice reports.
  */
-export async function write(run: () => Promise<Written | void>, onProblem: (text: string) => void = notify) {
+export async function write(
+  run: () => Promise<Written | void>,
+  onProblem: (text: string, error: unknown) => void = (text) => notify(text),
+  canceled: AbortSignal = new AbortController().signal,
+) {
   if (isRepeated) return;
   if (isWriting) return notify("The previous change is still being written.");
   isWriting = true;
+  beginWrite(canceled);
   try {
     const { text, undo } = await run() ?? {};
-    if (text !== undefined) notify(text, undo && { of: undo.of, run: () => takeBack(undo) });
+    if (text !== undefined) offer(text, undo);
   } catch (error) {
-    const isUnknown = error instanceof EtcdError && error.applied === "maybe";
-    onProblem(explain(error) + (isUnknown ? " The change may still have been made." : ""));
+    const doubt = mayBeWritten(error) ? " The change may still have been made." : "";
+    if (canceled.aborted) notify(`Canceled.${doubt}`);
+    else onProblem(explain(error) + doubt, error);
   } finally {
     isWriting = false;
     gestureMs = performance.now();
@@ -63,33 +71,49 @@ export async function write(run: () => Promise<Written | void>, onProblem: (text
   }
 }
 
-function takeBack({ of, run }: NonNullable<Written["undo"]>): void {
+function offer(text: string, undo: Written["undo"]): void {
+  notify(text, undo && { of: undo.of, run: () => takeBack(undo) });
+}
+
+/** Undo is offered again after a failed request. Any other error is the final result of the undo itself. */
+function takeBack(undo: NonNullable<Written["undo"]>): void {
+  const { of, run } = undo;
   void write(async () => {
     notify(`Undoing the change to ${of}`);
     await run();
     return { text: `Undid the change to ${of}` };
-  }, (problem) => notify(`${of}: ${problem}`));
+  }, (problem, error) => offer(`${of}: ${problem}`, error instanceof EtcdError ? undo : undefined));
+}
+
+/** Holds the problem that a form shows. Once the form is gone, a problem goes to the notice instead. */
+export function useProblem(): [string, (text: string) => void] {
+  const [problem, setProblem] = useState("");
+  const isShown = useRef(true);
+  useLayoutEffect(() => () => void (isShown.current = false), []);
+  return [problem, (text) => isShown.current || text === "" ? setProblem(text) : notify(text)];
 }
 
 export interface WriteFormProps {
   readonly class: string;
   /** Performs the write. `field` returns the text of a field, or "" for a missing or unchecked one. */
   readonly run: (field: (name: string) => string, form: HTMLFormElement) => Promise<Written | void>;
+  readonly canceled?: AbortSignal;
   readonly children: ComponentChildren;
 }
 
 /** A form that writes when it is submitted, and shows the error if that fails. */
-export function WriteForm({ class: className, run, children }: WriteFormProps) {
-  const [problem, setProblem] = useState("");
+export function WriteForm({ class: className, run, canceled, children }: WriteFormProps) {
+  const [problem, setProblem] = useProblem();
   const [isBusy, setBusy] = useState(false);
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
     const form = event.currentTarget as HTMLFormElement, fields = new FormData(form);
-    void write(() => {
+    const start = () => {
       setProblem("");
       setBusy(true);
       return run((name) => String(fields.get(name) ?? ""), form).finally(() => setBusy(false));
-    }, setProblem);
+    };
+    void write(start, setProblem, canceled);
   };
   return (
     <>

@@ -11,6 +11,7 @@ import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { Rows } from "../parts/rows.tsx";
 import { Choice, Empty, Head, Meter, Problem } from "../parts/screen.tsx";
 import { useLoaded } from "../parts/use_loaded.ts";
+import { readSignal, writer } from "../parts/writer.ts";
 import { go, href, route } from "../route.ts";
 import { etcd, mayChange, permitted, who } from "../session.ts";
 
@@ -151,7 +152,7 @@ function LeaseList({ page, chosen, after }: ListProps) {
 
 function LeaseView({ name }: { readonly name: string }) {
   const ID = leaseIdOf(name) ?? 0n;
-  const read = (signal?: AbortSignal) => etcd.call(Lease.timeToLive, { ID, keys: true }, { signal });
+  const read = (signal: AbortSignal) => etcd.call(Lease.timeToLive, { ID, keys: true }, { signal });
   const { value: lease, problem } = useLoaded(read, [], REFRESH_MS);
   if (lease === undefined) return <Problem text={problem} />;
   if (lease.TTL < 0n) return <Empty title="This lease does not exist. It may have expired or been revoked." />;
@@ -164,9 +165,9 @@ function LeaseView({ name }: { readonly name: string }) {
         : `${keys} will be deleted with it, and its holder will see it expire. The keys can be restored, but without a lease.`,
       action: lease.keys.length === 0 ? "Revoke" : `Revoke, and delete ${keys}`,
       run: async () => {
-        const { keys } = await read(), of = keysText(keys, keys.length);
+        const { keys } = await read(readSignal()), of = keysText(keys, keys.length);
         if (keys.length > lease.keys.length) throw new Error("The lease has gained keys, so it was not revoked.");
-        const { header } = await etcd.call(Lease.revoke, { ID });
+        const { header } = await writer.call(Lease.revoke, { ID });
         if (keys.length === 0) return { text: `Revoked ${name}` };
         return {
           text: `Revoked ${name} and deleted ${of}`,

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { takeFocus } from "../parts/focus.ts";
 import { Mark } from "../parts/icons.tsx";
+import { shownNotice } from "../parts/notice.tsx";
 import { Problem } from "../parts/screen.tsx";
 import { explain, logIn, logoutProblem, who } from "../session.ts";
 
@@ -23,6 +24,7 @@ export function SignIn() {
     <main class="gate">
       <Mark size={32} />
       <h1>Sign in to {who.value?.member_name || location.host}</h1>
+      {shownNotice.value && <p class="wrap" role="status">{shownNotice.value.text}</p>}
       <form class="stack" onSubmit={submit}>
         <label class="field">
           <span>User</span>

@@ -10,6 +10,7 @@ import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { Empty, Head, Meter, Problem } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";
 import { write, type Written } from "../parts/write.tsx";
+import { writer } from "../parts/writer.ts";
 import { href, route } from "../route.ts";
 import { etcd, explain, mayAdminister, who, writeCount } from "../session.ts";
 
@@ -92,8 +93,8 @@ function QuotaView() {
 }
 
 async function disarm(): Promise<Written> {
-  const read = async () => (await etcd.call(Maintenance.alarm, { alarm: NOSPACE })).alarms;
-  for (const alarm of await read()) await etcd.call(Maintenance.alarm, { ...alarm, action: DEACTIVATE });
+  const read = async () => (await writer.call(Maintenance.alarm, { alarm: NOSPACE })).alarms;
+  for (const alarm of await read()) await writer.call(Maintenance.alarm, { ...alarm, action: DEACTIVATE });
   return { text: (await read()).length === 0 ? "The alarm is disarmed." : "The alarm was raised again at once." };
 }
 
@@ -106,7 +107,7 @@ function askToCompact(): void {
     }, will be deleted permanently. Current values are not affected.`,
     action: "Compact the history",
     run: async () => {
-      await etcd.call(KV.compact, { revision });
+      await writer.call(KV.compact, { revision });
       return { text: `Compacted the history before revision ${count(revision)}. The space is freed shortly.` };
     },
   });

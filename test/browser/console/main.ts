@@ -18,6 +18,7 @@ import { drafts } from "./drafts.ts";
 import { useEveryScreen } from "./every_screen.ts";
 import { everyday } from "./everyday.ts";
 import { hostile, NAMES } from "./hostile.ts";
+import { interruptions } from "./interruptions.ts";
 import { much } from "./much.ts";
 import { restart } from "./restart.ts";
 import { rollback } from "./rollback.ts";
@@ -54,6 +55,7 @@ try {
       hostile,
       much,
       writes,
+      interruptions,
       truth,
       tenants,
       controls,

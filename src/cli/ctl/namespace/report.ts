@@ -1,7 +1,7 @@
 /** Namespaces and their tenants as text and as JSON. */
 
 import { keyText } from "../../../base/text/key_text.ts";
-import { limitFields, limitsFrom, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
+import { limitFields, limitsFrom, NAMESPACE_LIMITS, quotaWarning } from "../../../base/namespace_limits.ts";
 import { formatSize } from "../../../base/text/size.ts";
 import type { Namespace, NamespaceChild } from "../../../client/messages/mod.ts";
 import { tableText } from "../../../terminal/output/mod.ts";
@@ -93,10 +93,7 @@ export function namespaceText(namespace: Namespace, children: readonly Namespace
 
 /** Returns a warning for standard error if the namespace exceeds its quota or is still being counted. */
 export function warningsText(namespace: Namespace): string {
-  const { name, usage, limits, each, is_counting: isCounting } = namespace;
-  const exceeds = (used = 0n, limit = 0n): boolean => limit > 0n && used > limit;
-  if (!each && (exceeds(usage?.live_bytes, limits?.bytes) || exceeds(usage?.keys, limits?.keys))) {
-    return `Warning: namespace ${keyText(name)} exceeds its quota; writes that add to its usage are refused\n`;
-  }
+  const { name, is_counting: isCounting } = namespace, warning = quotaWarning(namespace);
+  if (warning !== undefined) return `Warning: ${warning}\n`;
   return isCounting ? `Warning: the keys of namespace ${keyText(name)} are still being counted\n` : "";
 }

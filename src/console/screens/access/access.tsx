@@ -1,31 +1,27 @@
 import { Auth } from "../../../client/messages/mod.ts";
-import type { EtcdError } from "../../../client/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { type Commands, gateway, keelson, typescript, word } from "../../parts/command.tsx";
 import { Icon } from "../../parts/icons.tsx";
 import { Rows } from "../../parts/rows.tsx";
 import { Choice, Empty, Head, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
+import { writer } from "../../parts/writer.ts";
 import { go, href, route } from "../../route.ts";
 import { etcd, learnWho, mayAdminister, mayWrite, who } from "../../session.ts";
 import { askToEnable } from "./enabling.tsx";
 import type { Names } from "./permissions.ts";
-import { REFRESH_MS } from "./read.ts";
 import { NewRole, RoleView } from "./role_view.tsx";
 import { NewUser, UserView } from "./user_view.tsx";
 
 /** Lists users and roles. A user without the root role gets only their own name and roles. */
 async function readNames(signal: AbortSignal): Promise<Names> {
-  try {
-    const [{ users }, { roles }] = await Promise.all([
-      etcd.call(Auth.userList, {}, { signal }),
-      etcd.call(Auth.roleList, {}, { signal }),
-    ]);
-    return { users: [...users].sort(), roles: [...roles].sort() };
-  } catch (error) {
-    if ((error as EtcdError).reason !== "PERMISSION_DENIED") throw error;
-    return { users: [who.value!.user], roles: who.value!.roles };
-  }
+  const { is_admin: isAdmin, user, roles: ownRoles } = who.value!;
+  if (!isAdmin) return { users: [user], roles: ownRoles };
+  const [{ users }, { roles }] = await Promise.all([
+    etcd.call(Auth.userList, {}, { signal }),
+    etcd.call(Auth.roleList, {}, { signal }),
+  ]);
+  return { users: [...users].sort(), roles: [...roles].sort() };
 }
 
 const VIEWS = ["Users", "Roles"] as const;
@@ -36,7 +32,7 @@ export function Access() {
   const view = role !== "" || get("view") === "roles" ? VIEWS[1] : VIEWS[0];
   const isRoles = view === VIEWS[1];
   const back = href("access", { view: isRoles ? "roles" : "" });
-  const { value: names, problem } = useLoaded(readNames, [], REFRESH_MS);
+  const { value: names, problem } = useLoaded(readNames, [who.value!.is_admin, who.value!.roles.join()]);
   const mayChange = mayAdminister.value;
   const isEnabled = who.value!.is_access_control_enabled;
   const shown = (isRoles ? names?.roles : names?.users) ?? [];
@@ -126,7 +122,7 @@ function askToDisable(): void {
     text: "Any client that can reach a member will be able to read and write all keys. Users and roles are kept.",
     action: "Disable",
     run: async () => {
-      await etcd.call(Auth.disable, {});
+      await writer.call(Auth.disable, {});
       await learnWho();
       return { text: "Authentication is disabled." };
     },

@@ -4,7 +4,8 @@ import { ask } from "../../parts/ask.tsx";
 import { counted } from "../../parts/format.ts";
 import { PasswordOwner } from "../../parts/screen.tsx";
 import type { Written } from "../../parts/write.tsx";
-import { etcd, logIn } from "../../session.ts";
+import { readSignal, writer } from "../../parts/writer.ts";
+import { logIn } from "../../session.ts";
 import { type Names, ROOT } from "./permissions.ts";
 import { listUsers } from "./read.ts";
 
@@ -31,17 +32,17 @@ export function askToEnable({ users }: Names): void {
 
 /** Sets root's password first, because enabling authentication with an unknown one would lock the operator out. */
 async function enable(password: string): Promise<Written> {
-  const [root] = await listUsers({ name: ROOT });
+  const [root] = await listUsers({ name: ROOT }, readSignal());
   if (root?.no_password) {
     throw new Error("The user root was added with --no-password, and can never have one. Delete it, and try again.");
   }
-  if (root === undefined) await etcd.call(Auth.userAdd, { name: ROOT, password, options: { no_password: false } });
-  else await etcd.call(Auth.userChangePassword, { name: ROOT, password });
-  await etcd.call(Auth.roleAdd, { name: ROOT }).catch((error: EtcdError) => {
+  if (root === undefined) await writer.call(Auth.userAdd, { name: ROOT, password, options: { no_password: false } });
+  else await writer.call(Auth.userChangePassword, { name: ROOT, password });
+  await writer.call(Auth.roleAdd, { name: ROOT }).catch((error: EtcdError) => {
     if (error.reason !== "ROLE_NAME_ALREADY_EXISTS") throw error;
   });
-  await etcd.call(Auth.userGrantRole, { user: ROOT, role: ROOT });
-  await etcd.call(Auth.enable, {});
+  await writer.call(Auth.userGrantRole, { user: ROOT, role: ROOT });
+  await writer.call(Auth.enable, {});
   await logIn(ROOT, password);
   return { text: "Authentication is enabled, and you are signed in as root." };
 }

@@ -1,18 +1,17 @@
+/** Reads users and roles. etcd's RPCs for that are WAL entries, so no screen polls them. */
+
 import { Auth, Inspect, type ListedUser } from "../../../client/messages/mod.ts";
 import { etcd } from "../../session.ts";
 import { type Role, ROOT, type User } from "./permissions.ts";
 
-/** Each read of users or roles is a WAL entry, so they are refreshed less often than other data. */
-export const REFRESH_MS = 10_000;
-
 export async function listUsers(
   query: { name: string } | { role: string },
-  signal?: AbortSignal,
+  signal: AbortSignal,
 ): Promise<readonly ListedUser[]> {
   return (await etcd.call(Inspect.listUsers, query, { signal })).users;
 }
 
-export async function readRole(name: string, signal?: AbortSignal): Promise<Role> {
+export async function readRole(name: string, signal: AbortSignal): Promise<Role> {
   // Users can have the role root although it was never added.
   if (name === ROOT) return { name, permissions: [] };
   return { name, permissions: (await etcd.call(Auth.roleGet, { role: name }, { signal })).perm };

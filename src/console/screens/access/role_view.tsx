@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { Auth } from "../../../client/messages/mod.ts";
 import { prefixRange } from "../../../client/mod.ts";
-import { PrefixCheck } from "../../../client/rollback/mod.ts";
+import { ifOffered, PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
@@ -9,11 +9,12 @@ import { count, counted } from "../../parts/format.ts";
 import { Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { write, WriteForm, type Written } from "../../parts/write.tsx";
+import { readSignal, writer } from "../../parts/writer.ts";
 import { go, href } from "../../route.ts";
-import { etcd, who } from "../../session.ts";
+import { etcd, learnWho, mustLogIn, who } from "../../session.ts";
 import { changePermission } from "./grants.ts";
 import { KINDS, rangeText, ROOT } from "./permissions.ts";
-import { listUsers, readRole, REFRESH_MS } from "./read.ts";
+import { listUsers, readRole } from "./read.ts";
 
 /** The most users that are listed for a role. */
 const USERS_MAX = 2000;
@@ -24,7 +25,7 @@ export interface RoleViewProps {
 }
 
 export function RoleView({ name, mayChange }: RoleViewProps) {
-  const { value: role, problem } = useLoaded((signal) => readRole(name, signal), [], REFRESH_MS);
+  const { value: role, problem } = useLoaded((signal) => readRole(name, signal), []);
   const remove = () =>
     ask({
       title: `Delete the role ${name}?`,
@@ -78,17 +79,20 @@ export function RoleView({ name, mayChange }: RoleViewProps) {
 async function deleteRole(name: string): Promise<Written> {
   // An older member cannot list the users, so the deletion cannot be undone.
   const [{ permissions }, users] = await Promise.all([
-    readRole(name),
-    listUsers({ role: name }).catch(() => undefined),
+    readRole(name, readSignal()),
+    ifOffered(listUsers({ role: name }, readSignal())),
   ]);
-  await etcd.call(Auth.roleDelete, { role: name });
+  await writer.call(Auth.roleDelete, { role: name });
   go("access", { view: "roles" });
   const run = async () => {
-    await etcd.call(Auth.roleAdd, { name });
-    for (const perm of permissions) await etcd.call(Auth.roleGrantPermission, { name, perm });
-    for (const user of users!) await etcd.call(Auth.userGrantRole, { user: user.name, role: name });
+    await writer.call(Auth.roleAdd, { name });
+    for (const perm of permissions) await writer.call(Auth.roleGrantPermission, { name, perm });
+    for (const user of users!) await writer.call(Auth.userGrantRole, { user: user.name, role: name });
   };
-  return { text: `Deleted the role ${name}.`, undo: users && { of: `the role ${name}`, run } };
+  // Each change of a role ends a login by JWT, so the undo could never get past its first step.
+  await learnWho().catch(() => {});
+  const undo = users === undefined || mustLogIn.value ? undefined : { of: `the role ${name}`, run };
+  return { text: `Deleted the role ${name}.`, undo };
 }
 
 function Users({ role }: { readonly role: string }) {
@@ -96,7 +100,6 @@ function Users({ role }: { readonly role: string }) {
   const { value: users, problem } = useLoaded(
     async (signal) => isAdmin ? await listUsers({ role }, signal) : undefined,
     [isAdmin],
-    REFRESH_MS,
   );
   return users === undefined ? <Problem text={problem} /> : (
     <section class="section">
@@ -163,9 +166,9 @@ function Grant({ role }: { readonly role: string }) {
 export function NewRole() {
   const create = async (field: (name: string) => string) => {
     const name = field("name"), of = `the role ${name}`;
-    await etcd.call(Auth.roleAdd, { name });
+    await writer.call(Auth.roleAdd, { name });
     go("access", { role: name });
-    const run = () => etcd.call(Auth.roleDelete, { role: name }).then(() => go("access", { view: "roles" }));
+    const run = () => writer.call(Auth.roleDelete, { role: name }).then(() => go("access", { view: "roles" }));
     return { text: `Created ${of}.`, undo: { of, run } };
   };
   return (

@@ -6,11 +6,12 @@ import { keyBytes } from "../../../base/text/key_text.ts";
 import { PasswordOwner, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { write, WriteForm } from "../../parts/write.tsx";
+import { readSignal, writer } from "../../parts/writer.ts";
 import { go, href } from "../../route.ts";
-import { etcd, who } from "../../session.ts";
+import { refreshWho, who } from "../../session.ts";
 import { changeRole } from "./grants.ts";
 import { KINDS, rangeText, rolesThatAllow, ROOT, type User } from "./permissions.ts";
-import { listUsers, readUser, REFRESH_MS } from "./read.ts";
+import { listUsers, readUser } from "./read.ts";
 
 export interface UserViewProps {
   readonly name: string;
@@ -19,7 +20,7 @@ export interface UserViewProps {
 }
 
 export function UserView({ name, allRoles, mayChange }: UserViewProps) {
-  const { value: user, problem } = useLoaded((signal) => readUser(name, signal), [], REFRESH_MS);
+  const { value: user, problem } = useLoaded((signal) => readUser(name, signal), []);
   // The store refuses to remove the user root, or its role, while authentication is enabled.
   const isProtected = name === ROOT && who.value!.is_access_control_enabled;
   const grant = async (field: (name: string) => string) => {
@@ -28,6 +29,20 @@ export function UserView({ name, allRoles, mayChange }: UserViewProps) {
     const text = `${name} will be able to read and write all keys, and to change users, roles and members.`;
     return ask({ title: `Grant the role root to ${name}?`, text, action: "Grant the role root", run });
   };
+  const revoke = (role: string) => {
+    const run = () => changeRole(name, role, "revoke");
+    if (role !== ROOT || name !== who.value!.user) return write(run);
+    return ask({
+      title: "Revoke your own role root?",
+      text: "You will no longer be able to change users and roles, so you cannot undo this.",
+      action: "Revoke my role root",
+      run: async () => {
+        const { text } = await run();
+        await refreshWho();
+        return { text };
+      },
+    });
+  };
   const remove = () =>
     ask({
       title: `Delete the user ${name}?`,
@@ -35,7 +50,7 @@ export function UserView({ name, allRoles, mayChange }: UserViewProps) {
         "Clients that authenticate as this user will be rejected immediately. You can create it again with a new password.",
       action: "Delete the user",
       run: async () => {
-        await etcd.call(Auth.userDelete, { name });
+        await writer.call(Auth.userDelete, { name });
         go("access");
         return { text: `Deleted the user ${name}.` };
       },
@@ -71,7 +86,7 @@ export function UserView({ name, allRoles, mayChange }: UserViewProps) {
                     <button
                       type="button"
                       aria-label={`Revoke the role ${role.name}`}
-                      onClick={() => write(() => changeRole(name, role.name, "revoke"))}
+                      onClick={() => revoke(role.name)}
                     >
                       Revoke
                     </button>
@@ -151,10 +166,10 @@ function AccessCheck({ user }: { readonly user: User }) {
 function PasswordForm({ name }: { readonly name: string }) {
   const change = async (field: (name: string) => string, form: HTMLFormElement) => {
     // The store accepts a password for such a user, and ignores it.
-    if ((await listUsers({ name }))[0]?.no_password) {
+    if ((await listUsers({ name }, readSignal()))[0]?.no_password) {
       throw new Error(`${name} was added with --no-password. To give it a password, delete it and create it again.`);
     }
-    await etcd.call(Auth.userChangePassword, { name, password: field("password") });
+    await writer.call(Auth.userChangePassword, { name, password: field("password") });
     form.reset();
     return { text: `${name} has a new password.` };
   };
@@ -170,9 +185,9 @@ function PasswordForm({ name }: { readonly name: string }) {
 export function NewUser() {
   const create = async (field: (name: string) => string) => {
     const name = field("name"), of = `the user ${name}`;
-    await etcd.call(Auth.userAdd, { name, password: field("password"), options: { no_password: false } });
+    await writer.call(Auth.userAdd, { name, password: field("password"), options: { no_password: false } });
     go("access", { user: name });
-    const run = () => etcd.call(Auth.userDelete, { name }).then(() => go("access"));
+    const run = () => writer.call(Auth.userDelete, { name }).then(() => go("access"));
     return { text: `Created ${of}.`, undo: { of, run } };
   };
   return (

@@ -13,7 +13,8 @@ import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { Choice, Problem } from "../../parts/screen.tsx";
 import { useLatest } from "../../parts/use_loaded.ts";
-import { write, type Written } from "../../parts/write.tsx";
+import { useProblem, write, type Written } from "../../parts/write.tsx";
+import { readSignal, writeSignal } from "../../parts/writer.ts";
 import { go } from "../../route.ts";
 import { etcd, explain } from "../../session.ts";
 
@@ -119,7 +120,7 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
    */
   const expected = useRef(BigInt(base.current.revision));
   const [shown, setShown] = useState<{ text: string; theirs?: string }>({ text: draft.text });
-  const [problem, setProblem] = useState("");
+  const [problem, setProblem] = useProblem();
   const editor = useRef<Editor | undefined>(undefined);
   const [original] = useState(() => ({ text: textToEdit(base.current.text) }));
   const [isMinified] = useState(() => isMinifiedJson(base.current.text));
@@ -140,7 +141,8 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
       if (latest === text) onClose();
       return savedAs(key, revision);
     }
-    const [now] = (await etcd.call(KV.range, { key })).kvs, theirs = now && newDraft(now)?.text;
+    const [now] = (await etcd.call(KV.range, { key }, { signal: readSignal() })).kvs,
+      theirs = now && newDraft(now)?.text;
     const conflict = now === undefined
       ? await explainGone(key, base.current.hasLease)
       : theirs === undefined
@@ -192,7 +194,7 @@ async function createKey(key: Uint8Array, value: Uint8Array, ttl: number): Promi
   const entry = await etcd.update(key, (current) => {
     isNew = current === undefined;
     return isNew ? value : SKIP;
-  }, { ttl });
+  }, { ttl, signal: writeSignal() });
   return isNew ? BigInt(entry!.modRevision) : undefined;
 }
 
@@ -202,7 +204,7 @@ export function NewKey({ folder }: { readonly folder: string }) {
   const [format, setFormat] = useState(NEW_FORMATS.find((format) => format === draft?.format) ?? "Text");
   const [text, setText] = useState(draft?.text ?? "");
   const [ttl, setTtl] = useState(draft?.ttl ?? "");
-  const [problem, setProblem] = useState("");
+  const [problem, setProblem] = useProblem();
   const editor = useRef<Editor | undefined>(undefined);
   const keep = (text: string) => text === "" ? dropDraft(findDraft()) : keepDraft({ name, text, format, ttl });
   // A layout effect saves the draft at once. `useEffect` waits for the next frame, and never runs if the user leaves

@@ -193,9 +193,8 @@ async function askToDelete(folder: string): Promise<void> {
     const keys = counted(number, "key");
     ask({
       title: `Delete ${folder}?`,
-      text: `${keys} below it will be deleted. You can undo this until the history is compacted. ${
-        check.doubt(false) ?? ""
-      }`,
+      text: `${keys} below it will be deleted. The next notice offers Undo. After that, the command keelson rollback ` +
+        `can restore the folder until the history is compacted. ${check.doubt(false) ?? ""}`,
       action: `Delete ${keys}`,
       confirmation: number > ONE_CLICK_KEYS_MAX ? folder : undefined,
       run: async () => {

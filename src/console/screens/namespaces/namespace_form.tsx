@@ -1,13 +1,14 @@
 /** Creates a namespace, or changes the limits of a namespace or of one child. */
 
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
-import { type LimitRow, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
+import { type LimitRow, NAMESPACE_LIMITS, quotaWarning } from "../../../base/namespace_limits.ts";
 import { parseSize } from "../../../base/text/size.ts";
-import { KV, type NamespaceLimits, Namespaces } from "../../../client/messages/mod.ts";
+import { KV, type NamespaceLimits, type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
 import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { exactSize } from "../../parts/format.ts";
 import type { Written } from "../../parts/write.tsx";
+import { readSignal, writer } from "../../parts/writer.ts";
 import { go } from "../../route.ts";
 import { etcd, mayWrite } from "../../session.ts";
 
@@ -118,28 +119,29 @@ function amountOf({ kind, name }: LimitRow, text: string): bigint {
 async function create(field: Field): Promise<Written> {
   const name = keyBytes(field("name")), prefix = keyBytes(field("prefix")), each = field("each") !== "";
   const limits = changedLimits(field, undefined), of = `namespace ${keyText(name)}`;
-  const caution = await new PrefixCheck(prefix).namespaceCaution((range) => etcd.call(KV.range, range), each);
-  const { warnings } = await etcd.call(Namespaces.create, { name, prefix, each, limits });
+  const caution = await new PrefixCheck(prefix)
+    .namespaceCaution((range) => etcd.call(KV.range, range, { signal: readSignal() }), each);
+  const response = await writer.call(Namespaces.create, { name, prefix, each, limits });
   go("namespaces", { name: keyText(name) });
-  const run = () => etcd.call(Namespaces.delete, { name }).then(() => go("namespaces"));
-  return { text: `Created ${of}. ${caution}${warningsText(warnings)}`, undo: { of, run } };
+  const run = () => writer.call(Namespaces.delete, { name }).then(() => go("namespaces"));
+  return { text: `Created ${of}. ${caution}${warningsText(response)}`, undo: { of, run } };
 }
 
 async function update(field: Field, { name, child, limits: before, hasOwnLimits }: Edited): Promise<Written> {
   const limits = changedLimits(field, before), of = `the limits of ${keyText(child ?? name)}`;
   const send = (limits: Partial<NamespaceLimits>, reset: boolean) =>
     child === undefined
-      ? etcd.call(Namespaces.update, { name, ...limits })
-      : etcd.call(Namespaces.updateChild, { update: { name, ...limits }, child, reset });
-  const { warnings } = await send(limits, field("reset") !== "");
+      ? writer.call(Namespaces.update, { name, ...limits })
+      : writer.call(Namespaces.updateChild, { update: { name, ...limits }, child, reset });
+  const response = await send(limits, field("reset") !== "");
   const old = Object.fromEntries(Object.entries(before).filter(([name]) => name in limits));
   // A child does not tell which of its limits it inherits, so its own limits cannot be restored exactly.
   const undo = hasOwnLimits ? undefined : { of, run: () => send(child === undefined ? old : {}, true) };
-  return { text: `Updated ${of}. ${warningsText(warnings)}`, undo };
+  return { text: `Updated ${of}. ${warningsText(response)}`, undo };
 }
 
-function warningsText(warnings: readonly string[]): string {
-  return warnings.map((text) => `Warning: ${text}`).join(" ");
+function warningsText({ warnings, namespace }: NamespaceResponse): string {
+  return [quotaWarning(namespace!), ...warnings].flatMap((text) => text ? [`Warning: ${text}`] : []).join(" ");
 }
 
 /** The button that opens the form, unless the console is read-only. */
