@@ -187,11 +187,13 @@ export class Lifecycle {
     const nowMs = clock.monotonicMs();
     leadership.tick(nowMs);
     diskWatch.tick();
-    this.#parts.diskLag.tick();
+    // Calls are ended only once. A later one belongs to a call that was woken by the catch-up, such as a waiting Lock.
+    const hasFallenBehind = this.#parts.diskLag.tick();
     keyspace.watchHub.tick(nowMs);
-    if (this.#parts.diskLag.isBehind) requests.expireAll(nowMs);
+    if (hasFallenBehind) requests.expireAll(nowMs);
     else requests.expire(nowMs);
-    reconfiguration.expire(nowMs, timeoutMs, leadership.whyTimedOut);
+    // A membership change must end with the read that it waits for, or it would be checked against stale state.
+    reconfiguration.expire(nowMs, hasFallenBehind ? 0 : timeoutMs, leadership.whyTimedOut);
     appliedWaits.expire(nowMs, timeoutMs);
     this.#parts.database.eviction.tick(nowMs);
     // The check for peers with diverged logs runs on every tick, whereas `#upkeep` slows down on an idle member. A

@@ -107,11 +107,13 @@ function serverStatus(member: Member, fronts: Fronts | undefined): ServerStatus 
     serializableRead: () => checkFronts() ?? Promise.resolve(),
     linearizableRead: () =>
       checkFronts() ??
-        new Promise((resolve, reject) =>
+        new Promise((resolve, reject) => {
+          // The read would wait for the disk, and a probe would time out without learning the reason.
+          if (member.isBehindDisk) return reject(new Error(MEMBER_ERROR_TEXTS.timeout));
           member.linearizableRead((error) =>
             error === undefined ? resolve() : reject(new Error(MEMBER_ERROR_TEXTS[error]))
-          )
-        ),
+          );
+        }),
     versions: () => ({
       server: ETCD_VERSION,
       cluster: member.versions.clusterVersion || undefined,

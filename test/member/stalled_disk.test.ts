@@ -162,6 +162,23 @@ test("a membership change waits for the disk, so the member is behind until that
   await cluster.stopAll();
 });
 
+test("a member that falls behind ends a waiting removal, and lets a later read wait for the disk", async () => {
+  const { cluster, slow, leader, stall } = await start("follower");
+  const resume = stall();
+  await cluster.add("learner", true, leader);
+  await cluster.clock.advance(1000);
+  let removal;
+  slow.running.removeMember(leader.running.id, (_, error) => removal = error);
+  await cluster.until(() => slow.running.isBehindDisk, 4000);
+  expect(removal).toBe("timeout");
+  const reading = beginRead(slow, "key");
+  await cluster.clock.advance(500);
+  resume();
+  await cluster.until(() => !slow.running.isBehindDisk);
+  expect([reading.result, leader.running.members.length]).toEqual(["nothing", 4]);
+  await cluster.stopAll();
+});
+
 test("the only voter keeps its clients, however long an entry waits for its disk", async () => {
   const cluster = await SimulatedCluster.start(1), [only] = cluster.machines;
   const { promise: stalled, resolve: resume } = Promise.withResolvers<void>();

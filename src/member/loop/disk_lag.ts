@@ -45,7 +45,8 @@ export class DiskLag {
     return this.#isBehind;
   }
 
-  tick(): void {
+  /** Returns whether this member has begun to be behind at this tick. */
+  tick(): boolean {
     const { replica, electionTicks, leaderCommitIndex, awaitsDisk, hasOtherLeader } = this.#parts;
     if (replica.appliedIndex >= Math.min(this.#targetIndex, leaderCommitIndex())) {
       // A member that took long to reach its target still lacks all that was committed meanwhile.
@@ -56,7 +57,9 @@ export class DiskLag {
       this.#ticks++;
       if (awaitsDisk() && ++this.#diskTicks >= PATIENCE_TIMEOUTS * electionTicks) this.#isLagging = true;
     }
+    const wasBehind = this.#isBehind;
     this.#setBehind(this.#isLagging && hasOtherLeader());
+    return this.#isBehind && !wasBehind;
   }
 
   #setBehind(isBehind: boolean): void {
