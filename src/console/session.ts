@@ -36,7 +36,7 @@ export function mayChange(span: KeySpan): boolean {
   return contains(permitted("read"), span) && contains(permitted("write"), span);
 }
 
-/** The number of writes that this page has attempted. Screens reload their data when it changes. */
+/** Grows with each write that this page attempts, and with Refresh on Access. Screens then reload their data. */
 export const writeCount = signal(0);
 
 /** Follows changes of the user's permissions. The end of a session is left to `explain`, as one member may lag. */

@@ -26,15 +26,19 @@ export class PrefixCheck {
     this.#prefix = prefix;
   }
 
-  /** Creates a check of `prefix`, and reads from the cluster which tenants it covers. Rejects with EtcdError. */
-  static async in(cluster: Cluster, prefix: Uint8Array): Promise<PrefixCheck> {
+  /**
+   * Creates a check of `prefix`, and reads from the cluster which tenants it covers. Empty tenants count only with
+   * `coversFutureKeys`, as for a permission. Rejects with EtcdError.
+   */
+  static async in(cluster: Cluster, prefix: Uint8Array, { coversFutureKeys = false } = {}): Promise<PrefixCheck> {
     const check = new PrefixCheck(prefix);
     if (prefix.length === 0) return check;
     check.#layout = await Layout.read(cluster, prefix);
     const known = await ifOffered(readTenants((request) => callPatiently(cluster, Namespaces.usage, request), prefix));
     for (const tenant of known?.tenants.filter(({ is_parent }) => !is_parent) ?? []) {
       check.#isTenant ||= equalBytes(tenant.prefix, prefix);
-      if (tenant.usage!.keys > 0n && startsWith(tenant.prefix, prefix)) check.#covered.add(latin1(tenant.prefix));
+      const isAffected = coversFutureKeys || tenant.usage!.keys > 0n;
+      if (isAffected && startsWith(tenant.prefix, prefix)) check.#covered.add(latin1(tenant.prefix));
     }
     return check;
   }

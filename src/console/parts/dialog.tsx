@@ -11,6 +11,8 @@ export interface DialogProps {
 /** A native modal dialog. The browser traps the focus in it, closes it on Escape, and then restores the focus. */
 export function Dialog({ title, onClose, children, isWide = false }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
+  // A text selection that is dragged past the dialog's edge also ends in a click on the backdrop.
+  const isBackdropPressed = useRef(false);
   useEffect(() => {
     const dialog = element.current!;
     dialog.showModal();
@@ -27,7 +29,9 @@ export function Dialog({ title, onClose, children, isWide = false }: DialogProps
       class={isWide ? "wide" : ""}
       aria-labelledby="dialog-title"
       onClose={onClose}
-      onClick={(event) => event.target === element.current && event.detail < 2 && onClose()}
+      onPointerDown={(event) => isBackdropPressed.current = event.target === element.current}
+      onClick={({ target, detail }) =>
+        isBackdropPressed.current && target === element.current && detail < 2 && onClose()}
     >
       <div class="sheet">
         <h2 id="dialog-title">{title}</h2>

@@ -23,6 +23,7 @@ import { much } from "./much.ts";
 import { restart } from "./restart.ts";
 import { rollback } from "./rollback.ts";
 import { secret } from "./secret.ts";
+import { slips } from "./slips.ts";
 import { tenants } from "./tenants.ts";
 import { Trial } from "./trial.ts";
 import { truth } from "./truth.ts";
@@ -56,6 +57,7 @@ try {
       much,
       writes,
       interruptions,
+      slips,
       truth,
       tenants,
       controls,

@@ -7,7 +7,7 @@ import { Choice, Empty, Head, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { writer } from "../../parts/writer.ts";
 import { go, href, route } from "../../route.ts";
-import { etcd, learnWho, mayAdminister, mayWrite, who } from "../../session.ts";
+import { etcd, learnWho, mayAdminister, mayWrite, who, writeCount } from "../../session.ts";
 import { askToEnable } from "./enabling.tsx";
 import type { Names } from "./permissions.ts";
 import { NewRole, RoleView } from "./role_view.tsx";
@@ -54,6 +54,7 @@ export function Access() {
           )}
         commands={commandsOf(user, role, isRoles)}
       >
+        <button type="button" onClick={() => writeCount.value++}>Refresh</button>
         {!isEnabled && !mayWrite.value && (
           <span class="quiet">
             This console is read-only. To enable it, run <code>{keelson()} auth enable</code>.

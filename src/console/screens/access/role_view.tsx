@@ -126,7 +126,7 @@ function Grant({ role }: { readonly role: string }) {
     const run = () => changePermission(role, perm, "grant").then((written) => (setText(""), written));
     const doubt = isAll
       ? "This includes the keys of every tenant."
-      : isPrefix && (await PrefixCheck.in(etcd, key)).doubt(false);
+      : isPrefix && (await PrefixCheck.in(etcd, key, { coversFutureKeys: true })).doubt(false);
     if (!doubt) return await run();
     return ask({
       title: `Let ${role} ${KINDS[permType].toLowerCase()} ${rangeText(perm)}?`,
