@@ -167,7 +167,7 @@ test("a member that falls behind ends a waiting removal, and lets a later read w
   const resume = stall();
   await cluster.add("learner", true, leader);
   await cluster.clock.advance(1000);
-  let removal;
+  let removal: string | undefined;
   slow.running.removeMember(leader.running.id, (_, error) => removal = error);
   await cluster.until(() => slow.running.isBehindDisk, 4000);
   expect(removal).toBe("timeout");
