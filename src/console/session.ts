@@ -47,8 +47,8 @@ export async function refreshWho(): Promise<void> {
   }
 }
 
-export async function learnWho(): Promise<void> {
-  who.value = await etcd.call(Inspect.whoAmI, {});
+export async function learnWho(signal?: AbortSignal): Promise<void> {
+  who.value = await etcd.call(Inspect.whoAmI, {}, signal && { signal });
 }
 
 /**
@@ -60,20 +60,21 @@ export async function begin(): Promise<void> {
   if (code === undefined) return await learnWho();
   location.replace("#/overview");
   // If this browser has already used the link, the login fails, but the earlier session is still valid.
-  await logIn("", code).catch(learnWho);
+  await logIn("", code).catch(() => learnWho());
 }
 
 /** Opens a console session for the user `name`. Rejects with an EtcdError if the server refuses the login. */
-export async function logIn(name: string, password: string): Promise<void> {
+export async function logIn(name: string, password: string, signal?: AbortSignal): Promise<void> {
   await leaving;
   const response = await fetch(`${API}/session`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ name, password }),
+    signal: signal ?? null,
   });
   if (!response.ok) throw new EtcdError("UNAUTHENTICATED", await messageOf(response));
   logoutProblem.value = "";
-  await learnWho();
+  await learnWho(signal);
 }
 
 async function messageOf(response: Response): Promise<string> {

@@ -3,7 +3,7 @@
 import { compareBytes } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { type KeyValue, KV } from "../../client/messages/mod.ts";
-import { ANY_LEASE, conditionalWrite, prefixRange } from "../../client/mod.ts";
+import { ANY_LEASE, conditionalWrite, EtcdError, prefixRange } from "../../client/mod.ts";
 import {
   applyPlan,
   historySource,
@@ -18,8 +18,12 @@ import { count, counted } from "./format.ts";
 import type { Written } from "./write.tsx";
 import { readSignal, writer } from "./writer.ts";
 
-/** The most reads that are sent at once. A browser fails requests if thousands are pending. */
-const READS_MAX = 50;
+/** The most keys that one transaction reads: the default of --max-txn-ops. */
+const READS_MAX = 128;
+/** The statuses with which a member refuses a transaction that has too many operations, or too large a response. */
+const TOO_MUCH: readonly string[] = ["INVALID_ARGUMENT", "RESOURCE_EXHAUSTED"];
+/** Enum values of etcdserverpb.Compare. */
+const CREATE_REVISION = 1, LESS = 2;
 
 /**
  * Writes `value`, or deletes the key if that is undefined, provided that its mod revision is still `revision`. With 0,
@@ -38,7 +42,7 @@ export async function saveValue(
 /** Reports a put at `revision`. Its undo fails if a client has changed the key since. */
 export function savedAs(key: Uint8Array, revision: bigint, text?: string): Written {
   const run = async () => {
-    const [before] = await readBefore(key, revision);
+    const [before] = await readBefore([key], revision);
     if (await saveValue(key, before?.value, revision) === undefined) {
       throw new Error("The key has changed again since, so nothing was undone.");
     }
@@ -78,29 +82,54 @@ export async function transfer(
   throw new Error(`The key ${cause}, so nothing was written.`);
 }
 
-/** Reads a key as it was before `revision`. The page may not have that value, because it does not load large ones. */
-async function readBefore(key: Uint8Array, revision: bigint): Promise<readonly KeyValue[]> {
-  return (await etcd.call(KV.range, { key, revision: revision - 1n }, { signal: readSignal() })).kvs;
+/** Reads keys as they were before `revision`. The page may not have the values, because it does not load large ones. */
+async function readBefore(keys: readonly Uint8Array[], revision: bigint): Promise<KeyValue[]> {
+  const kvs: KeyValue[] = [];
+  for (let start = 0, length = READS_MAX; start < keys.length;) {
+    const success = keys.slice(start, start + length).map((key) => ({
+      request_range: { key, revision: revision - 1n },
+    }));
+    try {
+      const { responses } = await etcd.call(KV.txn, { success }, { signal: readSignal() });
+      kvs.push(...responses.flatMap(({ response_range }) => response_range!.kvs));
+      start += length;
+    } catch (error) {
+      if (success.length === 1 || !(error instanceof EtcdError && TOO_MUCH.includes(error.status))) throw error;
+      length = success.length >> 1;
+    }
+  }
+  return kvs;
 }
 
 /** Restores keys that were deleted at `revision`, unless they have been created again. */
 export async function restoreKeys(keys: readonly Uint8Array[], revision: bigint): Promise<void> {
-  const kvs: KeyValue[] = [];
-  for (let start = 0; start < keys.length; start += READS_MAX) {
-    const reads = keys.slice(start, start + READS_MAX).map((key) => readBefore(key, revision));
-    kvs.push(...(await Promise.all(reads)).flat());
-  }
-  await restore(kvs);
+  await restore(await readBefore(keys, revision));
 }
 
-export async function countBelow(prefix: Uint8Array): Promise<bigint> {
-  return (await etcd.call(KV.range, { ...prefixRange(prefix), count_only: true })).count;
+/** Resolves to the number of keys below a prefix, and the revision at which they were counted. */
+export async function countBelow(prefix: Uint8Array): Promise<{ keyCount: bigint; countedAt: bigint }> {
+  const { count, header } = await etcd.call(KV.range, { ...prefixRange(prefix), count_only: true });
+  return { keyCount: count, countedAt: header!.revision };
 }
 
-/** Deletes a prefix. Resolves to the number of deleted keys, and the last revision at which they existed. */
-export async function deleteBelow(prefix: Uint8Array): Promise<{ deleted: bigint; revision: bigint }> {
-  const { deleted, header } = await writer.call(KV.deleteRange, prefixRange(prefix));
-  return { deleted, revision: header!.revision - 1n };
+/**
+ * Deletes a prefix, and rejects with an Error instead if one of its keys was created after the revision `countedAt`.
+ * Resolves to the number of deleted keys, and the last revision at which they existed.
+ */
+export async function deleteBelow(
+  prefix: Uint8Array,
+  countedAt: bigint,
+): Promise<{ deleted: bigint; revision: bigint }> {
+  const range = prefixRange(prefix);
+  const { succeeded, header, responses } = await writer.call(KV.txn, {
+    compare: [{ ...range, target: CREATE_REVISION, result: LESS, create_revision: countedAt + 1n }],
+    success: [{ request_delete_range: range }],
+  });
+  if (succeeded) return { deleted: responses[0].response_delete_range!.deleted, revision: header!.revision - 1n };
+  throw new Error(
+    "The folder has gained keys since they were counted, so nothing was deleted. Cancel and try again. " +
+      "If clients keep adding keys, use the command keelson del --prefix.",
+  );
 }
 
 /** Restores all keys that were below a prefix at `revision`. */

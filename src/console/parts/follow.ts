@@ -2,7 +2,8 @@ import type { Init, Method } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { etcd, explain } from "../session.ts";
 
-const RETRY_MS = 1000;
+/** The pause before a stream that has ended is opened again. */
+export const RETRY_MS = 1000;
 
 const SILENT = new EtcdError("UNAVAILABLE", "the server stopped responding");
 

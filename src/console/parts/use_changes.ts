@@ -1,9 +1,9 @@
 import { etcd } from "../session.ts";
+import { RETRY_MS } from "./follow.ts";
 import { useLatest, useRunning } from "./use_loaded.ts";
 
 /** Changes of a key within this time are coalesced into one reload. */
 const PAUSE_MS = 200;
-const RETRY_MS = 5000;
 
 /** If `isFollowed` is set, calls `run` shortly after the key changes, for as long as the component is mounted. */
 export function useChangesOf(key: Uint8Array, isFollowed: boolean, run: () => void): void {

@@ -1,10 +1,13 @@
-/** The requests of the write in progress. Canceling the write ends them, so it cannot continue later. */
+/** The requests of the write in progress. Cancel or a deadline ends them, so the write cannot continue later. */
 
 import { EtcdError } from "../../client/mod.ts";
 import type { Cluster } from "../../client/rollback/mod.ts";
-import { etcd } from "../session.ts";
+import { etcd, learnWho } from "../session.ts";
 
-/** The client retries a repeatable request without end while there is no quorum, so each gets this deadline. */
+/**
+ * A request may wait without end, for a quorum or on a dead connection, and would block all later writes of the page.
+ * The deadline is for each request, because restoring a large folder takes longer as a whole.
+ */
 const DEADLINE_MS = 10_000;
 
 let canceled: AbortSignal, isReading = false;
@@ -15,10 +18,10 @@ export function beginWrite(signal: AbortSignal): void {
 }
 
 /** Returns the signal for a request that changes the store. Throws if the write has been canceled. */
-export function writeSignal(limit: AbortSignal | null = AbortSignal.timeout(DEADLINE_MS)): AbortSignal {
+export function writeSignal(limit = AbortSignal.timeout(DEADLINE_MS)): AbortSignal {
   canceled.throwIfAborted();
   isReading = false;
-  return limit === null ? canceled : AbortSignal.any([canceled, limit]);
+  return AbortSignal.any([canceled, limit]);
 }
 
 /** Like `writeSignal`, for a read that prepares the write. */
@@ -31,10 +34,14 @@ export function readSignal(): AbortSignal {
 /** Sends requests with a `writeSignal`. */
 export const writer: Cluster = {
   async call(method, request, options) {
-    const signal = writeSignal(options?.signal ?? (method.isRepeatable ? undefined : null));
-    return await etcd.call(method, request, { ...options, signal });
+    return await etcd.call(method, request, { ...options, signal: writeSignal(options?.signal) });
   },
 };
+
+/** Reloads the user after a write that may have ended its login. A failure does not make the write a failed one. */
+export async function relearnWho(): Promise<void> {
+  await learnWho(AbortSignal.timeout(DEADLINE_MS)).catch(() => {});
+}
 
 /** Whether the store may have executed the request with which the write has failed, or may still do so. */
 export function mayBeWritten(error: unknown): boolean {

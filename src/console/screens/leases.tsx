@@ -1,6 +1,6 @@
 import { leaseIdOf } from "../../base/text/scalars.ts";
 import { Inspect, KV, Lease, type ListedLease, type ListLeasesResponse } from "../../client/messages/mod.ts";
-import { prefixRange } from "../../client/mod.ts";
+import { EtcdError, prefixRange } from "../../client/mod.ts";
 import { compareBytes, utf8Text } from "../../base/bytes.ts";
 import { singleSpan } from "../../base/key_spans.ts";
 import { ask } from "../parts/ask.tsx";
@@ -150,13 +150,30 @@ function LeaseList({ page, chosen, after }: ListProps) {
   );
 }
 
+/**
+ * Reads a lease. TimeToLive needs permission for all its keys. If that is denied, the list of leases supplies the first
+ * key that the user may read, and `permittedCount` is the number of such keys.
+ */
+async function readLease(ID: bigint, signal: AbortSignal) {
+  try {
+    return { ...await etcd.call(Lease.timeToLive, { ID, keys: true }, { signal }), permittedCount: undefined };
+  } catch (error) {
+    if (!(error instanceof EtcdError) || error.reason !== "PERMISSION_DENIED") throw error;
+    const request = { after: BigInt.asIntN(64, ID - 1n), limit: 1n };
+    const [lease] = (await etcd.call(Inspect.listLeases, request, { signal })).leases;
+    if (lease?.id !== ID) throw error;
+    return { TTL: lease.ttl, grantedTTL: lease.granted_ttl, keys: lease.keys, permittedCount: Number(lease.key_count) };
+  }
+}
+
 function LeaseView({ name }: { readonly name: string }) {
   const ID = leaseIdOf(name) ?? 0n;
-  const read = (signal: AbortSignal) => etcd.call(Lease.timeToLive, { ID, keys: true }, { signal });
-  const { value: lease, problem } = useLoaded(read, [], REFRESH_MS);
+  const { value: lease, problem } = useLoaded((signal) => readLease(ID, signal), [], REFRESH_MS);
   if (lease === undefined) return <Problem text={problem} />;
   if (lease.TTL < 0n) return <Empty title="This lease does not exist. It may have expired or been revoked." />;
-  const [ttl, grantedTtl, keys] = [Number(lease.TTL), Number(lease.grantedTTL), counted(lease.keys.length, "key")];
+  const isShared = lease.permittedCount !== undefined, keyCount = lease.permittedCount ?? lease.keys.length;
+  const [ttl, grantedTtl, keys] = [Number(lease.TTL), Number(lease.grantedTTL), counted(keyCount, "key")];
+  const shown = lease.keys.toSorted(compareBytes).slice(0, PAGE_LENGTH);
   const revoke = () =>
     ask({
       title: "Revoke this lease?",
@@ -165,7 +182,7 @@ function LeaseView({ name }: { readonly name: string }) {
         : `${keys} will be deleted with it, and its holder will see it expire. The keys can be restored, but without a lease.`,
       action: lease.keys.length === 0 ? "Revoke" : `Revoke, and delete ${keys}`,
       run: async () => {
-        const { keys } = await read(readSignal()), of = keysText(keys, keys.length);
+        const { keys } = await readLease(ID, readSignal()), of = keysText(keys, keys.length);
         if (keys.length > lease.keys.length) throw new Error("The lease has gained keys, so it was not revoked.");
         const { header } = await writer.call(Lease.revoke, { ID });
         if (keys.length === 0) return { text: `Revoked ${name}` };
@@ -184,15 +201,16 @@ function LeaseView({ name }: { readonly name: string }) {
         <p>{duration(ttl)} left of {duration(grantedTtl)}</p>
         <Meter label="Time left" parts={[[ttl / Math.max(1, grantedTtl), "all"]]} />
       </div>
-      {permitted("write").length > 0 && lease.keys.every((key) => mayChange(singleSpan(key))) && (
+      {isShared && <p>This lease also has keys that you may not read, so you cannot revoke it.</p>}
+      {!isShared && permitted("write").length > 0 && lease.keys.every((key) => mayChange(singleSpan(key))) && (
         <div class="tools">
           <button type="button" onClick={revoke}>Revoke</button>
         </div>
       )}
       <section class="section">
-        <h3>{lease.keys.length > PAGE_LENGTH && `The first ${count(PAGE_LENGTH)} of `}{keys}</h3>
+        <h3>{keyCount > shown.length && `The first ${count(shown.length)} of `}{keys}</h3>
         <ul class="links">
-          {lease.keys.toSorted(compareBytes).slice(0, PAGE_LENGTH).map(keyText).map((key) => (
+          {shown.map(keyText).map((key) => (
             <li key={key}>
               <a class="mono wrap" href={href("keys", { key })}>{key}</a>
             </li>
@@ -209,7 +227,10 @@ function QueueList({ page, chosen, after }: ListProps) {
   if (page.lease_count === 0n) {
     return (
       <Empty title={who.value!.is_admin ? "No locks are held" : "No lock that you may read is held"}>
-        <p>Locks and elections appear here with their waiters. Try it:</p>
+        <p>
+          A key counts as a lock or an election if its name ends in a slash and its lease's ID in hexadecimal, as etcd's
+          clients name it. Locks of other kinds appear only under Leases. Try it:
+        </p>
         <pre class="code" tabIndex={0}>{keelson()} lock nightly</pre>
       </Empty>
     );

@@ -24,6 +24,20 @@ export async function tenants(trial: Trial): Promise<void> {
     });
   }
 
+  await trial.run("a tenant opens a lease that it shares with another, and sees only its own keys", async () => {
+    for (const key of ["/acme/shared", "/zeta/shared"]) await etcd.put(key, "", { lease: 10n });
+    await page.goto(`${url}/console/#/leases`);
+    await page.getByRole("option", { name: "/acme/lock/a and 1 more" }).click();
+    for (const text of ["left of 1 hour", "keys that you may not read", "The first 1 of 2 keys"]) {
+      await sees(page, text);
+    }
+    check(await page.getByText("zeta").count() === 0, "it shows another tenant");
+    check(await page.getByRole("button", { name: "Revoke" }).count() === 0, "Revoke is offered");
+    await trial.look(page, "leases-shared");
+    await page.goto(`${url}/console/#/leases?lease=b`);
+    await sees(page, "Permission denied.");
+  });
+
   await trial.run("a tenant rolls back a folder from Keys", async () => {
     const revision = await etcd.put("/acme/app/mode", "good");
     await etcd.put("/acme/app/mode", "bad");

@@ -5,9 +5,9 @@ import { Icon } from "../../parts/icons.tsx";
 import { Rows } from "../../parts/rows.tsx";
 import { Choice, Empty, Head, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
-import { writer } from "../../parts/writer.ts";
+import { relearnWho, writer } from "../../parts/writer.ts";
 import { go, href, route } from "../../route.ts";
-import { etcd, learnWho, mayAdminister, mayWrite, who, writeCount } from "../../session.ts";
+import { etcd, mayAdminister, mayWrite, who, writeCount } from "../../session.ts";
 import { askToEnable } from "./enabling.tsx";
 import type { Names } from "./permissions.ts";
 import { NewRole, RoleView } from "./role_view.tsx";
@@ -124,7 +124,7 @@ function askToDisable(): void {
     action: "Disable",
     run: async () => {
       await writer.call(Auth.disable, {});
-      await learnWho();
+      await relearnWho();
       return { text: "Authentication is disabled." };
     },
   });

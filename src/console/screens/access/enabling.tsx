@@ -4,8 +4,8 @@ import { ask } from "../../parts/ask.tsx";
 import { counted } from "../../parts/format.ts";
 import { PasswordOwner } from "../../parts/screen.tsx";
 import type { Written } from "../../parts/write.tsx";
-import { readSignal, writer } from "../../parts/writer.ts";
-import { logIn } from "../../session.ts";
+import { readSignal, relearnWho, writer } from "../../parts/writer.ts";
+import { explain, logIn } from "../../session.ts";
 import { type Names, ROOT } from "./permissions.ts";
 import { listUsers } from "./read.ts";
 
@@ -15,7 +15,7 @@ export function askToEnable({ users }: Names): void {
     title: "Enable authentication",
     text: "Every client will then need a user name and password, or a client certificate. " +
       `Besides root, the cluster has ${counted(others, "user")}; all other clients will be rejected. ` +
-      "The user root gets this password and all permissions, and you are signed in as root.",
+      "The user root gets this password and all permissions.",
     action: "Enable",
     fields: (
       <>
@@ -43,6 +43,12 @@ async function enable(password: string): Promise<Written> {
   });
   await writer.call(Auth.userGrantRole, { user: ROOT, role: ROOT });
   await writer.call(Auth.enable, {});
-  await logIn(ROOT, password);
+  try {
+    await logIn(ROOT, password, readSignal());
+  } catch (error) {
+    // `keelson console` refuses every login, and its message says how to continue.
+    await relearnWho();
+    return { text: `Authentication is enabled, but signing in as root failed. ${explain(error)}` };
+  }
   return { text: "Authentication is enabled, and you are signed in as root." };
 }

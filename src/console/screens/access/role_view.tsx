@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { Auth } from "../../../client/messages/mod.ts";
+import { Auth, type ListedUser } from "../../../client/messages/mod.ts";
 import { prefixRange } from "../../../client/mod.ts";
 import { ifOffered, PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
@@ -7,11 +7,11 @@ import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
 import { count, counted } from "../../parts/format.ts";
 import { Problem } from "../../parts/screen.tsx";
-import { useLoaded } from "../../parts/use_loaded.ts";
+import { type Loaded, useLoaded } from "../../parts/use_loaded.ts";
 import { write, WriteForm, type Written } from "../../parts/write.tsx";
-import { readSignal, writer } from "../../parts/writer.ts";
+import { readSignal, relearnWho, writer } from "../../parts/writer.ts";
 import { go, href } from "../../route.ts";
-import { etcd, learnWho, mustLogIn, who } from "../../session.ts";
+import { etcd, mustLogIn, who } from "../../session.ts";
 import { changePermission } from "./grants.ts";
 import { KINDS, rangeText, ROOT } from "./permissions.ts";
 import { listUsers, readRole } from "./read.ts";
@@ -26,6 +26,8 @@ export interface RoleViewProps {
 
 export function RoleView({ name, mayChange }: RoleViewProps) {
   const { value: role, problem } = useLoaded((signal) => readRole(name, signal), []);
+  const isAdmin = who.value!.is_admin;
+  const users = useLoaded(async (signal) => isAdmin ? await listUsers({ role: name }, signal) : undefined, [isAdmin]);
   const remove = () =>
     ask({
       title: `Delete the role ${name}?`,
@@ -40,7 +42,7 @@ export function RoleView({ name, mayChange }: RoleViewProps) {
       </div>
       <Problem text={problem} />
       {name === ROOT && <p>This role has all permissions.</p>}
-      {name === ROOT && <Users role={name} />}
+      {name === ROOT && <Users {...users} />}
       {role !== undefined && name !== ROOT && (
         <>
           <section class="section">
@@ -64,7 +66,7 @@ export function RoleView({ name, mayChange }: RoleViewProps) {
             </ul>
           </section>
           {mayChange && <Grant role={name} />}
-          <Users role={name} />
+          <Users {...users} />
           {mayChange && (
             <div class="tools">
               <button type="button" onClick={remove}>Delete the role</button>
@@ -90,17 +92,12 @@ async function deleteRole(name: string): Promise<Written> {
     for (const user of users!) await writer.call(Auth.userGrantRole, { user: user.name, role: name });
   };
   // Each change of a role ends a login by JWT, so the undo could never get past its first step.
-  await learnWho().catch(() => {});
+  await relearnWho();
   const undo = users === undefined || mustLogIn.value ? undefined : { of: `the role ${name}`, run };
   return { text: `Deleted the role ${name}.`, undo };
 }
 
-function Users({ role }: { readonly role: string }) {
-  const isAdmin = who.value!.is_admin;
-  const { value: users, problem } = useLoaded(
-    async (signal) => isAdmin ? await listUsers({ role }, signal) : undefined,
-    [isAdmin],
-  );
+function Users({ value: users, problem }: Loaded<readonly ListedUser[] | undefined>) {
   return users === undefined ? <Problem text={problem} /> : (
     <section class="section">
       <h3>{users.length > USERS_MAX && `The first ${count(USERS_MAX)} of `}{counted(users.length, "user")}</h3>

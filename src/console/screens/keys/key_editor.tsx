@@ -43,7 +43,8 @@ function confirmSave(
  * read from its history. `hadLease` is the fallback if that history has been compacted.
  */
 async function explainGone(key: Uint8Array, hadLease: boolean | undefined): Promise<string> {
-  const last = (await etcd.call(Inspect.history, { key, limit: 2n })).changes.find(({ is_delete }) => !is_delete);
+  const { changes } = await etcd.call(Inspect.history, { key, limit: 2n }, { signal: readSignal() });
+  const last = changes.find(({ is_delete }) => !is_delete);
   return (last === undefined ? hadLease : last.kv!.lease !== 0n)
     ? "This key had a lease, and expired or was deleted while you were editing. Saving again recreates it without a lease, so it never expires."
     : "Another client deleted this key while you were editing. Saving again recreates it.";

@@ -38,7 +38,8 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
     () => chosen === "" ? -1 : rows.findIndex((row) => !isRest(row) && row.text === chosen),
     [rows, chosen],
   );
-  useEffect(() => void tree.reveal(chosen), [chosen]);
+  // A row that is already shown is left as it is, since the click that chose a folder may have closed it.
+  useEffect(() => void (chosenIndex < 0 && tree.reveal(chosen)), [chosen]);
 
   const newest = revision === "" ? overview.value?.revision : undefined;
   const state = JSON.stringify([String(newest), permitted("read")]), refreshed = useRef("");
@@ -189,16 +190,16 @@ function NoKeys() {
 async function askToDelete(folder: string): Promise<void> {
   const prefix = keyBytes(folder);
   try {
-    const [number, check] = await Promise.all([countBelow(prefix), PrefixCheck.in(etcd, prefix)]);
-    const keys = counted(number, "key");
+    const [{ keyCount, countedAt }, check] = await Promise.all([countBelow(prefix), PrefixCheck.in(etcd, prefix)]);
+    const keys = counted(keyCount, "key");
     ask({
       title: `Delete ${folder}?`,
       text: `${keys} below it will be deleted. The next notice offers Undo. After that, the command keelson rollback ` +
         `can restore the folder until the history is compacted. ${check.doubt(false) ?? ""}`,
       action: `Delete ${keys}`,
-      confirmation: number > ONE_CLICK_KEYS_MAX ? folder : undefined,
+      confirmation: keyCount > ONE_CLICK_KEYS_MAX ? folder : undefined,
       run: async () => {
-        const { deleted, revision } = await deleteBelow(prefix);
+        const { deleted, revision } = await deleteBelow(prefix, countedAt);
         go("keys");
         const undo = deleted === 0n ? undefined : { of: folder, run: () => restoreBelow(prefix, revision) };
         return { text: `Deleted ${counted(deleted, "key")} below ${folder}`, undo };
