@@ -1,10 +1,14 @@
 /**
  * `npm run bench:console` measures how long each screen takes to show its first data, with much data and a slow link.
- * Each sample loads the page with an empty cache, over plain HTTP. It fails if a median exceeds the limit.
+ * Each sample loads the page with an empty cache, over plain HTTP. It fails if a median exceeds the limit. A screen
+ * that shows no data counts as GIVE_UP_MS, and the remaining screens are still measured.
+ *
+ *     --only REGEXP   only the screens with such a name, as in "role=tenant as root"
  */
 
 import { type AddressInfo, connect as dial, createServer, type Socket } from "node:net";
 import process from "node:process";
+import { parseArgs } from "node:util";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Auth, Lease, Namespaces } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/grpc/mod.ts";
@@ -36,6 +40,12 @@ const PLACES = {
   backups: ".empty",
 };
 
+const wanted = new RegExp(parseArgs({ options: { only: { type: "string" } } }).values.only ?? "");
+const screens = ["root", "tenant"]
+  .flatMap((user) => Object.entries(PLACES).map(([place, selector]) => ({ user, place, selector })))
+  .filter(({ user, place }) => wanted.test(`${place} as ${user}`));
+check(screens.length > 0, "no screen matches --only");
+
 const trial = await Trial.start("");
 let slowest = { name: "", ms: 0 };
 try {
@@ -45,32 +55,33 @@ try {
   }]);
   await fill(url);
   const far = await delayed(Number(new URL(url).port));
-  for (const user of ["root", "tenant"]) {
+  for (const [index, { user, place, selector }] of screens.entries()) {
     const first = await trial.newPage();
     await signIn(first, far, user);
     const cookies = await first.context().cookies();
     await first.context().close();
-    for (const [place, selector] of Object.entries(PLACES)) {
-      const samples: number[] = [];
-      while (samples.length < SAMPLES) {
-        const context = await trial.newContext(), page = await trial.newPage(context);
-        await context.addCookies(cookies);
-        await page.goto(`${far}/console/#/${place}`, { waitUntil: "commit" });
-        const now = () => page.waitForTimeout(20).then(() => page.evaluate(() => Math.round(performance.now())));
-        const data = page.locator(place.includes("role=") && user === "root" ? "text=user-0" : selector).first();
-        // `waitFor` polls only twice a second after a while, which would add to the sample.
-        while (!await data.isVisible()) check(await now() < GIVE_UP_MS, `${place} shows no data`);
-        samples.push(await now());
-        await context.close();
-      }
-      const ms = samples.toSorted((a, b) => a - b)[SAMPLES >> 1], name = `${place} as ${user}`;
-      console.log(`${name.padEnd(40)} ${String(ms).padStart(5)} ms  (${samples.join(", ")})`);
-      if (ms > slowest.ms) slowest = { name, ms };
+    const samples: number[] = [];
+    while (samples.length < SAMPLES) {
+      const context = await trial.newContext(), page = await trial.newPage(context);
+      await context.addCookies(cookies);
+      await page.goto(`${far}/console/#/${place}`, { waitUntil: "commit" });
+      const now = () => page.waitForTimeout(20).then(() => page.evaluate(() => Math.round(performance.now())));
+      const data = page.locator(place.includes("role=") && user === "root" ? "text=user-0" : selector).first();
+      // `waitFor` polls only twice a second after a while, which would add to the sample.
+      while (!await data.isVisible() && await now() < GIVE_UP_MS);
+      samples.push(await now());
+      if (samples.at(-1)! >= GIVE_UP_MS) trial.failures.push(`${place} as ${user}: ${await page.innerText("body")}`);
+      await context.close();
     }
+    const ms = samples.toSorted((a, b) => a - b)[SAMPLES >> 1], name = `${place} as ${user}`;
+    const label = `${index + 1}/${screens.length} ${name}`;
+    console.log(`${label.padEnd(46)} ${String(ms).padStart(5)} ms  (${samples.join(", ")})`);
+    if (ms > slowest.ms) slowest = { name, ms };
   }
 } finally {
   await trial.end();
 }
+for (const failure of trial.failures) console.error(failure);
 console.log(`slowest: ${slowest.name}, ${slowest.ms} ms; the limit is ${LIMIT_MS} ms`);
 process.exit(slowest.ms <= LIMIT_MS && trial.failures.length === 0 ? 0 : 1);
 
