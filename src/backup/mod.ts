@@ -8,7 +8,7 @@
  *    incarnation and its failover log as the data directory does (`cluster/membership`).
  * 2. An object is checked when it is stored and whenever it is read. A damaged one is named, and never used.
  * 3. A restore returns a state that the cluster had at the requested moment, or says what is available.
- * 4. An archiver may exit at any moment, and start anywhere: what it must remember is in the archive.
+ * 4. An archiver may exit at any moment, and start anywhere: what it needs to continue is in the archive.
  * 5. The member's disk comes first: the backup accepts a gap rather than use the disk's reserved space.
  * 6. The end of a timeline, and the newest timeline, are known from pointers, and never from a listing alone.
  *

@@ -24,7 +24,16 @@ export const VALUE_CACHE_WARNING_RATIO = 0.5;
  */
 export const MEMORY_WARNING_RATIO = 0.75;
 
-const DAY_MS = 86_400_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+
+/** An archiver with an implausibly short retention deletes nothing until it has run this long: more than a weekend. */
+export const SHORT_RETENTION_GRACE_MS = 3 * DAY_MS;
+
+/** Whether a backup's retention is implausibly short, such as `1m` that was meant as a month. */
+export function isRetentionShort(retentionMs: number): boolean {
+  return retentionMs < HOUR_MS;
+}
 
 /** Whole days until `endMs`; negative once it has passed. */
 export function daysUntil(endMs: number, nowMs: number): number {

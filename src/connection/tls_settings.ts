@@ -115,6 +115,9 @@ export async function secretTls(
     get key() {
       return given?.key ?? credentials.current.pair.key;
     },
-    verify: async (certificates, host) => verifyServer(bundle(), certificates, host),
+    verify: async (certificates, host) => {
+      await credentials.followServer((bundle) => verifyServer(bundle, certificates, host));
+      return verifyServer(bundle(), certificates, host);
+    },
   };
 }

@@ -80,7 +80,13 @@ export {
 export { type AutopilotEvent, Level, neededCapacity, neededMemory, unevictableSizeMax } from "./core/mod.ts";
 export { needsOf } from "./database/mod.ts";
 export { Member } from "./member.ts";
-export { type Declarations, type DeclaredRole, Provisioner, type ProvisioningReport } from "./provisioning/mod.ts";
+export {
+  type Declarations,
+  type DeclaredRole,
+  Provisioner,
+  type ProvisioningReport,
+  type UndeclaredGrant,
+} from "./provisioning/mod.ts";
 export { ANONYMOUS, type Caller, clientNameOf, isNameless, ReplaceableCaller, usersOf } from "./core/mod.ts";
 export {
   LEASES_PER_STEP,

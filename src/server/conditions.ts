@@ -9,8 +9,10 @@ import {
   find,
   isAutopilots,
   isConflict,
+  withoutPrivateFacts,
 } from "../base/conditions/condition.ts";
 import { SHORTFALL } from "../base/conditions/table.ts";
+import { isRetentionShort, SHORT_RETENTION_GRACE_MS } from "../base/thresholds.ts";
 import type { Config } from "../config/mod.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
@@ -44,10 +46,11 @@ export interface ProcessState extends QuorumWatchParts {
   readonly guestLimit?: GuestLimit;
   readonly frontStall?: Condition;
   readonly backup?: { readonly sharedWith: readonly string[] };
+  readonly backupRetentionMs?: number;
 }
 
 export function processConditions(state: ProcessState): Condition[] {
-  const { clock, member: { capacity, raftStatus }, isReady, backup } = state;
+  const { clock, member: { capacity, raftStatus }, isReady, backup, backupRetentionMs = Infinity } = state;
   // `isFallingBehind` is set when a member drops the leader's log entries. A member that needs a snapshot is sent no
   // entries, so the flag stays false. With a full disk it cannot store the snapshot, and falls behind all the same.
   const lacksSpace = !isReady && !capacity.isFallingBehind && capacity.disk >= Level.FULL && raftStatus.leader !== 0n;
@@ -58,6 +61,8 @@ export function processConditions(state: ProcessState): Condition[] {
     state.frontStall,
     !!backup?.sharedWith.length &&
     condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
+    isRetentionShort(backupRetentionMs) &&
+    condition("BACKUP_RETENTION_SHORT", { retentionMs: backupRetentionMs, graceMs: SHORT_RETENTION_GRACE_MS }),
     ...certificateConditions(state.expiries, clock.wallMs()),
     state.isUsersFileFailing && conditionOf("USERS_FILE_FAILING"),
     state.isShortOf?.bytes && conditionOf("CLIENT_MEMORY_LOW"),
@@ -81,16 +86,16 @@ function certificateConditions(expiries: readonly Expiry[], nowMs: number): Cond
 }
 
 /**
- * Returns the conditions for pages that need no login. With authentication enabled, they must not reveal a directory or
- * a backup URL. A conflict that the autopilot finds before the member serves is shown in full, since no user could log
- * in to see it.
+ * Returns the conditions for pages that need no login. With authentication enabled, they must not reveal a directory,
+ * a backup URL or a grant. A conflict that the autopilot finds before the member serves is shown in full, since no user
+ * could log in to see it.
  */
 export function publicConditions({ conditions, facade }: Member): Condition[] {
   if (facade.access.isOpen) return conditions;
   const isExempt = (one: Condition): boolean => isConflict(one) && find(conditions, "STARTING") !== undefined;
   return conditions.map((one) => {
     if (isAutopilots(one) && !isExempt(one)) return { ...one, facts: {}, text: "see its log", remedy: undefined };
-    if (one.code !== "BELOW_FLOOR") return one;
+    if (one.code !== "BELOW_FLOOR") return withoutPrivateFacts(one);
     return conditionOf(one.code, { ...one.facts, recoverCommand: "the `keelson recover` command in its log" });
   });
 }

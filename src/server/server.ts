@@ -170,8 +170,12 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
         const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
         const state = { isReady, expiries: expiries(), isUsersFileFailing, isShortOf: budget.isShortOf, guestLimit };
         const frontStall = front instanceof Fronts ? front.stall : undefined;
+        const { backupRetentionMs } = config;
+        const secret = security.peer.secretCondition ?? security.client?.secretCondition;
         return member === undefined ? [] : [
-          ...processConditions({ ...watched(), ...state, frontStall, backup: backup?.statistics }),
+          ...processConditions({ ...watched(), ...state, frontStall, backup: backup?.statistics, backupRetentionMs }),
+          ...secret === undefined ? [] : [secret],
+          ...authentication.conditions,
           ...security.client?.publicNameConditions() ?? [],
           ...pilot?.conditions ?? [],
         ];

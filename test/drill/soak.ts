@@ -4,6 +4,7 @@
  */
 import { existsSync, readdirSync, realpathSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { SHORT_RETENTION_GRACE_MS } from "../../src/base/thresholds.ts";
 import { delay } from "../harness/until.ts";
 import { fromDebian, SetupFailure } from "../runner/mod.ts";
 import { found } from "./founding.ts";
@@ -89,7 +90,10 @@ export async function soak(life: Life, minutes: number): Promise<void> {
     // An archiver does not trust a clock that has jumped since its start, and would remove nothing.
     site.extraFlags = [...site.extraFlags, `--backup-base-interval=${often}`, `--backup-retention=${partOfRun(12)}`];
     for (const machine of site.members) {
-      await machine.whileDown("SIGTERM", async () => {});
+      // The record says that the wait for so short a retention is over, so the archiver deletes at once.
+      const record = join(machine.disk.data.path, "backup", "short-retention");
+      const line = `${parseInt(partOfRun(12)) * 1000} ${SHORT_RETENTION_GRACE_MS}\n`;
+      await machine.whileDown("SIGTERM", async () => writeFileSync(record, line));
       await heal(life);
     }
     await life.verify();

@@ -83,17 +83,36 @@ test("an expired CA is a problem only if its bundle has no valid one, and it hid
   expect(codesWith(days(-1))).toEqual(["problem CERTIFICATE_EXPIRED", "warning CERTIFICATE_EXPIRING"]);
 });
 
-test("with authentication, the pages without a login name no directory or backup", () => {
+test.each([[60_000, true], [3_599_000, true], [3_600_000, false]])(
+  "a backup retention of %d ms is a warning: %j",
+  (backupRetentionMs, isWarning) => {
+    const capacity = { isFallingBehind: false, disk: Level.OK as Level };
+    const member = { id: 1n, members: [], capacity, raftStatus: { leader: 1n }, onLeaderLost: () => {} };
+    const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
+    const state = { ...parts, isReady: true, expiries: [], isUsersFileFailing: false, backupRetentionMs };
+    expect(processConditions(state).map(({ code }) => code)).toEqual(isWarning ? ["BACKUP_RETENTION_SHORT"] : []);
+  },
+);
+
+test("with authentication, the pages without a login name no directory, backup or grant", () => {
   const recoverCommand = "keelson recover --data-dir /private --archive s3://private";
   const conditions = [
     conditionOf("STARTING"),
     condition("BELOW_FLOOR", { members: ["a"], ownRevision: 1, witness: "c", witnessRevision: 2, recoverCommand }),
     condition("QUORUM_AWAY", { members: ["b", "c"], neededCount: 2, voterCount: 3, recoverCommand }),
+    condition("USERS_FILE_DOUBTFUL", { doubts: ["role private has an empty prefix"] }),
+    condition("GRANTS_UNDECLARED", { grants: ["user private has role a"], commands: ["user revoke-role private a"] }),
   ];
   const shown = (isEnabled: boolean) =>
     publicConditions({ conditions, facade: { access: { isOpen: !isEnabled } } } as Member);
   expect(shown(false)).toEqual(conditions);
-  expect(shown(true)).toMatchObject([{}, { code: "BELOW_FLOOR", facts: { witness: "c" } }, { code: "QUORUM_AWAY" }]);
+  expect(shown(true)).toMatchObject([
+    {},
+    { code: "BELOW_FLOOR", facts: { witness: "c" } },
+    { code: "QUORUM_AWAY" },
+    {},
+    {},
+  ]);
   expect(JSON.stringify(shown(true))).not.toContain("private");
 });
 

@@ -1,6 +1,13 @@
 /** keelson.v1.Inspect/Overview: streams the state of all members to any number of clients. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { asConditions, type Condition, conditionOf } from "../../base/conditions/condition.ts";
+import {
+  asConditions,
+  type Condition,
+  type ConditionCode,
+  conditionOf,
+  hasPrivateFacts,
+  withoutPrivateFacts,
+} from "../../base/conditions/condition.ts";
 import { fromRefusal, fromStatusErrors } from "../../base/conditions/older_texts.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { parseJson } from "../../base/text/json_text.ts";
@@ -119,7 +126,7 @@ export class Overviews {
 
   /**
    * Returns the cluster overview as `caller` may see it. For a user other than root, the key count covers only the keys
-   * that the user may read, and backup locations are removed.
+   * that the user may read, and backup locations and the private facts of conditions are removed.
    */
   async #viewOf(overview: OverviewResponse, call: Call, caller: Caller): Promise<OverviewResponse> {
     const { access, inspection } = this.#member.facade;
@@ -128,7 +135,16 @@ export class Overviews {
     if (access.checkAdmin(caller) === undefined) return overview;
     const page = await inspection.folder(caller, call, ALL_KEYS);
     const keyCount = typeof page === "string" ? 0n : BigInt(page.keyCount);
-    return withoutLocation({ ...overview, members: overview.members.map(withoutLocation), keyCount });
+    const members = overview.members.map((state) => {
+      const conditions = asConditions(parseJson(state.conditions))?.map(withoutPrivateFacts);
+      return withoutLocation({ ...state, conditions: conditions === undefined ? "" : JSON.stringify(conditions) });
+    });
+    const findings = overview.findings.map((finding) => {
+      if (!hasPrivateFacts(finding)) return finding;
+      const { text, remedy = "" } = conditionOf(finding.code as ConditionCode);
+      return { ...finding, what: text, remedy };
+    });
+    return withoutLocation({ ...overview, members, findings, keyCount });
   }
 
   #overviewOf(reports: readonly MemberReport[]): MessageInitShape<typeof OverviewResponseSchema> {

@@ -4,8 +4,8 @@
  * Every member of a cluster may have an archiver, and the leader's does the work. Two that work at once store the same
  * committed entries, so they need no lock. If the leader has no archiver, another one takes over after a while.
  *
- * An archiver remembers nothing outside the archive. It continues the newest timeline if the member's WAL is provably
- * the same log, and the timeline is intact. In every other case it begins a new timeline, with a base (database copy).
+ * An archiver learns from the archive where to continue. It continues the newest timeline if the member's WAL is
+ * provably the same log, and the timeline is intact. Otherwise it begins a new timeline, with a base (database copy).
  */
 
 import { hex } from "../../base/bytes.ts";
@@ -32,6 +32,7 @@ import { Lateness } from "./lateness.ts";
 import { Observer, type ObserverParts, type Poll } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
 import { removeExpired } from "./retention.ts";
+import { RetentionGrace, type RetentionGraceParts } from "./retention_grace.ts";
 import type { ArchiverMetrics } from "./metrics.ts";
 import { Rivals } from "./rivals.ts";
 import { Scrubber } from "./scrubber.ts";
@@ -52,14 +53,13 @@ const ATTEMPTS_MAX = 3;
 /** How long the last round waits for a quorum to confirm the member's state. The cluster may be stopping too. */
 const LAST_CONFIRM_MS = 200;
 
-export interface ArchiverOptions extends ArchiveParts, ObserverParts, Pick<BaseParts, "rangesOf"> {
+export interface ArchiverOptions extends ArchiveParts, ObserverParts, RetentionGraceParts, Pick<BaseParts, "rangesOf"> {
   readonly entropy: Entropy;
   /** How long entries are collected before they are stored as one chunk. */
   readonly intervalMs: number;
   readonly baseIntervalMs: number;
   /** A new base is also due once the WAL archived since the last base exceeds both that base's size and this size. */
   readonly baseLogSize: number;
-  readonly retentionMs: number;
   /** The ID of the cluster that the member's data was restored from; empty if that is not known. */
   readonly restoredFrom: () => Promise<string>;
   /** The incarnation that the member's data directory records under that cluster ID. Default: none is known. */
@@ -72,6 +72,7 @@ export class Archiver {
   readonly #observer: Observer;
   readonly #rivals: Rivals;
   readonly #lateness: Lateness;
+  readonly #grace: RetentionGrace;
   readonly #checkMs: number;
   /** The offset between the wall clock and the monotonic clock when the archiver started. */
   readonly #clockOffsetMs: number;
@@ -109,6 +110,7 @@ export class Archiver {
     this.#observer = new Observer(options);
     this.#rivals = new Rivals(this.#archive);
     this.#lateness = new Lateness(options);
+    this.#grace = new RetentionGrace(options);
     this.#checkMs = Math.min(CHECK_INTERVALS * intervalMs, CHECK_MS);
     this.#clockOffsetMs = clock.wallMs() - clock.monotonicMs();
     this.#standby = this.#newStandby();
@@ -195,6 +197,7 @@ export class Archiver {
       });
       throw error;
     });
+    await this.#grace.save();
     if (this.#writer?.run !== poll.run) await this.#retire();
     const isWanted = poll.status.isLeader || this.#writer !== undefined || this.#isOvertaking;
     if (isWanted) this.#standby = this.#newStandby();
@@ -453,6 +456,7 @@ export class Archiver {
 
   #removeExpired(timeline: Timeline): void {
     const { clock, log, retentionMs } = this.#options;
+    if (this.#grace.postponesRemoval()) return;
     // A clock that jumps forward must not make everything expire.
     const cutoffMs = Math.min(clock.wallMs(), clock.monotonicMs() + this.#clockOffsetMs) - retentionMs;
     this.#inBackground(async () => {

@@ -73,6 +73,15 @@ export function find(conditions: readonly Condition[], ...codes: ConditionCode[]
 export const isConflict = ({ effect }: Condition): boolean => effect === "conflict";
 export const isAutopilots = ({ code }: Condition): boolean => code in AUTOPILOT_ROWS;
 
+/** Returns whether only root may see a condition's facts, because they name users, roles or keys. */
+export function hasPrivateFacts({ code }: { readonly code: string }): boolean {
+  return code === "USERS_FILE_DOUBTFUL" || code === "GRANTS_UNDECLARED";
+}
+
+export function withoutPrivateFacts(one: Condition): Condition {
+  return hasPrivateFacts(one) ? conditionOf(one.code) : one;
+}
+
 /** Returns whether a member waits to join only because its cluster already has its full size. */
 export function isSpare(conditions: readonly Condition[]): boolean {
   return conditions.filter(isAutopilots).map(({ code }) => code).join() === "SPARE";

@@ -5,6 +5,8 @@
  *
  * `{name}` stands for a fact. One that ends in `Bytes`, `Ms`, `Count` or `Revision` is a number. A part in brackets is
  * left out unless its facts are known, and `(s)` is the plural for the number before it.
+ *
+ * The file is long because it is one table, in which all codes and texts can be compared.
  */
 
 /** "conflict" (members hold incompatible data) and "refusal" (puts are refused) are problems that fail `status`. */
@@ -155,6 +157,11 @@ export const MEMBER_ROWS = {
     "shares its backup with {clusterIds}, so --restore-if-empty would wait, or restore other data",
     "compare them with `keelson backup list`, and delete the folders of clusters that you have given up. Give each live cluster its own --backup-to, and make copies with --restore-from",
   ],
+  BACKUP_RETENTION_SHORT: [
+    "warning",
+    "has a --backup-retention of only {retentionMs}, and deletes older backups once it has run with that for {graceMs}",
+    "set 1h or more, which applies at once; the unit m means minutes, and a month is 744h",
+  ],
   CERTIFICATE_VALID: ["fine", CERTIFICATE],
   CERTIFICATE_EXPIRING: ["warning", CERTIFICATE, CERTIFICATE_REMEDY],
   CERTIFICATE_EXPIRED: ["problem", "has an expired certificate[ in {file}]", CERTIFICATE_REMEDY],
@@ -169,7 +176,32 @@ export const MEMBER_ROWS = {
     "has a public certificate that does not cover {hosts}, so browsers fail there",
     "correct --public-cert-names, or reissue the certificate of --cert-file",
   ],
+  SECRET_FILE_FAILING: [
+    "warning",
+    "cannot load its changed --secret-file, so it keeps its previous secrets, and could not start again",
+    "restore the file, for example from another member; its log names the fault",
+  ],
+  SECRET_FILE_UNRELATED: [
+    "warning",
+    "ignores its changed --secret-file, which has none of the secrets in use",
+    "put the previous secret back before the next restart, for example from another member. To switch to the new one, restart all members, and issue new certificates to all clients",
+  ],
   USERS_FILE_FAILING: ["warning", "cannot apply its --auth-users-file", "correct the file; its log names the fault"],
+  USERS_FILE_DOUBTFUL: [
+    "warning",
+    "has a doubtful prefix in its --auth-users-file[: {doubts}][, and {moreCount} more in its log]",
+    'correct the prefix, which its log names. If it is meant, write it with key and range-end; for all keys, set both to "\\0"',
+  ],
+  GRANTS_UNDECLARED: [
+    "warning",
+    "finds grants that its --auth-users-file does not declare[: {grants}][, and {moreCount} more in its log]",
+    "add them to the file, or revoke them[ with {commands}]; its log has the command for each",
+  ],
+  AUTHENTICATION_MISSING: [
+    "warning",
+    "gives every client full access: {reason}, and authentication was never enabled",
+    "add the user root with the role root, and run `auth enable`; if the cluster is meant to be open, remove that setting",
+  ],
   CLIENT_MEMORY_LOW: [
     "warning",
     "has little memory left for clients, and may refuse new watches",

@@ -10,8 +10,9 @@
  * 2. Nothing is proposed for what is already as declared.
  * 3. Undeclared users, roles, grants and passwords are left as they are.
  *
- * Read: declarations, provisioner.
+ * Read: declarations, grants, provisioner.
  */
 
 export type { Declarations, DeclaredRole } from "./declarations.ts";
+export type { UndeclaredGrant } from "./grants.ts";
 export { Provisioner, type ProvisioningReport } from "./provisioner.ts";

@@ -16,6 +16,7 @@ import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Caller, Read } from "../core/mod.ts";
 import type { StateFacade } from "../facade/mod.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
+import { rangeId, rangeText, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
 
 export interface ProvisionedMember {
   readonly keyspace: Keyspace;
@@ -29,8 +30,6 @@ export interface ProvisioningReport {
   readonly changes: string[];
   /** Declarations that could not be applied. */
   readonly problems: string[];
-  /** Undeclared grants that the declared users and roles have. */
-  readonly extras: string[];
 }
 
 /** Errors which mean that another member took the same step first. */
@@ -59,9 +58,18 @@ export class Provisioner {
     return this.#member.keyspace.store.revision === FIRST_REVISION && !this.wasEverEnabled;
   }
 
+  /** A number that grows with each change of a user or a role. */
+  get authRevision(): number {
+    return this.#auth.revision;
+  }
+
+  undeclaredGrants(declared: Declarations): UndeclaredGrant[] {
+    return undeclaredGrants(this.#auth, declared);
+  }
+
   /** Creates root, applies the declarations, and enables authentication last. Does nothing if it was ever enabled. */
   async enableOnce(declared: Declarations, rootPassword: string | undefined): Promise<ProvisioningReport> {
-    const report: ProvisioningReport = { changes: [], problems: [], extras: [] };
+    const report: ProvisioningReport = { changes: [], problems: [] };
     await this.#catchUp();
     if (this.wasEverEnabled) return report;
     const declaredRoot = declared.users.find(({ name }) => name === ROOT);
@@ -83,7 +91,7 @@ export class Provisioner {
    * which an administrator may remove a user from the declarations and delete it. Calls must not overlap.
    */
   async apply(declared: Declarations, outdated?: AbortSignal): Promise<ProvisioningReport> {
-    const report: ProvisioningReport = { changes: [], problems: [], extras: [] };
+    const report: ProvisioningReport = { changes: [], problems: [] };
     this.#outdated = outdated;
     try {
       await this.#catchUp();
@@ -91,7 +99,7 @@ export class Provisioner {
       return report;
     } catch (error) {
       if (error !== outdated?.reason) throw error;
-      return { ...report, problems: [], extras: [] };
+      return { ...report, problems: [] };
     } finally {
       this.#outdated = undefined;
     }
@@ -124,7 +132,7 @@ export class Provisioner {
     }
   }
 
-  async #applyRole({ name, permissions }: DeclaredRole, { changes, extras }: ProvisioningReport): Promise<void> {
+  async #applyRole({ name, permissions }: DeclaredRole, { changes }: ProvisioningReport): Promise<void> {
     const held = (): readonly Permission[] => this.#auth.permissions(name) ?? [];
     const isMissing = this.#auth.permissions(name) === undefined;
     if (isMissing && await this.#propose(RaftOperation.AUTH_ROLE_ADD, AuthRoleAddRequestSchema, { name })) {
@@ -145,10 +153,6 @@ export class Provisioner {
       const grant = { name, perm: { permType: type, key, rangeEnd } };
       await this.#propose(RaftOperation.AUTH_ROLE_GRANT_PERMISSION, AuthRoleGrantPermissionRequestSchema, grant);
       changes.push(`granted role ${name} access to ${rangeText(permission)}`);
-    }
-    const declared = new Set(permissions.map(rangeId));
-    for (const other of held()) {
-      if (!declared.has(rangeId(other))) extras.push(`role ${name} has access to ${rangeText(other)}`);
     }
   }
 
@@ -179,8 +183,8 @@ export class Provisioner {
     changes.push(`changed the password of user ${name}`);
   }
 
-  async #applyGrants({ name, roles }: DeclaredUser, { changes, problems, extras }: ProvisioningReport): Promise<void> {
-    const held = new Set(this.#auth.user(name)?.roles), declared = new Set(roles);
+  async #applyGrants({ name, roles }: DeclaredUser, { changes, problems }: ProvisioningReport): Promise<void> {
+    const held = new Set(this.#auth.user(name)?.roles);
     for (const role of roles) {
       if (held.has(role)) continue;
       if (role !== ROOT && this.#auth.permissions(role) === undefined) {
@@ -189,9 +193,6 @@ export class Provisioner {
       }
       await this.#propose(RaftOperation.AUTH_USER_GRANT_ROLE, AuthUserGrantRoleRequestSchema, { user: name, role });
       changes.push(`granted user ${name} role ${role}`);
-    }
-    for (const role of this.#auth.user(name)?.roles ?? []) {
-      if (!declared.has(role) && !(name === ROOT && role === ROOT)) extras.push(`user ${name} has role ${role}`);
     }
   }
 
@@ -230,13 +231,4 @@ export class Provisioner {
 
 function isSame({ password, roles }: DeclaredUser, other: DeclaredUser | undefined): boolean {
   return other !== undefined && other.password === password && JSON.stringify(other.roles) === JSON.stringify(roles);
-}
-
-function rangeId({ key, rangeEnd }: Permission): string {
-  return `${key.length} ${latin1(key)}${latin1(rangeEnd)}`;
-}
-
-function rangeText({ key, rangeEnd }: Permission): string {
-  const quoted = (bytes: Uint8Array): string => JSON.stringify(new TextDecoder().decode(bytes));
-  return rangeEnd.length === 0 ? quoted(key) : `[${quoted(key)}, ${quoted(rangeEnd)})`;
 }

@@ -21,6 +21,16 @@ export function readRootPassword(environment: Environment): string | undefined {
   return password ? reading("ETCD_ROOT_PASSWORD", () => checkedPassword(password)) : undefined;
 }
 
+/**
+ * Returns the name of a root password variable that is empty, unless the other has a value. Bitnami's image sets them
+ * empty, so they do not count beside ALLOW_NONE_AUTHENTICATION=yes.
+ */
+export function emptyRootVariable(environment: Environment): string | undefined {
+  const isMeant = Boolean(environment.ALLOW_NONE_AUTHENTICATION) && !requiresAuthentication(environment);
+  if (isMeant || hasRootPassword(environment)) return undefined;
+  return ["ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"].find((name) => environment[name] === "");
+}
+
 /** Whether ALLOW_NONE_AUTHENTICATION is set to anything but yes, true or 1. Unset, it requires nothing, as in etcd. */
 export function requiresAuthentication({ ALLOW_NONE_AUTHENTICATION: text }: Environment): boolean {
   return Boolean(text) && !/^(?:yes|true|1)$/i.test(text!.trim());

@@ -1,9 +1,11 @@
+import { type Condition, condition } from "../../base/conditions/condition.ts";
 import type { Config, Environment } from "../../config/mod.ts";
 import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import { type Declarations, type Member, Provisioner, type ProvisioningReport } from "../../member/mod.ts";
-import { hasRootPassword, readRootPassword, requiresAuthentication } from "./root_credential.ts";
-import type { UsersFile } from "./users_file.ts";
+import { emptyRootVariable, hasRootPassword, readRootPassword, requiresAuthentication } from "./root_credential.ts";
+import type { DeclaredUsers, UsersFile } from "./users_file.ts";
+import { UsersReview } from "./users_review.ts";
 
 /** A changed file is applied once two polls in a row have read the same, so that a half-written one is not. */
 const POLL_MS = 1000;
@@ -22,7 +24,10 @@ export interface AuthenticationParts {
 export class AuthenticationSetup {
   readonly #parts: AuthenticationParts;
   readonly #file: UsersFile | undefined;
-  #lastRead: Declarations | undefined;
+  readonly #review: UsersReview;
+  /** This is set once `start` has finished. */
+  #provisioner: Provisioner | undefined;
+  #lastRead: DeclaredUsers | undefined;
   #applied: Declarations | undefined;
   /** Aborts the current attempt to apply the users file, when the file changes or cannot be read. */
   #pass: AbortController | undefined;
@@ -33,6 +38,7 @@ export class AuthenticationSetup {
   private constructor(parts: AuthenticationParts, file: UsersFile | undefined) {
     this.#parts = parts;
     this.#file = file;
+    this.#review = new UsersReview(parts.log);
   }
 
   /** Creates the authentication setup. The YAML parser is loaded only if `--auth-users-file` is set. */
@@ -76,7 +82,9 @@ export class AuthenticationSetup {
         "enabled authentication on an existing cluster, which has adopted --secret-file: every client needs a user",
       );
     }
-    const isExpected = this.#hasRootCredential || requiresAuthentication(environment) || this.#file !== undefined;
+    const isExpected = this.#hasRootCredential || requiresAuthentication(environment) ||
+      this.#unmetSetting !== undefined ||
+      this.#file !== undefined;
     if (isExpected && !member.facade.access.isEnabled) {
       const who = member.facade.access.isOpen ? "that can connect" : "with a user's certificate";
       log.warn(`authentication is disabled: every client ${who} has full access`, {
@@ -84,7 +92,17 @@ export class AuthenticationSetup {
         remedy: "give the clients users, add the user root with the role root, then run: keelson auth enable",
       });
     }
+    this.#provisioner = provisioner;
     if (this.#file !== undefined) this.#parts.tasks.run(() => this.#poll(this.#file!, provisioner));
+  }
+
+  /** The warnings about access that the settings may not mean. */
+  get conditions(): Condition[] {
+    const reason = this.#provisioner?.wasEverEnabled === false ? this.#unmetSetting : undefined;
+    return [
+      ...reason === undefined ? [] : [condition("AUTHENTICATION_MISSING", { reason })],
+      ...this.#review.conditions,
+    ];
   }
 
   /** Whether the users file, or a part of it, currently cannot be applied. Undefined without such a file. */
@@ -95,6 +113,13 @@ export class AuthenticationSetup {
   /** Whether `--secret-file` is set, in which case root is identified by a certificate. */
   get #hasSecret(): boolean {
     return this.#parts.config.secretFile !== "";
+  }
+
+  /** Describes a setting that suggests a closed cluster, but does not close it. Undefined if there is none. */
+  get #unmetSetting(): string | undefined {
+    if (this.#hasSecret) return undefined;
+    const variable = emptyRootVariable(this.#parts.environment);
+    return variable === undefined ? this.#file && "--auth-users-file is set" : `${variable} is empty`;
   }
 
   get #hasRootCredential(): boolean {
@@ -116,6 +141,8 @@ export class AuthenticationSetup {
     if (wasEverEnabled) return "an administrator disabled it";
     if (this.#hasSecret) return "members still serve clients over http or by --trusted-ca-file";
     if (this.#hasRootCredential) return "a root password enables it only on a new cluster";
+    const variable = emptyRootVariable(this.#parts.environment);
+    if (variable !== undefined) return `${variable} is empty`;
     return "no root credential is set (--secret-file or ETCD_ROOT_PASSWORD)";
   }
 
@@ -128,8 +155,8 @@ export class AuthenticationSetup {
       tasks.throwIfStopped();
       try {
         const report = await provisioner.enableOnce(this.#lastRead ?? NOTHING, password);
-        // Do not log problems or undeclared grants yet. The first poll checks the users file again, and logs them.
-        this.#report({ ...report, problems: [], extras: [] });
+        // Do not log problems yet. The first poll checks the users file again, and logs them.
+        this.#report({ ...report, problems: [] });
       } catch (error) {
         if (tasks.monotonicMs() >= warningDueMs) {
           warningDueMs = tasks.monotonicMs() + WARNING_INTERVAL_MS;
@@ -152,6 +179,7 @@ export class AuthenticationSetup {
       this.#pass?.abort();
       this.#fail("read", error as Error);
     }
+    if (this.#lastRead !== undefined) this.#review.update(this.#lastRead, provisioner);
     tasks.after(POLL_MS, () => void this.#poll(file, provisioner));
   }
 
@@ -175,14 +203,10 @@ export class AuthenticationSetup {
     this.#errors[stage] = error.message;
   }
 
-  #report({ changes, problems, extras }: ProvisioningReport): void {
+  #report({ changes, problems }: ProvisioningReport): void {
     const { log } = this.#parts;
     if (changes.length > 0) log.info("provisioned users and roles", { changes });
     this.#isPartlyApplied = problems.length > 0;
     if (this.#isPartlyApplied) log.error("cannot apply a part of --auth-users-file", { problems });
-    if (extras.length === 0) return;
-    log.warn("users and roles have grants that --auth-users-file does not declare; they stay until revoked", {
-      grants: extras,
-    });
   }
 }

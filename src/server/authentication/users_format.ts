@@ -5,6 +5,7 @@ import { type Document, isNode, isScalar, LineCounter, parseAllDocuments, visit 
 import { compareBytes, EMPTY_BYTES, prefixEnd, utf8 } from "../../base/bytes.ts";
 import { Type as PermissionType } from "../../gen/fields/authpb.ts";
 import type { DeclaredRole, Permission } from "../../member/mod.ts";
+import { prefixDoubts } from "./prefix_doubts.ts";
 
 export interface UserEntry {
   readonly name: string;
@@ -15,10 +16,12 @@ export interface UserEntry {
 export interface UsersDocument {
   readonly roles: readonly DeclaredRole[];
   readonly users: readonly UserEntry[];
+  /** Descriptions of the prefixes that are valid, but may be mistakes. */
+  readonly doubts: readonly string[];
 }
 
 const ACCESS = { read: PermissionType.READ, write: PermissionType.WRITE, readwrite: PermissionType.READWRITE };
-/** A range whose key and range end are both a zero byte covers every key. */
+/** As in etcd, a range end of a zero byte means no end. With that as its key too, a range covers every key. */
 const ZERO = Uint8Array.of(0);
 
 const Text = v.pipe(v.unknown(), v.string("must be a string"));
@@ -57,13 +60,14 @@ const PermissionSchema = v.pipe(
   }),
   v.check(({ prefix, key }) => (prefix === undefined) !== (key === undefined), "needs either prefix or key"),
   v.check(
-    ({ key, "range-end": end }) => end === undefined || (key !== undefined && compareBytes(utf8(key), utf8(end)) < 0),
+    ({ key, "range-end": end }) =>
+      end === undefined || (key !== undefined && (end === "\0" || compareBytes(utf8(key), utf8(end)) < 0)),
     "range-end needs a key that sorts before it",
   ),
-  v.transform(({ access, prefix, key, "range-end": end }): Permission => {
+  v.transform(({ access, prefix, key, "range-end": end }): Permission & { readonly prefix?: string } => {
     const type = ACCESS[access];
-    if (prefix === "") return { type, key: ZERO, rangeEnd: ZERO };
-    if (prefix !== undefined) return { type, key: utf8(prefix), rangeEnd: prefixEnd(utf8(prefix)) };
+    if (prefix === "") return { type, key: ZERO, rangeEnd: ZERO, prefix };
+    if (prefix !== undefined) return { type, key: utf8(prefix), rangeEnd: prefixEnd(utf8(prefix)), prefix };
     return { type, key: utf8(key!), rangeEnd: end === undefined ? EMPTY_BYTES : utf8(end) };
   }),
 );
@@ -97,7 +101,7 @@ export function parseUsers(text: string): UsersDocument {
   }
   const [document, second] = documents.filter(({ contents }) => !isScalar(contents) || contents.value !== null);
   if (second !== undefined) throw new Error(`${lineAt(second.range[0])}: the file must have only one YAML document`);
-  if (document === undefined) return { roles: [], users: [] };
+  if (document === undefined) return { roles: [], users: [], doubts: [] };
   keepSpelling(document);
   // Allow any number of YAML aliases, since thousands of users may share one anchor. That is safe: aliases are not
   // copied, and the schema follows them only four levels deep.
@@ -111,6 +115,7 @@ export function parseUsers(text: string): UsersDocument {
   const { roles, users } = result.output;
   return {
     roles,
+    doubts: prefixDoubts(roles),
     users: users.map(({ name, roles, "password-file": passwordFile }) => ({ name, roles, passwordFile })),
   };
 }

@@ -1,10 +1,17 @@
-/** A short-lived certificate and the CAs to trust, made in memory from a secret file and kept current. */
+/**
+ * A short-lived certificate and the CAs to trust, made in memory from a secret file and kept current.
+ *
+ * Each step of a rotation keeps a secret of the step before. A file that shares none with those in use was more likely
+ * overwritten by mistake, and following it would lock out every client and peer. So it takes effect only at a restart.
+ */
 
 import { statSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { domainToASCII } from "node:url";
 import { isWildcardHost } from "../../base/addresses.ts";
+import { equalBytes } from "../../base/bytes.ts";
+import { type Condition, conditionOf } from "../../base/conditions/condition.ts";
 import type { Logger } from "../../io/log.ts";
 import { normalAddress, readCertificate } from "./certificate.ts";
 import { CLOCK_SKEW_MS_MAX, derivedBundle, DerivedCa, type Realm } from "./derived_ca.ts";
@@ -53,8 +60,10 @@ export class SecretCredentials {
   readonly #identity: SecretIdentity;
   readonly #role: SecretRole;
   readonly #log: Log;
-  readonly #secrets: { readonly current: Secrets };
+  readonly #secrets: { readonly current: Secrets; readonly isBroken: boolean };
   #issued!: Issued;
+  /** The file's secrets, while they are ignored because none of them is in use. */
+  #unrelated: Secrets | undefined;
   #renewal: Promise<void> | undefined;
   #timer: NodeJS.Timeout | undefined;
 
@@ -70,7 +79,7 @@ export class SecretCredentials {
     const watched = watchSecrets(identity.file, ([path], error) => {
       log.warn("cannot load the changed secret file; its previous secrets stay in use", { path, error });
     });
-    this.#secrets = isPipe ? { current: watched.loaded } : watched;
+    this.#secrets = isPipe ? { current: watched.loaded, isBroken: false } : watched;
   }
 
   /**
@@ -90,6 +99,27 @@ export class SecretCredentials {
     return this.#issued;
   }
 
+  /** The reason why the file's contents are not in use, or undefined if they are. */
+  get condition(): Condition | undefined {
+    if (this.#secrets.isBroken) return conditionOf("SECRET_FILE_FAILING");
+    return this.#unrelated && conditionOf("SECRET_FILE_UNRELATED");
+  }
+
+  /**
+   * Switches to the file's ignored secrets unless `verify`, which checks a server against their CAs, throws. A
+   * long-running client thus follows members that were restarted with the new file. Does not reject.
+   */
+  async followServer(verify: (bundle: string) => unknown): Promise<void> {
+    const secrets = this.#unrelated;
+    if (secrets === undefined) return;
+    try {
+      verify(await derivedBundle(secrets, "client"));
+      this.#issued = await this.#issue(secrets, Date.now());
+    } catch {
+      // The server does not have the file's secrets either, so the current ones stay in use.
+    }
+  }
+
   /** Renews the certificate if the file has changed, it is old, or the clock was set back. Does not reject. */
   refresh(nowMs: number): Promise<void> {
     return this.#renewal ??= this.#renew(nowMs).finally(() => this.#renewal = undefined);
@@ -101,7 +131,7 @@ export class SecretCredentials {
 
   async #renew(nowMs: number): Promise<void> {
     const before = this.#issued;
-    const secrets = this.#secrets.current;
+    const secrets = this.#secretsToUse();
     const ageMs = nowMs - before.issuedMs;
     if (secrets === before.secrets && ageMs < RENEWAL_AGE_MS && ageMs > -CLOCK_SKEW_MS_MAX / 2) return;
     const path = this.#identity.file;
@@ -113,6 +143,20 @@ export class SecretCredentials {
     const { caNames } = this.#issued;
     if (caNames.join() === before.caNames.join()) return;
     this.#log.info("loaded the changed secret file", { path, "signing-ca": caNames[0], "trusted-cas": caNames });
+  }
+
+  /** Returns the file's secrets, or those in use if the file has none of them. */
+  #secretsToUse(): Secrets {
+    const found = this.#secrets.current, used = this.#issued.secrets;
+    const isRelated = found.some((secret) => used.some((other) => equalBytes(secret, other)));
+    if (!isRelated && found !== this.#unrelated) {
+      this.#log.warn("the changed secret file has none of the secrets in use; ignoring it until a restart", {
+        path: this.#identity.file,
+        remedy: conditionOf("SECRET_FILE_UNRELATED").remedy,
+      });
+    }
+    this.#unrelated = isRelated ? undefined : found;
+    return isRelated ? found : used;
   }
 
   async #issue(secrets: Secrets, nowMs: number): Promise<Issued> {

@@ -226,6 +226,11 @@ export class Security {
     return this.#derived?.current.caNames ?? [];
   }
 
+  /** The reason why the secret file's contents are not in use. Undefined if they are, or without a secret. */
+  get secretCondition(): Condition | undefined {
+    return this.#derived?.condition;
+  }
+
   /** Stops renewing the certificate from a secret. */
   close(): void {
     this.#derived?.close();

@@ -13,6 +13,9 @@ export class WatchedFiles<T> {
   readonly #onBroken: OnBroken;
   #stamp: string;
   #current: T;
+  /** The files' fingerprint when they were last checked. It differs from `#stamp` while they cannot be read. */
+  #checkedStamp: string;
+  #isInvalid = false;
   /**
    * The files' fingerprint and the error that were last reported to `onBroken`, so that they are not reported twice.
    */
@@ -26,21 +29,25 @@ export class WatchedFiles<T> {
     this.paths = paths;
     this.#read = read;
     this.#onBroken = onBroken;
-    this.#stamp = this.#stampNow();
+    this.#stamp = this.#checkedStamp = this.#stampNow();
     this.#current = this.#readNow();
   }
 
   /** The latest valid value. It is the same object until the files change. This getter does not throw. */
   get current(): T {
-    const stamp = this.#stampNow();
+    const stamp = this.#checkedStamp = this.#stampNow();
     if (stamp === this.#stamp) return this.#current;
     try {
       this.#current = this.#readNow();
       this.#stamp = stamp;
+      this.#isInvalid = false;
     } catch (error) {
       // Files with invalid contents are not read again until they change. After a system error the read is retried, or
       // a process that briefly ran out of file descriptors would keep its old certificate until it exits.
-      if (!isSystemError(error)) this.#stamp = stamp;
+      if (!isSystemError(error)) {
+        this.#stamp = stamp;
+        this.#isInvalid = true;
+      }
       this.#tell(stamp, error as Error);
     }
     return this.#current;
@@ -49,6 +56,11 @@ export class WatchedFiles<T> {
   /** The value that was last parsed from the files. Unlike `current`, this does not check them for changes. */
   get loaded(): T {
     return this.#current;
+  }
+
+  /** Whether the files were invalid or unreadable when they were last checked. */
+  get isBroken(): boolean {
+    return this.#isInvalid || this.#checkedStamp !== this.#stamp;
   }
 
   /** A fingerprint of the files as they were last read, valid or not. This getter reloads them if they have changed. */

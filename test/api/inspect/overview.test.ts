@@ -66,6 +66,23 @@ test("the overview tells how the backup is doing, and only an administrator wher
   await member.stop();
 });
 
+test("only an administrator sees the roles and keys that a condition names", async () => {
+  const conditions = [
+    condition("USERS_FILE_DOUBTFUL", { doubts: ["role private has an empty prefix"] }),
+    condition("GRANTS_UNDECLARED", { grants: ["user private has role a"], commands: ["user revoke-role private a"] }),
+  ];
+  const member = await TestMember.start({ member: { processConditions: () => conditions } });
+  await enableAccess(member, { alice: ["r a"] });
+  for (const user of ["root", "alice"]) {
+    const { members, findings } = (await member.stream(overview, {}, await logIn(member, user)).next())!;
+    expect(findings.map(({ code }) => code)).toEqual(conditions.map(({ code }) => code));
+    for (const text of [members[0].conditions, ...findings.map(({ what, remedy }) => what + remedy)]) {
+      expect(text.includes("private")).toBe(user === "root");
+    }
+  }
+  await member.stop();
+});
+
 test("a slow round trip stops being a finding after five minutes", async () => {
   const seconds = new Histogram([0.01, 1]), peerLatencies: { memberId: bigint; seconds: Histogram }[] = [];
   const member = await TestMember.start({

@@ -19,7 +19,7 @@ import { MetricsPage } from "../../../src/observability/mod.ts";
 import { usersFileMetrics } from "../../../src/server/authentication/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import type { SimulatedClock } from "../../harness/simulated_clock.ts";
-import { logIn, permissionOf } from "../../harness/users.ts";
+import { enableAccess, logIn, permissionOf } from "../../harness/users.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "users-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -150,7 +150,10 @@ test("the file is followed: only differences are written, nothing is deleted, an
   }
   expect(auth.revision).toBe(revision);
   expect(log.with("cannot apply")).toHaveLength(1);
-  expect(log.with("does not declare").at(-1)!.fields).toEqual({ grants: ['role app has access to "z"'] });
+  expect(log.with("does not declare").at(-1)!.fields).toEqual({
+    grants: ['role app has access to "z"'],
+    commands: ["role revoke-permission app z"],
+  });
 
   declare(USERS.replaceAll("readwrite", "read"), "new");
   await server.clock.advance(2500);
@@ -243,4 +246,74 @@ test("an edit comes before the passwords that a new member has yet to check", as
   expect(log.with("provisioned").at(-1)!.fields).toEqual({
     changes: ["eve", "ann", "bob"].map((name) => `added user ${name}`),
   });
+});
+
+const codesOf = ({ conditions }: AuthenticationSetup) => conditions.map(({ code }) => code);
+const tenantWith = (prefix: string, roles: string) =>
+  `roles: [{ name: red, permissions: [{ access: readwrite, prefix: "${prefix}" }] }]
+users: [{ name: root, password-file: ann }, { name: ann, roles: [${roles}] }]`;
+
+test("what one bad rendering of the file has granted is reported until it is revoked, also after a restart", async () => {
+  const server = await startMember(), settings = declare(tenantWith("/red/", "red"));
+  const first = await begin(server, settings);
+  await server.clock.run(first.started);
+  const render = async (text: string, password?: string) => {
+    declare(text, password);
+    await server.clock.advance(2500);
+    return codesOf(first.setup);
+  };
+  expect(await render(tenantWith("/red/", "red"))).toEqual([]);
+  expect(await render(tenantWith("", "red, root"))).toEqual(["USERS_FILE_DOUBTFUL", "GRANTS_UNDECLARED"]);
+  expect(first.log.with("doubtful prefixes")).toHaveLength(1);
+  expect(await render(tenantWith("/red/", "red"))).toEqual(["GRANTS_UNDECLARED"]);
+  // Neither a half-saved file nor an empty password file hides the grants.
+  expect(await render(tenantWith("/red/", "red").slice(0, 60))).toEqual(["GRANTS_UNDECLARED"]);
+  expect(await render(tenantWith("/red/", "red"), "")).toEqual(["GRANTS_UNDECLARED"]);
+  expect(first.setup.isFileFailing).toBe(true);
+  first.tasks.stop();
+
+  const { setup, started } = await begin(server, declare(tenantWith("/red/", "red")));
+  await server.clock.run(started);
+  await server.clock.advance(1);
+  expect(setup.conditions).toMatchObject([{
+    text: expect.stringContaining("role red has access to all keys, user ann has role root"),
+    remedy: expect.stringContaining("`role revoke-permission --from-key red ''`, `user revoke-role ann root`"),
+  }]);
+  const root = await logIn(server, "root", "hers"), zero = Uint8Array.of(0);
+  await server.call(Auth.method.roleRevokePermission, { role: "red", key: zero, rangeEnd: zero }, root);
+  await server.call(Auth.method.userRevokeRole, { name: "ann", role: "root" }, root);
+  await server.clock.advance(1500);
+  expect(setup.conditions).toEqual([]);
+});
+
+test("each undeclared range has a command for a shell, and a condition names only the first few", async () => {
+  const server = await startMember();
+  await server.call(Auth.method.roleAdd, { name: "app" });
+  for (const [key, end] of [["-a", ""], ["b c", "b d"], ["c", "x"], ["d", "\0"], ["e'\n", ""], ["f", ""]]) {
+    await server.call(Auth.method.roleGrantPermission, { name: "app", perm: { key: utf8(key), rangeEnd: utf8(end) } });
+  }
+  const { setup, log, started } = await begin(server, { ...SECRET, ...declare("roles: [{ name: app }]") });
+  await server.clock.run(started);
+  await server.clock.advance(2500);
+  const operands = ["-- app -a", "--prefix app 'b c'", "app c x", "--from-key app d", "app $'e\\'\\x0a'", "app f"];
+  expect(log.with("does not declare").map(({ fields }) => fields.commands))
+    .toEqual([operands.map((text) => `role revoke-permission ${text}`)]);
+  expect(setup.conditions[0].text).toEndWith(", and 1 more in its log");
+});
+
+test.each([
+  [{ ETCD_ROOT_PASSWORD: "" }, undefined, "ETCD_ROOT_PASSWORD is empty"],
+  [{ ETCD_ROOT_PASSWORD_FILE: "" }, undefined, "ETCD_ROOT_PASSWORD_FILE is empty"],
+  [{}, "", "--auth-users-file is set"],
+  [{ ETCD_ROOT_PASSWORD: "", ALLOW_NONE_AUTHENTICATION: "yes" }, undefined, undefined],
+  [{ ETCD_ROOT_PASSWORD: "root", ETCD_ROOT_PASSWORD_FILE: "" }, "", undefined],
+  [{}, undefined, undefined],
+])("a new cluster with %j and the users file %j warns that it is open: %j", async (environment, text, reason) => {
+  const server = await startMember();
+  const { setup, log, started } = await begin(server, text === undefined ? {} : declare(text), environment);
+  await server.clock.run(started);
+  expect(setup.conditions.map(({ facts }) => facts.reason)).toEqual(reason === undefined ? [] : [reason]);
+  expect(log.with("authentication is disabled")).toHaveLength(reason === undefined ? 0 : 1);
+  if (reason !== undefined) await enableAccess(server, {});
+  expect(setup.conditions).toEqual([]);
 });

@@ -8,15 +8,17 @@ const withPermissions = (text: string): string => `roles:\n  - name: a\n    perm
 test.each([
   ["prefix: app/", "app/", "app0"],
   ['prefix: ""', "\0", "\0"],
+  ['key: "\\0", range-end: "\\0"', "\0", "\0"],
+  ['key: m, range-end: "\\0"', "m", "\0"],
   ["key: 007", "007", ""],
   ["key: true, range-end: u", "true", "u"],
 ])("{%s} is the range from %j to %j", (fields, key, rangeEnd) => {
   expect(parseUsers(withPermissions(`{access: Write, ${fields}}`)).roles)
-    .toEqual([{ name: "a", permissions: [{ type: 1, key: utf8(key), rangeEnd: utf8(rangeEnd) }] }]);
+    .toMatchObject([{ name: "a", permissions: [{ type: 1, key: utf8(key), rangeEnd: utf8(rangeEnd) }] }]);
 });
 
 test.each(["", "# nothing\n", "---\nusers:\nroles: []\n---\n", "users:\rroles:\r"])("%j declares nothing", (text) => {
-  expect(parseUsers(text)).toEqual({ roles: [], users: [] });
+  expect(parseUsers(text)).toEqual({ roles: [], users: [], doubts: [] });
 });
 
 test.each([
@@ -51,4 +53,23 @@ test("a password is the one line of its file, however an editor saved it", () =>
 test("any number of users may share an anchor", () => {
   const others = Array.from({ length: 300 }, (_, i) => `  - { name: user-${i}, roles: *common }\n`).join("");
   expect(parseUsers(`users:\n  - { name: first, roles: &common [app] }\n${others}`).users[300].roles).toEqual(["app"]);
+});
+
+test.each(['key: ""', "prefix:", 'key: a, range-end: ""', "key: a, range-end:"])("{%s} is refused", (fields) => {
+  expect(() => parseUsers(withPermissions(`{access: read, ${fields} }`))).toThrow(/must not be empty|must be a string/);
+});
+
+test.each([
+  ['prefix: ""', ["role a has an empty prefix, which covers all keys"]],
+  ['prefix: "/red/ "', ['role a has spaces around its prefix "/red/ "']],
+  ["prefix: /red", ['role a has the prefix "/red", which also covers "/redwood/" of role b']],
+  ["prefix: /redwood", []],
+  ["prefix: /red/", []],
+  ["prefix: /", []],
+  ["prefix: /blue}, {access: write, prefix: /blues", []],
+  ["key: /red, range-end: /ree", []],
+  ['key: "\\0", range-end: "\\0"', []],
+])("{%s} beside a role for /redwood/ raises the doubts %j", (fields, doubts) => {
+  const other = "\n  - { name: b, permissions: [{ access: read, prefix: /redwood/ }] }";
+  expect(parseUsers(withPermissions(`{access: read, ${fields}}`) + other).doubts).toEqual(doubts);
 });

@@ -45,7 +45,7 @@ export const LIMITS: Readonly<Record<string, Readonly<Record<string, number>>>> 
     SERIES_HOUR_COUNT: 8,
     SERIES_DAY_COUNT: 8,
   },
-  "src/base/": { FILE_READ_SIZE: 64 * KIB, BACKUP_RETRY_MS_MAX: 4000 },
+  "src/base/": { FILE_READ_SIZE: 64 * KIB, BACKUP_RETRY_MS_MAX: 4000, SHORT_RETENTION_GRACE_MS: 20_000 },
   "src/cluster/raft/": { RAFT_MESSAGE_SIZE_MAX: 32 * KIB },
   "src/cluster/autopilot/": { UNSTARTED_REMOVAL_MS: 20_000 },
   // In proportion to the heartbeat interval. Reports take most of a seed's CPU time.

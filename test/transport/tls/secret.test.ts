@@ -143,6 +143,41 @@ test("the first secret signs, all are trusted, and a broken file changes nothing
   expect(Bun.inspect(log.lines.map(({ fields }) => String(fields.error)))).not.toContain(B.slice(9, 40));
 });
 
+test("a file without a secret in use is ignored and reported until it is put right, but a restart accepts it", async () => {
+  const { credentials, file, log } = await open("peer", A);
+  const { caNames } = credentials.current;
+  const change = async (text: string | undefined, nowMs = Date.now()) => {
+    if (text === undefined) rmSync(file);
+    else writeFileSync(file, text);
+    for (let i = 0; i < 2; i++) await credentials.refresh(nowMs);
+    expect(credentials.current.caNames).toEqual(caNames);
+    return credentials.condition?.code;
+  };
+  for (const text of ["", B.slice(0, 40), undefined]) expect(await change(text)).toBe("SECRET_FILE_FAILING");
+  expect(await change(B)).toBe("SECRET_FILE_UNRELATED");
+  expect(log.with("none of the secrets in use")).toHaveLength(1);
+  // The ignored secret is no link to a further one, and a renewal does not adopt it.
+  const before = credentials.current;
+  expect(await change(`${B}\n${newSecret()}`, Date.now() + 9 * HOUR_MS)).toBe("SECRET_FILE_UNRELATED");
+  expect(credentials.current).not.toBe(before);
+  const restarted = await SecretCredentials.open({ file, commonName: "m1", hosts: [] }, "peer", log);
+  restarted.close();
+  expect([restarted.condition, restarted.current.caNames.length]).toEqual([undefined, 2]);
+  expect(await change(A)).toBeUndefined();
+});
+
+test("a running client takes an unrelated secret only once a server has it", async () => {
+  const { credentials, file } = await open("caller", A);
+  writeFileSync(file, B);
+  await credentials.refresh(Date.now());
+  for (const secret of [A, B]) {
+    const server = (await open("client", secret)).credentials.current;
+    await credentials.followServer((bundle) => verify({ ...server, bundle }, server, "server"));
+    await credentials.refresh(Date.now());
+    verify(server, credentials.current, "client");
+  }
+});
+
 test("a member refuses a secret that it could read only once", async () => {
   const identity = { file: "/dev/null", commonName: "m1", hosts: [] };
   await expect(SecretCredentials.open(identity, "peer", new RecordingLog())).rejects.toThrow("must be a regular file");

@@ -1,0 +1,59 @@
+/** Compares the grants that users and roles have with those that are declared, and describes them. */
+
+import { equalBytes, latin1, prefixEnd, utf8 } from "../../base/bytes.ts";
+import { keyText, shellWord } from "../../base/text/key_text.ts";
+import { type AuthStore, type Permission, ROOT } from "../../state/auth/mod.ts";
+import type { Declarations } from "./declarations.ts";
+
+export interface UndeclaredGrant {
+  readonly text: string;
+  /** The command that revokes the grant, without the program's name. */
+  readonly command: string;
+}
+
+/** Returns the permissions of declared roles, and the roles of declared users, that exist but are not declared. */
+export function undeclaredGrants(auth: AuthStore, { roles, users }: Declarations): UndeclaredGrant[] {
+  const ofRoles = roles.flatMap(({ name, permissions }) => {
+    const declared = new Set(permissions.map(rangeId));
+    return (auth.permissions(name) ?? []).filter((held) => !declared.has(rangeId(held))).map((held) => ({
+      text: `role ${name} has access to ${rangeText(held)}`,
+      command: revokeCommand(name, held),
+    }));
+  });
+  const ofUsers = users.flatMap(({ name, roles }) => {
+    const declared = new Set(name === ROOT ? [ROOT, ...roles] : roles);
+    return (auth.user(name)?.roles ?? []).filter((role) => !declared.has(role)).map((role) => ({
+      text: `user ${name} has role ${role}`,
+      command: `user revoke-role ${operands(utf8(name), utf8(role))}`,
+    }));
+  });
+  return [...ofRoles, ...ofUsers];
+}
+
+export function rangeId({ key, rangeEnd }: Permission): string {
+  return `${key.length} ${latin1(key)}${latin1(rangeEnd)}`;
+}
+
+export function rangeText({ key, rangeEnd }: Permission): string {
+  if (isZero(key) && isZero(rangeEnd)) return "all keys";
+  const quoted = (bytes: Uint8Array): string => JSON.stringify(new TextDecoder().decode(bytes));
+  return rangeEnd.length === 0 ? quoted(key) : `[${quoted(key)}, ${quoted(rangeEnd)})`;
+}
+
+function revokeCommand(role: string, { key, rangeEnd }: Permission): string {
+  const flag = isZero(rangeEnd) ? "--from-key " : equalBytes(rangeEnd, prefixEnd(key)) ? "--prefix " : "";
+  const end = flag === "" && rangeEnd.length > 0 ? [rangeEnd] : [];
+  // No argument can hold a zero byte, so the command takes an empty key for that one.
+  return `role revoke-permission ${flag}${operands(utf8(role), isZero(key) ? utf8("") : key, ...end)}`;
+}
+
+/** Quotes arguments for a shell. One that needs escapes gets the form `$'\xff'`. */
+function operands(...values: Uint8Array[]): string {
+  const texts = values.map(keyText);
+  const words = texts.map((text) => text.includes("\\") ? `$'${text.replaceAll("'", "\\'")}'` : shellWord(text));
+  return (texts.some((text) => text.startsWith("-")) ? ["--", ...words] : words).join(" ");
+}
+
+function isZero(bytes: Uint8Array): boolean {
+  return bytes.length === 1 && bytes[0] === 0;
+}

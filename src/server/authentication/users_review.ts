@@ -1,0 +1,61 @@
+/**
+ * Warns of access that the users file may not mean: doubtful prefixes, and grants that it does not declare. Both follow
+ * from the file and the replicated state, so a restart hides neither.
+ */
+
+import { type Condition, conditionOf } from "../../base/conditions/condition.ts";
+import type { Logger } from "../../io/log.ts";
+import type { Provisioner, UndeclaredGrant } from "../../member/mod.ts";
+import type { DeclaredUsers } from "./users_file.ts";
+
+/** A condition names this many doubts or grants. The server log has all of them. */
+const NAMED_MAX = 5;
+
+export class UsersReview {
+  readonly #log: Logger;
+  #declared: DeclaredUsers | undefined;
+  #authRevision = 0;
+  #grants: readonly UndeclaredGrant[] = [];
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  get conditions(): Condition[] {
+    const doubts = this.#declared?.doubts ?? [], named = this.#grants.slice(0, NAMED_MAX);
+    const moreCount = ({ length }: readonly unknown[]) => length > NAMED_MAX ? length - NAMED_MAX : undefined;
+    return [
+      doubts.length > 0 &&
+      conditionOf("USERS_FILE_DOUBTFUL", { doubts: doubts.slice(0, NAMED_MAX), moreCount: moreCount(doubts) }),
+      named.length > 0 && conditionOf("GRANTS_UNDECLARED", {
+        grants: named.map(({ text }) => text),
+        commands: named.map(({ command }) => `\`${command}\``),
+        moreCount: moreCount(this.#grants),
+      }),
+    ].filter((one) => one !== false);
+  }
+
+  /** Compares the file with the member's users and roles, if either has changed, and logs what it newly finds. */
+  update(declared: DeclaredUsers, provisioner: Provisioner): void {
+    const { authRevision } = provisioner;
+    if (declared === this.#declared && authRevision === this.#authRevision) return;
+    const { doubts } = declared, grants = provisioner.undeclaredGrants(declared);
+    if (hasNew(doubts, this.#declared?.doubts ?? [])) {
+      this.#log.warn("--auth-users-file has doubtful prefixes; they apply as written", { doubts });
+    }
+    const commands = grants.map(({ command }) => command);
+    if (hasNew(commands, this.#grants.map(({ command }) => command))) {
+      this.#log.warn("users and roles have grants that --auth-users-file does not declare; they stay until revoked", {
+        grants: grants.map(({ text }) => text),
+        commands,
+      });
+    }
+    this.#declared = declared;
+    this.#authRevision = authRevision;
+    this.#grants = grants;
+  }
+}
+
+function hasNew(texts: readonly string[], before: readonly string[]): boolean {
+  return !new Set(texts).isSubsetOf(new Set(before));
+}

@@ -1,0 +1,52 @@
+import { expect, test } from "bun:test";
+import { RecordingLog } from "../../harness/recording_log.ts";
+import { BackupWorld } from "../support.ts";
+
+const SHORT = { retentionMs: 5000, retentionGraceMs: 30_000 };
+const REMOVED = "removed old backups";
+
+async function start() {
+  const log = new RecordingLog();
+  const world = await BackupWorld.start(3, { baseIntervalMs: 4000, log });
+  /** Runs a new archiver for some seconds, and returns whether any archiver has removed backups so far. */
+  const run = async (seconds: number, options: Parameters<BackupWorld["makeArchiver"]>[0] = SHORT) => {
+    world.archiver = world.makeArchiver(options);
+    await world.pass(seconds, 1);
+    await world.server.clock.run(world.archiver.close());
+    return log.with(REMOVED).length > 0;
+  };
+  return { world, log, run };
+}
+
+test("a short retention deletes only after its grace, which restarts neither skip nor prolong for ever", async () => {
+  const { world, log, run } = await start();
+  for (let count = 0; count < 3; count++) {
+    expect(await run(8)).toBe(false);
+    // No one is warned while the archiver is down, so that time does not count.
+    await world.server.clock.advance(30_000);
+  }
+  expect(log.with("the retention is implausibly short")).not.toEqual([]);
+  await run(8);
+  expect(await run(8)).toBe(true);
+  expect(world.failures).toEqual([]);
+  await world.server.stop();
+});
+
+test("the grace also passes for an archiver on standby", async () => {
+  const { world, run } = await start();
+  await run(6);
+  expect(await run(35, { ...SHORT, source: world.source(() => false) })).toBe(false);
+  expect(await run(8)).toBe(true);
+  await world.server.stop();
+});
+
+test.each([
+  ["a plausible one", {}],
+  ["another short one", { ...SHORT, retentionMs: 6000 }],
+])("the grace begins again after the retention was %s", async (_, between) => {
+  const { world, run } = await start();
+  await run(20);
+  await run(2, between);
+  expect(await run(25)).toBe(false);
+  await world.server.stop();
+});
