@@ -1,10 +1,11 @@
 /** Reads the flags that the commands share, and writes command lines for the user to run next. */
 
 import { BackupError, parseMoment, type Target } from "../../backup/mod.ts";
-import { keyBytes, keyText, shellWord } from "../../base/text/key_text.ts";
+import { keyText, shellWord } from "../../base/text/key_text.ts";
 import type { LeasePolicy } from "../../client/rollback/mod.ts";
 import { CLIENT_FLAGS } from "../../connection/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
+import { readPrefix } from "../target.ts";
 
 const SECRET_FLAGS = ["password", "auth-jwt-token"];
 
@@ -16,14 +17,6 @@ export function readSelection(flags: FlagValues): Uint8Array {
   if (!flags.boolean("all")) return readPrefix(flags, "Select keys with --prefix, or all of them with --all.");
   if (flags.isSet("prefix")) throw badArguments("--prefix and --all are mutually exclusive");
   return new Uint8Array(0);
-}
-
-export function readPrefix(flags: FlagValues, advice: string): Uint8Array {
-  const text = flags.string("prefix");
-  if (text === "") throw badArguments(`--prefix is ${flags.isSet("prefix") ? "empty" : "missing"}\n${advice}`);
-  // The runtime has replaced invalid UTF-8 with U+FFFD, so the text would select another prefix.
-  if (text.includes("\ufffd")) throw badArguments("--prefix is not valid UTF-8\nWrite such bytes as \\xNN.");
-  return keyBytes(text);
 }
 
 export function readRevision(flags: FlagValues, name: string): number | undefined {

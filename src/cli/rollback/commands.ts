@@ -132,7 +132,12 @@ const EXPORT: Command = {
     "A name that ends in .json, .yaml or .yml selects that format, and any other a binary one with checksums.",
   completes: ["file"],
   argumentCount: 1,
-  flags: SELECTION_FLAGS,
+  flags: [...SELECTION_FLAGS, {
+    name: "force",
+    kind: "bool",
+    defaultValue: false,
+    usage: "replace the export of another prefix or cluster",
+  }],
   run: async (invocation) => (await import("./export.ts")).exportPrefix(invocation),
 };
 

@@ -2,9 +2,10 @@
 
 import { existsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { equalBytes } from "../../base/bytes.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { isManaged, keyCountText, PrefixCheck, type Stored } from "../../client/rollback/mod.ts";
+import { currentHeader, isManaged, keyCountText, PrefixCheck, type Stored } from "../../client/rollback/mod.ts";
 import {
   badArguments,
   CommandError,
@@ -13,8 +14,9 @@ import {
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
+import { clusterDoubt, refuseDoubts } from "../target.ts";
 import { prefixName, readSelection, readTarget } from "./arguments.ts";
-import { mayReplace, writeExport } from "./export_file.ts";
+import { earlierExport, type ExportHead, writeExport } from "./export_file.ts";
 import { asCommandError } from "./failure.ts";
 import type { Origin } from "./offline_origin.ts";
 import { historyOrigin, offlineOrigin, openCluster, originKind } from "./origin.ts";
@@ -25,19 +27,33 @@ export async function exportPrefix(invocation: Invocation): Promise<number> {
   const target = readTarget(flags);
   const session = originKind(flags) === "history" ? await openCluster(invocation) : undefined;
   try {
-    await requireDestination(path);
+    const earlier = await readDestination(path);
+    if (earlier.prefix !== undefined && !equalBytes(earlier.prefix, prefix)) {
+      refuseDoubts(flags, `${path} is the export of ${prefixName(earlier.prefix)}. Use another name to keep it.`);
+    }
     const origin = session === undefined
       ? await offlineOrigin(invocation, prefix, target)
       : await historyOrigin(session, prefix, target);
-    const check = session === undefined ? new PrefixCheck(prefix) : await PrefixCheck.in(session.caller, prefix);
-    if (origin.caveat !== undefined) console.error(`Warning: ${origin.caveat}\n`);
-    return await save(invocation, prefix, origin, check).finally(origin.close);
+    try {
+      const cluster = session ? (await currentHeader(session.caller, prefix)).cluster_id.toString(16) : origin.cluster;
+      // A cluster that was founded again with the same flags has the same ID, but its revisions start again.
+      const isBehind = session !== undefined && target.kind === "newest" && origin.revision < (earlier.revision ?? 0);
+      const behind = `${path} is of revision ${earlier.revision}, but this cluster is only at ${origin.revision}: ` +
+        "it is another cluster, or has lost data. Use another name to keep the file.";
+      refuseDoubts(flags, clusterDoubt(path, earlier.cluster, cluster) ?? (isBehind ? behind : undefined));
+      const check = session === undefined ? new PrefixCheck(prefix) : await PrefixCheck.in(session.caller, prefix);
+      if (origin.caveat !== undefined) console.error(`Warning: ${origin.caveat}\n`);
+      return await save(invocation, { prefix, revision: origin.revision, cluster }, origin, check);
+    } finally {
+      await origin.close?.();
+    }
   } catch (error) {
     throw await asCommandError(error, session?.settings);
   }
 }
 
-async function requireDestination(path: string): Promise<void> {
+/** Returns what is known of the export that `path` would replace. Throws a CommandError for any other file. */
+async function readDestination(path: string): Promise<Partial<ExportHead>> {
   if (path === "" || path === "-") throw badArguments("export writes a file: name one, such as keys.export");
   // The finished export is renamed to `path`, which would replace a device or a pipe such as /dev/stdout.
   if (path.endsWith("/") || (existsSync(path) && !statSync(path).isFile())) {
@@ -46,17 +62,18 @@ async function requireDestination(path: string): Promise<void> {
   if (await systemDisk.stat(dirname(path)) === undefined) {
     throw new CommandError(ExitCode.ERROR, `the directory ${dirname(path)} does not exist`);
   }
-  if (await mayReplace(systemDisk, path)) return;
+  const earlier = (await systemDisk.stat(path))?.size ? await earlierExport(systemDisk, path) : {};
+  if (earlier !== undefined) return earlier;
   throw new CommandError(ExitCode.ERROR, `${path} exists and is not an export file\nRemove it, or use another name.`);
 }
 
 async function save(
   { console, arguments: [path] }: Invocation,
-  prefix: Uint8Array,
+  head: ExportHead,
   origin: Origin,
   check: PrefixCheck,
 ): Promise<number> {
-  const line = new LiveLine(console);
+  const { prefix } = head, line = new LiveLine(console);
   const interruption = new Interruption(console);
   const what = `${prefixName(prefix)} at ${origin.description}`;
   let readCount = 0, exportedCount = 0, leasedCount = 0;
@@ -80,8 +97,7 @@ async function save(
     );
   }
   try {
-    const { keyCount, size } = await writeExport(systemDisk, path, { prefix, revision: origin.revision }, pages())
-      .finally(() => line.clear());
+    const { keyCount, size } = await writeExport(systemDisk, path, head, pages()).finally(() => line.clear());
     console.out(`Exported ${what} to ${path}: ${keyCountText(keyCount)}, ${formatSize(size)}\n`);
     const doubt = check.doubt(keyCount === 0);
     console.error(doubt === undefined ? check.note : `Warning: ${doubt} Check the file before you hand it on.\n`);

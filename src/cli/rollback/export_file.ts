@@ -4,6 +4,7 @@
  *
  *     "keelson export 1\n"
  *     first   etcdserverpb.RangeRequest: `key` is the prefix, `revision` the exported one
+ *     then    etcdserverpb.RangeResponse: only `header.cluster_id`. Absent if it is unknown, and up to release 0.7.0.
  *     then    etcdserverpb.RangeResponse: `kvs` with key, value and lease, ascending through the file
  */
 
@@ -14,9 +15,10 @@ import { RangeRequest, RangeResponse } from "../../client/messages/mod.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
 import type { Disk, File } from "../../io/disk.ts";
 import { CommandError } from "../../terminal/command_line/mod.ts";
+import { ifReadable } from "./failure.ts";
 import { type Foreign, parseForeign } from "./foreign_formats.ts";
 import { type FileKind, FrameReader, FrameWriter, inFrames } from "./frames.ts";
-import { beginsExport, parseText, readText, textFormatOf, writeText } from "./text_export.ts";
+import { parseText, prefixInHead, readText, textFormatOf, writeText } from "./text_export.ts";
 import { TextReader } from "./text_reader.ts";
 
 const EXPORT: FileKind = {
@@ -35,35 +37,40 @@ const HEAD_SIZE = 64 * 1024;
 export interface ExportHead {
   readonly prefix: Uint8Array;
   readonly revision: number;
+  /** The ID of the exported cluster in hexadecimal, if it is known. */
+  readonly cluster?: string | undefined;
 }
 
-/** Whether `export` may overwrite `path`: it is absent, empty or an earlier export. Rejects with DiskError. */
-export async function mayReplace(disk: Disk, path: string): Promise<boolean> {
-  return await isEmpty(disk, path) || await isExport(disk, path);
-}
-
-/** A pipe also counts as empty, which keeps callers from opening it a second time. */
-async function isEmpty(disk: Disk, path: string): Promise<boolean> {
-  return ((await disk.stat(path))?.size ?? 0) === 0;
-}
-
-/** Whether the file has one of the formats that `export` writes. Rejects with DiskError. */
-export async function isExport(disk: Disk, path: string): Promise<boolean> {
-  if (await isEmpty(disk, path)) return false;
+/**
+ * Returns what the export at `path` records of its source. That is left out if it has no keys to lose, or is a binary
+ * one whose beginning is damaged. Resolves to undefined if the file is absent or empty, or has none of the formats that
+ * `export` writes. Rejects with DiskError.
+ */
+export async function earlierExport(disk: Disk, path: string): Promise<Partial<ExportHead> | undefined> {
+  // A pipe has no size either, and must not be opened a second time.
+  if (!(await disk.stat(path))?.size) return undefined;
   const file = await disk.open(path);
   try {
-    if (await isBinary(file)) return true;
+    if (await isBinary(file)) return await ifReadable(hasKeys(readExport(file))) ? await readExportHead(file) : {};
     const head = new Uint8Array(HEAD_SIZE), size = await file.read(head, 0);
     const format = textFormatOf(path);
-    if (format !== undefined && size === HEAD_SIZE && beginsExport(format, utf8Text(head))) return true;
+    const prefix = format !== undefined && size === HEAD_SIZE ? prefixInHead(format, utf8Text(head)) : undefined;
+    if (prefix !== undefined) return { prefix };
     // A user's own map or dump can be imported, but `export` must not replace it.
-    return (await openExport(file)).foreign === undefined;
+    const opened = await openExport(file);
+    if (opened.foreign !== undefined) return undefined;
+    return await hasKeys(opened.pages()) ? { prefix: opened.prefix } : {};
   } catch (error) {
-    if (error instanceof CommandError) return false;
+    if (error instanceof CommandError) return undefined;
     throw error;
   } finally {
     await file.close();
   }
+}
+
+async function hasKeys(pages: ReturnType<OpenExport["pages"]>): Promise<boolean> {
+  for await (const page of pages) if (page.length > 0) return true;
+  return false;
 }
 
 async function isBinary(file: File): Promise<boolean> {
@@ -113,6 +120,9 @@ export async function writeExport(
 async function writeBinary(file: File, head: ExportHead, pages: AsyncIterable<readonly Stored[]>): Promise<void> {
   const frames = new FrameWriter(file, EXPORT);
   await frames.write(RangeRequest.encode({ key: head.prefix, revision: BigInt(head.revision) }));
+  if (head.cluster !== undefined) {
+    await frames.write(RangeResponse.encode({ header: { cluster_id: BigInt(`0x${head.cluster}`) } }));
+  }
   for await (const page of pages) {
     for (const group of inFrames(page, ({ key, value }) => key.length + value.length)) {
       await frames.write(RangeResponse.encode({ kvs: group.map(({ key, value, lease }) => ({ key, value, lease })) }));
@@ -149,14 +159,14 @@ export async function openExport(file: File): Promise<OpenExport> {
   return { prefix, pages: () => [keys] };
 }
 
-/** Reads the prefix and the revision of a binary export. Rejects with a CommandError or DiskError. */
+/** Reads what a binary export records of its source. Rejects with a CommandError or DiskError. */
 export async function readExportHead(file: File): Promise<ExportHead> {
-  const frames = new FrameReader(file, EXPORT);
-  for await (const payload of frames.payloads()) {
-    const { key, revision } = frames.decode(RangeRequest, payload);
-    return { prefix: key, revision: Number(revision) };
-  }
-  throw frames.damaged("is damaged: it has no header");
+  const frames = new FrameReader(file, EXPORT), payloads = frames.payloads();
+  const first = await payloads.next(), second = await payloads.next();
+  if (first.done) throw frames.damaged("is damaged: it has no header");
+  const { key, revision } = frames.decode(RangeRequest, first.value);
+  const header = second.done ? undefined : frames.decode(RangeResponse, second.value).header;
+  return { prefix: key, revision: Number(revision), cluster: header?.cluster_id.toString(16) };
 }
 
 /** Yields validated pages of a binary export. The file is known to be complete only when the iteration ends. */

@@ -33,3 +33,13 @@ export async function asCommandError(error: unknown, settings: ClientSettings | 
   }
   return error instanceof DiskError ? new CommandError(ExitCode.ERROR, error.message) : error;
 }
+
+/** Resolves to undefined if the file is missing, damaged, of another kind or in use. */
+export async function ifReadable<Result>(reading: Promise<Result>): Promise<Result | undefined> {
+  try {
+    return await reading;
+  } catch (error) {
+    if (error instanceof CommandError || error instanceof DiskError) return undefined;
+    throw error;
+  }
+}

@@ -1,7 +1,7 @@
 /** Implements `keelson import`. */
 
 import { existsSync, statSync } from "node:fs";
-import { concatBytes, latin1 } from "../../base/bytes.ts";
+import { concatBytes, equalBytes, latin1 } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { abortError } from "../../client/mod.ts";
 import type { File } from "../../io/disk.ts";
@@ -9,7 +9,8 @@ import { systemDisk } from "../../io/system/mod.ts";
 import type { Source, Stored } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { badArguments, type Invocation } from "../../terminal/command_line/mod.ts";
-import { prefixName, readPrefix, readWriteOptions } from "./arguments.ts";
+import { readPrefix } from "../target.ts";
+import { prefixName, readWriteOptions } from "./arguments.ts";
 import { type OpenExport, openExport } from "./export_file.ts";
 import { asCommandError } from "./failure.ts";
 import { openCluster } from "./origin.ts";
@@ -17,6 +18,10 @@ import { reconcile } from "./reconcile.ts";
 import { sourceTask } from "./tasks.ts";
 
 const SLASH = 0x2f;
+const PRUNES_ALL =
+  "The file's prefix is empty, so it covers all keys of all tenants, and --prune deletes those that it lacks.";
+const PRUNES_MOST =
+  "--prune would delete most keys under the prefix. Check the file: a failed download can look like a flat map.";
 
 export async function importFile(invocation: Invocation): Promise<number> {
   const { flags, arguments: [path] } = invocation;
@@ -56,13 +61,14 @@ export async function importFile(invocation: Invocation): Promise<number> {
         isPrefixDerived: hasFullNames,
         source: fileSource(head, prefix),
         keepsOtherKeys: !flags.boolean("prune"),
+        renamedFrom: equalBytes(prefix, head.prefix) ? undefined : head.prefix,
         isFile: true,
-        isFormatGuessed: foreign?.isFormatGuessed,
-        hasOwnPrefix: newPrefix === undefined,
-        doubts: [
+        doubts: ({ delete: deleted, update, unchanged }) => [
           ...foreign?.doubts ?? [],
-          ...newPrefix && !hasFullNames ? doubtsOf(head.prefix, newPrefix) : [],
           ...newPrefix && foreign ? joinDoubts(newPrefix, foreign.keys) : [],
+          // Only `--all` asks for every key. An empty prefix in a file may be a template's unset variable.
+          ...prefix.length === 0 && deleted > 0 ? [PRUNES_ALL] : [],
+          ...foreign?.isFormatGuessed && deleted > update + unchanged ? [PRUNES_MOST] : [],
         ],
       }),
     );
@@ -71,17 +77,6 @@ export async function importFile(invocation: Invocation): Promise<number> {
   } finally {
     await file?.close();
   }
-}
-
-function doubtsOf(exported: Uint8Array, prefix: Uint8Array): string[] {
-  const [old, wanted] = [exported, prefix].map(latin1), text = prefixName(prefix);
-  if (old !== "" && old.endsWith("/") !== wanted.endsWith("/")) {
-    return [
-      `Only one of the prefixes ${prefixName(exported)} and ${text} ends in "/", so the keys would get other names.`,
-    ];
-  }
-  const isUnset = (name: string): boolean => name === "/" || name.includes("//");
-  return isUnset(wanted) && !isUnset(old) ? [`The prefix ${text} looks like that of an unset shell variable.`] : [];
 }
 
 /** Returns a warning if putting `prefix` before the keys gives names that the user is unlikely to want. */

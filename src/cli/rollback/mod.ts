@@ -9,7 +9,7 @@
  * 4. A plan file exists only once its name has been printed.
  *
  * Read: commands, rollback, tasks, reconcile; frames, export_file, text_reader, text_export, foreign_formats,
- * plan_file.
+ * plan_file, interrupted.
  */
 
 export { ROLLBACK_COMMANDS } from "./commands.ts";

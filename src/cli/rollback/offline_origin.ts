@@ -5,6 +5,7 @@ import { successor } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { abortError, prefixRange } from "../../client/mod.ts";
 import { RangeResponse } from "../../client/messages/mod.ts";
+import { areRelated } from "../../cluster/membership/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import type { OfflineState } from "../../member/mod.ts";
 import type { Source } from "../../client/rollback/mod.ts";
@@ -12,7 +13,7 @@ import { badArguments, CommandError, ExitCode, type Invocation } from "../../ter
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { archives } from "../backup/mod.ts";
 import { loadSnapshot } from "../utl/mod.ts";
-import { isExport } from "./export_file.ts";
+import { earlierExport } from "./export_file.ts";
 
 /** Keys that are copied out of the state at once. */
 const PAGE_KEYS = 128;
@@ -26,6 +27,12 @@ export interface Origin {
   /** The flags that select the same state at any later time. */
   readonly words: readonly string[];
   readonly caveat?: string | undefined;
+  /** The ID of a backup's cluster, in hexadecimal. */
+  readonly cluster?: string;
+  /** The clusters that a backup shows to be restored from the state's cluster, or to be its source. */
+  readonly relatives?: readonly string[];
+  /** The IDs of a snapshot's members, which are all that identifies its cluster. */
+  readonly memberIds?: readonly bigint[];
   /** Releases the files that were opened to read the keys from a backup or a snapshot. */
   readonly close?: () => Promise<void>;
 }
@@ -41,24 +48,22 @@ export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, t
     const request = { selected, isChosen: isChosenBy(flags, target), ends: await backupEnds(archive) };
     const found = await chooseState(request, (recordings) => stateAt(recordings, target, parts, onProgress));
     const { state, recording, ms } = found;
+    const { cluster } = recording.timeline.name, { timelines } = request.ends;
+    const own = timelines.filter(({ history }) => history.clusterId === cluster);
+    const relatives = timelines.filter((other) => own.some((one) => areRelated(one, other)));
     const given = ["from", "backup-key-file", "work-dir"].filter((name) => flags.isSet(name));
     return {
       source: stateSource(state, prefix, state.revision),
       revision: state.revision,
       description: `revision ${state.revision} of ${timeText(ms)} in ${flags.string("from")} ` +
-        `(cluster ${recording.timeline.name.cluster})`,
+        `(cluster ${cluster})`,
       words: [
         ...given.flatMap((name) => [`--${name}`, flags.string(name)]),
-        ...[
-          "--cluster",
-          recording.timeline.name.cluster,
-          "--timeline",
-          recording.id,
-          "--to-revision",
-          `${state.revision}`,
-        ],
+        ...["--cluster", cluster, "--timeline", recording.id, "--to-revision", `${state.revision}`],
       ],
       caveat: caveatOf(found),
+      cluster,
+      relatives: relatives.map(({ history }) => history.clusterId),
       close: () => state.close(),
     };
   } catch (error) {
@@ -78,7 +83,7 @@ export async function snapshotOrigin(
     throw badArguments("a snapshot records no times\nOmit --to-time for its newest state, or use --to-revision.");
   }
   const { state, close } = await loadSnapshot(path, console).catch(async (error) => {
-    if (!await isExport(systemDisk, path).catch(() => false)) throw error;
+    if (!await earlierExport(systemDisk, path).catch(() => false)) throw error;
     throw badArguments(`${path} is an export file, not a snapshot\nUse \`keelson import FILE --prune\`.`);
   });
   const revision = target.kind === "revision" ? target.revision : state.revision;
@@ -92,6 +97,7 @@ export async function snapshotOrigin(
     revision,
     description: `revision ${revision} of ${path}`,
     words: ["--from", path, "--to-revision", `${revision}`],
+    memberIds: state.members.map(({ id }) => id),
     close,
   };
 }

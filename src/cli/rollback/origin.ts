@@ -1,10 +1,19 @@
-/** The state that `--to-revision`, `--to-time` and `--from` select. */
+/** The state that `--to-revision`, `--to-time` and `--from` select, and whether it is this cluster's. */
 
 import { exactTimeText, type Target } from "../../backup/mod.ts";
-import { currentRevision, historySource, type Moment, momentAt, RollbackError } from "../../client/rollback/mod.ts";
+import { Cluster } from "../../client/messages/mod.ts";
+import {
+  currentHeader,
+  currentRevision,
+  historySource,
+  type Moment,
+  momentAt,
+  RollbackError,
+} from "../../client/rollback/mod.ts";
 import { openCaller, openSession, Session } from "../../connection/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { ARCHIVE_FLAGS } from "../backup/mod.ts";
+import { clusterDoubt } from "../target.ts";
 import { backupOrigin, type Origin, snapshotOrigin } from "./offline_origin.ts";
 
 /** The client's default limit on responses. A larger response is requested again in smaller pages. */
@@ -57,6 +66,22 @@ export async function historyOrigin(session: Session, prefix: Uint8Array, target
     words: ["--to-revision", `${revision}`],
     caveat: moment?.caveat,
   };
+}
+
+/** Returns a doubt if the backup or snapshot `name` does not come from the session's cluster. */
+export async function originDoubt(
+  session: Session,
+  prefix: Uint8Array,
+  name: string,
+  { cluster, relatives = [], memberIds = [] }: Origin,
+): Promise<string | undefined> {
+  const header = await currentHeader(session.caller, prefix), own = header.cluster_id.toString(16);
+  if (memberIds.length === 0) return relatives.includes(own) ? undefined : clusterDoubt(name, cluster, own);
+  if (memberIds.includes(header.member_id)) return undefined;
+  const { members } = await session.caller.call(Cluster.memberList, { linearizable: false }, session.deadline());
+  if (members.some(({ ID }) => memberIds.includes(ID))) return undefined;
+  return `${name} has none of this cluster's members: it is from another cluster, or from before a restore. ` +
+    "Check --endpoints.";
 }
 
 /**

@@ -77,6 +77,19 @@ export class PlanFile implements Spool {
     }
   }
 
+  /** Reads only the head of a plan file. Resolves to undefined if there is no such file, or it is empty. */
+  static async readHead(disk: Disk, path: string): Promise<PlanHead | undefined> {
+    // A pipe has no size either, and opening it would block.
+    if (!(await disk.stat(path))?.size) return undefined;
+    const file = await disk.open(path);
+    try {
+      for await (const payload of new FrameReader(file, PLAN).payloads()) return JSON.parse(utf8Text(payload));
+      return undefined;
+    } finally {
+      await file.close();
+    }
+  }
+
   /** Opens an existing plan file, and verifies all its frames. The file stays locked until it is closed. */
   static async open(disk: Disk, path: string): Promise<PlanFile> {
     const file = await disk.open(path, { write: true, awaitsUnlock: true });

@@ -19,6 +19,7 @@ import {
   readConfirmation,
 } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
+import { refusal } from "../target.ts";
 import { commandLine } from "./arguments.ts";
 import { PlanFiles, type Task } from "./tasks.ts";
 import { changeLine, conflictLine, noChangeText, outcomeText, skippedLine, summaryText } from "./report.ts";
@@ -71,7 +72,8 @@ async function perform(run: Run): Promise<number> {
   const doubts = task.doubts === undefined || flags.boolean("force") || plan.changeCount === 0
     ? []
     : [...task.doubts(plan), ...findings.doubts];
-  const { warnings } = findings;
+  const interrupted = plan.changeCount === 0 ? [] : await files.interrupted(run.signal);
+  const warnings = [...findings.warnings, ...interrupted.map((path) => interruptedText(invocation, path))];
   for (const warning of warnings) console.error(`Warning: ${warning}\n`);
   const printJson = (outcome?: Outcome) => {
     if (flags.string("write-out") !== "json") return;
@@ -80,7 +82,7 @@ async function perform(run: Run): Promise<number> {
   };
   if (obstacles.length > 0 || (doubts.length > 0 && !flags.boolean("dry-run"))) {
     printJson();
-    throw failedCheckError(obstacles, doubts);
+    throw refusal(doubts, obstacles);
   }
   for (const doubt of doubts) console.error(`Warning: ${doubt} Writing needs --force.\n`);
   const { alreadyDone, conflicts } = plan.summary;
@@ -111,15 +113,9 @@ async function perform(run: Run): Promise<number> {
   );
 }
 
-function failedCheckError(obstacles: readonly string[], doubts: readonly string[]): CommandError {
-  const reason = obstacles.length > 0 ? "the server has found an obstacle" : "the arguments are probably a mistake";
-  const lines = [
-    ...obstacles,
-    ...obstacles.length > 0 ? ["--skip-checks begins anyway; a refused write then stops the command halfway."] : [],
-    ...doubts,
-    ...doubts.length > 0 ? ["If that is intended, add --force."] : [],
-  ];
-  return new CommandError(ExitCode.ERROR, `nothing was changed: ${reason}\n${lines.join("\n")}`);
+function interruptedText(invocation: Invocation, path: string): string {
+  return "An interrupted run has already changed keys with this prefix, and the undo of this run leaves those. " +
+    `To reverse them too, run afterwards:\n  ${commandLine(invocation, ["rollback", "--undo", path])}`;
 }
 
 /**

@@ -5,7 +5,7 @@ import type { Session } from "../../connection/mod.ts";
 import { badArguments, type Invocation } from "../../terminal/command_line/mod.ts";
 import { prefixName, prefixWords, readSelection, readTarget, readWriteOptions } from "./arguments.ts";
 import { asCommandError } from "./failure.ts";
-import { historyOrigin, offlineOrigin, openCluster, originKind } from "./origin.ts";
+import { historyOrigin, offlineOrigin, openCluster, originDoubt, originKind } from "./origin.ts";
 import { reconcile } from "./reconcile.ts";
 import { fileTask, sourceTask } from "./tasks.ts";
 
@@ -33,20 +33,27 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
   if (flags.boolean("overwrite")) throw badArguments("--overwrite needs --continue or --undo");
   const options = readWriteOptions(flags);
   return async (session) => {
-    const { source, description, words, caveat, close } = kind === "history"
+    const origin = kind === "history"
       ? await historyOrigin(session, prefix, target)
       : await offlineOrigin(invocation, prefix, target);
-    if (caveat !== undefined) console.error(`Warning: ${caveat}\n`);
-    const task = sourceTask(session, {
-      ...options,
-      title: `Rollback of ${prefixName(prefix)} to ${description}`,
-      prefix,
-      source,
-      keepsOtherKeys: false,
-      isFile: kind !== "history",
-      reservedWords: ["rollback", ...prefixWords(RESERVED_PREFIX), ...words],
-    });
-    return await reconcile(invocation, session, task).finally(close);
+    try {
+      if (origin.caveat !== undefined) console.error(`Warning: ${origin.caveat}\n`);
+      const doubt = kind === "history" ? undefined : await originDoubt(session, prefix, flags.string("from"), origin);
+      const task = sourceTask(session, {
+        ...options,
+        title: `Rollback of ${prefixName(prefix)} to ${origin.description}`,
+        prefix,
+        source: origin.source,
+        keepsOtherKeys: false,
+        isFile: kind !== "history",
+        // Filling a new cluster from another one's data destroys nothing.
+        doubts: (summary) => doubt !== undefined && summary.update + summary.delete > 0 ? [doubt] : [],
+        reservedWords: ["rollback", ...prefixWords(RESERVED_PREFIX), ...origin.words],
+      });
+      return await reconcile(invocation, session, task);
+    } finally {
+      await origin.close?.();
+    }
   };
 }
 

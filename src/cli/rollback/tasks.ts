@@ -14,14 +14,19 @@ import {
   planRest,
   planRollback,
   planUndo,
+  type PrefixOrigin,
   type ReplanOptions,
   type Source,
+  type Summary,
 } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import type { WriteOptions } from "./arguments.ts";
+import { clusterDoubt, refuseDoubts } from "../target.ts";
+import { commandLine, type WriteOptions } from "./arguments.ts";
 import { deletionsOf } from "./deletions.ts";
+import { ifReadable } from "./failure.ts";
+import { interruptedPlans } from "./interrupted.ts";
 import { PlanFile, type PlanHead } from "./plan_file.ts";
 
 /**
@@ -30,7 +35,7 @@ import { PlanFile, type PlanHead } from "./plan_file.ts";
  */
 const DIRECTORIES = process.platform === "win32" ? [tmpdir(), "."] : ["/var/tmp", "/tmp", ".", "/dev/shm"];
 
-export interface Task {
+export interface Task extends PrefixOrigin {
   plan(files: PlanFiles, listeners: ReplanOptions, onTitle: (title: string) => void): Promise<Plan>;
   /**
    * Returns reasons why the command's arguments are probably a mistake. A task that runs a saved plan file lacks this
@@ -41,8 +46,6 @@ export interface Task {
   readonly reservedWords?: readonly string[];
   /** The command to suggest with --overwrite after a conflict. The default is `rollback --continue`. */
   readonly overwriteWords?: readonly string[];
-  /** Set if the prefix is merely the common prefix of the keys to write, so that it selects no other keys. */
-  readonly isPrefixDerived?: boolean;
   /** Set for `rollback --continue`. */
   readonly isContinued?: boolean;
 }
@@ -69,12 +72,10 @@ export class PlanFiles {
   async open(path: string): Promise<PlanFile> {
     const file = this.#opened = await PlanFile.open(systemDisk, resolve(path));
     const cluster = await this.#clusterId(bytesFromLatin1(file.head.prefix));
-    this.isForeign = cluster !== file.head.cluster;
-    if (!this.isForeign || this.#invocation.flags.boolean("force")) return file;
-    throw new CommandError(
-      ExitCode.ERROR,
-      `${path} was made for cluster ${file.head.cluster}, but this is cluster ${cluster}\nCheck --endpoints, or add --force.`,
-    );
+    const doubt = clusterDoubt(path, file.head.cluster, cluster);
+    this.isForeign = doubt !== undefined;
+    refuseDoubts(this.#invocation.flags, doubt);
+    return file;
   }
 
   /** Makes a plan in a new file. */
@@ -86,10 +87,17 @@ export class PlanFiles {
     const paths = flags.isSet("plan-file")
       ? [resolve(flags.string("plan-file"))]
       : directories.map((one) => resolve(one, name));
+    await this.#refuseEarlierPlan(paths[0]);
     const file = this.#created = await PlanFile.create(systemDisk, paths, { ...head, cluster });
     const plan = await make(file);
     await file.complete();
     return plan;
+  }
+
+  /** The plan files of interrupted runs, whose writes the created plan cannot undo. The newest comes first. */
+  async interrupted(signal: AbortSignal): Promise<string[]> {
+    if (this.#created === undefined || this.#opened !== undefined) return [];
+    return await interruptedPlans(this.#session.caller, this.#created, signal);
   }
 
   async keep(): Promise<void> {
@@ -101,37 +109,43 @@ export class PlanFiles {
     await this.#created?.close();
   }
 
+  /** Throws a CommandError if `path` holds a plan, as it does when an interrupted command is run again. */
+  async #refuseEarlierPlan(path: string): Promise<void> {
+    const head = await ifReadable(PlanFile.readHead(systemDisk, path));
+    if (head === undefined) return;
+    const [resume, undo] = ["--continue", "--undo"].map((flag) =>
+      commandLine(this.#invocation, ["rollback", flag, path])
+    );
+    throw new CommandError(
+      ExitCode.ERROR,
+      `cannot create the plan file: ${path} holds the plan of an earlier run (${head.title})\n` +
+        `To continue that run, if it was interrupted:\n  ${resume}\nTo undo it:\n  ${undo}\n` +
+        "Use another --plan-file only for a new change: its undo does not reverse the earlier run's writes.",
+    );
+  }
+
   async #clusterId(prefix: Uint8Array): Promise<string> {
     return (await currentHeader(this.#session.caller, prefix)).cluster_id.toString(16);
   }
 }
 
-export interface SourceTask extends WriteOptions {
+export interface SourceTask extends WriteOptions, PrefixOrigin {
   readonly title: string;
   readonly prefix: Uint8Array;
   readonly source: Source;
   readonly keepsOtherKeys: boolean;
   /** Whether the source is a file or a backup. If such a source has no keys, it is probably the wrong one. */
   readonly isFile: boolean;
-  /** True if the file's format was guessed. The file may then be an error message saved in place of a download. */
-  readonly isFormatGuessed?: boolean;
-  /** The prefix is from the file, not from the command line. */
-  readonly hasOwnPrefix?: boolean;
-  readonly isPrefixDerived?: boolean;
-  readonly doubts?: readonly string[];
+  readonly doubts: (summary: Readonly<Summary>) => readonly string[];
   readonly reservedWords?: readonly string[];
 }
-
-const PRUNES_ALL =
-  "The file's prefix is empty, so it covers all keys of all tenants, and --prune deletes those that it lacks.";
-const PRUNES_MOST =
-  "--prune would delete most keys under the prefix. Check the file: a failed download can look like a flat map.";
 
 export function sourceTask({ caller }: Session, task: SourceTask): Task {
   const { title, prefix, source, keepsOtherKeys, leases } = task;
   return {
     reservedWords: task.reservedWords,
     isPrefixDerived: task.isPrefixDerived,
+    renamedFrom: task.renamedFrom,
     async plan(files, listeners, onTitle) {
       onTitle(title);
       const baseRevision = task.baseRevision ?? await currentRevision(caller, prefix);
@@ -159,10 +173,7 @@ export function sourceTask({ caller }: Session, task: SourceTask): Task {
       };
     },
     doubts: ({ summary }) => [
-      ...task.doubts ?? [],
-      // Only `--all` asks for every key. An empty prefix in a file may be a template's unset variable.
-      ...task.hasOwnPrefix && prefix.length === 0 && summary.delete > 0 ? [PRUNES_ALL] : [],
-      ...task.isFormatGuessed && summary.delete > summary.update + summary.unchanged ? [PRUNES_MOST] : [],
+      ...task.doubts(summary),
       ...task.isFile && summary.sourceCount === 0 ? ["The source has no key with this prefix."] : [],
     ],
   };

@@ -64,15 +64,15 @@ export async function writeText(
 }
 
 /**
- * Whether `head`, the beginning of a longer file, parses as an export once it is cut after its last whole entry. The
- * cut relies on the indentation that `writeText` produces.
+ * Returns the prefix if `head`, the beginning of a longer file, parses as an export once it is cut after its last whole
+ * entry. The cut relies on the indentation that `writeText` produces.
  */
-export function beginsExport(format: TextFormat, head: string): boolean {
+export function prefixInHead(format: TextFormat, head: string): Uint8Array | undefined {
   const [entries = ""] = (format === "JSON" ? /^[^]*(?=,\n {4}")/ : /^[^]*\n(?= {2}[^\s:])/).exec(head) ?? [];
   try {
-    return Boolean(parseText(new TextReader("", format, format === "JSON" ? `${entries}}}` : entries)));
+    return parseText(new TextReader("", format, format === "JSON" ? `${entries}}}` : entries)).prefix;
   } catch (error) {
-    if (error instanceof CommandError) return false;
+    if (error instanceof CommandError) return undefined;
     throw error;
   }
 }

@@ -31,6 +31,14 @@ export interface Findings {
   readonly warnings: readonly string[];
 }
 
+/** Where a plan's prefix comes from, if the user has not simply selected it. */
+export interface PrefixOrigin {
+  /** Set if the prefix is merely the common prefix of the keys to write, so that it selects no other keys. */
+  readonly isPrefixDerived?: boolean | undefined;
+  /** The prefix that the keys have in their source, if the plan gives them another one. */
+  readonly renamedFrom?: Uint8Array | undefined;
+}
+
 /**
  * Other clients keep writing, so a plan without obstacles can still fail. Rejects with EtcdError, or an error of the
  * plan's storage (`Spool`).
@@ -38,7 +46,7 @@ export interface Findings {
 export async function checkPlan(
   cluster: Cluster,
   plan: Plan,
-  { isPrefixDerived }: { readonly isPrefixDerived?: boolean } = {},
+  { isPrefixDerived, renamedFrom }: PrefixOrigin = {},
 ): Promise<Findings> {
   const { prefix, summary } = plan;
   if (plan.changeCount === 0) return { obstacles: [], doubts: [], warnings: [] };
@@ -47,12 +55,16 @@ export async function checkPlan(
   for await (const page of plan.spool.read()) {
     for (const change of page) {
       totals.add(change);
-      prefixCheck.add(change.key);
+      prefixCheck.add(change.key, { isDeleted: change.after === undefined });
     }
   }
   // An import may compute the prefix from its keys. The user has then not typed it, so the only check is whether it
   // covers several tenants.
-  const doubt = isPrefixDerived ? prefixCheck.tenantsDoubt() : prefixCheck.doubt(summary.update + summary.delete === 0);
+  const doubt = isPrefixDerived
+    ? prefixCheck.tenantsDoubt()
+    : renamedFrom !== undefined
+    ? prefixCheck.renameDoubt(renamedFrom, summary)
+    : prefixCheck.doubt(summary.update + summary.delete === 0);
   const { obstacles, warnings } = await verdictOf(cluster, totals);
   return { obstacles, doubts: doubt === undefined ? [] : [doubt], warnings };
 }

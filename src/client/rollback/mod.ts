@@ -33,7 +33,7 @@ export { type LeasePolicy, SKIP_LEASED } from "../mod.ts";
 export type { Skipped } from "./leases.ts";
 export { type Moment, momentAt } from "./moment.ts";
 export { keyCountText, planNotes } from "./notes.ts";
-export { checkPlan, type Findings } from "./check.ts";
+export { checkPlan, type Findings, type PrefixOrigin } from "./check.ts";
 export { PrefixCheck } from "./prefix_check.ts";
 export { type Plan, planCreation, type PlanOptions, planRollback, type Summary } from "./plan.ts";
 export { type Deletions, type EarlierPlan, planOverwrite, planRest, planUndo, type ReplanOptions } from "./replan.ts";

@@ -1,9 +1,10 @@
-/** Detects a prefix that selects more keys than the user probably intends. The commands that take a prefix share it. */
+/** Detects a prefix that the user probably does not intend. The commands and the console share these rules. */
 
 import { bytesFromLatin1, concatBytes, equalBytes, latin1, prefixEnd, startsWith } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { type Init, Namespaces, type RangeRequest, type RangeResponse } from "../messages/mod.ts";
 import { Layout } from "./layout.ts";
+import type { Summary } from "./plan.ts";
 import { callPatiently, type Cluster, ifOffered } from "./requests.ts";
 import { readTenants } from "./tenants.ts";
 
@@ -13,13 +14,23 @@ const NAMED_MAX = 3;
 /** How many keys before and after `PREFIX/` are searched for a sibling folder, such as `/acme2/` for `/acme`. */
 const SIBLING_KEYS_MAX = 100n;
 
+/** Matches an empty segment, as in `/t//`, but not the slashes of a URL. */
+const EMPTY_SEGMENT = /(?<!:)\/\//;
+/** Matches white space at either end of the prefix or of a segment. */
+const STRAY_SPACE = /(?:^|\/)[ \t\r\n]|[ \t\r\n](?:\/|$)/;
+
+type RangeReader = (range: Init<RangeRequest>) => Promise<RangeResponse>;
+
 export class PrefixCheck {
   readonly #prefix: Uint8Array;
   #layout: Layout | undefined;
   #isTenant = false;
   /** The Latin-1 prefixes of the tenants under the prefix that have keys or will get some. */
   readonly #covered = new Set<string>();
-  #sibling: string | undefined;
+  /** The first recorded key that lies in a folder below the prefix. */
+  #nested: string | undefined;
+  /** Whether a key in such a folder is to be deleted. */
+  #deletesFolder = false;
 
   /** Creates a check that knows no tenants. `PrefixCheck.in` also loads them from a cluster. */
   constructor(prefix: Uint8Array) {
@@ -44,22 +55,56 @@ export class PrefixCheck {
   }
 
   /** Records a key that the command changes or exports. */
-  add(key: Uint8Array): void {
+  add(key: Uint8Array, { isDeleted = false } = {}): void {
     const prefix = this.#prefix, tenant = this.#layout?.tenantOf(key);
     if (tenant !== undefined) this.#covered.add(tenant);
-    // Remember a key that the prefix may match by accident, as "/team1" matches "/team10/config".
-    if (this.#isOpenEnded && key.indexOf(SLASH, prefix.length) > prefix.length) this.#sibling ??= keyText(key);
+    if (key.indexOf(SLASH, prefix.length) <= prefix.length) return;
+    this.#nested ??= keyText(key);
+    this.#deletesFolder ||= isDeleted;
+  }
+
+  /** Records the existing keys on either side of `PREFIX/`, for a command that affects all keys but lists none. */
+  async addSiblings(read: RangeReader): Promise<this> {
+    if (!this.#isOpenEnded) return this;
+    const prefix = this.#prefix, folder = concatBytes([prefix, Uint8Array.of(SLASH)]);
+    for (const [key, range_end] of [[prefix, folder], [prefixEnd(folder), prefixEnd(prefix)]]) {
+      for (const kv of (await read({ key, range_end, keys_only: true, limit: SIBLING_KEYS_MAX })).kvs) this.add(kv.key);
+    }
+    return this;
   }
 
   /** Returns a warning if the prefix looks wrong. `isHarmless` means that no existing key is changed or disclosed. */
   doubt(isHarmless: boolean): string | undefined {
     if (this.#isTenant) return undefined;
-    const text = keyText(this.#prefix), ofTenants = this.tenantsDoubt();
+    const text = keyText(this.#prefix), name = latin1(this.#prefix), ofTenants = this.tenantsDoubt();
     if (ofTenants !== undefined) return ofTenants;
-    if (this.#sibling !== undefined) {
-      return `The prefix ${text} does not end in "/", so it also matches ${this.#sibling}.`;
+    if (STRAY_SPACE.test(name)) return `The prefix "${text}" has white space around it, or around a segment.`;
+    if (EMPTY_SEGMENT.test(name)) return `The prefix ${text} has an empty segment, as with an unset shell variable.`;
+    // The prefix may match this key by accident, as "/team1" matches "/team10/config".
+    if (this.#isOpenEnded && this.#nested !== undefined) {
+      return `The prefix ${text} does not end in "/", so it also matches ${this.#nested}.`;
     }
     return text === "/" && !isHarmless ? 'The prefix is "/", as it would be with an unset shell variable.' : undefined;
+  }
+
+  /**
+   * Returns a warning for a plan that moves keys from `original` to this prefix. `original` is empty if the keys had
+   * none. `/t/$UNSET` looks like any other prefix, so only the plan shows that it names the parent of the intended one.
+   */
+  renameDoubt(original: Uint8Array, { update, unchanged, delete: deleted }: Readonly<Summary>): string | undefined {
+    const [from, to] = [original, this.#prefix].map(latin1), text = keyText(this.#prefix);
+    if (from !== "" && from.endsWith("/") !== to.endsWith("/")) {
+      return `Only one of the prefixes ${
+        keyText(original)
+      } and ${text} ends in "/", so the keys would get other names.`;
+    }
+    const doubt = this.doubt(false), kept = update + unchanged;
+    if (doubt !== undefined || this.#isTenant || deleted === 0) return doubt;
+    const isShallower = to.split("/").length < from.split("/").length;
+    const isParent = from.startsWith(to) || (this.#deletesFolder && (kept === 0 || (isShallower && deleted > kept)));
+    if (!isParent) return undefined;
+    return `The prefix ${text} may lack its last segment, as with an unset shell variable: ` +
+      `the file lacks ${deleted} of its keys, which would be deleted.`;
   }
 
   /** Returns a warning if the prefix covers several tenants. */
@@ -70,18 +115,13 @@ export class PrefixCheck {
     return `The prefix ${text} covers ${size} tenants: ${named.join(", ")}${size > NAMED_MAX ? ", ..." : "."}`;
   }
 
-  /** Returns a warning if a new namespace's prefix lacks its final "/", with any sibling folder that it includes. */
-  async namespaceCaution(
-    read: (range: Init<RangeRequest>) => Promise<RangeResponse>,
-    isEach: boolean,
-  ): Promise<string> {
-    const prefix = this.#prefix, folder = concatBytes([prefix, Uint8Array.of(SLASH)]);
-    if (this.note === "" || isEach) return this.note;
-    for (const [key, range_end] of [[prefix, folder], [prefixEnd(folder), prefixEnd(prefix)]]) {
-      for (const kv of (await read({ key, range_end, keys_only: true, limit: SIBLING_KEYS_MAX })).kvs) this.add(kv.key);
-    }
-    const doubt = this.doubt(true);
-    return doubt === undefined ? this.note : `Warning: ${doubt} That key now belongs to this namespace.\n`;
+  /** Returns a warning or note for standard error if a new namespace's prefix looks wrong. Otherwise "". */
+  async namespaceCaution(read: RangeReader, isEach: boolean): Promise<string> {
+    // With `each`, the prefix is meant to cover many folders.
+    if (!isEach) await this.addSiblings(read);
+    const doubt = this.doubt(isEach);
+    if (doubt === undefined) return this.note;
+    return `Warning: ${doubt}${this.#nested === undefined ? "" : " That key now belongs to this namespace."}\n`;
   }
 
   /** A note for standard error if the prefix does not end in "/", and so may match unintended keys. Otherwise "". */

@@ -10,6 +10,7 @@ import { SimulatedRandom } from "../../harness/simulated_disk.ts";
 import { writeStore } from "../../backup/disasters.ts";
 import { FaultyObjects } from "../../backup/faulty_objects.ts";
 import { BackupWorld } from "../../backup/support.ts";
+import { startServer } from "../../http/support.ts";
 import { runTool } from "../tool.ts";
 
 let directory: string;
@@ -121,6 +122,22 @@ test("a place that is none is refused", async () => {
   );
 });
 
+test("a rollback from another cluster's backup overwrites and deletes only with --force", async () => {
+  const server = await startServer({}, { clusterToken: "unrelated" });
+  const run = (line: string) =>
+    runTool(`${line} --endpoints ${server.url}`.split(" "), { program: "keelson", environment: { TMPDIR: tmpdir() } });
+  const line = `rollback --all ${from.join(" ")} --to-revision ${revision}`;
+  try {
+    expect((await run(`${line} --dry-run`)).error).toBe("");
+    await run("put theirs 1");
+    expect(await run(`${line} --yes`)).toMatchObject({ code: 1, error: expect.stringContaining("made for cluster") });
+    expect((await run("get theirs")).out).toBe("theirs\n1\n");
+    expect(await run(`${line} --dry-run --force`)).toMatchObject({ code: 0, error: "" });
+  } finally {
+    await server.stop();
+  }
+});
+
 /** A backup of a member with keys, and then of a member that started empty. */
 async function withLaterMember(member: { clusterToken?: string }, hasKey = false) {
   const world = await BackupWorld.start(1);
@@ -156,7 +173,7 @@ test.each([false, true])(
   "a later cluster is restored or exported only if it has held a key (%p), or is selected",
   async (hasKey) => {
     const { first, later, store } = await withLaterMember({ clusterToken: "later" }, hasKey);
-    const exported = await runTool(["export", "--all", "--from", store, join(directory, "all")], {
+    const exported = await runTool(["export", "--all", "--from", store, join(directory, `all-${hasKey}`)], {
       program: "keelson",
     });
     expect(exported.out).toContain(`(cluster ${hasKey ? later : first})`);

@@ -65,7 +65,40 @@ test.each(["/team10/a", "/team1-old/a"])("a prefix that takes in the sibling %s 
   for (const key of ["/team1/a", sibling]) await etcd.put(key, "");
   const { code, error } = await run("namespace create team1 --prefix /team1");
   expect([code, error]).toEqual([0, expect.stringContaining(`also matches ${sibling}. That key now`)]);
-  await run("namespace delete team1 --delete-keys --yes");
+  const line = "namespace delete team1 --delete-keys --yes";
+  expect((await run(line)).error).toMatch(new RegExp(`also matches ${sibling}[^]*--force`));
+  expect((await run(`${line} --force`)).out).toBe("Namespace team1 deleted with 2 keys\n");
+});
+
+test.each([
+  ["/", "unset shell variable"],
+  ["/shop", "also matches /shop2/password"],
+  ["/t//", "empty segment"],
+  ["/shop/\\x20", "white space"],
+  ["/t/", "other roles, such as /t/blue/ and /t/red/"],
+])("--role grants the prefix %s only with --force", async (prefix, doubt) => {
+  await etcd.put("/shop2/password", "theirs");
+  for (const name of ["blue", "red"]) {
+    for (const line of [`role add ${name}`, `role grant-permission ${name} --prefix read /t/${name}/`]) await run(line);
+  }
+  const line = `namespace create shop --prefix ${prefix} --role`;
+  expect(await run(line)).toMatchObject({ code: 1, error: expect.stringMatching(new RegExp(`${doubt}[^]*--force`)) });
+  expect([(await run("namespace get shop")).code, (await run("role get shop")).code]).toEqual([1, 1]);
+  expect((await run(`${line} --force`)).out).toContain("Role shop can read and write");
+  for (const line of ["namespace delete shop", "role delete shop"]) await run(line);
+});
+
+test("--role accepts a prefix that is clear, also without a final slash or with roles inside it", async () => {
+  for (const name of ["web", "db"]) {
+    for (const line of [`role add ${name}`, `role grant-permission ${name} --prefix read /firm/${name}/`]) {
+      await run(line);
+    }
+  }
+  await etcd.put("/solo/a/b", "");
+  for (const [name, prefix] of [["firm", "/firm/"], ["solo", "/solo"], ["dotted", "app."]]) {
+    expect((await run(`namespace create ${name} --prefix ${prefix} --role`)).code).toBe(0);
+    expect((await run(`namespace delete ${name} --delete-keys --yes`)).code).toBe(0);
+  }
 });
 
 test("a prefix without a final slash gets a note, and a refused write a remedy", async () => {

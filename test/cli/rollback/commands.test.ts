@@ -33,11 +33,69 @@ test("an export of no keys warns, and does not replace a file", async () => {
   });
   expect(await run("export --prefix /e/", path)).toMatchObject({ code: 0, error: "" });
   const good = readFileSync(path);
-  expect(await run("export --prefix /typo/", path)).toMatchObject({
+  await etcd.delete("/e/a");
+  expect(await run("export --prefix /e/", path)).toMatchObject({
     code: 1,
     error: expect.stringContaining("was not replaced"),
   });
   expect([readFileSync(path), readdirSync(directory)]).toEqual([good, ["keys.export"]]);
+});
+
+test.each(["same.export", "same.json", "same.yaml"])("%s is replaced only by the same prefix", async (name) => {
+  const path = join(directory, name);
+  await etcd.put("/other/a", "1");
+  // Only the beginning of a long text is read.
+  for (const value of ["short", "line\n".repeat(20_000)]) {
+    for (const key of ["/same/a", "/same/b"]) await etcd.put(key, key.endsWith("a") ? "1" : value);
+    expect(await run("export --prefix /same/", path)).toMatchObject({ code: 0, error: "" });
+    const good = readFileSync(path);
+    for (const line of ["export --prefix /other/", "export --all"]) {
+      expect((await run(line, path)).error).toMatch(/is the export of \/same\/[^]*--force/);
+    }
+    expect(readFileSync(path)).toEqual(good);
+  }
+  expect((await run("export --prefix /other/ --force", path)).code).toBe(0);
+  expect(readFileSync(path, "latin1")).toContain("/other/a");
+});
+
+test("the files of one cluster are not mixed with another, unless forced", async () => {
+  const [exported, snapshot, plan] = ["own.export", "own.db", "own.plan"].map((name) => join(directory, name));
+  await etcd.put("/own/a", "1");
+  await run("export --prefix /own/", exported);
+  await run("snapshot save", snapshot);
+  await etcd.put("/own/a", "2");
+  const rollBack = `rollback --prefix /own/ --yes --from ${snapshot}`, good = readFileSync(exported);
+  expect((await run(`${rollBack} --plan-file ${plan}`)).code).toBe(0);
+
+  // The second cluster has the first one's ID, as one has that is founded again with the same flags.
+  const [other, refounded] = [await startServer({}, { clusterToken: "other" }), await startServer()];
+  const runAt = ({ port }: TestServer, line: string) =>
+    runTool(`${line} --endpoints 127.0.0.1:${port}`.split(" "), {
+      program: "keelson",
+      environment: { TMPDIR: directory },
+    });
+  try {
+    expect((await runAt(other, rollBack)).out).toContain("1 created");
+    for (const at of [other, refounded]) await runAt(at, "put /own/a theirs");
+    for (
+      const [at, line, text] of [
+        [other, `export --prefix /own/ ${exported}`, "was made for cluster"],
+        [refounded, `export --prefix /own/ ${exported}`, "this cluster is only at 2"],
+        [other, rollBack, "none of this cluster's members"],
+        [other, `rollback --undo ${plan} --overwrite --yes`, "was made for cluster"],
+      ] as const
+    ) {
+      expect(await runAt(at, line)).toMatchObject({
+        code: 1,
+        error: expect.stringMatching(new RegExp(`${text}[^]*--force`)),
+      });
+    }
+    expect([readFileSync(exported), (await runAt(other, "get /own/a")).out]).toEqual([good, "/own/a\ntheirs\n"]);
+    expect((await runAt(other, `${rollBack} --force`)).out).toContain("1 updated");
+    expect((await runAt(other, `export --prefix /own/ --force ${exported}`)).code).toBe(0);
+  } finally {
+    await Promise.all([other.stop(), refounded.stop()]);
+  }
 });
 
 test("a rollback from an export file names the command that reads it", async () => {

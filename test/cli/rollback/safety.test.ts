@@ -192,7 +192,8 @@ test("a prefix that is probably a mistake is refused, unless forced", async () =
       [`import ${directory}/none.export --prefix /team1/ --prune`, "no key with this prefix"],
     ]
   ) await expectRefusal(`${line} --yes`, text);
-  const warning = async (prefix: string) => (await run(`export --prefix ${prefix} ${directory}/doubtful.export`)).error;
+  const warning = async (prefix: string) =>
+    (await run(`export --prefix ${prefix} --force ${directory}/doubtful.export`)).error;
   expect(await warning("/team1")).toContain("also matches /team10/a");
   expect(await warning("/teams/")).toContain("covers 2 tenants");
   expect(await warning("/teams/red/")).toBe("");
@@ -201,6 +202,57 @@ test("a prefix that is probably a mistake is refused, unless forced", async () =
   expect([forced.code, forced.out]).toEqual([0, expect.not.stringContaining("--force")]);
   expect((await run(`${printed(forced.out, "To undo")} --yes`)).code).toBe(0);
   expect(await state("/teams/red/")).toBe("/teams/red/a=new");
+});
+
+test("a prefix with an empty segment or stray white space is refused, but not one with a URL", async () => {
+  const good = await putAll("/odd/a", "/odd//a", "/odd/http://host/a"), file = `${directory}/odd.export`;
+  await run(`export --prefix /odd/ ${file}`);
+  await etcd.deleteAll("/odd/");
+  await expectRefusal(`rollback --prefix /odd// --to-revision ${good} --yes`, "has an empty segment");
+  for (const prefix of ["\\x20/odd2/", "/odd2\\x20/", "/odd2\r/", "/\todd2/"]) {
+    await expectRefusal(`import ${file} --prefix ${prefix} --yes`, "has white space");
+  }
+  expect((await run(`rollback --prefix /odd/http://host/ --to-revision ${good} --yes`)).code).toBe(0);
+  expect((await run(`import ${file} --prefix /odd\\x20two/ --yes`)).code).toBe(0);
+});
+
+test("an import into /t/$UNSET prunes no tenant, also without namespaces", async () => {
+  await putAll("/t/red/color", "/t/red/users/1", "/t/red/users/2", "/t/blue/color", "/template/color", "/x/y/color");
+  const exported = async (prefix: string) => {
+    const path = `${directory}/${prefix.replaceAll("/", "_")}.export`;
+    await run(`export --prefix ${prefix} ${path}`);
+    return `import ${path} --prune --yes --prefix`;
+  };
+  const [red, template, deep] = [await exported("/t/red/"), await exported("/template/"), await exported("/x/y/")];
+  const refusal = /last segment[^]*--force/;
+  for (const line of [red, template, deep]) await expectRefusal(`${line} /t/`, refusal);
+  // An earlier slip without --prune has left a key that the files have too.
+  await etcd.put("/t/color", "old");
+  for (const line of [red, deep]) await expectRefusal(`${line} /t/`, refusal);
+  // Resetting one tenant deletes most of its keys on purpose.
+  expect([(await run(`${template} /t/red/`)).code, await state("/t/red/")]).toEqual([0, "/t/red/color=old"]);
+  expect([(await run(`${red} /t/ --force`)).code, await state("/t/blue/")]).toEqual([0, ""]);
+});
+
+test("a command that is run again names the plan of its interrupted run", async () => {
+  await putAll("/again/red/1", "/again/white/1", "/again/white/2");
+  await run(`export --prefix /again/ ${directory}/again.export`);
+  await etcd.deleteAll("/again/");
+  await etcd.put("/again/new", "");
+  await run("namespace create again --prefix /again/ --each");
+  await run("namespace update again --child white --keys 1");
+  const line = `import ${directory}/again.export --prune --yes`, named = `${line} --plan-file ${directory}/again.plan`;
+  const stopped = await run(`${named} --force --skip-checks`);
+  expect([stopped.code, await state("/again/")]).toEqual([1, "/again/new= /again/red/1=old"]);
+  await run("namespace delete again");
+
+  await expectRefusal(named, /earlier run \(Import of[^]*keelson rollback --continue \S+again.plan\n/);
+  const second = await run(line);
+  await run(`${printed(second.out, "To undo")} --yes`);
+  expect(await state("/again/")).toBe("/again/new= /again/red/1=old");
+  await run(`${printed(second.error, "Warning: An interrupted run")} --yes`);
+  expect(await state("/again/")).toBe("/again/new=");
+  expect(await run(line)).toMatchObject({ code: 0, error: "" });
 });
 
 test("a copy is not attached to the original's lease", async () => {

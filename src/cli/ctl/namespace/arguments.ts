@@ -1,25 +1,16 @@
 /** Names and limits from the command line. Everything here throws a CommandError for bad input. */
 
-import { keyBytes } from "../../../base/text/key_text.ts";
 import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import { parseSize } from "../../../base/text/size.ts";
 import type { NamespaceLimits } from "../../../client/messages/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { readBytes } from "../../target.ts";
 import { expectArguments } from "../numbers.ts";
 
 export function readName(invocation: Invocation, command: string): Uint8Array {
   const [name] = expectArguments(invocation, 1, `namespace ${command} requires the namespace's name as its argument`);
   if (name === "") throw badArguments("the name of a namespace must not be empty");
   return readBytes(name);
-}
-
-/**
- * Decodes the escapes in an argument. One that was not valid UTF-8 is refused: the runtime has replaced the invalid
- * bytes, so it would silently select another prefix.
- */
-export function readBytes(text: string): Uint8Array {
-  if (text.includes("\ufffd")) throw badArguments("an argument is not valid UTF-8: write such bytes as \\xNN");
-  return keyBytes(text);
 }
 
 /** Returns only the limits whose flags were given. */

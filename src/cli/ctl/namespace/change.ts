@@ -10,7 +10,8 @@ import {
   type NamespaceResponse,
   Namespaces,
 } from "../../../client/messages/mod.ts";
-import { PrefixCheck } from "../../../client/rollback/mod.ts";
+import type { CallOptions } from "../../../client/mod.ts";
+import { keyCountText, PrefixCheck } from "../../../client/rollback/mod.ts";
 import { openSession, type Session } from "../../../connection/mod.ts";
 import {
   badArguments,
@@ -20,24 +21,27 @@ import {
   type Invocation,
   readConfirmation,
 } from "../../../terminal/command_line/mod.ts";
-import { keyCountText } from "../../../client/rollback/mod.ts";
 import { isJson } from "../../overview/mod.ts";
-import { readBytes, readLimits, readName } from "./arguments.ts";
+import { readBytes, readPrefix, refuseDoubts } from "../../target.ts";
+import { readLimits, readName } from "./arguments.ts";
 import { namespaceJson, tenantJson, warningsText } from "./report.ts";
-import { addRole, hasRole, roleName } from "./role.ts";
+import { addRole, hasRole, otherRolesDoubt, roleName } from "./role.ts";
 import { callService } from "./service.ts";
 
 export async function createNamespace(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
   const name = readName(invocation, "create"), limits = readLimits(flags);
-  const prefix = readBytes(flags.string("prefix")), each = flags.boolean("each");
-  if (prefix.length === 0) throw badArguments("namespace create requires --prefix, such as --prefix /acme/");
+  const prefix = readPrefix(flags, "A namespace requires --prefix, such as --prefix /acme/."),
+    each = flags.boolean("each");
   if (each && flags.boolean("role")) {
     throw badArguments("--role cannot be used with --each: one role would give every tenant the keys of all others");
   }
   const role = flags.boolean("role") ? roleName(name) : undefined;
   const session = await openSession(invocation);
   const asJson = isJson(session.display.format);
+  if (role !== undefined) {
+    refuseDoubts(flags, await prefixDoubt(session, prefix) ?? await otherRolesDoubt(session, role, prefix));
+  }
   const caution = await new PrefixCheck(prefix).namespaceCaution((range) => session.call(KV.range, range), each);
   const needsRole = role !== undefined && !await hasRole(session, role, prefix);
   const response = await callService(session, Namespaces.create, { name, prefix, each, limits });
@@ -50,6 +54,19 @@ export async function createNamespace(invocation: Invocation): Promise<number> {
   if (role !== undefined) console.out(`Role ${keyText(name)} can read and write ${keyText(prefix)}\n`);
   if (!namespace.is_counting) console.error(warningsText(namespace));
   return ExitCode.SUCCESS;
+}
+
+/** Returns a doubt if the prefix looks wrong for granting or deleting all its keys. */
+async function prefixDoubt(session: Session, prefix: Uint8Array): Promise<string | undefined> {
+  // The check needs no list of tenants, because namespaces cannot overlap.
+  const check = await new PrefixCheck(prefix).addSiblings((range) =>
+    session.call(KV.range, range, maintenance(session))
+  );
+  return check.doubt(false);
+}
+
+function maintenance(session: Session): CallOptions {
+  return { ...session.deadline(), isMaintenance: true };
 }
 
 export async function updateNamespace(invocation: Invocation): Promise<number> {
@@ -114,15 +131,16 @@ async function deleteKeys({ flags, console }: Invocation, session: Session, name
   const read = async () => (await callService(session, Namespaces.get, { name, children_limit: 1 })).namespace!;
   const namespace = await read();
   const range = { key: namespace.prefix, range_end: prefixEnd(namespace.prefix) };
-  const maintenance = () => ({ ...session.deadline(), isMaintenance: true });
+  // A namespace with --each is meant to cover many folders.
+  if (!namespace.each) refuseDoubts(flags, await prefixDoubt(session, namespace.prefix));
   if (!flags.boolean("yes")) {
-    const { count } = await session.call(KV.range, { ...range, count_only: true }, maintenance());
+    const { count } = await session.call(KV.range, { ...range, count_only: true }, maintenance(session));
     await confirm(console, namespace, Number(count));
     if (!equalBytes((await read()).prefix, namespace.prefix)) {
       throw new CommandError(ExitCode.ERROR, "the namespace has another prefix now; nothing was deleted");
     }
   }
-  return Number((await session.call(KV.deleteRange, range, maintenance())).deleted);
+  return Number((await session.call(KV.deleteRange, range, maintenance(session))).deleted);
 }
 
 /** Asks whether to delete the namespace's `count` keys, and throws a CommandError unless the user agrees. */

@@ -9,6 +9,13 @@ const LIMIT_FLAGS: readonly Flag[] = NAMESPACE_LIMITS.map((limit): Flag => {
     : { name, kind: "uint64", defaultValue: 0n, usage };
 });
 
+const FORCE: Flag = {
+  name: "force",
+  kind: "bool",
+  defaultValue: false,
+  usage: "grant or delete the keys of a prefix that looks like a mistake, such as /",
+};
+
 export const NAMESPACE: Command = {
   name: "namespace",
   group: "Cluster",
@@ -48,6 +55,7 @@ export const NAMESPACE: Command = {
         defaultValue: false,
         usage: "also create a role of the same name that can read and write the prefix",
       },
+      FORCE,
     ],
     run: async (invocation) => (await import("./change.ts")).createNamespace(invocation),
   }, {
@@ -59,6 +67,7 @@ export const NAMESPACE: Command = {
     flags: [
       { name: "delete-keys", kind: "bool", defaultValue: false, usage: "also delete every key with its prefix" },
       { name: "yes", kind: "bool", defaultValue: false, usage: "do not ask before deleting keys" },
+      FORCE,
     ],
     run: async (invocation) => (await import("./change.ts")).deleteNamespace(invocation),
   }, {

@@ -1,7 +1,7 @@
 /** The role of `namespace create --role`. */
 
-import { equalBytes, prefixEnd, utf8, utf8Text } from "../../../base/bytes.ts";
-import { shellWord } from "../../../base/text/key_text.ts";
+import { equalBytes, prefixEnd, startsWith, utf8, utf8Text } from "../../../base/bytes.ts";
+import { keyText, shellWord } from "../../../base/text/key_text.ts";
 import { Auth } from "../../../client/messages/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import { badArguments, CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
@@ -48,6 +48,23 @@ async function requireUnused(session: Session, role: string): Promise<void> {
       `If they are a former tenant's, first run: keelson role delete ${shellWord(role)}\n` +
       "To keep their access, omit --role.",
   );
+}
+
+/**
+ * Returns a doubt if other roles divide `prefix` among themselves, as the tenants of `/t/$UNSET` do that have no
+ * namespaces. A prefix that contains the role's name is taken as intended, and those roles as the tenant's own.
+ */
+export async function otherRolesDoubt(session: Session, role: string, prefix: Uint8Array): Promise<string | undefined> {
+  if (utf8Text(prefix).includes(role)) return undefined;
+  const parts = new Set<string>();
+  for (const other of (await session.call(Auth.roleList, {})).roles) {
+    const { perm } = await session.call(Auth.roleGet, { role: other });
+    const inside = perm.find(({ key }) => key.length > prefix.length && startsWith(key, prefix));
+    if (inside !== undefined) parts.add(keyText(inside.key));
+    if (parts.size < 2) continue;
+    return `The prefix ${keyText(prefix)} covers the keys of other roles, such as ${[...parts].join(" and ")}.`;
+  }
+  return undefined;
 }
 
 export async function addRole(session: Session, role: string, prefix: Uint8Array): Promise<void> {

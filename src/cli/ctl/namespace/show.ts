@@ -7,7 +7,8 @@ import { openSession } from "../../../connection/mod.ts";
 import { badArguments, CommandError, ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { expectArguments } from "../numbers.ts";
 import { isJson, shareConditions } from "../../overview/mod.ts";
-import { readBytes, readName } from "./arguments.ts";
+import { readBytes } from "../../target.ts";
+import { readName } from "./arguments.ts";
 import { listText, namespaceJson, namespaceText, tenantJson, tenantsText, warningsText } from "./report.ts";
 import { callService } from "./service.ts";
 

@@ -1,0 +1,48 @@
+/**
+ * The check of the target of Keelson's own commands that grant, delete or overwrite. A command collects its doubts
+ * before it changes anything, and only --force lifts them. `PrefixCheck` has the rules for a prefix, since the console
+ * applies them too.
+ */
+
+import { keyBytes } from "../base/text/key_text.ts";
+import { badArguments, CommandError, ExitCode, type FlagValues } from "../terminal/command_line/mod.ts";
+
+/**
+ * Decodes the escapes in a name or prefix. Throws a CommandError if it was not valid UTF-8: the runtime has replaced
+ * the invalid bytes, so it would silently select other keys.
+ */
+export function readBytes(text: string): Uint8Array {
+  if (text.includes("\ufffd")) throw badArguments("an argument is not valid UTF-8: write such bytes as \\xNN");
+  return keyBytes(text);
+}
+
+/** Reads --prefix. Throws a CommandError with `advice` if there is none, so it never selects all keys. */
+export function readPrefix(flags: FlagValues, advice: string): Uint8Array {
+  const prefix = readBytes(flags.string("prefix"));
+  if (prefix.length > 0) return prefix;
+  throw badArguments(`--prefix is ${flags.isSet("prefix") ? "empty" : "missing"}\n${advice}`);
+}
+
+/** Returns a doubt if `file` comes from another cluster than the command's. An unknown ID causes none. */
+export function clusterDoubt(file: string, its: string | undefined, own: string | undefined): string | undefined {
+  if (its === undefined || own === undefined || its === own) return undefined;
+  return `${file} was made for cluster ${its}, but this is cluster ${own}. Check --endpoints.`;
+}
+
+/** Throws a CommandError if there is a doubt and --force is not set. */
+export function refuseDoubts(flags: FlagValues, ...doubts: readonly (string | undefined)[]): void {
+  const found = doubts.filter((doubt) => doubt !== undefined);
+  if (found.length > 0 && !flags.boolean("force")) throw refusal(found);
+}
+
+/** The error for `doubts`, and for the `obstacles` that the server has found in a plan. */
+export function refusal(doubts: readonly string[], obstacles: readonly string[] = []): CommandError {
+  const reason = obstacles.length > 0 ? "the server has found an obstacle" : "the arguments are probably a mistake";
+  const lines = [
+    ...obstacles,
+    ...obstacles.length > 0 ? ["--skip-checks begins anyway; a refused write then stops the command halfway."] : [],
+    ...doubts,
+    ...doubts.length > 0 ? ["If that is intended, add --force."] : [],
+  ];
+  return new CommandError(ExitCode.ERROR, `nothing was changed: ${reason}\n${lines.join("\n")}`);
+}
