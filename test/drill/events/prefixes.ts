@@ -122,7 +122,7 @@ const exportAndImport: Event = {
       const [wanted, { code }] = await workload.during("hold", tenant, async () =>
         [
           await workload.order("dump", { tenant, text: source }),
-          await operator.run(["export", `--prefix=${source}`, EXPORT_FILE], { mayFail: COMPACTED }),
+          await operator.run(["export", `--prefix=${source}`, "--force", EXPORT_FILE], { mayFail: COMPACTED }),
         ] as const);
       if (code !== 0) return story.comment("there is nothing to import");
       await delay(random.below(MISTAKE_MS_MAX));
