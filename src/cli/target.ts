@@ -20,7 +20,7 @@ export function readBytes(text: string): Uint8Array {
 export function readPrefix(flags: FlagValues, advice: string): Uint8Array {
   const prefix = readBytes(flags.string("prefix"));
   if (prefix.length > 0) return prefix;
-  throw badArguments(`--prefix is ${flags.isSet("prefix") ? "empty" : "missing"}\n${advice}`);
+  throw badArguments(`--prefix is missing\n${advice}`);
 }
 
 /** Returns a doubt if `file` comes from another cluster than the command's. An unknown ID causes none. */

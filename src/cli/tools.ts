@@ -118,6 +118,10 @@ function withFileFlags(command: Command): Command {
   return { ...command, flags: [...command.flags ?? [], ...FILE_FLAGS.filter((flag) => !CLIENT_FLAGS.includes(flag))] };
 }
 
+function own(...commands: Command[]): Command[] {
+  return commands.map((command) => ({ ...command, isOwn: true }));
+}
+
 /** Lists `keelson config` in the help. The command takes a member's flags, so the server's code runs it. */
 const CONFIG: Command = {
   name: "config",
@@ -159,9 +163,7 @@ const KEELSON: Command = {
   examples: ["dev", "put greeting hello", "watch greeting", "status"],
   subcommands: [
     ...COMMANDS,
-    ...BROWSE_COMMANDS,
-    ...HEALTH_COMMANDS,
-    CONSOLE,
+    ...own(...BROWSE_COMMANDS, ...HEALTH_COMMANDS, CONSOLE),
     {
       ...DEFRAG,
       summary: "Defragments running members, or a stopped one's database",
@@ -176,20 +178,11 @@ const KEELSON: Command = {
         (["data-dir", "compact"].some((name) => invocation.flags.isSet(name)) ? DEFRAG_FILE : DEFRAG).run!(invocation),
     },
     SNAPSHOT,
-    NAMESPACE,
-    BACKUP,
-    RECOVER,
-    RESOLVE,
-    ...TRUST_COMMANDS,
-    POD,
-    ...ROLLBACK_COMMANDS,
+    ...own(NAMESPACE, BACKUP, RECOVER, RESOLVE, ...TRUST_COMMANDS, POD, ...ROLLBACK_COMMANDS),
     { ...withFileFlags(HASH_KV), group: "Cluster" },
     { ...withFileFlags(MIGRATE), group: "Cluster" },
     ...PROXY_COMMANDS,
-    ...PLAYGROUND_COMMANDS,
-    BENCH,
-    CONFIG,
-    PROTO,
+    ...own(...PLAYGROUND_COMMANDS, BENCH, CONFIG, PROTO),
     ...completionCommands("keelson", () => KEELSON),
     OPTIONS,
     {

@@ -50,7 +50,7 @@ const OTHER_WAYS = [
 
 /** Returns undefined without `--cluster-peers`. Throws an Error for invalid or contradicting settings. */
 export function readAutopilot(settings: Settings): AutopilotSettings | undefined {
-  const entries = settings.list("cluster-peers").map((entry) => entry.trim()).filter(Boolean);
+  const entries = settings.list("cluster-peers");
   if (entries.length === 0) {
     // Refuse an empty value, such as from an unset shell variable. It would otherwise start a cluster of one.
     if (settings.isSet("cluster-peers")) throw new Error("--cluster-peers is empty: list the hosts of the members");

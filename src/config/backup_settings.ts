@@ -27,31 +27,34 @@ export function readBackup(settings: Settings): BackupSettings | undefined {
     return undefined;
   }
   const isDuration = (name: string) => (DURATIONS as readonly string[]).includes(name);
-  const args = set.flatMap((name) => [`--${name}`, `${settings.value(name)}${isDuration(name) ? "ms" : ""}`]);
+  const args = set.filter((name) => settings.value(name) !== "").flatMap((
+    name,
+  ) => [`--${name}`, `${settings.value(name)}${isDuration(name) ? "ms" : ""}`]);
   return { address, args: ["--to", address, ...args] };
 }
 
 /** Returns the flag's value as a URL, or "" if it is empty. Throws an Error unless it is a backup URL or a path. */
 export function readBackupUrl(settings: Settings, flag: "backup-to" | "restore-from"): string {
   const written = settings.string(flag);
-  // A relative path must begin with ./ or ../, since anything else may be a bucket name without its scheme.
-  const address = isAbsolute(written) || /^\.\.?[/\\]/.test(written) ? pathToFileURL(written).href : written;
-  const problem = address === "" ? undefined : backupUrlProblem(address);
-  if (problem !== undefined) throw new Error(`--${flag}: ${problem.replace("\n", ". ")}`);
-  return address;
+  return written && backupUrl(written, (problem) => new Error(`--${flag}: ${problem.replace("\n", ". ")}`));
 }
 
-/** Returns two lines that say that the address is invalid and what to write instead, or undefined if it is valid. */
-export function backupUrlProblem(address: string): string | undefined {
-  if (URL_PATTERN.test(address)) return undefined;
+/**
+ * Returns the URL of a backup that is given as a URL or a path. For anything else it throws what `errorOf` makes of two
+ * lines: the problem, and what to write instead.
+ */
+export function backupUrl(written: string, errorOf: (problem: string) => Error): string {
+  // A relative path must begin with ./ or ../, since anything else may be a bucket name without its scheme.
+  const address = isAbsolute(written) || /^\.\.?[/\\]/.test(written) ? pathToFileURL(written).href : written;
+  if (URL_PATTERN.test(address)) return address;
   const advice = /^azblob:.*\?/.test(address)
     ? "It takes no query: set AZURE_STORAGE_ACCOUNT and AZURE_STORAGE_SAS_TOKEN instead."
-    : address === "" || /^[a-z0-9]{2,}:/i.test(address)
+    : /^\s*[a-z0-9]{2,}:/i.test(address)
     ? "Use s3://bucket/folder, azblob://container/folder, or file:///backups with an absolute path."
     : `Did you mean ${pathToFileURL(resolve(address)).href}?`;
   // A password or a SAS token must not reach the log.
   const shown = address.replace(/^([^/]*\/\/).*@/s, "$1").replace(/\?.*/s, "?...");
-  return `${JSON.stringify(shown)} is not a backup URL\n${advice}`;
+  throw errorOf(`${JSON.stringify(shown)} is not a backup URL\n${advice}`);
 }
 
 /**

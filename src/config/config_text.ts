@@ -2,6 +2,7 @@
  * `keelson config`: what a server would start with, and where each value comes from, as a file that `--config-file`
  * takes.
  */
+import { formatDuration } from "../base/text/duration.ts";
 import { defaultValue, fileKey, type Flag, FLAGS, type FlagValue, type Settings, variableName } from "./flags/mod.ts";
 
 const HEAD = `# The settings that result from these flags, variables or file. Use this text with --config-file.
@@ -51,6 +52,7 @@ function line(flag: Flag, key: string, indent: string, settings: Settings): stri
 
 /** Formats a value as JSON, which is valid YAML. */
 function valueText(flag: Flag, value: FlagValue): string {
+  if (flag.kind === "duration" && flag.isOwn) return JSON.stringify(formatDuration(value as number));
   if (flag.kind === "duration") return String(Math.round((value as number) * 1e6));
   if (value instanceof Map) return JSON.stringify([...value].map(([name, isOn]) => `${name}=${isOn}`).join(","));
   if (!Array.isArray(value)) return JSON.stringify(value);

@@ -25,7 +25,7 @@ const OTHER_WAYS = ["initial-cluster", "discovery-srv", "discovery-endpoints"];
 /** Returns undefined without `--join`. Throws an Error for settings that exclude each other. */
 export function readJoin(settings: Settings): JoinSettings | undefined {
   const text = (name: string) => settings.string(name);
-  const endpoints = settings.list("join").map((endpoint) => endpoint.trim()).filter(Boolean);
+  const endpoints = settings.list("join");
   if (endpoints.length === 0) {
     const alone = settings.all().find(({ flag }) => flag.name.startsWith("join-"));
     if (alone !== undefined) throw new Error(`--${alone.flag.name} requires --join`);

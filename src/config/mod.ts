@@ -13,7 +13,7 @@
  */
 
 export { addressText, type AutopilotSettings, parseClusterSize } from "./autopilot_settings.ts";
-export { type BackupSettings, backupUrlProblem, checkBackupFiles } from "./backup_settings.ts";
+export { type BackupSettings, backupUrl, checkBackupFiles } from "./backup_settings.ts";
 export { type BudgetSettings, tellConnectionRefused, withinDescriptors } from "./client_budget.ts";
 export { type Config, ConfigError, makeConfig } from "./config.ts";
 export { configText } from "./config_text.ts";
@@ -21,6 +21,8 @@ export { findDefaultHost, interfaceAddresses } from "./default_host.ts";
 export type { RegistrySettings } from "./discovery_settings.ts";
 export {
   ConflictError,
+  type Doubt,
+  doubtNote,
   type Environment,
   FLAGS,
   gateStage,
@@ -31,7 +33,7 @@ export {
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
   readOrigins,
-  reportIgnoredEnvironment,
+  reportOverridden,
   Settings,
   variableName,
   variableNames,

@@ -2,7 +2,7 @@
 
 import { openSslCiphers, type SecurityOptions } from "../transport/tls/mod.ts";
 import type { Settings } from "./flags/mod.ts";
-import { extraHosts, publicNames } from "./secret_settings.ts";
+import { publicNames } from "./secret_settings.ts";
 
 const LOOPBACK_HOSTS: readonly string[] = ["localhost", "127.0.0.1", "::1"];
 
@@ -28,7 +28,7 @@ export function readPortSecurity(settings: Settings, port: "client" | "peer", ho
   const identity = {
     file,
     commonName: settings.string("name"),
-    hosts: [...hosts, ...extraHosts(settings), ...LOOPBACK_HOSTS],
+    hosts: [...hosts, ...settings.list("tls-san"), ...LOOPBACK_HOSTS],
   };
   // If only the cluster secret is trusted, a peer's address is not checked against its certificate. A holder of the
   // secret can sign for any address, so the check would only refuse members behind NAT or slow DNS.

@@ -28,14 +28,9 @@ export function urlsOf(settings: Settings, name: string): MemberUrl[] {
   return parseUrls(settings.list(name).map((url) => isSecure ? url.replace(/^http:/, "https:") : url));
 }
 
-/** Returns the hosts that `--tls-san` lists. */
-export function extraHosts(settings: Settings): string[] {
-  return settings.list("tls-san").map((host) => host.trim()).filter(Boolean);
-}
-
 /** The names of `--public-cert-names`, without a final dot. */
 export function publicNames(settings: Settings): string[] {
-  return settings.list("public-cert-names").map((name) => name.trim().replace(/\b\.$/, "")).filter(Boolean);
+  return settings.list("public-cert-names").map((name) => name.replace(/\b\.$/, ""));
 }
 
 /**
@@ -55,7 +50,7 @@ export function secretProblem(settings: Settings): string | undefined {
     if (settings.all().some(({ flag, source }) => flag.name === "secret-file" && source === "flag")) {
       return "--secret-file is empty: give the path of a file that `keelson secret new` wrote";
     }
-    return extraHosts(settings).length > 0 ? "--tls-san requires --secret-file" : publicNamesProblem(settings);
+    return settings.list("tls-san").length > 0 ? "--tls-san requires --secret-file" : publicNamesProblem(settings);
   }
   const misplaced = secretPathProblem(settings.string("secret-file"));
   if (misplaced !== undefined) return misplaced;
@@ -67,7 +62,7 @@ export function secretProblem(settings: Settings): string | undefined {
     return "--secret-file and --auth-cert-username cannot be used together: " +
       "certificates from the secret name their user in the common name";
   }
-  const invalid = extraHosts(settings).find((host) => !HOST_NAME.test(host) && isIP(host) === 0);
+  const invalid = settings.list("tls-san").find((host) => !HOST_NAME.test(host) && isIP(host) === 0);
   if (invalid !== undefined) return `--tls-san: ${JSON.stringify(invalid)} is not a host name or an IP address`;
   for (const [port, names] of Object.entries(LISTENERS)) {
     const urls = names.flatMap((name) => urlsOf(settings, name));

@@ -80,6 +80,8 @@ export const CLIENT_FLAGS: readonly Flag[] = [
     defaultValue: "",
     usage: "file with the cluster secret: connect over TLS, as root",
     completes: "file",
+    isOwn: true,
+    isSelector: true,
   },
   { name: "cert", kind: "string", defaultValue: "", usage: "client certificate file (mTLS)", completes: "file" },
   { name: "key", kind: "string", defaultValue: "", usage: "private key file for --cert", completes: "file" },

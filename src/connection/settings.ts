@@ -1,5 +1,5 @@
 import { formatDuration } from "../base/text/duration.ts";
-import { CommandError, type Console, ExitCode, type FlagValues } from "../terminal/command_line/mod.ts";
+import { CommandError, type Console, ExitCode, type FlagValues, readList } from "../terminal/command_line/mod.ts";
 import { misspelledSecretVariables, readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
 import { CLIENT_FLAGS } from "./client_flags.ts";
 import { speaksTls } from "./endpoint.ts";
@@ -49,9 +49,7 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
   await readEnvironment(flags, console);
   if (flags.boolean("debug")) printSettings(flags, secretFile, console);
   const discovered = await discoverEndpoints(flags, console);
-  const endpoints = discovered.length > 0
-    ? discovered
-    : flags.strings("endpoints").map((endpoint) => endpoint.trim()).filter(Boolean);
+  const endpoints = discovered.length > 0 ? discovered : readList(flags.strings("endpoints"));
   const given = readTls(flags);
   // If the secret is given by the flag --secret-file, it overrides a client certificate from the environment. If it is
   // given by its variable, any client certificate takes precedence.
@@ -86,9 +84,6 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
  */
 export async function readSecretFile(flags: FlagValues, console: Console): Promise<string> {
   const file = flags.isSet("secret-file") ? flags.string("secret-file") : console.environment[SECRET_VARIABLE] ?? "";
-  if (file === "" && flags.isSet("secret-file")) {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, "empty string is passed to --secret-file option");
-  }
   for (const name of file === "" ? misspelledSecretVariables(console.environment) : []) {
     console.error(`Warning: ${name} has no effect, but looks like ${SECRET_VARIABLE}: rename or remove it\n`);
   }

@@ -1,4 +1,5 @@
 import { readFile } from "node:fs/promises";
+import { retentionCondition } from "../base/conditions/condition.ts";
 import { formatDuration } from "../base/text/duration.ts";
 import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
@@ -8,6 +9,7 @@ import {
   configText,
   type Configured,
   ConflictError,
+  doubtNote,
   type Environment,
   findDefaultHost,
   FLAGS,
@@ -20,7 +22,7 @@ import {
   placeMember,
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
-  reportIgnoredEnvironment,
+  reportOverridden,
   Settings,
   withoutSecrets,
 } from "../config/mod.ts";
@@ -75,6 +77,9 @@ export async function run(argv: readonly string[], environment: Environment): Pr
     if (isConfigCommand) {
       const log = openEarlyLog("warn", start.settings);
       for (const note of start.notes) log[note.level](note.message, note.fields);
+      // When the member runs, its archiver logs this.
+      const short = retentionCondition(start.config.backupRetentionMs);
+      if (short !== undefined) log.warn(`the member ${short.text}`, { remedy: short.remedy });
       print(1, configText(start.settings));
       return 0;
     }
@@ -119,13 +124,14 @@ async function readSettings(flagSettings: Settings, environment: Environment): P
   if ((flagSettings.isSet("secret-file") || environment.KEELSON_SECRET_FILE) && settings.string("secret-file") === "") {
     throw new ConfigError(`--config-file overrides --secret-file and its variable: set secret-file in ${path}`);
   }
-  return { notes: [...notes, ...reportIgnoredEnvironment(environment, settings)], settings };
+  return { notes: [...notes, ...reportOverridden(flagSettings, environment, settings)], settings };
 }
 
 async function configure({ settings, notes }: ReadSettings, environment: Environment): Promise<Configured> {
   defaultToDataVolume(settings, environment);
   await placeMember(settings);
-  return { settings, config: makeConfig(settings, await findDefaultHost()), notes };
+  const config = makeConfig(settings, await findDefaultHost());
+  return { settings, config, notes: [...notes, ...config.doubts.map(doubtNote)] };
 }
 
 async function openConfiguredLog({ config, settings }: Configured, environment: Environment): Promise<ProcessLogger> {

@@ -9,16 +9,17 @@ import {
   find,
   isAutopilots,
   isConflict,
+  retentionCondition,
   withoutPrivateFacts,
 } from "../base/conditions/condition.ts";
 import { SHORTFALL } from "../base/conditions/table.ts";
-import { isRetentionShort, SHORT_RETENTION_GRACE_MS } from "../base/thresholds.ts";
-import type { Config } from "../config/mod.ts";
+import type { Config, Doubt } from "../config/mod.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import { Level, type Member } from "../member/mod.ts";
 import { idText, quorumOf } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
+import { SLIPS } from "../terminal/command_line/mod.ts";
 import type { Budget, GuestLimit } from "../transport/admission/mod.ts";
 import type { Expiry } from "../transport/tls/mod.ts";
 
@@ -61,8 +62,7 @@ export function processConditions(state: ProcessState): Condition[] {
     state.frontStall,
     !!backup?.sharedWith.length &&
     condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
-    isRetentionShort(backupRetentionMs) &&
-    condition("BACKUP_RETENTION_SHORT", { retentionMs: backupRetentionMs, graceMs: SHORT_RETENTION_GRACE_MS }),
+    retentionCondition(backupRetentionMs),
     ...certificateConditions(state.expiries, clock.wallMs()),
     state.isUsersFileFailing && conditionOf("USERS_FILE_FAILING"),
     state.isShortOf?.bytes && conditionOf("CLIENT_MEMORY_LOW"),
@@ -71,6 +71,10 @@ export function processConditions(state: ProcessState): Condition[] {
       limit: state.guestLimit + (state.guestLimit === "--max-connections" ? " and the limit on file descriptors" : ""),
     }),
   ].flatMap((one) => one || []);
+}
+
+export function doubtCondition({ setting, slip, isSensitive }: Doubt): Condition {
+  return condition(isSensitive ? "SETTING_DOUBTFUL" : "SETTING_NOTED", { setting, slip, problem: SLIPS[slip] });
 }
 
 /** Returns a condition for the certificate file that expires first, and for any other that needs attention. */

@@ -62,7 +62,7 @@ import { debugOptions, operationsOptions, type OperationsParts } from "./operati
 import { watchOutages } from "./outage.ts";
 import { PeerPort } from "./peer_port.ts";
 import { warnIfMoved } from "./moved_member.ts";
-import { awaitQuorum, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
+import { awaitQuorum, doubtCondition, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
 import { openSecurity } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
 import { namesUser, type RefusedHandshake, type Security } from "../transport/tls/mod.ts";
@@ -178,6 +178,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
           ...authentication.conditions,
           ...security.client?.publicNameConditions() ?? [],
           ...pilot?.conditions ?? [],
+          ...config.doubts.map(doubtCondition),
         ];
       },
       live,

@@ -29,8 +29,9 @@ test("a member may be named by its name, and an unknown one lists those that exi
   expect((await run(`member remove ${name}`, "etcdctl")).error).toContain("bad member ID arg");
 });
 
-test("a path in place of a backup's URL is told its URL", async () => {
-  expect((await run("backup list --from ./backups")).error).toContain(`Did you mean ${Bun.pathToFileURL("backups")}?`);
+test("a path names a backup as it does for a member, and a bare name is told its URL", async () => {
+  expect((await run("backup list --from ./backups")).error).toContain("there is no directory");
+  expect((await run("backup list --from backups")).error).toContain(`Did you mean ${Bun.pathToFileURL("backups")}?`);
 });
 
 test("a directory in place of a snapshot's file is refused before the download", async () => {

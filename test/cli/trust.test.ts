@@ -50,7 +50,7 @@ test.each([
   [["cert", "issue", "x".repeat(65)], "1 to 64 characters"],
   [["cert", "issue", "a", "--lifetime=0s"], "at least 1s"],
   [["cert", "ca", "--secret-file", "missing"], "--secret-file missing: no such file or directory"],
-  [["get", "a", "--secret-file="], "empty string is passed to --secret-file"],
+  [["get", "a", "--secret-file="], "--secret-file is empty"],
   [["get", "a", "--secret-file", path("secret"), "--cert=c", "--key=k"], "--secret-file and --cert cannot"],
 ])("%j is refused", async (args, message) => {
   const { code, error } = await keelson(...args);

@@ -12,9 +12,19 @@
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { SLIPS } from "../../src/terminal/command_line/mod.ts";
 import { builtExecutable } from "../runner/executable.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
@@ -75,6 +85,9 @@ export async function runPage(page: string, options: PageOptions): Promise<void>
     writePrograms(programs, options);
     const { code, printed } = await runScript([options.before ?? "", ...commands].join("\n"), work, programs, options);
     if (code !== 0) throw new Error(`${page}: a command failed (${code})\n${printed}`);
+    const logs = readdirSync(work).filter((name) => /log$/.test(name)).map((name) => readFileSync(join(work, name)));
+    const slip = Object.values(SLIPS).find((text) => [printed, ...logs].some((said) => said.includes(` ${text}`)));
+    if (slip !== undefined) throw new Error(`${page}: a command was warned that a setting ${slip}\n${printed}`);
     const absent = firstAbsent(output, printed);
     if (absent !== undefined) throw new Error(`${page}: nothing printed ${JSON.stringify(absent)}\n${printed}`);
   } finally {

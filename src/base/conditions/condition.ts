@@ -6,7 +6,7 @@
 
 import { formatDuration } from "../text/duration.ts";
 import { formatSize } from "../text/size.ts";
-import { CERTIFICATE_WARNING_DAYS, daysUntil } from "../thresholds.ts";
+import { CERTIFICATE_WARNING_DAYS, daysUntil, isRetentionShort, SHORT_RETENTION_GRACE_MS } from "../thresholds.ts";
 import { AUTOPILOT_ROWS, type Row, ROWS, SHORTFALL, STATUS_ROWS } from "./table.ts";
 
 export type ConditionCode = keyof typeof ROWS;
@@ -66,6 +66,12 @@ export function certificateCondition(remainingMs: number, file?: string): Condit
   });
 }
 
+/** Returns the warning for a backup's retention that is implausibly short, or undefined for any other. */
+export function retentionCondition(retentionMs: number): Condition | undefined {
+  if (!isRetentionShort(retentionMs)) return undefined;
+  return condition("BACKUP_RETENTION_SHORT", { retentionMs, graceMs: SHORT_RETENTION_GRACE_MS });
+}
+
 export function find(conditions: readonly Condition[], ...codes: ConditionCode[]): Condition | undefined {
   return conditions.find(({ code }) => codes.includes(code));
 }
@@ -73,9 +79,9 @@ export function find(conditions: readonly Condition[], ...codes: ConditionCode[]
 export const isConflict = ({ effect }: Condition): boolean => effect === "conflict";
 export const isAutopilots = ({ code }: Condition): boolean => code in AUTOPILOT_ROWS;
 
-/** Returns whether only root may see a condition's facts, because they name users, roles or keys. */
+/** Returns whether only root may see a condition's facts, because they name users, roles, keys or settings. */
 export function hasPrivateFacts({ code }: { readonly code: string }): boolean {
-  return code === "USERS_FILE_DOUBTFUL" || code === "GRANTS_UNDECLARED";
+  return ["USERS_FILE_DOUBTFUL", "GRANTS_UNDECLARED", "SETTING_DOUBTFUL", "SETTING_NOTED"].includes(code);
 }
 
 export function withoutPrivateFacts(one: Condition): Condition {

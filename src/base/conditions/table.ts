@@ -76,6 +76,7 @@ export const STATUS_ROWS = {
 
 const CERTIFICATE = "has a certificate[ in {file}] that expires in {dayCount} day(s)";
 const CERTIFICATE_REMEDY = "renew the certificate file; members reload it without a restart";
+const SETTING_REMEDY = "correct or remove the setting, which its log names, and restart the member";
 
 export const MEMBER_ROWS = {
   OPENING: [
@@ -202,6 +203,9 @@ export const MEMBER_ROWS = {
     "gives every client full access: {reason}, and authentication was never enabled",
     "add the user root with the role root, and run `auth enable`; if the cluster is meant to be open, remove that setting",
   ],
+  SETTING_DOUBTFUL: ["warning", "has a doubtful setting[: {setting} {problem}]", SETTING_REMEDY],
+  // Only `doctor` shows this, since the setting concerns neither access nor the backup.
+  SETTING_NOTED: ["fine", "has a doubtful setting[: {setting} {problem}]", SETTING_REMEDY],
   CLIENT_MEMORY_LOW: [
     "warning",
     "has little memory left for clients, and may refuse new watches",

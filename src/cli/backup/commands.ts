@@ -17,6 +17,7 @@ const KEY_FILE: Flag = {
 const FROM: Flag = {
   name: "from",
   kind: "string",
+  isSelector: true,
   defaultValue: "",
   usage: "URL of the backup: s3://bucket/folder, azblob://container/folder or file:///directory",
 };
@@ -24,6 +25,7 @@ const FROM: Flag = {
 const CLUSTER: Flag = {
   name: "cluster",
   kind: "string",
+  isSelector: true,
   defaultValue: "",
   usage: "cluster ID, if several clusters were backed up to the URL at the same time",
 };
@@ -31,6 +33,7 @@ const CLUSTER: Flag = {
 const TIMELINE: Flag = {
   name: "timeline",
   kind: "string",
+  isSelector: true,
   defaultValue: "",
   usage: "use only this timeline, as 'backup list' shows it",
 };
@@ -46,12 +49,14 @@ const RUN: Command = {
     {
       name: "to",
       kind: "string",
+      isSelector: true,
       defaultValue: "",
       usage: "URL of the backup: s3://bucket/folder, azblob://container/folder or file:///directory",
     },
     {
       name: "data-dir",
       kind: "string",
+      isSelector: true,
       defaultValue: "",
       usage: "data directory of the running member",
       completes: "file",
@@ -105,6 +110,7 @@ const RUN: Command = {
     },
   ],
   requiredFlags: ["to", "data-dir"],
+  argumentCount: 0,
   run: async (invocation) => (await import("./run.ts")).runBackup(invocation),
 };
 
@@ -122,6 +128,7 @@ const LIST: Command = {
     isHidden: true,
   }],
   requiredFlags: ["from"],
+  argumentCount: 0,
   run: async (invocation) => (await import("./list.ts")).listBackups(invocation),
 };
 
@@ -153,10 +160,11 @@ const RESTORE: Command = {
     FROM,
     CLUSTER,
     TIMELINE,
-    { name: "to-revision", kind: "uint64", defaultValue: 0n, usage: "the state after this revision" },
+    { name: "to-revision", kind: "uint64", isSelector: true, defaultValue: 0n, usage: "the state after this revision" },
     {
       name: "to-time",
       kind: "string",
+      isSelector: true,
       defaultValue: "",
       usage: 'the state at this time: "2026-12-17T10:41:00Z", "2026-12-17 11:41+01:00" or "10m ago"',
     },
@@ -190,6 +198,7 @@ const RESTORE: Command = {
     KEY_FILE,
   ],
   requiredFlags: ["from"],
+  argumentCount: 0,
   run: async (invocation) => (await import("./restore.ts")).restoreBackup(invocation),
 };
 
@@ -202,6 +211,7 @@ const VERIFY: Command = {
     "on another machine. The exit code is 1 if it finds a problem.",
   flags: [FROM, CLUSTER, TIMELINE, TEMPORARY, KEY_FILE],
   requiredFlags: ["from"],
+  argumentCount: 0,
   run: async (invocation) => (await import("./verify.ts")).verifyBackup(invocation),
 };
 

@@ -4,23 +4,22 @@ import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { backupUrlProblem } from "../../config/mod.ts";
+import { backupUrl } from "../../config/mod.ts";
 import type { Objects } from "../../io/objects.ts";
 import { AzureObjects, DirectoryObjects, S3Objects, SealedObjects } from "../../io/stores/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
 
 const KEY_SIZE = 32;
 
 /** An empty `keyFile` disables encryption. `onRetry` gets the reason when an outage begins. Throws a CommandError. */
 export function openObjects(
-  address: string,
+  written: string,
   keyFile: string,
   environment: Readonly<Record<string, string | undefined>>,
   onRetry: (reason: string) => void,
 ): Objects {
-  const problem = backupUrlProblem(address);
-  if (problem !== undefined) throw new CommandError(ExitCode.BAD_ARGUMENTS, problem);
+  const address = backupUrl(written, badArguments);
   const objects = address.startsWith("s3:")
     ? new S3Objects(address, environment, { onRetry })
     : address.startsWith("azblob:")

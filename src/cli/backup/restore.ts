@@ -101,9 +101,6 @@ function detailsOf({ recording, base, entryCount }: Replayed): string {
 
 function readTarget(flags: FlagValues): Target {
   const revision = flags.integer("to-revision");
-  if (flags.isSet("cluster") && flags.string("cluster") === "") {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, "--cluster is empty");
-  }
   if (revision === 0n && flags.isSet("to-revision")) {
     throw new CommandError(
       ExitCode.BAD_ARGUMENTS,

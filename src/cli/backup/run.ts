@@ -3,8 +3,8 @@
 import { constants, setPriority } from "node:os";
 import { join } from "node:path";
 import { Archiver, type BackupSource } from "../../backup/mod.ts";
-import { condition } from "../../base/conditions/condition.ts";
-import { isRetentionShort, SHORT_RETENTION_GRACE_MS } from "../../base/thresholds.ts";
+import { retentionCondition } from "../../base/conditions/condition.ts";
+import { SHORT_RETENTION_GRACE_MS } from "../../base/thresholds.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -35,12 +35,8 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   const source: BackupSource = parent ?? memberSource(session!);
   const log = parent?.log ?? await console.log();
   const dataDirectory = flags.string("data-dir");
-  const retentionMs = flags.duration("backup-retention");
-  const graceMs = isRetentionShort(retentionMs) ? SHORT_RETENTION_GRACE_MS : 0;
-  if (graceMs > 0) {
-    const { text, remedy } = condition("BACKUP_RETENTION_SHORT", { retentionMs, graceMs });
-    log.warn(`the archiver ${text}`, { remedy });
-  }
+  const retentionMs = flags.duration("backup-retention"), short = retentionCondition(retentionMs);
+  if (short !== undefined) log.warn(`the archiver ${short.text}`, { remedy: short.remedy });
   const archiver = new Archiver({
     disk: systemDisk,
     clock: systemClock,
@@ -66,7 +62,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     baseIntervalMs: flags.duration("backup-base-interval"),
     baseLogSize: BACKUP_BASE_LOG_SIZE,
     retentionMs,
-    retentionGraceMs: graceMs,
+    retentionGraceMs: short === undefined ? 0 : SHORT_RETENTION_GRACE_MS,
     holdSize: Number(flags.integer("backup-hold-bytes")),
   });
   const release = console.onInterrupt(() => stop.abort());

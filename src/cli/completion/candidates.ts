@@ -2,6 +2,7 @@
 
 import {
   type Command,
+  CommandError,
   type Completed,
   findCommand,
   type Flag,
@@ -80,7 +81,7 @@ function readLeniently(args: readonly string[], flags: FlagValues): readonly str
   try {
     return parseFlags(args, flags);
   } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
+    if (!(error instanceof UsageError || error instanceof CommandError)) throw error;
     return [];
   }
 }

@@ -72,8 +72,12 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
   return [
     ...about("cluster", [isServing && !hasConflict && verdict]),
     ...findingsOf(whole),
-    ...members.flatMap(({ name }, i) =>
+    ...whole.members.flatMap(({ name, conditions }, i) =>
       about(name, [
+        ...conditions.filter(({ code }) => code === "SETTING_NOTED").map((one) => ({
+          ...one,
+          severity: "warning" as const,
+        })),
         ...memoryConditions(pages[i]),
         ...etcdQuotaConditions(pages[i]),
         ...frontConditions(pages[i], pages),

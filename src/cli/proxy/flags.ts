@@ -86,12 +86,14 @@ export const GRPC_PROXY_FLAGS: readonly Flag[] = [
     kind: "uint64",
     defaultValue: 0n,
     usage: "maximum client connections (0: as many as file descriptors allow)",
+    isOwn: true,
   },
   {
     name: "max-buffered-bytes",
     kind: "uint64",
     defaultValue: 0n,
     usage: "maximum memory for requests, responses and open RPCs (0: 256 MiB)",
+    isOwn: true,
   },
   text(
     "cors",

@@ -30,6 +30,7 @@ export const RECOVER: Command = {
     {
       name: "data-dir",
       kind: "string",
+      isSelector: true,
       defaultValue: "",
       usage: "data directory of the stopped survivor",
       completes: "file",
@@ -44,6 +45,7 @@ export const RECOVER: Command = {
     {
       name: "archive",
       kind: "string",
+      isSelector: true,
       defaultValue: "",
       usage:
         "backup archive that may hold newer entries: s3://bucket/folder, azblob://container/folder or file:///directory",
@@ -71,6 +73,7 @@ export const RECOVER: Command = {
     { name: "yes", kind: "bool", defaultValue: false, usage: "do not ask for confirmation" },
   ],
   requiredFlags: ["data-dir"],
+  argumentCount: 0,
   run: async (invocation) => (await import("./recover.ts")).recover(invocation),
 };
 
@@ -87,6 +90,7 @@ export const RESOLVE: Command = {
     {
       name: "data-dir",
       kind: "string",
+      isSelector: true,
       defaultValue: "",
       usage: "data directory of the held member",
       completes: "file",
@@ -95,5 +99,6 @@ export const RESOLVE: Command = {
     { name: "keep", kind: "bool", defaultValue: false, usage: "serve its data; stop the other side first" },
   ],
   requiredFlags: ["data-dir"],
+  argumentCount: 0,
   run: async (invocation) => (await import("./resolve.ts")).resolve(invocation),
 };

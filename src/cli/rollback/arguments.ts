@@ -44,7 +44,6 @@ export interface WriteOptions {
 
 export function readWriteOptions(flags: FlagValues): WriteOptions {
   readChoice(flags, "write-out", ["simple", "json"]);
-  if (flags.isSet("plan-file") && flags.string("plan-file") === "") throw badArguments("--plan-file is empty");
   const live = readChoice(flags, "live-leases", ["skip", "attach", "detach"]);
   const expired = readChoice(flags, "expired-leases", ["skip", "detach"]);
   const held = readChoice(flags, "held-keys", ["skip", "remove"]);

@@ -7,21 +7,24 @@ const SELECTION_FLAGS: readonly Flag[] = [
   {
     name: "prefix",
     kind: "string",
+    isSelector: true,
     defaultValue: "",
     usage: "the keys with this prefix; write any byte as \\xNN, and a backslash as \\\\",
     completes: "key",
   },
   { name: "all", kind: "bool", defaultValue: false, usage: "all keys except Keelson's own, instead of --prefix" },
-  { name: "to-revision", kind: "uint64", defaultValue: 0n, usage: "the state after this revision" },
+  { name: "to-revision", kind: "uint64", isSelector: true, defaultValue: 0n, usage: "the state after this revision" },
   {
     name: "to-time",
     kind: "string",
+    isSelector: true,
     defaultValue: "",
     usage: 'the state at this time: "2026-12-17T10:41:00Z", "2026-12-17 11:41+01:00" or "10m ago"',
   },
   {
     name: "from",
     kind: "string",
+    isSelector: true,
     defaultValue: "",
     usage: "read the state from a backup URL or a snapshot file, instead of the cluster's history",
     completes: "file",
@@ -47,6 +50,7 @@ const WRITE_FLAGS: readonly Flag[] = [
   {
     name: "plan-file",
     kind: "string",
+    isSelector: true,
     defaultValue: "",
     usage: "new file for the old and new values, which continuing and undoing need (default: in $TMPDIR or /var/tmp)",
     completes: "file",
@@ -99,12 +103,14 @@ const ROLLBACK: Command = {
   flags: [...SELECTION_FLAGS, ...WRITE_FLAGS, {
     name: "continue",
     kind: "string",
+    isSelector: true,
     defaultValue: "",
     usage: "finish the rollback or import of this plan file",
     completes: "file",
   }, {
     name: "undo",
     kind: "string",
+    isSelector: true,
     defaultValue: "",
     usage: "undo the rollback or import of this plan file",
     completes: "file",
@@ -161,6 +167,7 @@ const IMPORT: Command = {
     {
       name: "prefix",
       kind: "string",
+      isSelector: true,
       defaultValue: "",
       usage: "replace the exported prefix with this one, or prepend it if the file has none; write any byte as \\xNN",
       completes: "key",

@@ -37,8 +37,6 @@ export async function openCluster(invocation: Invocation): Promise<Session> {
 /** Returns the kind of source that --from names. Throws a CommandError for flags that do not apply to that kind. */
 export function originKind(flags: FlagValues): "history" | "backup" | "snapshot" {
   const from = flags.string("from");
-  if (flags.isSet("from") && from === "") throw badArguments("--from is empty");
-  if (flags.isSet("cluster") && flags.string("cluster") === "") throw badArguments("--cluster is empty");
   if (/^[a-z0-9]+:\/\//i.test(from)) return "backup";
   const stray = ARCHIVE_FLAGS.find(({ name }) => flags.isSet(name));
   if (stray !== undefined) throw badArguments(`--${stray.name} needs --from with a backup URL`);

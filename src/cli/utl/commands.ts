@@ -34,12 +34,14 @@ export const OFFLINE_COMPACTION_FLAGS: readonly Flag[] = [
     kind: "bool",
     defaultValue: false,
     usage: "with --data-dir: also discard the history of all keys",
+    isOwn: true,
   },
   {
     name: "wal-dir",
     kind: "string",
     defaultValue: "",
     usage: "WAL directory, for --compact (default: inside --data-dir)",
+    isOwn: true,
   },
 ];
 
@@ -142,12 +144,19 @@ export const SNAPSHOT_RESTORE: Command = {
     },
     {
       name: "source-wal-dir",
+      isOwn: true,
       kind: "string",
       defaultValue: "",
       usage: "WAL to apply to a database file (default: member/wal beside member/snap/db)",
       completes: "file",
     },
-    { name: "skip-wal", kind: "bool", defaultValue: false, usage: "restore a database file without applying its WAL" },
+    {
+      name: "skip-wal",
+      isOwn: true,
+      kind: "bool",
+      defaultValue: false,
+      usage: "restore a database file without applying its WAL",
+    },
     {
       name: "drop-damaged",
       kind: "bool",

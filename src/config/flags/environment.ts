@@ -84,7 +84,11 @@ export function readEnvironment(environment: Environment, settings: Settings): N
   for (const { flag, variable } of allVariables()) {
     const text = environment[variable];
     const isOfEtcd = !flag.isOwn && findFlag(flag.name) !== undefined;
-    if (text === undefined || (text === "" && !settings.isSet(flag.name))) continue;
+    if (text === undefined) continue;
+    if (!settings.isSet(flag.name)) {
+      settings.doubts.check(flag, variable, text);
+      if (text === "") continue;
+    }
     if (flag.name === "version") {
       const fields = { key: variable, value: text };
       notes.push({ level: "warn", message: "cannot set special environment variable", fields });
@@ -122,9 +126,16 @@ export function readEnvironment(environment: Environment, settings: Settings): N
   return [...notes, ...checkUnknown(environment, settings)];
 }
 
-/** Warns of `KEELSON_` variables that a configuration file overrides. Throws for a misspelled security variable. */
-export function reportIgnoredEnvironment(environment: Environment, settings: Settings): Note[] {
+/**
+ * Warns of the `KEELSON_` variables and own `flags` that a configuration file overrides. Those that the file does not
+ * replace become doubts. Throws for a misspelled security variable.
+ */
+export function reportOverridden(flags: Settings, environment: Environment, settings: Settings): Note[] {
   const ignored = allVariables().filter(({ variable }) => variable.startsWith(OWN_PREFIX) && environment[variable]);
+  for (const { name } of FLAGS.filter(({ name, isOwn }) => isOwn && !settings.isSet(name))) {
+    const given = flags.isSet(name) ? `--${name}` : variableNames(name).find((variable) => environment[variable]);
+    if (given !== undefined) settings.doubts.add(name, given, "overridden");
+  }
   const unknown = checkUnknown(environment, settings);
   return [
     ...ignored.map(({ variable }) => ignoredNote(variable, "--config-file overrides it")),

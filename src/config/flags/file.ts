@@ -5,9 +5,10 @@
 
 import { invisibleCharacterIn, strayQuotesIn, withCause } from "../../base/text/pasted.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
+import { isSensitive } from "./doubts.ts";
 import { HIDDEN } from "./environment.ts";
 import { fileKey, GROUPS, NOT_IN_FILES, OTHER_GROUPS } from "./file_keys.ts";
-import { type Flag, formOf } from "./flag.ts";
+import { entriesOf, type Flag, formOf } from "./flag.ts";
 import { isNearMiss, nearMissError, SECURITY_FLAGS } from "./near_miss.ts";
 import { type Note, pastingNote } from "./note.ts";
 import { findRetiredFlag, replaceRetiredFlags } from "./retired.ts";
@@ -39,10 +40,10 @@ export function readFileSettings(text: string, settings: Settings): Note[] {
 }
 
 function readDocument(text: string, settings: Settings): Note[] {
-  const document = YamlValue.parse(text);
-  if (document === undefined || document.isNull) return [];
+  const [document, ...later] = YamlValue.parse(text);
   const reading: Reading = { settings, unknown: [], nearMisses: [], notes: [] };
-  readMapping(document, "", reading);
+  if (document?.isNull === false) readMapping(document, "", reading);
+  checkLaterDocuments(later.filter(({ isNull }) => !isNull), settings);
   const { unknown, nearMisses, notes } = reading;
   const miss = nearMisses.find(({ flagNames }) => !flagNames.some((name) => settings.isSet(name)));
   if (miss !== undefined) throw nearMissError(miss.written, miss.meant);
@@ -51,6 +52,24 @@ function readDocument(text: string, settings: Settings): Note[] {
     notes.push({ level: "warn", message: "unrecognized keys in the configuration file", fields: { keys: unknown } });
   }
   return [...notes, ...replaceRetiredFlags(settings)];
+}
+
+/** etcd ignores all documents but the first. That is refused if it would drop a setting for access or the backup. */
+function checkLaterDocuments(documents: readonly YamlValue[], settings: Settings): void {
+  if (documents.length > 0) settings.doubts.add("config-file", "--config-file", "laterDocument");
+  const lost = documents.flatMap(({ keys }) => keys).find((key) => {
+    const names = flagNamesAt(key).filter((name) => findFlag(name) && isSensitive(name));
+    return names.length > 0 && !names.some((name) => settings.isSet(name));
+  });
+  if (lost === undefined) return;
+  throw new Error(
+    `${lost} would have no effect, because only the first YAML document is read: remove the --- before it`,
+  );
+}
+
+/** Returns the names of the flags that a key at the top of the file can set. */
+function flagNamesAt(key: string): string[] {
+  return Object.values(groupAt(key) ?? [key]);
 }
 
 interface Reading {
@@ -67,17 +86,17 @@ function readMapping(mapping: YamlValue, path: string, reading: Reading): void {
   if (entries === undefined) throw new Error(`${path || "the file"} must be a mapping of keys to values`);
   const group = groupAt(path);
   const prefix = path === "" ? "" : `${path}.`;
+  const flagNameOf = (key: string): string => group === undefined ? key : Object.hasOwn(group, key) ? group[key] : "";
   // If two keys differ only in case, etcd takes the one that sorts last, which is the one in lower case.
   const isLower = (key: string): number => Number(key === key.toLowerCase());
   for (const [written, value] of [...entries].sort(([a], [b]) => isLower(a) - isLower(b))) {
     const key = written.toLowerCase();
-    if (value.isNull) continue;
     if (!key.includes(".") && groupAt(prefix + key) !== undefined) {
-      readMapping(value, prefix + key, reading);
+      if (!value.isNull) readMapping(value, prefix + key, reading);
       continue;
     }
-    const flagName = group === undefined ? key : Object.hasOwn(group, key) ? group[key] : "";
-    if (readKey(prefix + key, flagName, value, reading)) continue;
+    const flagName = flagNameOf(key);
+    if (readKey(prefix + key, flagName, value, reading) || value.isNull) continue;
     for (const meant of group === undefined ? [...SECURITY_FLAGS, ...Object.keys(GROUPS)] : Object.keys(group)) {
       const flagNames = Object.values(GROUPS[meant] ?? [group?.[meant] ?? meant]).filter((name) =>
         SECURITY_FLAGS.includes(name)
@@ -87,6 +106,10 @@ function readMapping(mapping: YamlValue, path: string, reading: Reading): void {
       }
     }
     reading.unknown.push(prefix + withNamesNear(written, group === undefined ? topLevelKeys() : Object.keys(group)));
+  }
+  for (const key of mapping.keys.filter((key, at, keys) => keys.indexOf(key) !== at)) {
+    const [flagName] = flagNamesAt(flagNameOf(key));
+    if (findFlag(flagName) !== undefined) reading.settings.doubts.add(flagName, prefix + key, "repeated");
   }
 }
 
@@ -109,7 +132,8 @@ function readKey(key: string, flagName: string, value: YamlValue, { settings, no
   const flag = findFlag(flagName) ?? retired?.flag;
   if (flag === undefined || flag.kind === "ignored" || NOT_IN_FILES.has(flagName)) return false;
   try {
-    setFromFile(flag, key, value, settings);
+    if (value.isNull) settings.doubts.check(flag, key, "");
+    else setFromFile(flag, key, value, settings);
     if (flag.kind === "duration" && Number(value.integer) > 0 && Number(value.integer) < 1e6) {
       notes.push({ level: "warn", message: "a duration without a unit counts nanoseconds", fields: { key } });
     }
@@ -124,9 +148,15 @@ function setFromFile(flag: Flag, key: string, value: YamlValue, settings: Settin
   const items = flag.kind === "list" || flag.kind === "set" ? value.items?.map(({ text }) => text) : undefined;
   const elements = items?.every((item) => item !== undefined) ? items : undefined;
   const text = elements?.join(",") ?? textOf(flag, key, value);
+  // An empty YAML list is no slip: it has to be written out.
+  if (elements?.length !== 0) settings.doubts.check(flag, key, text, elements);
   // A comma is part of an element here, as in the common name "Example, Inc.".
-  if (flag.kind === "list" && elements !== undefined) return settings.setValue(flag, elements, text, "file");
+  if (flag.kind === "list" && elements) return settings.setValue(flag, entriesOf(flag, elements), text, "file");
   if (flag.kind === "duration" && value.integer !== undefined) {
+    // `keelson config` of 0.7.0 wrote nanoseconds. A count of days or seconds hardly ever gives whole milliseconds.
+    if (flag.isOwn && value.integer % 1_000_000n !== 0n) {
+      throw new Error(`${key}: ${text} has no unit, and would count nanoseconds: use ${formOf(flag)}`);
+    }
     return settings.setValue(flag, Number(text) / 1e6, text, "file");
   }
   if (text === "" && (flag.kind === "urls" || flag.kind === "set" || flag.kind === "origins")) return;

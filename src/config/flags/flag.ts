@@ -5,7 +5,7 @@ import { parseOrigin } from "../../base/text/header_values.ts";
 import { parseInteger } from "../../base/text/scalars.ts";
 import { pastingMistakeIn, withCause } from "../../base/text/pasted.ts";
 import { parseSize } from "../../base/text/size.ts";
-import { DURATION_FORM, parseWithUnit, type Unit, UNIT_FORMS } from "../../terminal/command_line/mod.ts";
+import { DURATION_FORM, parseWithUnit, readList, type Unit, UNIT_FORMS } from "../../terminal/command_line/mod.ts";
 import {
   readBool,
   readDuration,
@@ -60,6 +60,8 @@ export interface Flag {
   readonly unit?: Unit;
   /** etcd has no such flag. */
   readonly isOwn?: boolean;
+  /** An empty list restricts nothing, so a list of only empty entries is kept as it is, and matches no client. */
+  readonly allowsAllIfEmpty?: boolean;
   /** The flag's value is kept out of the log and of `keelson config`. */
   readonly isSecret?: boolean;
   /** SIGHUP reloads this flag from the configuration file. */
@@ -146,9 +148,9 @@ function readKind(flag: Flag, text: string): FlagValue {
     case "origins":
       return readOrigins(text);
     case "set":
-      return readStringSet(text);
+      return readStringSet(entriesOf(flag, text.split(",")));
     case "list":
-      return text === "" ? [] : text.split(",");
+      return text === "" ? [] : entriesOf(flag, text.split(","));
     case "choice":
       if (!flag.choices!.includes(text)) throw new ValueError("invalid value");
       return text;
@@ -164,6 +166,12 @@ function readKind(flag: Flag, text: string): FlagValue {
     case "ignored":
       return text;
   }
+}
+
+/** Returns the entries of a list or set. Those of etcd's flags stay as they are written. */
+export function entriesOf(flag: Flag, written: readonly string[]): readonly string[] {
+  const entries = flag.isOwn ? readList(written) : written;
+  return entries.length === 0 && flag.allowsAllIfEmpty ? written : entries;
 }
 
 /** For uint32 flags only, etcd's error includes the full text of Go's strconv. */

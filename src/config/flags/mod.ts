@@ -7,24 +7,26 @@
  * Invariants
  * 1. The table holds every flag of etcd 3.7.1, and our own. Those of older versions are in `retired`.
  * 2. A configuration file replaces flags and environment altogether.
+ * 3. A value of an own flag means what it says, or is refused, or is among `Settings.doubts`.
  *
- * Read in this order: values, flag, table, flag_config, settings, retired, parse, note, near_miss, environment, yaml,
- * file_keys, file, help.
+ * Read in this order: values, flag, table, flag_config, near_miss, doubts, settings, retired, parse, note, environment,
+ * yaml, file_keys, file, help.
  */
 
 export {
   ConflictError,
   type Environment,
   readEnvironment,
-  reportIgnoredEnvironment,
+  reportOverridden,
   variableName,
   variableNames,
 } from "./environment.ts";
+export type { Doubt } from "./doubts.ts";
 export { fileKey } from "./file_keys.ts";
 export { defaultValue, type Flag, type FlagValue, readOrigins } from "./flag.ts";
 export { type FlagConfig, readFlagConfig } from "./flag_config.ts";
 export { helpText } from "./help.ts";
-export type { Note } from "./note.ts";
+export { doubtNote, type Note } from "./note.ts";
 export { parseArguments, withoutSecrets } from "./parse.ts";
 export { Settings } from "./settings.ts";
 export { findFlag, FLAGS, RAFT_TIMEOUT_MS_MIN } from "./table.ts";

@@ -1,6 +1,7 @@
 /** The command line, read as Go's `flag` package reads it. */
 
 import { invisibleCharacterIn, pastingMistakeInArguments, withCause } from "../../base/text/pasted.ts";
+import { flagNameIn, swallowingText } from "../../terminal/command_line/mod.ts";
 import { HIDDEN } from "./environment.ts";
 import { findRetiredFlag } from "./retired.ts";
 import type { Settings } from "./settings.ts";
@@ -52,12 +53,19 @@ export function parseArguments(args: readonly string[], settings: Settings): Par
       return { kind: "error", message, unknownFlag: name };
     }
     const isBoolean = flag.kind === "bool" || flag.kind === "ignored";
+    if (text === undefined && isBoolean) text = "true";
     if (text === undefined) {
-      if (isBoolean) text = "true";
-      else if (index < args.length) text = args[index++];
-      else return { kind: "error", message: `flag needs an argument: -${name}` };
+      if (index === args.length) return { kind: "error", message: `flag needs an argument: -${name}` };
+      text = args[index++];
+      // Between two of etcd's flags this is accepted, as in etcd.
+      const next = findFlag(flagNameIn(text));
+      if (next && (flag.isOwn || next.isOwn)) return { kind: "error", message: swallowingText(name, next.name) };
+      if (next) settings.doubts.add(next.name, `--${name}`, "swallowing");
     }
     if (retired?.isEssential?.(text)) return { kind: "error", message: `--${name} was removed: ${retired.removal}` };
+    const isRepeated = settings.all().some((earlier) => earlier.flag === flag && earlier.text !== text);
+    if (flag.isOwn && isRepeated) settings.doubts.add(name, `--${name}`, "repeated");
+    else if (!settings.isSet(name)) settings.doubts.check(flag, `--${name}`, text);
     try {
       settings.set(flag, text, "flag");
     } catch (error) {

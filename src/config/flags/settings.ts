@@ -3,6 +3,7 @@
 import { pastingMistakeIn } from "../../base/text/pasted.ts";
 import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { NOT_UTF8 } from "../../terminal/command_line/mod.ts";
+import { Doubts } from "./doubts.ts";
 import { defaultValue, type Flag, type FlagValue, readValue } from "./flag.ts";
 import { findFlag } from "./table.ts";
 import { effectiveGates } from "./values.ts";
@@ -20,6 +21,7 @@ export interface Setting {
 
 export class Settings {
   readonly #settings = new Map<string, Setting>();
+  readonly doubts: Doubts = new Doubts();
 
   /** Replaces an earlier setting. Throws an Error with Go's text if `text` is no value of the flag. */
   set(flag: Flag, text: string, source: Source): void {

@@ -302,7 +302,9 @@ const SECURITY = group("Security", [
   etcd("client-key-file", "string", "", "Private key for --client-cert-file."),
   etcd("client-crl-file", "string", "", "CRL for client certificates."),
   etcd("client-cert-allowed-hostname", "list", "", "Accept only client certificates with one of these SANs."),
-  own("client-cert-allowed-cn", "list", "", "Accept only client certificates with one of these common names."),
+  own("client-cert-allowed-cn", "list", "", "Accept only client certificates with one of these common names.", {
+    allowsAllIfEmpty: true,
+  }),
   etcd("trusted-ca-file", "string", "", "CA bundle that verifies client certificates; implies --client-cert-auth."),
   etcd("auto-tls", "bool", "false", "Generate a self-signed certificate for client connections."),
   etcd("peer-cert-file", "string", "", "Certificate for peer connections."),

@@ -51,9 +51,9 @@ export function readDuration(text: string): number {
   return milliseconds;
 }
 
-/** Parses a comma-separated list, sorted and without duplicates, since etcd keeps such lists as sets. */
-export function readStringSet(text: string): string[] {
-  return [...new Set(text.split(","))].sort();
+/** Returns a list sorted and without duplicates, since etcd keeps such lists as sets. */
+export function readStringSet(entries: readonly string[]): string[] {
+  return [...new Set(entries)].sort();
 }
 
 /** Comma-separated URLs in the form etcd writes them, without repetitions, sorted. */

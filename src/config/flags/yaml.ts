@@ -22,16 +22,12 @@ export class YamlValue {
     if (isAlias(node) && this.#node === undefined) throw new Error(`unknown anchor "${node.source}"`);
   }
 
-  /** Parses the first YAML document in `text`, if there is one. Throws an Error with the line of a syntax error. */
-  static parse(text: string): YamlValue | undefined {
-    const [document] = parseAllDocuments(text.replace(/\r(?!\n)/g, "\n"), {
-      uniqueKeys: false,
-      schema: "core",
-      merge: false,
-    });
-    if (document === undefined) return undefined;
-    if (document.errors.length > 0) throw document.errors[0];
-    return new YamlValue(document, document.contents);
+  /** Parses the YAML documents in `text`. Throws an Error with the line of a syntax error in the first. */
+  static parse(text: string): YamlValue[] {
+    const options = { uniqueKeys: false, schema: "core", merge: false } as const;
+    const documents = [...parseAllDocuments(text.replace(/\r(?!\n)/g, "\n"), options)];
+    if (documents[0]?.errors.length) throw documents[0].errors[0];
+    return documents.map((document) => new YamlValue(document, document.contents));
   }
 
   get isNull(): boolean {
@@ -67,6 +63,12 @@ export class YamlValue {
 
   get items(): YamlValue[] | undefined {
     return isSeq(this.#node) ? this.#node.items.map((item) => new YamlValue(this.#document, item)) : undefined;
+  }
+
+  /** Returns the keys of a mapping that are written out, in lower case. A key is listed once for each of its values. */
+  get keys(): string[] {
+    const pairs = isMap(this.#node) ? this.#node.items : [];
+    return [...new Map(pairs.map(({ key, value }) => [`${key}: ${value}`, String(key).toLowerCase()])).values()];
   }
 
   /** Returns a mapping's entries with `<<` merges resolved. As in etcd, a merge also overrides the keys before it. */

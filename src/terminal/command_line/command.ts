@@ -80,6 +80,8 @@ export interface Command {
   readonly group?: string;
   /** A hidden command is meant for programs, and is neither listed nor suggested. */
   readonly isHidden?: boolean;
+  /** etcd's tools lack this command, so its flags and those of its subcommands count as `Flag.isOwn`. */
+  readonly isOwn?: boolean;
   readonly flags?: readonly Flag[];
   /** Flags that apply to this command and all its subcommands. */
   readonly persistentFlags?: readonly Flag[];

@@ -78,6 +78,7 @@ async function run({ path, args }: Found, console: Console): Promise<number> {
   if (unset.length > 0) {
     throw new UsageError(`required flag(s) ${unset.map((name) => `"${name}"`).join(", ")} not set`);
   }
+  for (const warning of flags.warnings) console.error(`Warning: ${warning}\n`);
   return await command.run({ flags, arguments: plain, console });
 }
 

@@ -3,6 +3,7 @@
 import { durationProblem, parseDuration } from "../../base/text/duration.ts";
 import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { parseBool, parseInteger } from "../../base/text/scalars.ts";
+import { readList } from "./slips.ts";
 import { DURATION_FORM, parseWithUnit, UNIT_FORMS } from "./units.ts";
 
 export type FlagKind = "bool" | "duration" | "int" | "int64" | "uint64" | "string" | "strings";
@@ -25,8 +26,13 @@ export interface Flag {
   readonly takesBytes?: boolean;
   /** Not shown in the usage of a command. */
   readonly isHidden?: boolean;
-  /** etcd's tools lack this flag, so the error for a bad size or TTL omits Go's text. */
+  /** etcd's tools lack this flag. Its value is checked for slips, and the error for a bad size omits Go's text. */
   readonly isOwn?: boolean;
+  /**
+   * This own flag selects what the command reads or changes, so an empty or repeated value is refused. For other
+   * flags that is only a warning, because scripts pass such values on purpose.
+   */
+  readonly isSelector?: boolean;
 }
 
 /** An invalid flag value, with Go's error text. */
@@ -47,7 +53,7 @@ export function readFlagValue(flag: Flag, text: string): FlagValue {
     case "string":
       return text;
     case "strings":
-      return text === "" ? [] : text.split(",");
+      return flag.isOwn ? readList(text.split(",")) : text === "" ? [] : text.split(",");
     case "bool":
       if (parseBool(text) !== undefined) return parseBool(text)!;
       throw new FlagError(`strconv.ParseBool: parsing ${JSON.stringify(text)}: invalid syntax`);

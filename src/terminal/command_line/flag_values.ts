@@ -7,6 +7,8 @@ export class FlagValues {
 
   /** How many arguments stand before a "--"; undefined where there is none. */
   countBeforeDash: number | undefined;
+  /** Sentences about values that were accepted, but look like slips. */
+  readonly warnings: string[] = [];
 
   constructor(flags: readonly Flag[]) {
     for (const flag of flags) this.#flags.set(flag.name, flag);

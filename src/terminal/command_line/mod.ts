@@ -8,7 +8,7 @@
  * 1. Help goes to standard output with exit code 0; a usage error goes to standard error, with a pointer to the help.
  * 2. Every way out of a command is an exit code; nothing in here ends the process.
  *
- * Read in this order: units, flag, flag_values, command, interaction, parse, usage, synonyms, execute.
+ * Read in this order: units, slips, flag, flag_values, command, interaction, parse, usage, synonyms, execute.
  */
 
 export {
@@ -26,4 +26,5 @@ export { FlagValues } from "./flag_values.ts";
 export { findCommand, flagsOf, parseFlags, UsageError } from "./parse.ts";
 export { flagHead, flagsText, flagUsage, rowsText } from "./usage.ts";
 export { Interruption, readConfirmation } from "./interaction.ts";
+export { flagNameIn, readList, type Slip, slipIn, slipInList, SLIPS, swallowingText } from "./slips.ts";
 export { DURATION_FORM, parseWithUnit, type Unit, UNIT_FORMS } from "./units.ts";

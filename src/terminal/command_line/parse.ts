@@ -4,9 +4,10 @@
  */
 
 import { hasRawBytes } from "../../base/text/raw_text.ts";
-import type { Command } from "./command.ts";
-import { type Flag, FlagError, NOT_UTF8, readFlagValue } from "./flag.ts";
+import { badArguments, type Command } from "./command.ts";
+import { type Flag, FlagError, type FlagValue, NOT_UTF8, readFlagValue } from "./flag.ts";
 import { FlagValues } from "./flag_values.ts";
+import { flagNameIn, slipIn, slipInList, SLIPS, swallowingText } from "./slips.ts";
 
 /** The error for an invalid command line. Its message is worded as in etcd's Go tools. */
 export class UsageError extends Error {
@@ -77,11 +78,12 @@ function subcommandNamed(command: Command, name: string): Command | undefined {
 
 /** The flags that the last command of `path` takes, none of them set. */
 export function flagsOf(path: readonly Command[]): FlagValues {
-  const own = path[path.length - 1].flags ?? [];
-  return new FlagValues([...path.flatMap((command) => command.persistentFlags ?? []), ...own, HELP_FLAG]);
+  const isOwn = path.some((command) => command.isOwn);
+  const local = (path[path.length - 1].flags ?? []).map((flag) => isOwn ? { ...flag, isOwn } : flag);
+  return new FlagValues([...path.flatMap((command) => command.persistentFlags ?? []), ...local, HELP_FLAG]);
 }
 
-/** Puts the flags of `args` into `flags` and returns the other arguments. Throws UsageError. */
+/** Puts the flags of `args` into `flags` and returns the other arguments. Throws a UsageError or CommandError. */
 export function parseFlags(args: readonly string[], flags: FlagValues): string[] {
   const plain: string[] = [];
   for (let index = 0; index < args.length; index++) {
@@ -112,10 +114,10 @@ function parseLong(args: readonly string[], index: number, flags: FlagValues): n
   if (equals >= 0) {
     setFlag(flags, flag, body.slice(equals + 1));
   } else if (flag.kind === "bool") {
-    flags.set(flag, true);
+    setFlag(flags, flag, "true");
   } else {
     if (++index === args.length) throw new UsageError(`flag needs an argument: --${name}`);
-    setFlag(flags, flag, args[index]);
+    setFlag(flags, flag, separateValue(flags, flag, args[index]));
   }
   return index;
 }
@@ -140,15 +142,35 @@ function parseShort(args: readonly string[], index: number, flags: FlagValues): 
       continue;
     }
     if (rest === "" && ++index === args.length) throw new UsageError(`flag needs an argument: ${shown}`);
-    setFlag(flags, flag, rest === "" ? args[index] : rest);
+    setFlag(flags, flag, rest === "" ? separateValue(flags, flag, args[index]) : rest);
     return index;
   }
   return index;
 }
 
+/** Returns the argument after a flag as its value. Between two flags of etcd's tools, that may even be a flag. */
+function separateValue(flags: FlagValues, flag: Flag, argument: string): string {
+  const next = argument.startsWith("--") ? flags.find(flagNameIn(argument)) : undefined;
+  if (next !== undefined && (flag.isOwn || next.isOwn)) throw new UsageError(swallowingText(flag.name, next.name));
+  return argument;
+}
+
+/** Refuses or notes the slip in a value of an own flag, before that value is set. */
+function checkValue(flags: FlagValues, { name, kind, isSelector }: Flag, text: string, value: FlagValue): void {
+  const isRepeated = kind !== "strings" && flags.isSet(name) && flags.value(name) !== value;
+  const slip = isRepeated ? "repeated" : kind === "strings" ? slipInList(text.split(",")) : slipIn(text);
+  if (slip === undefined) return;
+  const problem = `--${name} ${SLIPS[slip]}`;
+  if (isSelector && slip === "empty") throw badArguments(`${problem}\nGive it a value, or remove it.`);
+  if (isSelector && isRepeated) throw badArguments(`${problem}\nGive it once, or run the command once for each.`);
+  flags.warnings.push(isRepeated ? `${problem}; the last one is used` : problem);
+}
+
 function setFlag(flags: FlagValues, flag: Flag, text: string): void {
   try {
-    flags.set(flag, readFlagValue(flag, text));
+    const value = readFlagValue(flag, text);
+    if (flag.isOwn) checkValue(flags, flag, text, value);
+    flags.set(flag, value);
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
     const name = flag.shorthand === undefined ? `--${flag.name}` : `-${flag.shorthand}, --${flag.name}`;

@@ -95,7 +95,7 @@ test("a read waits out an outage of a store that has responded before, and resum
 
 test.each([
   [["--to-time", "10:41"], "is not a date and time"],
-  [["--to-time", ""], "the time is empty"],
+  [["--to-time", ""], "--to-time is empty"],
   [["--to-revision", "0"], "is not a revision"],
   [["--cluster", ""], "is empty"],
   [["--to-time", "2023-11-14 22:13"], "has no time zone"],

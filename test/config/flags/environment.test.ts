@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { findFlag, FLAGS, readEnvironment, reportIgnoredEnvironment, Settings } from "../../../src/config/flags/mod.ts";
+import { findFlag, FLAGS, readEnvironment, reportOverridden, Settings } from "../../../src/config/flags/mod.ts";
 import { readFileSettings } from "../../../src/config/flags/file.ts";
 
 test("a variable sets what no flag has set", () => {
@@ -79,7 +79,7 @@ test.each([
   ["ETCD_TRUSTED_CAFILE", "ETCD_TRUSTED_CA_FILE"],
   ["KEELSON_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD"],
 ])("%s prevents the start, unless %s is set too", (written, meant) => {
-  for (const read of [readEnvironment, reportIgnoredEnvironment]) {
+  for (const read of [readEnvironment, reportOverridden.bind(null, new Settings())]) {
     expect(() => read({ [written]: "true" }, new Settings())).toThrow(`looks like the security setting ${meant}`);
   }
   readEnvironment({ [written]: "true", [meant]: "true" }, new Settings());
@@ -104,7 +104,7 @@ test("a near miss of a security key in a file prevents the start", () => {
 });
 
 test("a KEELSON_ variable that a configuration file overrides is reported", () => {
-  expect(reportIgnoredEnvironment({ KEELSON_BACKUP_TO: "/b", ETCD_NAME: "a" }, new Settings())).toMatchObject([
+  expect(reportOverridden(new Settings(), { KEELSON_BACKUP_TO: "/b", ETCD_NAME: "a" }, new Settings())).toMatchObject([
     { level: "warn", fields: { "environment-variable": "KEELSON_BACKUP_TO" } },
   ]);
 });

@@ -27,7 +27,8 @@ test("a duration is a number of nanoseconds, or has a unit", () => {
   );
   expect(read("watch-progress-notify-interval: 5s").settings.number("watch-progress-notify-interval")).toBe(5000);
   expect(() => read("watch-progress-notify-interval: 5 s")).toThrow("a duration such as");
-  expect(read("backup-interval: 10").notes).toMatchObject([{ level: "warn", fields: { key: "backup-interval" } }]);
+  expect(read("grpc-keepalive-timeout: 10").notes)
+    .toMatchObject([{ level: "warn", fields: { key: "grpc-keepalive-timeout" } }]);
 });
 
 test("groups of keys stand for the flags they mean", () => {

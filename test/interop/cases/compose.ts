@@ -1,4 +1,4 @@
-import { match, notStrictEqual, strictEqual } from "node:assert/strict";
+import { doesNotMatch, match, notStrictEqual, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
@@ -77,6 +77,7 @@ export const compose: Case = {
     strictEqual((await members[2]!.keelson("get", "greeting", "--print-value-only")).output, "hello\n");
     match((await members[1]!.keelson("auth", "status")).output, /Status: true/);
     await until(async () => (await members[1]!.keelson("status")).code === 0, "status reports no problem", SLOW);
+    doesNotMatch((await members[1]!.keelson("status", "-w", "json")).output, /SETTING_/);
 
     placeFile(context.directory, "leaked", secret, 0o400, 0);
     const client = await network.createPod({ name: "client" });

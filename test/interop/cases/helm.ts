@@ -4,7 +4,7 @@
  * The emulation runs each container with its arguments, volumes, probes, user and read-only root, and fails if stopping
  * a pod loses the quorum. It has no scheduler, seccomp profile, `kubectl exec` or disruption budget.
  */
-import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -322,6 +322,7 @@ export const helmLifecycle: Case = {
     await apply({ size: 3, auth: { passwordsSecret: "passwords", roles, users: [...users, { name: "late" }] } });
     await worker.settle(3);
     await worker.runUntil("the new user exists", async () => (await first!.keelson("user", "get", "late")).code === 0);
+    doesNotMatch((await first!.keelson("status", "-w", "json")).output, /SETTING_/);
     ok(worker.members[0] === first, "a change of the size or the users has restarted a pod");
 
     const longAgo = { metadata: { annotations: { "keelson/shrunk-at": "1" } } };

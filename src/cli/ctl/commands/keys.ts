@@ -143,6 +143,7 @@ export const KEY_COMMANDS: readonly Command[] = [{
     kind: "duration",
     defaultValue: 0,
     usage: "fail if the lock is not acquired within this time (0: wait without a limit)",
+    isOwn: true,
   }],
   run: async (invocation) => (await import("../locks.ts")).lock(invocation),
 }, {

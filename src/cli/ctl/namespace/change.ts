@@ -73,7 +73,7 @@ export async function updateNamespace(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
   const name = readName(invocation, "update"), limits = readLimits(flags);
   const child = flags.isSet("child") ? readBytes(flags.string("child")) : undefined, reset = flags.boolean("reset");
-  if (child === undefined ? reset : child.length === 0) throw badArguments("--child requires the name of a child");
+  if (child === undefined && reset) throw badArguments("--reset requires --child with the name of a child");
   if (Object.keys(limits).length === 0 && !reset) {
     const names = NAMESPACE_LIMITS.map((limit) => `--${flagOf(limit)}`);
     throw badArguments(`namespace update requires ${names.slice(0, -1).join(", ")} or ${names.at(-1)}`);

@@ -38,6 +38,7 @@ export const NAMESPACE: Command = {
       {
         name: "prefix",
         kind: "string",
+        isSelector: true,
         defaultValue: "",
         usage: "prefix of its keys; \\xNN stands for any byte",
         completes: "key",
@@ -97,7 +98,13 @@ export const NAMESPACE: Command = {
     ],
     flags: [
       ...LIMIT_FLAGS,
-      { name: "child", kind: "string", defaultValue: "", usage: "change only this child of a namespace with --each" },
+      {
+        name: "child",
+        kind: "string",
+        isSelector: true,
+        defaultValue: "",
+        usage: "change only this child of a namespace with --each",
+      },
       { name: "reset", kind: "bool", defaultValue: false, usage: "with --child: return to the namespace's limits" },
     ],
     run: async (invocation) => (await import("./change.ts")).updateNamespace(invocation),

@@ -1,0 +1,41 @@
+/**
+ * Collects the settings that look like slips. Templates pass such values on purpose, and an upgrade must not stop a
+ * member, so each keeps its meaning and is only reported.
+ */
+
+import { type Slip, slipIn, slipInList } from "../../terminal/command_line/mod.ts";
+import type { Flag } from "./flag.ts";
+import { SECURITY_FLAGS } from "./near_miss.ts";
+
+export interface Doubt {
+  /** The flag, variable or key, as the operator wrote it. */
+  readonly setting: string;
+  readonly slip: Slip;
+  /** The setting concerns access or the backup. */
+  readonly isSensitive: boolean;
+}
+
+export function isSensitive(flagName: string): boolean {
+  return SECURITY_FLAGS.includes(flagName) || /^(?:backup|restore)-/.test(flagName);
+}
+
+export class Doubts {
+  readonly #byFlag = new Map<string, Doubt>();
+
+  /** Records a doubt, in place of an earlier one about the same flag. */
+  add(flagName: string, setting: string, slip: Slip): void {
+    this.#byFlag.set(flagName, { setting, slip, isSensitive: isSensitive(flagName) });
+  }
+
+  /** Checks a new value of an own flag. A file may give a list's `entries` one by one. A secret may hold any text. */
+  check(flag: Flag, setting: string, text: string, entries: readonly string[] = text.split(",")): void {
+    if (!flag.isOwn) return;
+    const slip = flag.kind === "list" || flag.kind === "set" ? slipInList(entries) : slipIn(text);
+    if (slip === undefined || (flag.isSecret && slip !== "empty")) this.#byFlag.delete(flag.name);
+    else this.add(flag.name, setting, slip);
+  }
+
+  all(): Doubt[] {
+    return [...this.#byFlag.values()];
+  }
+}
