@@ -8,8 +8,8 @@
  * 1. One turn of the loop at a time touches the core; nothing is handled on arrival.
  * 2. A proposal is settled only after its entry is durable (on a quorum), applied, and published to every watcher.
  * 3. One append is in flight; whatever arrives meanwhile goes into the next ones. A failed append ends the process.
- * 4. The database is never ahead of the WAL's entries, although the state in memory may be. It is never behind a snapshot
- *    that the WAL has a record of, and no segment is purged that a restart from the database needs.
+ * 4. The database is never ahead of the WAL's entries, although the state in memory may be. It is never behind a
+ *    snapshot that the WAL has a record of, and no segment is purged that a restart from the database needs.
  * 5. No turn lasts longer than a few milliseconds: entries stop at TURN_MS_MAX, and jobs run in the scheduler.
  * 6. A message that promises durability (an acknowledgement, a vote, a vote request) is sent after its WAL append. All
  *    other messages are sent at once, so that heartbeats and reads do not wait for the disk.

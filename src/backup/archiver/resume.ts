@@ -35,8 +35,8 @@ export interface FoundEnd {
 }
 
 /**
- * Finds the end of a timeline. Chunks after `sinceIndex` have yet to be compared with the WAL. Rejects with Discontinuity, or
- * with the error of a damaged object.
+ * Finds the end of a timeline. Chunks after `sinceIndex` have yet to be compared with the WAL. Rejects with
+ * Discontinuity, or with the error of a damaged object.
  */
 export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<FoundEnd> {
   const base = (await timeline.bases()).at(-1);

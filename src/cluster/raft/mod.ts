@@ -29,7 +29,8 @@
  *
  * Read: types, entry, outcome; options, raft; state with log, storage_progress, apply_progress and tracker/ (quorum/);
  * dispatch with terms, then the families: ticks, election, roles, proposal, sending, replication, following,
- * receipts, read_index with read_queue, transfer, configuration with conf_change/, storage_messages; older_log; last ready.
+ * receipts, read_index with read_queue, transfer, configuration with conf_change/, storage_messages; older_log; last
+ * ready.
  */
 export * from "./types.ts";
 export { decodeConfChange } from "./conf_change/mod.ts";

@@ -29,8 +29,8 @@ export class ProposalChecks {
   /** When a rejected proposal was last logged, on the monotonic clock. */
   #complainedMs = -Infinity;
   /**
-   * The checks that are not finished, in order of arrival. They run one at a time, since a decoded transaction takes many
-   * times its encoded size.
+   * The checks that are not finished, in order of arrival. They run one at a time, since a decoded transaction takes
+   * many times its encoded size.
    */
   readonly #waiting = new RingBuffer<Check>();
   #waitingSize = 0;

@@ -219,8 +219,8 @@ export function backlogSizeMax(options: MemberOptions): number {
 }
 
 /**
- * Returns the memory limit for entries that are not in the WAL yet. It is below `backlogSizeMax`, so that a stalled disk
- * reaches this limit first, although the values of the same entries wait for a checkpoint.
+ * Returns the memory limit for entries that are not in the WAL yet. It is below `backlogSizeMax`, so that a stalled
+ * disk reaches this limit first, although the values of the same entries wait for a checkpoint.
  */
 export function walBacklogSizeMax(options: MemberOptions): number {
   return backlogSizeMax(options) / 2;

@@ -8,9 +8,9 @@
  * checkpoint, the checkpoint for the end of an entry, and that entry for the snapshot.
  *
  * Read: options, capacity_model, replica, request_ids, member_error, proposals/ (proposal, pending_proposals, attempts,
- * barrier, caller_waits, access_change_pause), pending_reads, applied_waits, inbox, jobs (shared_work), turn_clock, entry_timeline, caller,
- * lease_time, limits, replayed_state (passed_over, conf_state), statistics (measured_disk, database_sizes,
- * process_statistics), progress_log; assemble.
+ * barrier, caller_waits, access_change_pause), pending_reads, applied_waits, inbox, jobs (shared_work), turn_clock,
+ * entry_timeline, caller, lease_time, limits, replayed_state (passed_over, conf_state), statistics (measured_disk,
+ * database_sizes, process_statistics), progress_log; assemble.
  */
 
 export type { LeaseTime } from "./lease_time.ts";

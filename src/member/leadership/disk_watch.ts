@@ -27,8 +27,8 @@ export interface DiskWatchParts extends Pick<Core, "log" | "statistics" | "isLea
 }
 
 /**
- * Detects a stalled WAL write, and then transfers leadership. A stalled leader commits only while it reaches a quorum of
- * other members, so one broken link would stop all writes, while its heartbeats kept the followers from taking over.
+ * Detects a stalled WAL write, and then transfers leadership. A stalled leader commits only while it reaches a quorum
+ * of other members, so one broken link would stop all writes, while its heartbeats kept the followers from taking over.
  *
  * Time is counted in ticks, so that a pause of the whole process is not mistaken for a stalled disk.
  */
@@ -104,8 +104,8 @@ export class DiskWatch {
   }
 
   /**
-   * Whether `target`, which reaches the members `ids`, could be elected without this member's vote. A voter counts if it
-   * has stored entries after `ownIndex`, or if only its link to this leader is broken. If the election failed, the
+   * Whether `target`, which reaches the members `ids`, could be elected without this member's vote. A voter counts if
+   * it has stored entries after `ownIndex`, or if only its link to this leader is broken. If the election failed, the
    * cluster would lose its reads too.
    */
   #couldWin(target: bigint, ids: readonly bigint[], ownIndex: number): boolean {

@@ -65,8 +65,8 @@ export class AppendQueue {
   }
 
   /**
-   * Adds a message to the last write. It replaces a waiting message of the same type for the same member, which it makes
-   * needless. Otherwise each append and heartbeat during a stall would leave a message in memory.
+   * Adds a message to the last write. It replaces a waiting message of the same type for the same member, which it
+   * makes needless. Otherwise each append and heartbeat during a stall would leave a message in memory.
    */
   addMessage(message: Message): void {
     const { messages } = this.last, { type, to, term, index } = message;

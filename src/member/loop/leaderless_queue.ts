@@ -13,8 +13,8 @@ interface Held {
  * as with etcd.
  *
  * Each is released at most once. A proposal with a `fence` is then appended only if this member still leads in the
- * fence's term, and its epoch is not outdated. A proposal without one comes from etcd or an earlier release, which do not propose it again, so it goes
- * to the next leader.
+ * fence's term, and its epoch is not outdated. A proposal without one comes from etcd or an earlier release, which do
+ * not propose it again, so it goes to the next leader.
  */
 export class LeaderlessQueue {
   #held: Held[] = [];

@@ -177,8 +177,9 @@ export class LogWriter {
   }
 
   /**
-   * Writes the queued entries after `stop`, until the WAL has all that were applied. There is no deadline, since callers
-   * may have been told of them. Returns false if a received snapshot has superseded them. Rejects if the WAL fails.
+   * Writes the queued entries after `stop`, until the WAL has all that were applied. There is no deadline, since
+   * callers may have been told of them. Returns false if a received snapshot has superseded them. Rejects if the WAL
+   * fails.
    */
   async writeApplied(): Promise<boolean> {
     const { raft, replica, wal } = this.#parts;

@@ -3,8 +3,8 @@
  *
  * It knows nothing of clients or of what entries mean.
  *
- * A committed entry is applied even if this member's WAL does not have it yet, so one slow disk delays no call. Until it
- * is durable it stays in memory (`AppendQueue`), and no checkpoint may contain it (`LogWriter.whenDurable`).
+ * A committed entry is applied even if this member's WAL does not have it yet, so one slow disk delays no call. Until
+ * it is durable it stays in memory (`AppendQueue`), and no checkpoint may contain it (`LogWriter.whenDurable`).
  *
  * The commit index is written with the next append, or after an idle tick. A membership change is applied only once its
  * commit index is durable. A follower acknowledges the same log index at most once per tick, and heartbeats once per
@@ -15,8 +15,8 @@
  * retained while they are smaller than a snapshot and the disk keeps a reserve of free space. Databases under 100 MB
  * use snapshots.
  *
- * Read: requests, proposer (leaderless_queue), log_writer (append_queue), log_memory, wal_catch_up (log_spans, wal_feed), apply_queue
- * (value_prefetch), raft_messages, loop, disk_lag.
+ * Read: requests, proposer (leaderless_queue), log_writer (append_queue), log_memory, wal_catch_up (log_spans,
+ * wal_feed), apply_queue (value_prefetch), raft_messages, loop, disk_lag.
  */
 
 export { DiskLag } from "./disk_lag.ts";

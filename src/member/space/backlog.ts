@@ -9,8 +9,8 @@ export interface BacklogParts extends Pick<Core, "options" | "raft" | "replica">
 }
 
 /**
- * Measures the writes that wait in memory, in three kinds that each have a limit: entries that wait for the WAL, entries
- * that wait to be applied, and values that wait for a checkpoint.
+ * Measures the writes that wait in memory, in three kinds that each have a limit: entries that wait for the WAL,
+ * entries that wait to be applied, and values that wait for a checkpoint.
  */
 export class Backlog {
   readonly #parts: BacklogParts;

@@ -67,8 +67,8 @@ export class Attempts {
   }
 
   /**
-   * Whether a proposal is known to have had no effect, given that an entry of a later term or a barrier has been applied,
-   * and the proposal has not.
+   * Whether a proposal is known to have had no effect, given that an entry of a later term or a barrier has been
+   * applied, and the proposal has not.
    */
   isLost({ stage, attempt }: Proposal): boolean {
     return stage === "fenced" && attempt > this.#skipped;

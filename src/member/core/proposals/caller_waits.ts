@@ -44,8 +44,8 @@ export class CallerWaits {
   }
 
   /**
-   * Starts a linearizable read if the proposal has to wait for one, or a later proposal soon would. Call it only once an
-   * entry of `term` is applied, because a leader serves no reads before that.
+   * Starts a linearizable read if the proposal has to wait for one, or a later proposal soon would. Call it only once
+   * an entry of `term` is applied, because a leader serves no reads before that.
    */
   prepare(proposal: Proposal, term: number): void {
     if (this.#tokenAgeMs(proposal) > RENEWAL_AGE_MS) {

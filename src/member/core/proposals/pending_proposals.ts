@@ -330,8 +330,8 @@ export class PendingProposals {
   }
 
   /**
-   * Checks a proposal again just before it goes to Raft, and fails it if it is now refused. One that had to wait is also
-   * admitted again. It is dropped if its call has ended, because it could overwrite what its client wrote later.
+   * Checks a proposal again just before it goes to Raft, and fails it if it is now refused. One that had to wait is
+   * also admitted again. It is dropped if its call has ended, because it could overwrite what its client wrote later.
    */
   #passesChecks(proposal: Proposal, nowMs: number): boolean {
     const { keyspace, options } = this.#parts;
