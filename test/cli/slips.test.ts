@@ -218,10 +218,31 @@ test("a later YAML document is reported, and refused if only it sets access or t
   expect(read("---\nname: a\n---\n# nothing\n")).toEqual([]);
   expect(read("name: a\n---\nlog-level: debug\n")).toEqual(["laterDocument"]);
   expect(read("secret-file: a\n---\nsecret-file: b\n")).toEqual(["laterDocument"]);
+  const group = "client-transport-security:\n ";
+  expect(() => read(`${group} cert-file: a\n---\n${group} client-cert-auth: true\n`)).toThrow(
+    ".client-cert-auth would",
+  );
+  expect(read("name: a\n---\nother: &loop {again: *loop, unknown: *anchor}\n")).toEqual(["laterDocument"]);
   for (const lost of ["secret-file: a", "Backup-To: s3://b", "client-transport-security: {client-cert-auth: true}"]) {
     expect(() => read(`name: a\n---\n${lost}\n`)).toThrow("only the first YAML document is read");
     expect(() => read(`---\n---\n${lost}\n`)).toThrow("only the first YAML document is read");
   }
+});
+
+test.each([
+  ["client-transport-security:\n  secret-file: a", "client-transport-security.secret-file"],
+  ["security:\n  secret_file: a", "security.secret_file"],
+  ["backup-retension: 90d", "backup-retension"],
+])("a misplaced or misspelled setting for access or the backup is reported: %j", (text, setting) => {
+  const settings = new Settings();
+  readFileSettings(`${text}\nunknown: 1\n`, settings);
+  expect(settings.doubts.all()).toEqual([{ setting, slip: "unrecognized", isSensitive: true }]);
+});
+
+test("a misspelled variable of the backup is reported", () => {
+  expect(doubtsOf([], { KEELSON_BACKUP_RETENSION: "90d", KEELSON_OTHER: "1" })).toEqual([
+    { setting: "KEELSON_BACKUP_RETENSION", slip: "unrecognized", isSensitive: true },
+  ]);
 });
 
 test("a group that a file has twice is reported, since the second replaces the first", () => {

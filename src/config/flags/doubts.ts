@@ -6,6 +6,7 @@
 import { type Slip, slipIn, slipInList } from "../../terminal/command_line/mod.ts";
 import type { Flag } from "./flag.ts";
 import { SECURITY_FLAGS } from "./near_miss.ts";
+import { FLAGS } from "./table.ts";
 
 export interface Doubt {
   /** The flag, variable or key, as the operator wrote it. */
@@ -15,16 +16,16 @@ export interface Doubt {
   readonly isSensitive: boolean;
 }
 
-export function isSensitive(flagName: string): boolean {
-  return SECURITY_FLAGS.includes(flagName) || /^(?:backup|restore)-/.test(flagName);
-}
+/** The flags that concern access or the backup. */
+export const SENSITIVE_FLAGS: readonly string[] = FLAGS.map(({ name }) => name)
+  .filter((name) => SECURITY_FLAGS.includes(name) || /^(?:backup|restore)-/.test(name));
 
 export class Doubts {
   readonly #byFlag = new Map<string, Doubt>();
 
   /** Records a doubt, in place of an earlier one about the same flag. */
   add(flagName: string, setting: string, slip: Slip): void {
-    this.#byFlag.set(flagName, { setting, slip, isSensitive: isSensitive(flagName) });
+    this.#byFlag.set(flagName, { setting, slip, isSensitive: SENSITIVE_FLAGS.includes(flagName) });
   }
 
   /** Checks a new value of an own flag. A file may give a list's `entries` one by one. A secret may hold any text. */

@@ -2,6 +2,7 @@
 
 import { invisibleCharacterIn, withCause } from "../../base/text/pasted.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
+import { SENSITIVE_FLAGS } from "./doubts.ts";
 import type { Flag } from "./flag.ts";
 import { beginsNear, isNearMiss, nearMissError, SECURITY_FLAGS } from "./near_miss.ts";
 import { type Note, pastingNote } from "./note.ts";
@@ -172,6 +173,8 @@ function checkUnknown(environment: Environment, settings: Settings): Note[] {
     const invisible = invisibleCharacterIn(`the name of the variable ${name}`, name);
     if (meant !== undefined) throw new Error(withCause(nearMissError(name, meant).message, invisible));
     if (invisible !== undefined) notes.push(pastingNote(invisible));
+    const missed = SENSITIVE_FLAGS.find((flag) => !settings.isSet(flag) && isNearMiss(name, variableName(flag)));
+    if (missed !== undefined) settings.doubts.add(missed, name, "unrecognized");
     if (!name.startsWith(PREFIX) && !name.startsWith(OWN_PREFIX)) continue;
     const near = spellings.find((spelling) => known.includes(spelling)) ??
       namesNear(name.toLowerCase(), known.map((variable) => variable.toLowerCase()))[0]?.toUpperCase();

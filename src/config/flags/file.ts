@@ -5,7 +5,7 @@
 
 import { invisibleCharacterIn, strayQuotesIn, withCause } from "../../base/text/pasted.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
-import { isSensitive } from "./doubts.ts";
+import { SENSITIVE_FLAGS } from "./doubts.ts";
 import { HIDDEN } from "./environment.ts";
 import { fileKey, GROUPS, NOT_IN_FILES, OTHER_GROUPS } from "./file_keys.ts";
 import { entriesOf, type Flag, formOf } from "./flag.ts";
@@ -22,6 +22,8 @@ const AS_DEFAULT: Readonly<Record<string, string>> = {
   "auth-token": "",
   "self-signed-cert-validity": "0",
 };
+
+const KEY_DEPTH_MAX = 4;
 
 /** Keys that etcd ignores in a file, whatever their value. Here an invalid value draws a warning. */
 const IGNORED_BY_ETCD = /^(?:v2-deprecation$|raft-|socket-reuse-|discovery-(?:dial|request|keepalive)-)/;
@@ -41,12 +43,16 @@ export function readFileSettings(text: string, settings: Settings): Note[] {
 
 function readDocument(text: string, settings: Settings): Note[] {
   const [document, ...later] = YamlValue.parse(text);
-  const reading: Reading = { settings, unknown: [], nearMisses: [], notes: [] };
+  const reading: Reading = { settings, unknown: [], nearMisses: [], strays: new Map(), notes: [] };
   if (document?.isNull === false) readMapping(document, "", reading);
   checkLaterDocuments(later.filter(({ isNull }) => !isNull), settings);
   const { unknown, nearMisses, notes } = reading;
   const miss = nearMisses.find(({ flagNames }) => !flagNames.some((name) => settings.isSet(name)));
   if (miss !== undefined) throw nearMissError(miss.written, miss.meant);
+  for (const [path, key] of reading.strays) {
+    const meant = SENSITIVE_FLAGS.find((name) => !settings.isSet(name) && isNearMiss(key, name));
+    if (meant !== undefined) settings.doubts.add(meant, path, "unrecognized");
+  }
   // All unknown keys go into one log line, because the log drops some repetitions of a message.
   if (unknown.length > 0) {
     notes.push({ level: "warn", message: "unrecognized keys in the configuration file", fields: { keys: unknown } });
@@ -57,19 +63,20 @@ function readDocument(text: string, settings: Settings): Note[] {
 /** etcd ignores all documents but the first. That is refused if it would drop a setting for access or the backup. */
 function checkLaterDocuments(documents: readonly YamlValue[], settings: Settings): void {
   if (documents.length > 0) settings.doubts.add("config-file", "--config-file", "laterDocument");
-  const lost = documents.flatMap(({ keys }) => keys).find((key) => {
-    const names = flagNamesAt(key).filter((name) => findFlag(name) && isSensitive(name));
-    return names.length > 0 && !names.some((name) => settings.isSet(name));
-  });
+  const lost = documents.flatMap((document) => keyPaths(document)).find((path) => {
+    const name = groupAt(path.slice(0, -1).join("."))?.[path.at(-1)!] ?? path.join(".");
+    return SENSITIVE_FLAGS.includes(name) && !settings.isSet(name);
+  })?.join(".");
   if (lost === undefined) return;
   throw new Error(
     `${lost} would have no effect, because only the first YAML document is read: remove the --- before it`,
   );
 }
 
-/** Returns the names of the flags that a key at the top of the file can set. */
-function flagNamesAt(key: string): string[] {
-  return Object.values(groupAt(key) ?? [key]);
+/** Returns the path of each key in `value` that has no keys of its own. The depth limit stops a recursive alias. */
+function keyPaths(value: YamlValue, path: readonly string[] = []): (readonly string[])[] {
+  const children = path.length < KEY_DEPTH_MAX ? value.children : [];
+  return children.length === 0 ? [path] : children.flatMap(([key, child]) => keyPaths(child, [...path, key]));
 }
 
 interface Reading {
@@ -77,6 +84,8 @@ interface Reading {
   readonly unknown: string[];
   /** Unknown keys that resemble a security setting. `flagNames` are the security flags that the key `meant` sets. */
   readonly nearMisses: { written: string; meant: string; flagNames: readonly string[] }[];
+  /** The names of the unknown keys, and of the keys nested in them, by path. */
+  readonly strays: Map<string, string>;
   readonly notes: Note[];
 }
 
@@ -105,10 +114,11 @@ function readMapping(mapping: YamlValue, path: string, reading: Reading): void {
         reading.nearMisses.push({ written: prefix + written, meant, flagNames });
       }
     }
+    for (const path of keyPaths(value, [key])) reading.strays.set(prefix + path.join("."), path.at(-1)!);
     reading.unknown.push(prefix + withNamesNear(written, group === undefined ? topLevelKeys() : Object.keys(group)));
   }
-  for (const key of mapping.keys.filter((key, at, keys) => keys.indexOf(key) !== at)) {
-    const [flagName] = flagNamesAt(flagNameOf(key));
+  for (const key of mapping.repeatedKeys) {
+    const [flagName] = Object.values(groupAt(prefix + key) ?? [flagNameOf(key)]);
     if (findFlag(flagName) !== undefined) reading.settings.doubts.add(flagName, prefix + key, "repeated");
   }
 }

@@ -16,10 +16,11 @@ export class YamlValue {
   readonly #document: Document;
   readonly #node: unknown;
 
-  private constructor(document: Document, node: unknown) {
+  /** With `isIgnored`, an unknown anchor is no error, since the node has no effect. */
+  private constructor(document: Document, node: unknown, isIgnored: boolean = false) {
     this.#document = document;
     this.#node = isAlias(node) ? node.resolve(document) : node;
-    if (isAlias(node) && this.#node === undefined) throw new Error(`unknown anchor "${node.source}"`);
+    if (isAlias(node) && this.#node === undefined && !isIgnored) throw new Error(`unknown anchor "${node.source}"`);
   }
 
   /** Parses the YAML documents in `text`. Throws an Error with the line of a syntax error in the first. */
@@ -65,10 +66,16 @@ export class YamlValue {
     return isSeq(this.#node) ? this.#node.items.map((item) => new YamlValue(this.#document, item)) : undefined;
   }
 
-  /** Returns the keys of a mapping that are written out, in lower case. A key is listed once for each of its values. */
-  get keys(): string[] {
+  /** Returns the pairs that are written out in a mapping, with their keys in lower case. Other nodes have none. */
+  get children(): [string, YamlValue][] {
     const pairs = isMap(this.#node) ? this.#node.items : [];
-    return [...new Map(pairs.map(({ key, value }) => [`${key}: ${value}`, String(key).toLowerCase()])).values()];
+    return pairs.map(({ key, value }) => [String(key).toLowerCase(), new YamlValue(this.#document, value, true)]);
+  }
+
+  /** Returns the keys that a mapping has more than once, with different values. */
+  get repeatedKeys(): string[] {
+    return [...Map.groupBy(this.children, ([key]) => key)]
+      .filter(([, pairs]) => new Set(pairs.map(([, value]) => String(value.#node))).size > 1).map(([key]) => key);
   }
 
   /** Returns a mapping's entries with `<<` merges resolved. As in etcd, a merge also overrides the keys before it. */

@@ -12,6 +12,7 @@ export const SLIPS = {
   repeated: "is given more than once, with different values",
   swallowing: "has the next flag as its value",
   overridden: "is ignored, because --config-file overrides it",
+  unrecognized: "has no effect, but looks like a misspelled or misplaced setting",
   laterDocument: "has several YAML documents, of which only the first is read",
 } as const;
 
