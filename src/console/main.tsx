@@ -10,7 +10,7 @@
  * 4. A screen says so if its data is cut or may be out of date.
  * 5. A list renders only its visible rows and loads its data in pages, so its length does not matter.
  *
- * Read in this order: route, session, cluster, drafts, screens, frame; screens/ and, as they need them, parts/.
+ * Read in this order: route, deadline, session, cluster, drafts, screens, frame; screens/ and, as they need them, parts/.
  */
 
 import { render } from "preact";

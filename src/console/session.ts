@@ -3,11 +3,21 @@
 import { computed, signal } from "@preact/signals";
 import { contains, type KeySpan, prefixSpan } from "../base/key_spans.ts";
 import { Inspect, type WhoAmIResponse } from "../client/messages/mod.ts";
-import { connect, EtcdError, isTokenError } from "../client/mod.ts";
+import { type Client, connect, EtcdError, isTokenError } from "../client/mod.ts";
+import { deadlineMs, transferDeadlineMs, within } from "./deadline.ts";
 
 const API = new URL("api", location.href).href;
 
-export const etcd = connect(API);
+const client = connect(API);
+
+/** Each unary call gets a deadline. Streams get none, because a search or a watch may take any time. */
+export const etcd: Pick<Client, "call" | "stream" | "watch" | "update"> = {
+  call: (method, request, options) =>
+    client.call(method, request, { ...options, signal: within(deadlineMs(method, request), options?.signal) }),
+  stream: client.stream.bind(client),
+  watch: client.watch.bind(client),
+  update: client.update.bind(client),
+};
 
 export const who = signal<WhoAmIResponse | undefined>(undefined);
 
@@ -70,7 +80,7 @@ export async function logIn(name: string, password: string, signal?: AbortSignal
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ name, password }),
-    signal: signal ?? null,
+    signal: within(transferDeadlineMs(0), signal),
   });
   if (!response.ok) throw new EtcdError("UNAUTHENTICATED", await messageOf(response));
   logoutProblem.value = "";

@@ -151,7 +151,7 @@ async function restoreAll(source: Source): Promise<void> {
   const { skippedCount, existingCount } = await create(source, SKIP_LEASED);
   const existing = existingCount === 0
     ? ""
-    : `Left ${counted(existingCount, "key")} alone that had been created again.`;
+    : `Left ${counted(existingCount, "key")} alone that had been created again, by a client or an earlier Undo.`;
   if (skippedCount === 0 && existing === "") return;
   if (skippedCount === 0) throw new Error(existing);
   const keys = counted(skippedCount, "key");

@@ -270,13 +270,11 @@ async function momentOf(prefix: Uint8Array, { by, text }: Choice): Promise<{ rev
   return await momentAt(etcd, Math.max(0, ms));
 }
 
-/** Writes the plan. This continues if the user opens another screen, and the browser warns before the page closes. */
+/** Writes the plan. This continues if the user opens another screen. */
 async function execute(preview: Preview, isContinued: boolean, onChange: (run: Run) => void): Promise<Outcome> {
   const conflicts: Conflict[] = [];
   let outcome: Outcome | undefined;
   const report = (state: Run["state"]) => onChange({ preview, state, outcome, conflicts });
-  const warn = (event: Event) => event.preventDefault();
-  addEventListener("beforeunload", warn);
   report("writing");
   try {
     const onConflict = (conflict: Conflict) => {
@@ -294,8 +292,6 @@ async function execute(preview: Preview, isContinued: boolean, onChange: (run: R
   } catch (error) {
     report("stopped");
     throw error;
-  } finally {
-    removeEventListener("beforeunload", warn);
   }
 }
 

@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { EtcdError } from "../../client/mod.ts";
+import { RollbackError } from "../../client/rollback/mod.ts";
 import { explain, writeCount } from "../session.ts";
 import { notify } from "./notice.tsx";
 import { Problem } from "./screen.tsx";
@@ -11,8 +12,11 @@ import { beginWrite, mayBeWritten } from "./writer.ts";
 export interface Written {
   /** Says what the store now holds. */
   readonly text: string;
-  /** Reverses the write. `of` names what it changes, because the notice outlives the screen that shows it. */
-  readonly undo?: { readonly of: string; readonly run: () => Promise<unknown> };
+  /**
+   * Reverses the write. `of` names what it changes, because the notice outlives the screen that shows it. `run` is
+   * called again after a failed request. `advice` is shown if it fails, and names another way.
+   */
+  readonly undo?: { readonly of: string; readonly run: () => Promise<unknown>; readonly advice?: string };
 }
 
 /** The same key, or a click on the same spot, counts as a repetition this long after the last one or after a write. */
@@ -42,6 +46,8 @@ document.addEventListener(
   true,
 );
 document.addEventListener("input", () => note("", false), true);
+// A write of several requests would stop halfway if the page closed.
+addEventListener("beforeunload", (event) => isWriting && event.preventDefault());
 
 /**
  * Runs a write. Call it only for a pressed button or a submitted form. `run` resolves to nothing if it has left the
@@ -61,14 +67,19 @@ export async function write(
     const { text, undo } = await run() ?? {};
     if (text !== undefined) offer(text, undo);
   } catch (error) {
-    const doubt = mayBeWritten(error) ? " The change may still have been made." : "";
-    if (canceled.aborted) notify(`Canceled.${doubt}`);
-    else onProblem(explain(error) + doubt, error);
+    const doubt = mayBeWritten(error) ? "The change may still have been made." : undefined;
+    if (canceled.aborted) notify(followedBy("Canceled.", doubt));
+    else onProblem(followedBy(explain(error), doubt), error);
   } finally {
     isWriting = false;
     gestureMs = performance.now();
     writeCount.value++;
   }
+}
+
+/** Appends a sentence, if there is one. The server's messages end without a period. */
+function followedBy(text: string, sentence: string | undefined): string {
+  return sentence === undefined ? text : `${text.trimEnd().replace(/\.$/, "")}. ${sentence}`;
 }
 
 function offer(text: string, undo: Written["undo"]): void {
@@ -77,12 +88,16 @@ function offer(text: string, undo: Written["undo"]): void {
 
 /** Undo is offered again after a failed request. Any other error is the final result of the undo itself. */
 function takeBack(undo: NonNullable<Written["undo"]>): void {
-  const { of, run } = undo;
+  const { of, run, advice } = undo;
   void write(async () => {
     notify(`Undoing the change to ${of}`);
     await run();
     return { text: `Undid the change to ${of}` };
-  }, (problem, error) => offer(`${of}: ${problem}`, error instanceof EtcdError ? undo : undefined));
+  }, (problem, error) => {
+    if (error instanceof EtcdError || error instanceof RollbackError) {
+      offer(followedBy(`${of}: ${problem}`, advice), undo);
+    } else notify(`${of}: ${problem}`);
+  });
 }
 
 /** Holds the problem that a form shows. Once the form is gone, a problem goes to the notice instead. */

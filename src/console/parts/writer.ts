@@ -4,12 +4,6 @@ import { EtcdError } from "../../client/mod.ts";
 import type { Cluster } from "../../client/rollback/mod.ts";
 import { etcd, learnWho } from "../session.ts";
 
-/**
- * A request may wait without end, for a quorum or on a dead connection, and would block all later writes of the page.
- * The deadline is for each request, because restoring a large folder takes longer as a whole.
- */
-const DEADLINE_MS = 10_000;
-
 let canceled: AbortSignal, isReading = false;
 
 /** Begins a write that `signal` cancels. The page runs one write at a time. */
@@ -18,10 +12,10 @@ export function beginWrite(signal: AbortSignal): void {
 }
 
 /** Returns the signal for a request that changes the store. Throws if the write has been canceled. */
-export function writeSignal(limit = AbortSignal.timeout(DEADLINE_MS)): AbortSignal {
+export function writeSignal(limit?: AbortSignal): AbortSignal {
   canceled.throwIfAborted();
   isReading = false;
-  return AbortSignal.any([canceled, limit]);
+  return limit ? AbortSignal.any([canceled, limit]) : canceled;
 }
 
 /** Like `writeSignal`, for a read that prepares the write. */
@@ -40,10 +34,12 @@ export const writer: Cluster = {
 
 /** Reloads the user after a write that may have ended its login. A failure does not make the write a failed one. */
 export async function relearnWho(): Promise<void> {
-  await learnWho(AbortSignal.timeout(DEADLINE_MS)).catch(() => {});
+  await learnWho().catch(() => {});
 }
 
 /** Whether the store may have executed the request with which the write has failed, or may still do so. */
 export function mayBeWritten(error: unknown): boolean {
-  return !isReading && error instanceof EtcdError && error.applied === "maybe";
+  if (isReading || !(error instanceof EtcdError)) return false;
+  // The client doubts even a refusal, because a browser may resend a request. The refusal itself is then the cause.
+  return (error.cause instanceof EtcdError ? error.cause : error).applied === "maybe";
 }

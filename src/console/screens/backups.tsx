@@ -13,6 +13,11 @@ const SUGGESTED_AGE_MS = 600_000;
  * The backup is behind if its latest restorable time is older than this, as in the alert KeelsonBackupNotRestorable.
  */
 const RESTORABLE_AGE_MS_MAX = 600_000;
+/**
+ * The count of failures includes those that a retry has overcome, so it matters only together with a lag beyond the
+ * default --backup-interval. A longer interval can cause that lag too, so the bar on every screen ignores this limit.
+ */
+const FAILING_LAG_MS = 15_000;
 
 /** Returns the --from flag. It has a placeholder for non-administrators, who are not told the backup's URL. */
 function fromFlag(): string {
@@ -55,6 +60,10 @@ function NoBackup() {
   );
 }
 
+function isFailing(backup: Backup): boolean {
+  return backup.failure_count > 0n && (backup.first_ms === 0n || backup.lag_ms >= FAILING_LAG_MS);
+}
+
 export function isBackupBehind(backup: Backup): boolean {
   const { first_ms: firstMs, lag_ms: lagMs, restorable_ms: restorableMs, failure_count: failureCount } = backup;
   return (firstMs === 0n && failureCount > 0n) || lagMs >= BACKUP_LAG_WARNING_MS ||
@@ -63,7 +72,7 @@ export function isBackupBehind(backup: Backup): boolean {
 
 function BackupView({ backup }: { readonly backup: Backup }) {
   const { first_ms: firstMs, base_ms: baseMs, verified_ms: verifiedMs, restorable_ms: restorableMs, timeline } = backup;
-  const isLate = isBackupBehind(backup);
+  const isLate = isBackupBehind(backup) || isFailing(backup);
   const keeper = overview.value!.members.find((member) => member.backup?.is_on_duty)?.name;
   return (
     <>
@@ -128,8 +137,9 @@ function BackupView({ backup }: { readonly backup: Backup }) {
 function verdictOf(backup: Backup, isLate: boolean): string {
   const { is_on_duty: isOnDuty, first_ms: firstMs, lag_ms: lagMs, restorable_ms: restorableMs } = backup;
   const lag = duration(Number(lagMs) / 1000);
-  if (firstMs === 0n && backup.failure_count > 0n) {
-    return `Nothing is being stored: ${counted(backup.failure_count, "attempt has", "attempts have")} failed`;
+  if (isFailing(backup)) {
+    const state = firstMs === 0n ? "Nothing is being stored" : `Changes of the last ${lag} are not stored`;
+    return `${state}: ${counted(backup.failure_count, "attempt has", "attempts have")} failed`;
   }
   if (isLate && lagMs < BACKUP_LAG_WARNING_MS) return `The backup was last confirmed ${ago(restorableMs)}`;
   if (isLate) return `Changes of the last ${lag} are not stored`;

@@ -183,7 +183,10 @@ function LeaseView({ name }: { readonly name: string }) {
       action: lease.keys.length === 0 ? "Revoke" : `Revoke, and delete ${keys}`,
       run: async () => {
         const { keys } = await readLease(ID, readSignal()), of = keysText(keys, keys.length);
-        if (keys.length > lease.keys.length) throw new Error("The lease has gained keys, so it was not revoked.");
+        const known = new Set(lease.keys.map(keyText));
+        if (keys.some((key) => !known.has(keyText(key)))) {
+          throw new Error("The lease has gained keys, so it was not revoked.");
+        }
         const { header } = await writer.call(Lease.revoke, { ID });
         if (keys.length === 0) return { text: `Revoked ${name}` };
         return {

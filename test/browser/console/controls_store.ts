@@ -115,7 +115,7 @@ export async function isTrue(notice: string, etcd: Client, before: readonly stri
     [/^Updated the limits of (\S+)\./, (name) => starting(`namespace ${name} = `)[0].includes("77")],
     [/^Created (\S+)\./, (key) => valueOf(key) !== undefined],
     [
-      /^Deleted (\d+) keys? below (\S+)/,
+      /^Deleted (\d+) keys? below (\S+?)(?:\. |$)/,
       (count, folder) =>
         starting(`key ${folder}`).length === 0 && starting(`key ${folder}`, before).length === Number(count),
     ],

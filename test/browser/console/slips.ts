@@ -123,6 +123,76 @@ export async function slips(trial: Trial): Promise<void> {
     await sees(page, "0 users");
   });
 
+  await trial.run("a refusal leaves no doubt about the outcome", async () => {
+    await open("access?view=roles&new=1");
+    await page.getByLabel("Name").fill("team");
+    await press("Create the role");
+    await sees(page, /^role name already exists$/);
+  });
+
+  await trial.run("a screen whose refresh gets no response says so, and recovers", async () => {
+    await open("namespaces");
+    await sees(page, "team10");
+    await page.route(/Namespaces\/List$/, () => {});
+    await sees(page, "did not respond in time");
+    await page.unroute(/Namespaces\/List$/);
+    await page.getByText("did not respond in time").waitFor({ state: "detached" });
+  });
+
+  await trial.run("Undo of a deleted role continues after a failed request", async () => {
+    await etcd.call(Auth.userAdd, { name: "ann", options: { no_password: true } });
+    await etcd.call(Auth.userGrantRole, { user: "ann", role: "team" });
+    await open("access?role=team");
+    await press("Delete the role");
+    await page.getByRole("dialog").getByRole("button", { name: "Delete the role" }).click();
+    await sees(page, "Deleted the role team.");
+    await page.route(/UserGrantRole$/, (route) => route.abort(), { times: 1 });
+    await press("Undo");
+    await sees(page, /^the role team: .*\. The change may still have been made\.$/);
+    await pause(page);
+    await press("Undo");
+    await sees(page, "Undid the change to the role team");
+    check((await etcd.call(Auth.userGet, { name: "ann" })).roles.includes("team"), "the user lacks the role");
+  });
+
+  await trial.run("Undo of a deleted folder names its revision, outlasts a quota, and guards the page", async () => {
+    const isGuarded = () => page.evaluate(() => !dispatchEvent(new Event("beforeunload", { cancelable: true })));
+    await etcd.call(Namespaces.create, { name: text.encode("one"), prefix: text.encode("one/"), limits: { keys: 1n } });
+    const advice = `--to-revision ${await etcd.put("one/old", "")}.`;
+    await open("keys?folder=one/");
+    await press("Delete folder");
+    await press("Delete 1 key");
+    await sees(page, advice);
+    await etcd.put("one/new", "");
+    await press("Undo");
+    await sees(page, new RegExp(`^one/: .*${advice}$`));
+    await trial.look(page, "keys-undo-refused");
+    await etcd.delete("one/new");
+    await pause(page);
+    check(!await isGuarded(), "the idle page asks before it closes");
+    const held = Promise.withResolvers<void>();
+    await page.route(/Txn$/, (route) => held.promise.then(() => route.continue()), { times: 1 });
+    await press("Undo");
+    const wasGuarded = await isGuarded();
+    held.resolve();
+    check(wasGuarded, "the page would close during the undo without asking");
+    await sees(page, "Undid the change to one/");
+    check(await etcd.get("one/old") !== undefined, "the key is not back");
+  });
+
+  await trial.run("a lease is revoked only if all its keys were counted", async () => {
+    await etcd.call(Lease.grant, { ID: 2n, TTL: 600n });
+    await etcd.put("seen", "", { lease: 2n });
+    await open("leases?lease=2");
+    await press("Revoke");
+    await etcd.delete("seen");
+    await etcd.put("unseen", "", { lease: 2n });
+    await press("Revoke, and delete 1 key");
+    await sees(page, "The lease has gained keys");
+    check(await etcd.get("unseen") !== undefined, "the new key was deleted");
+    await press("Cancel");
+  });
+
   await trial.run("under `keelson console`, enabling authentication says so, and how to continue", async () => {
     await withConsole(trial.newDirectory(), ["--endpoints", url], async (link) => {
       await page.goto(link);

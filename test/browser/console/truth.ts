@@ -1,3 +1,4 @@
+import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Lease } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/grpc/mod.ts";
@@ -5,9 +6,10 @@ import { check, sees, type Trial } from "./trial.ts";
 
 /** A screen draws no conclusion from a part of its data. */
 export async function truth(trial: Trial): Promise<void> {
+  const parent = join(trial.newDirectory(), "missing");
   const flags = [
     "--backup-to",
-    `file://${join(trial.newDirectory(), "missing/backup")}`,
+    `file://${join(parent, "backup")}`,
     "--max-request-bytes=4000000",
   ];
   const [{ url }] = await trial.startMembers([{ name: "truth", flags }]);
@@ -36,6 +38,14 @@ export async function truth(trial: Trial): Promise<void> {
     await open("backups");
     await sees(page, /^Nothing is being stored: \d+ attempts? ha(?:s|ve) failed/);
     await trial.look(page, "backups-failing");
+  });
+
+  await trial.run("Backups says so when uploads begin to fail", async () => {
+    mkdirSync(join(parent, "backup"), { recursive: true });
+    await sees(page, /^Every change is stored/);
+    rmSync(parent, { recursive: true });
+    await etcd.put("unstored", "");
+    await sees(page, /^Changes of the last \d+ seconds are not stored: \d+ attempts have failed/);
   });
 
   await trial.run("Leases says where its list is cut, and finds a lease and a lock behind that", async () => {

@@ -83,7 +83,7 @@ export async function writes(trial: Trial): Promise<void> {
     await sees(page, "Deleted b");
     await etcd.put("b", "again");
     await press("Undo");
-    await sees(page, "Left 1 key alone that had been created again.");
+    await sees(page, "Left 1 key alone that had been created again");
   });
 
   await trial.run("authentication stays disabled while root cannot log in", async () => {

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { Auth, type ListedUser } from "../../../client/messages/mod.ts";
-import { prefixRange } from "../../../client/mod.ts";
+import { type EtcdError, prefixRange } from "../../../client/mod.ts";
 import { ifOffered, PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
@@ -9,7 +9,7 @@ import { count, counted } from "../../parts/format.ts";
 import { Problem } from "../../parts/screen.tsx";
 import { type Loaded, useLoaded } from "../../parts/use_loaded.ts";
 import { write, WriteForm, type Written } from "../../parts/write.tsx";
-import { readSignal, relearnWho, writer } from "../../parts/writer.ts";
+import { mayBeWritten, readSignal, relearnWho, writer } from "../../parts/writer.ts";
 import { go, href } from "../../route.ts";
 import { etcd, mustLogIn, who } from "../../session.ts";
 import { changePermission } from "./grants.ts";
@@ -86,8 +86,14 @@ async function deleteRole(name: string): Promise<Written> {
   ]);
   await writer.call(Auth.roleDelete, { role: name });
   go("access", { view: "roles" });
+  // A repeated undo accepts the role only if an earlier attempt may have added it. The grants are idempotent.
+  let mayBeAdded = false;
   const run = async () => {
-    await writer.call(Auth.roleAdd, { name });
+    await writer.call(Auth.roleAdd, { name }).catch((error: EtcdError) => {
+      mayBeAdded ||= mayBeWritten(error);
+      if (!mayBeAdded || error.reason !== "ROLE_NAME_ALREADY_EXISTS") throw error;
+    });
+    mayBeAdded = true;
     for (const perm of permissions) await writer.call(Auth.roleGrantPermission, { name, perm });
     for (const user of users!) await writer.call(Auth.userGrantRole, { user: user.name, role: name });
   };

@@ -16,6 +16,7 @@ import { useLatest } from "../../parts/use_loaded.ts";
 import { useProblem, write, type Written } from "../../parts/write.tsx";
 import { readSignal, writeSignal } from "../../parts/writer.ts";
 import { go } from "../../route.ts";
+import { transferDeadlineMs, within } from "../../deadline.ts";
 import { etcd, explain } from "../../session.ts";
 
 /** The draft with which editing a key begins. Undefined if its value is not text, or too large. */
@@ -195,7 +196,7 @@ async function createKey(key: Uint8Array, value: Uint8Array, ttl: number): Promi
   const entry = await etcd.update(key, (current) => {
     isNew = current === undefined;
     return isNew ? value : SKIP;
-  }, { ttl, signal: writeSignal() });
+  }, { ttl, signal: within(transferDeadlineMs(value.length), writeSignal()) });
   return isNew ? BigInt(entry!.modRevision) : undefined;
 }
 

@@ -201,8 +201,10 @@ async function askToDelete(folder: string): Promise<void> {
       run: async () => {
         const { deleted, revision } = await deleteBelow(prefix, countedAt);
         go("keys");
-        const undo = deleted === 0n ? undefined : { of: folder, run: () => restoreBelow(prefix, revision) };
-        return { text: `Deleted ${counted(deleted, "key")} below ${folder}`, undo };
+        const text = `Deleted ${counted(deleted, "key")} below ${folder}`;
+        if (deleted === 0n) return { text };
+        const advice = `To roll the folder back later, use keelson rollback with --to-revision ${revision}.`;
+        return { text: `${text}. ${advice}`, undo: { of: folder, run: () => restoreBelow(prefix, revision), advice } };
       },
     });
   } catch (error) {
