@@ -132,7 +132,8 @@ export class Archive {
     if (damage === undefined) return "absent";
     throw new BackupError(
       `cannot read ${this.address}: ${damage.message}\n` +
-        "An encrypted backup needs the --backup-key-file that it was written with, and an unencrypted one needs none.",
+        "An encrypted backup needs the --backup-key-file that it was written with, and an unencrypted one needs none.\n" +
+        "To begin encrypting, back up to a new URL (--backup-to), and then delete the unencrypted backup.",
       { cause: damage },
     );
   }

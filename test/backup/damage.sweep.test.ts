@@ -176,6 +176,17 @@ test.each([["no key", 0], ["another key", 2]])(
   },
 );
 
+test("an archiver with a key leaves an unencrypted archive alone, and advises a new one", async () => {
+  const world = await BackupWorld.start(8), { objects } = world;
+  await world.pass(5, 1);
+  const before = new Map(objects.contents);
+  world.archiver = world.makeArchiver({ objects: new SealedObjects(objects, new Uint8Array(32).fill(1)) });
+  await world.pass(1, 1);
+  expect(world.failures).toEqual([expect.stringContaining("back up to a new URL (--backup-to)")]);
+  expect(objects.contents).toEqual(before);
+  await world.server.stop();
+});
+
 test("a timeline of a million chunks can be listed", async () => {
   const world = await BackupWorld.start(9);
   await world.pass(1);
