@@ -49,6 +49,7 @@ export async function importFile(invocation: Invocation): Promise<number> {
     // `--prefix /` usually suggests an unset shell variable, but here it adds the slash that Consul's keys lack.
     const hasFullNames = foreign !== undefined && !flags.boolean("prune") && ["", "/"].includes(latin1(prefix));
     const revision = head.revision === undefined ? "" : ` at revision ${head.revision}`;
+    const source = fileSource(head, prefix);
     session = await openCluster(invocation);
     return await reconcile(
       invocation,
@@ -59,11 +60,12 @@ export async function importFile(invocation: Invocation): Promise<number> {
           (newPrefix === undefined ? "" : ` into ${prefixName(newPrefix)}`),
         prefix: hasFullNames ? concatBytes([prefix, commonPrefix(foreign.keys)]) : prefix,
         isPrefixDerived: hasFullNames,
-        source: fileSource(head, prefix),
+        source,
         keepsOtherKeys: !flags.boolean("prune"),
+        prunedTo: flags.boolean("prune") ? source : undefined,
         renamedFrom: equalBytes(prefix, head.prefix) ? undefined : head.prefix,
         isFile: true,
-        doubts: ({ delete: deleted, update, unchanged }) => [
+        doubts: ({ summary: { delete: deleted, update, unchanged } }) => [
           ...foreign?.doubts ?? [],
           ...newPrefix && foreign ? joinDoubts(newPrefix, foreign.keys) : [],
           // Only `--all` asks for every key. An empty prefix in a file may be a template's unset variable.

@@ -1,6 +1,7 @@
 /** The state that `--to-revision`, `--to-time` and `--from` select, and whether it is this cluster's. */
 
 import { exactTimeText, type Target } from "../../backup/mod.ts";
+import { keyText } from "../../base/text/key_text.ts";
 import { Cluster } from "../../client/messages/mod.ts";
 import {
   currentHeader,
@@ -8,8 +9,10 @@ import {
   historySource,
   type Moment,
   momentAt,
+  type Plan,
   RollbackError,
 } from "../../client/rollback/mod.ts";
+import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
 import { openCaller, openSession, Session } from "../../connection/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { ARCHIVE_FLAGS } from "../backup/mod.ts";
@@ -80,6 +83,22 @@ export async function originDoubt(
   if (members.some(({ ID }) => memberIds.includes(ID))) return undefined;
   return `${name} has none of this cluster's members: it is from another cluster, or from before a restore. ` +
     "Check --endpoints.";
+}
+
+/**
+ * Returns a doubt if the plan changes a key that was last written at or before the source's `revision`. In the
+ * cluster's own past, that key would be as it is now. This detects another cluster that has the same IDs.
+ */
+export async function historyDoubt(name: string, revision: number, plan: Plan): Promise<string | undefined> {
+  // A restore has raised the revision since. The source may rightly have writes that the restore left out.
+  if (plan.baseRevision - revision > RECOVERY_REVISION_BUMP / 2) return undefined;
+  for await (const page of plan.spool.read()) {
+    const older = page.find(({ before }) => before !== undefined && before.mod_revision <= revision);
+    if (older === undefined) continue;
+    return `${name} differs in ${keyText(older.key)}, which has not changed here since revision ${revision}: ` +
+      "it is from another cluster, or from before a restore. Check --endpoints.";
+  }
+  return undefined;
 }
 
 /**

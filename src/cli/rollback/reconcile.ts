@@ -71,7 +71,7 @@ async function perform(run: Run): Promise<number> {
   const obstacles = flags.boolean("skip-checks") ? [] : findings.obstacles;
   const doubts = task.doubts === undefined || flags.boolean("force") || plan.changeCount === 0
     ? []
-    : [...task.doubts(plan), ...findings.doubts];
+    : [...await task.doubts(plan), ...findings.doubts];
   const interrupted = plan.changeCount === 0 ? [] : await files.interrupted(run.signal);
   const warnings = [...findings.warnings, ...interrupted.map((path) => interruptedText(invocation, path))];
   for (const warning of warnings) console.error(`Warning: ${warning}\n`);

@@ -5,7 +5,7 @@ import type { Session } from "../../connection/mod.ts";
 import { badArguments, type Invocation } from "../../terminal/command_line/mod.ts";
 import { prefixName, prefixWords, readSelection, readTarget, readWriteOptions } from "./arguments.ts";
 import { asCommandError } from "./failure.ts";
-import { historyOrigin, offlineOrigin, openCluster, originDoubt, originKind } from "./origin.ts";
+import { historyDoubt, historyOrigin, offlineOrigin, openCluster, originDoubt, originKind } from "./origin.ts";
 import { reconcile } from "./reconcile.ts";
 import { fileTask, sourceTask } from "./tasks.ts";
 
@@ -38,7 +38,6 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
       : await offlineOrigin(invocation, prefix, target);
     try {
       if (origin.caveat !== undefined) console.error(`Warning: ${origin.caveat}\n`);
-      const doubt = kind === "history" ? undefined : await originDoubt(session, prefix, flags.string("from"), origin);
       const task = sourceTask(session, {
         ...options,
         title: `Rollback of ${prefixName(prefix)} to ${origin.description}`,
@@ -46,8 +45,14 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
         source: origin.source,
         keepsOtherKeys: false,
         isFile: kind !== "history",
-        // Filling a new cluster from another one's data destroys nothing.
-        doubts: (summary) => doubt !== undefined && summary.update + summary.delete > 0 ? [doubt] : [],
+        async doubts(plan) {
+          // Filling a new cluster from another one's data destroys nothing.
+          if (kind === "history" || plan.summary.update + plan.summary.delete === 0) return [];
+          const name = flags.string("from");
+          const doubt = await originDoubt(session, prefix, name, origin) ??
+            await historyDoubt(name, origin.revision, plan);
+          return doubt === undefined ? [] : [doubt];
+        },
         reservedWords: ["rollback", ...prefixWords(RESERVED_PREFIX), ...origin.words],
       });
       return await reconcile(invocation, session, task);

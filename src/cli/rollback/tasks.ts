@@ -17,7 +17,6 @@ import {
   type PrefixOrigin,
   type ReplanOptions,
   type Source,
-  type Summary,
 } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
@@ -41,7 +40,7 @@ export interface Task extends PrefixOrigin {
    * Returns reasons why the command's arguments are probably a mistake. A task that runs a saved plan file lacks this
    * method, since the user has already accepted the plan's prefix.
    */
-  doubts?(plan: Plan): readonly string[];
+  doubts?(plan: Plan): Promise<readonly string[]>;
   /** The command to suggest for restoring the namespace definitions too, if the source has any. */
   readonly reservedWords?: readonly string[];
   /** The command to suggest with --overwrite after a conflict. The default is `rollback --continue`. */
@@ -136,7 +135,7 @@ export interface SourceTask extends WriteOptions, PrefixOrigin {
   readonly keepsOtherKeys: boolean;
   /** Whether the source is a file or a backup. If such a source has no keys, it is probably the wrong one. */
   readonly isFile: boolean;
-  readonly doubts: (summary: Readonly<Summary>) => readonly string[];
+  readonly doubts: (plan: Plan) => readonly string[] | Promise<readonly string[]>;
   readonly reservedWords?: readonly string[];
 }
 
@@ -146,6 +145,7 @@ export function sourceTask({ caller }: Session, task: SourceTask): Task {
     reservedWords: task.reservedWords,
     isPrefixDerived: task.isPrefixDerived,
     renamedFrom: task.renamedFrom,
+    prunedTo: task.prunedTo,
     async plan(files, listeners, onTitle) {
       onTitle(title);
       const baseRevision = task.baseRevision ?? await currentRevision(caller, prefix);
@@ -172,9 +172,9 @@ export function sourceTask({ caller }: Session, task: SourceTask): Task {
         summary: { ...rest.summary, unchanged, sourceCount, reserved, ...leaseCounts },
       };
     },
-    doubts: ({ summary }) => [
-      ...task.doubts(summary),
-      ...task.isFile && summary.sourceCount === 0 ? ["The source has no key with this prefix."] : [],
+    doubts: async (plan) => [
+      ...await task.doubts(plan),
+      ...task.isFile && plan.summary.sourceCount === 0 ? ["The source has no key with this prefix."] : [],
     ],
   };
 }

@@ -10,7 +10,7 @@ import { Layout } from "./layout.ts";
 import type { Plan } from "./plan.ts";
 import { PrefixCheck } from "./prefix_check.ts";
 import { callPatiently, type Cluster, ifOffered, isTooLarge } from "./requests.ts";
-import { sizeOf } from "./source.ts";
+import { sizeOf, type Source } from "./source.ts";
 
 /**
  * The maximum number of parts (groups of keys with the same tenant and permission), and of leases, in one
@@ -37,6 +37,8 @@ export interface PrefixOrigin {
   readonly isPrefixDerived?: boolean | undefined;
   /** The prefix that the keys have in their source, if the plan gives them another one. */
   readonly renamedFrom?: Uint8Array | undefined;
+  /** The keys of an imported file, if the plan deletes all others under the prefix. */
+  readonly prunedTo?: Source | undefined;
 }
 
 /**
@@ -46,7 +48,7 @@ export interface PrefixOrigin {
 export async function checkPlan(
   cluster: Cluster,
   plan: Plan,
-  { isPrefixDerived, renamedFrom }: PrefixOrigin = {},
+  { isPrefixDerived, renamedFrom, prunedTo }: PrefixOrigin = {},
 ): Promise<Findings> {
   const { prefix, summary } = plan;
   if (plan.changeCount === 0) return { obstacles: [], doubts: [], warnings: [] };
@@ -60,11 +62,12 @@ export async function checkPlan(
   }
   // An import may compute the prefix from its keys. The user has then not typed it, so the only check is whether it
   // covers several tenants.
-  const doubt = isPrefixDerived
+  const ofName = isPrefixDerived
     ? prefixCheck.tenantsDoubt()
     : renamedFrom !== undefined
-    ? prefixCheck.renameDoubt(renamedFrom, summary)
+    ? prefixCheck.renameDoubt(renamedFrom)
     : prefixCheck.doubt(summary.update + summary.delete === 0);
+  const doubt = ofName ?? (prunedTo && await prefixCheck.pruneDoubt(prunedTo, summary));
   const { obstacles, warnings } = await verdictOf(cluster, totals);
   return { obstacles, doubts: doubt === undefined ? [] : [doubt], warnings };
 }

@@ -6,10 +6,11 @@ import { type Init, Namespaces, type RangeRequest, type RangeResponse } from "..
 import { Layout } from "./layout.ts";
 import type { Summary } from "./plan.ts";
 import { callPatiently, type Cluster, ifOffered } from "./requests.ts";
+import type { Source } from "./source.ts";
 import { readTenants } from "./tenants.ts";
 
 const SLASH = 0x2f;
-/** The maximum number of tenants that a warning lists. */
+/** The maximum number of tenants or folders that a warning lists. */
 const NAMED_MAX = 3;
 /** How many keys before and after `PREFIX/` are searched for a sibling folder, such as `/acme2/` for `/acme`. */
 const SIBLING_KEYS_MAX = 100n;
@@ -29,8 +30,8 @@ export class PrefixCheck {
   readonly #covered = new Set<string>();
   /** The first recorded key that lies in a folder below the prefix. */
   #nested: string | undefined;
-  /** Whether a key in such a folder is to be deleted. */
-  #deletesFolder = false;
+  /** The Latin-1 prefixes of the folders directly below the prefix in which a key is to be deleted. */
+  readonly #pruned = new Set<string>();
 
   /** Creates a check that knows no tenants. `PrefixCheck.in` also loads them from a cluster. */
   constructor(prefix: Uint8Array) {
@@ -56,11 +57,11 @@ export class PrefixCheck {
 
   /** Records a key that the command changes or exports. */
   add(key: Uint8Array, { isDeleted = false } = {}): void {
-    const prefix = this.#prefix, tenant = this.#layout?.tenantOf(key);
+    const tenant = this.#layout?.tenantOf(key), folder = this.#folderOf(key);
     if (tenant !== undefined) this.#covered.add(tenant);
-    if (key.indexOf(SLASH, prefix.length) <= prefix.length) return;
+    if (folder === "") return;
     this.#nested ??= keyText(key);
-    this.#deletesFolder ||= isDeleted;
+    if (isDeleted) this.#pruned.add(folder);
   }
 
   /** Records the existing keys on either side of `PREFIX/`, for a command that affects all keys but lists none. */
@@ -87,32 +88,33 @@ export class PrefixCheck {
     return text === "/" && !isHarmless ? 'The prefix is "/", as it would be with an unset shell variable.' : undefined;
   }
 
-  /**
-   * Returns a warning for a plan that moves keys from `original` to this prefix. `original` is empty if the keys had
-   * none. `/t/$UNSET` looks like any other prefix, so only the plan shows that it names the parent of the intended one.
-   */
-  renameDoubt(original: Uint8Array, { update, unchanged, delete: deleted }: Readonly<Summary>): string | undefined {
-    const [from, to] = [original, this.#prefix].map(latin1), text = keyText(this.#prefix);
-    if (from !== "" && from.endsWith("/") !== to.endsWith("/")) {
-      return `Only one of the prefixes ${
-        keyText(original)
-      } and ${text} ends in "/", so the keys would get other names.`;
+  /** Returns a warning for a plan that moves keys from `original` to this prefix. It is empty if they had none. */
+  renameDoubt(original: Uint8Array): string | undefined {
+    if (original.length === 0 || (original.at(-1) === SLASH) === (this.#prefix.at(-1) === SLASH)) {
+      return this.doubt(false);
     }
-    const doubt = this.doubt(false), kept = update + unchanged;
-    if (doubt !== undefined || this.#isTenant || deleted === 0) return doubt;
-    const isShallower = to.split("/").length < from.split("/").length;
-    const isParent = from.startsWith(to) || (this.#deletesFolder && (kept === 0 || (isShallower && deleted > kept)));
-    if (!isParent) return undefined;
-    return `The prefix ${text} may lack its last segment, as with an unset shell variable: ` +
-      `the file lacks ${deleted} of its keys, which would be deleted.`;
+    const [from, to] = [original, this.#prefix].map(keyText);
+    return `Only one of the prefixes ${from} and ${to} ends in "/", so the keys would get other names.`;
+  }
+
+  /**
+   * Returns a warning if pruning to the keys of `source` deletes several whole folders and most keys. `/t/$UNSET` looks
+   * like any other prefix, so only the plan shows that it names the parent of the intended one.
+   */
+  async pruneDoubt(source: Source, summary: Readonly<Summary>): Promise<string | undefined> {
+    if (this.#isTenant || summary.delete <= summary.update + summary.unchanged) return undefined;
+    const whole = new Set(this.#pruned);
+    for await (const page of source()) for (const { key } of page) whole.delete(this.#folderOf(key));
+    if (whole.size <= 1) return undefined;
+    return `The prefix ${keyText(this.#prefix)} may lack its last segment, as with an unset shell variable. ` +
+      `Most of its keys would be deleted, with ${whole.size} whole folders: ${namesText(whole)}`;
   }
 
   /** Returns a warning if the prefix covers several tenants. */
   tenantsDoubt(): string | undefined {
     const text = keyText(this.#prefix), { size } = this.#covered;
     if (this.#isTenant || size <= 1) return undefined;
-    const named = [...this.#covered].sort().slice(0, NAMED_MAX).map((one) => keyText(bytesFromLatin1(one)));
-    return `The prefix ${text} covers ${size} tenants: ${named.join(", ")}${size > NAMED_MAX ? ", ..." : "."}`;
+    return `The prefix ${text} covers ${size} tenants: ${namesText(this.#covered)}`;
   }
 
   /** Returns a warning or note for standard error if a new namespace's prefix looks wrong. Otherwise "". */
@@ -134,4 +136,16 @@ export class PrefixCheck {
   get #isOpenEnded(): boolean {
     return this.#prefix.length > 0 && this.#prefix.at(-1) !== SLASH;
   }
+
+  /** Returns the Latin-1 prefix of the folder directly below the prefix that holds `key`, or "" if there is none. */
+  #folderOf(key: Uint8Array): string {
+    const end = key.indexOf(SLASH, this.#prefix.length);
+    return end > this.#prefix.length ? latin1(key.subarray(0, end + 1)) : "";
+  }
+}
+
+/** Lists the first few of some Latin-1 prefixes, as the end of a sentence. */
+function namesText(prefixes: ReadonlySet<string>): string {
+  const named = [...prefixes].sort().slice(0, NAMED_MAX).map((one) => keyText(bytesFromLatin1(one)));
+  return named.join(", ") + (prefixes.size > NAMED_MAX ? ", ..." : ".");
 }

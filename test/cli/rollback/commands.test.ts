@@ -2,7 +2,10 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { historyDoubt } from "../../../src/cli/rollback/origin.ts";
 import { type Client, connect } from "../../../src/client/mod.ts";
+import { planRollback } from "../../../src/client/rollback/mod.ts";
+import { RECOVERY_REVISION_BUMP } from "../../../src/cluster/membership/mod.ts";
 import { startServer, type TestServer } from "../../http/support.ts";
 import { startProxy } from "../../server/proxy/grpc/support.ts";
 import { runTool } from "../tool.ts";
@@ -82,6 +85,7 @@ test("the files of one cluster are not mixed with another, unless forced", async
         [other, `export --prefix /own/ ${exported}`, "was made for cluster"],
         [refounded, `export --prefix /own/ ${exported}`, "this cluster is only at 2"],
         [other, rollBack, "none of this cluster's members"],
+        [refounded, rollBack, "differs in /own/a"],
         [other, `rollback --undo ${plan} --overwrite --yes`, "was made for cluster"],
       ] as const
     ) {
@@ -96,6 +100,15 @@ test("the files of one cluster are not mixed with another, unless forced", async
   } finally {
     await Promise.all([other.stop(), refounded.stop()]);
   }
+});
+
+test("a key that a source should have but lacks proves another history, except after a restore", async () => {
+  const revision = await etcd.put("/past/a", "1");
+  const plan = await planRollback(etcd, async function* () {}, { prefix: new TextEncoder().encode("/past/") });
+  expect(await historyDoubt("file", revision - 1, plan)).toBeUndefined();
+  expect(await historyDoubt("file", revision, plan)).toContain("differs in /past/a");
+  const restored = { ...plan, baseRevision: revision + RECOVERY_REVISION_BUMP };
+  expect(await historyDoubt("file", revision + 50, restored)).toBeUndefined();
 });
 
 test("a rollback from an export file names the command that reads it", async () => {

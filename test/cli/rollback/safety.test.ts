@@ -228,7 +228,13 @@ test("an import into /t/$UNSET prunes no tenant, also without namespaces", async
   for (const line of [red, template, deep]) await expectRefusal(`${line} /t/`, refusal);
   // An earlier slip without --prune has left a key that the files have too.
   await etcd.put("/t/color", "old");
-  for (const line of [red, deep]) await expectRefusal(`${line} /t/`, refusal);
+  for (const line of [red, template, deep]) await expectRefusal(`${line} /t/`, refusal);
+  const file = `${directory}/tenant.yaml`, write = (keys: string) => writeFileSync(file, `prefix: /t/\nkeys: ${keys}`);
+  write("{ /t/color: new }");
+  await expectRefusal(`import ${file} --prune --yes`, /last segment.* 2 whole folders: \/t\/blue\/, \/t\/red\//);
+  // Most keys are deleted here too, but only one whole folder.
+  write("{ /t/red/color: old }");
+  expect(await run(`import ${file} --prune --dry-run`)).toMatchObject({ code: 0, error: "" });
   // Resetting one tenant deletes most of its keys on purpose.
   expect([(await run(`${template} /t/red/`)).code, await state("/t/red/")]).toEqual([0, "/t/red/color=old"]);
   expect([(await run(`${red} /t/ --force`)).code, await state("/t/blue/")]).toEqual([0, ""]);
