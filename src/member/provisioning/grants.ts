@@ -1,6 +1,6 @@
 /** Compares the grants that users and roles have with those that are declared, and describes them. */
 
-import { equalBytes, latin1, prefixEnd, utf8 } from "../../base/bytes.ts";
+import { compareBytes, equalBytes, latin1, prefixEnd, successor, utf8 } from "../../base/bytes.ts";
 import { keyText, shellWord } from "../../base/text/key_text.ts";
 import { type AuthStore, type Permission, ROOT } from "../../state/auth/mod.ts";
 import type { Declarations } from "./declarations.ts";
@@ -15,7 +15,9 @@ export interface UndeclaredGrant {
 export function undeclaredGrants(auth: AuthStore, { roles, users }: Declarations): UndeclaredGrant[] {
   const ofRoles = roles.flatMap(({ name, permissions }) => {
     const declared = new Set(permissions.map(rangeId));
-    return (auth.permissions(name) ?? []).filter((held) => !declared.has(rangeId(held))).map((held) => ({
+    const isDeclared = (held: Permission) =>
+      declared.has(rangeId(held)) || permissions.some((one) => covers(one, held));
+    return (auth.permissions(name) ?? []).filter((held) => !isDeclared(held)).map((held) => ({
       text: `role ${name} has access to ${rangeText(held)}`,
       command: revokeCommand(name, held),
     }));
@@ -28,6 +30,13 @@ export function undeclaredGrants(auth: AuthStore, { roles, users }: Declarations
     }));
   });
   return [...ofRoles, ...ofUsers];
+}
+
+/** Whether `held` adds nothing to `wide`. It is then not worth revoking, and may be what `wide` should have been. */
+function covers(wide: Permission, held: Permission): boolean {
+  const end = held.rangeEnd.length === 0 ? successor(held.key) : held.rangeEnd;
+  return wide.type === held.type && compareBytes(wide.key, held.key) <= 0 &&
+    (isZero(wide.rangeEnd) || (!isZero(end) && compareBytes(end, wide.rangeEnd) <= 0));
 }
 
 export function rangeId({ key, rangeEnd }: Permission): string {

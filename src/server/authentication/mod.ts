@@ -9,8 +9,7 @@
  *    disabled.
  * 3. An invalid file changes nothing.
  *
- * Read: text_files, users_format, prefix_doubts, users_worker, users_file, users_review, root_credential, setup,
- * metrics.
+ * Read: text_files, users_format, users_worker, users_file, users_review, root_credential, setup, metrics.
  */
 
 export { usersFileMetrics } from "./metrics.ts";

@@ -3,9 +3,9 @@
 import * as v from "valibot";
 import { type Document, isNode, isScalar, LineCounter, parseAllDocuments, visit } from "yaml";
 import { compareBytes, EMPTY_BYTES, prefixEnd, utf8 } from "../../base/bytes.ts";
+import { grantDoubt } from "../../base/text/grant_doubt.ts";
 import { Type as PermissionType } from "../../gen/fields/authpb.ts";
 import type { DeclaredRole, Permission } from "../../member/mod.ts";
-import { prefixDoubts } from "./prefix_doubts.ts";
 
 export interface UserEntry {
   readonly name: string;
@@ -118,6 +118,20 @@ export function parseUsers(text: string): UsersDocument {
     doubts: prefixDoubts(roles),
     users: users.map(({ name, roles, "password-file": passwordFile }) => ({ name, roles, passwordFile })),
   };
+}
+
+/** Describes each prefix that is empty, has spaces around it, or seems to cover other tenants. */
+function prefixDoubts(roles: readonly v.InferOutput<typeof RoleSchema>[]): string[] {
+  const all = roles.flatMap(({ name: role, permissions }) =>
+    permissions.flatMap(({ prefix, type }) => prefix === undefined ? [] : { role, prefix, type })
+  );
+  return all.flatMap((grant) => {
+    const { role, prefix } = grant, quoted = JSON.stringify(prefix);
+    if (prefix === "") return `role ${role} has an empty prefix, which covers all keys`;
+    if (prefix !== prefix.trim()) return `role ${role} has spaces around its prefix ${quoted}`;
+    const doubt = grantDoubt(grant, all);
+    return doubt === undefined ? [] : `role ${role} has the prefix ${quoted}, which also ${doubt}`;
+  });
 }
 
 /** Keeps scalars such as `007` and `true` as strings, since here they are names and keys. */

@@ -75,7 +75,7 @@ test.each([
   ["/shop", "also matches /shop2/password"],
   ["/t//", "empty segment"],
   ["/shop/\\x20", "white space"],
-  ["/t/", "other roles, such as /t/blue/ and /t/red/"],
+  ["/t/", 'covers "/t/blue/" of role blue and "/t/red/" of role red'],
 ])("--role grants the prefix %s only with --force", async (prefix, doubt) => {
   await etcd.put("/shop2/password", "theirs");
   for (const name of ["blue", "red"]) {
@@ -86,6 +86,16 @@ test.each([
   expect([(await run("namespace get shop")).code, (await run("role get shop")).code]).toEqual([1, 1]);
   expect((await run(`${line} --force`)).out).toContain("Role shop can read and write");
   for (const line of ["namespace delete shop", "role delete shop"]) await run(line);
+});
+
+test("the parent of one other role's keys is neither granted nor deleted without --force", async () => {
+  for (const line of ["role add one", "role grant-permission one --prefix readwrite /tenants/one/"]) await run(line);
+  await etcd.put("/tenants/one/a", "");
+  const refusal = { code: 1, error: expect.stringMatching(/of role one[^]*--force/) };
+  expect(await run("namespace create tenant --prefix /tenants/ --role")).toMatchObject(refusal);
+  await run("namespace create tenant --prefix /tenants/");
+  expect(await run("namespace delete tenant --delete-keys --yes")).toMatchObject(refusal);
+  expect((await run("namespace delete tenant --delete-keys --yes --force")).out).toContain("with 1 key");
 });
 
 test("--role accepts a prefix that is clear, also without a final slash or with roles inside it", async () => {

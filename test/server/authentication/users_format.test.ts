@@ -73,3 +73,13 @@ test.each([
   const other = "\n  - { name: b, permissions: [{ access: read, prefix: /redwood/ }] }";
   expect(parseUsers(withPermissions(`{access: read, ${fields}}`) + other).doubts).toEqual(doubts);
 });
+
+test.each([
+  ["access: readwrite, prefix: /t/", 1],
+  ["access: readwrite, prefix: /", 1],
+  ["access: readwrite, key: /t/, range-end: /t0", 0],
+  ["access: read, prefix: /t/", 0],
+])("{%s} above the prefixes of two tenants raises %d doubts", (fields, count) => {
+  const tenant = (name: string) => `\n  - { name: ${name}, permissions: [{ access: readwrite, prefix: /t/${name}/ }] }`;
+  expect(parseUsers(withPermissions(`{${fields}}`) + tenant("blue") + tenant("green")).doubts).toHaveLength(count);
+});

@@ -25,7 +25,7 @@ import { isJson } from "../../overview/mod.ts";
 import { readBytes, readPrefix, refuseDoubts } from "../../target.ts";
 import { readLimits, readName } from "./arguments.ts";
 import { namespaceJson, tenantJson, warningsText } from "./report.ts";
-import { addRole, hasRole, otherRolesDoubt, roleName } from "./role.ts";
+import { addRole, hasRole, roleName, rolesDoubt } from "./role.ts";
 import { callService } from "./service.ts";
 
 export async function createNamespace(invocation: Invocation): Promise<number> {
@@ -39,9 +39,7 @@ export async function createNamespace(invocation: Invocation): Promise<number> {
   const role = flags.boolean("role") ? roleName(name) : undefined;
   const session = await openSession(invocation);
   const asJson = isJson(session.display.format);
-  if (role !== undefined) {
-    refuseDoubts(flags, await prefixDoubt(session, prefix) ?? await otherRolesDoubt(session, role, prefix));
-  }
+  if (role !== undefined) refuseDoubts(flags, await prefixDoubt(session, name, prefix));
   const caution = await new PrefixCheck(prefix).namespaceCaution((range) => session.call(KV.range, range), each);
   const needsRole = role !== undefined && !await hasRole(session, role, prefix);
   const response = await callService(session, Namespaces.create, { name, prefix, each, limits });
@@ -57,12 +55,12 @@ export async function createNamespace(invocation: Invocation): Promise<number> {
 }
 
 /** Returns a doubt if the prefix looks wrong for granting or deleting all its keys. */
-async function prefixDoubt(session: Session, prefix: Uint8Array): Promise<string | undefined> {
+async function prefixDoubt(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<string | undefined> {
   // The check needs no list of tenants, because namespaces cannot overlap.
   const check = await new PrefixCheck(prefix).addSiblings((range) =>
     session.call(KV.range, range, maintenance(session))
   );
-  return check.doubt(false);
+  return check.doubt(false) ?? await rolesDoubt(session, name, prefix);
 }
 
 function maintenance(session: Session): CallOptions {
@@ -132,7 +130,7 @@ async function deleteKeys({ flags, console }: Invocation, session: Session, name
   const namespace = await read();
   const range = { key: namespace.prefix, range_end: prefixEnd(namespace.prefix) };
   // A namespace with --each is meant to cover many folders.
-  if (!namespace.each) refuseDoubts(flags, await prefixDoubt(session, namespace.prefix));
+  if (!namespace.each) refuseDoubts(flags, await prefixDoubt(session, name, namespace.prefix));
   if (!flags.boolean("yes")) {
     const { count } = await session.call(KV.range, { ...range, count_only: true }, maintenance(session));
     await confirm(console, namespace, Number(count));

@@ -1,6 +1,7 @@
-/** The role of `namespace create --role`. */
+/** The role of `namespace create --role`, and the other roles that a namespace's prefix covers. */
 
-import { equalBytes, prefixEnd, startsWith, utf8, utf8Text } from "../../../base/bytes.ts";
+import { equalBytes, prefixEnd, utf8, utf8Text } from "../../../base/bytes.ts";
+import { grantDoubt, isNamedAfterRole, type PrefixGrant } from "../../../base/text/grant_doubt.ts";
 import { keyText, shellWord } from "../../../base/text/key_text.ts";
 import { Auth } from "../../../client/messages/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
@@ -50,21 +51,16 @@ async function requireUnused(session: Session, role: string): Promise<void> {
   );
 }
 
-/**
- * Returns a doubt if other roles divide `prefix` among themselves, as the tenants of `/t/$UNSET` do that have no
- * namespaces. A prefix that contains the role's name is taken as intended, and those roles as the tenant's own.
- */
-export async function otherRolesDoubt(session: Session, role: string, prefix: Uint8Array): Promise<string | undefined> {
-  if (utf8Text(prefix).includes(role)) return undefined;
-  const parts = new Set<string>();
-  for (const other of (await session.call(Auth.roleList, {})).roles) {
-    const { perm } = await session.call(Auth.roleGet, { role: other });
-    const inside = perm.find(({ key }) => key.length > prefix.length && startsWith(key, prefix));
-    if (inside !== undefined) parts.add(keyText(inside.key));
-    if (parts.size < 2) continue;
-    return `The prefix ${keyText(prefix)} covers the keys of other roles, such as ${[...parts].join(" and ")}.`;
+/** Returns a doubt if the prefix of the namespace `name` seems to cover other tenants, which have only roles. */
+export async function rolesDoubt(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<string | undefined> {
+  const own = { role: utf8Text(name), prefix: utf8Text(prefix) }, all: PrefixGrant[] = [];
+  // No role can make such a prefix doubtful, and reading thousands of them is slow.
+  if (own.prefix.endsWith("/") && isNamedAfterRole(own)) return undefined;
+  for (const role of (await session.call(Auth.roleList, {})).roles) {
+    for (const { key } of (await session.call(Auth.roleGet, { role })).perm) all.push({ role, prefix: utf8Text(key) });
   }
-  return undefined;
+  const doubt = grantDoubt(own, all);
+  return doubt && `The prefix ${keyText(prefix)} also ${doubt}.`;
 }
 
 export async function addRole(session: Session, role: string, prefix: Uint8Array): Promise<void> {
