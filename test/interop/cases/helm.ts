@@ -88,6 +88,10 @@ async function expectValuesToApply(release: Release): Promise<void> {
   deepStrictEqual(spec.volumes!.at(-1), EVERY_OPTION.extraVolumes[0]);
   deepStrictEqual(spec.containers[0].volumeMounts!.at(-1), EVERY_OPTION.extraVolumeMounts[0]);
   strictEqual((await statefulSetOf(release, { nameOverride: "etcd" })).metadata.name, "db-etcd");
+  for (const extraArgs of [[], ["--quota-auto-compaction=false"]]) {
+    const flags = JSON.stringify(await statefulSetOf(release, { extraArgs })).match(/--quota-auto-compaction[^"]*/g);
+    deepStrictEqual([...flags!], [extraArgs[0] ?? "--quota-auto-compaction"], "a repeated flag would draw a warning");
+  }
 
   const digest = `sha256:${"a".repeat(64)}`, global = { imageRegistry: "mirror:5000" };
   const images: [values: object, image: string][] = [

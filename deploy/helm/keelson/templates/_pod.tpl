@@ -55,7 +55,9 @@ spec:
         - {{ printf "--tls-san=%s" (concat $names .Values.extraNames | join ",") | quote }}
         {{- end }}
         - --listen-metrics-urls=http://0.0.0.0:2381
+        {{- if not (regexMatch "(^| )--?quota-auto-compaction(=| |$)" (join " " .Values.extraArgs)) }}
         - --quota-auto-compaction
+        {{- end }}
         {{- with .Values.guestRole }}
         - {{ printf "--auth-guest-role=%s" . | quote }}
         {{- end }}
