@@ -6,7 +6,7 @@ import {
   type ConditionCode,
   conditionOf,
   hasPrivateFacts,
-  withoutPrivateFacts,
+  jsonWithoutPrivateFacts,
 } from "../../base/conditions/condition.ts";
 import { fromRefusal, fromStatusErrors } from "../../base/conditions/older_texts.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
@@ -135,10 +135,9 @@ export class Overviews {
     if (access.checkAdmin(caller) === undefined) return overview;
     const page = await inspection.folder(caller, call, ALL_KEYS);
     const keyCount = typeof page === "string" ? 0n : BigInt(page.keyCount);
-    const members = overview.members.map((state) => {
-      const conditions = asConditions(parseJson(state.conditions))?.map(withoutPrivateFacts);
-      return withoutLocation({ ...state, conditions: conditions === undefined ? "" : JSON.stringify(conditions) });
-    });
+    const members = overview.members.map((state) =>
+      withoutLocation({ ...state, conditions: jsonWithoutPrivateFacts(state.conditions) })
+    );
     const findings = overview.findings.map((finding) => {
       if (!hasPrivateFacts(finding)) return finding;
       const { text, remedy = "" } = conditionOf(finding.code as ConditionCode);

@@ -5,6 +5,7 @@
  */
 
 import { formatDuration } from "../text/duration.ts";
+import { parseJson } from "../text/json_text.ts";
 import { formatSize } from "../text/size.ts";
 import { CERTIFICATE_WARNING_DAYS, daysUntil, isRetentionShort, SHORT_RETENTION_GRACE_MS } from "../thresholds.ts";
 import { AUTOPILOT_ROWS, type Row, ROWS, SHORTFALL, STATUS_ROWS } from "./table.ts";
@@ -86,6 +87,12 @@ export function hasPrivateFacts({ code }: { readonly code: string }): boolean {
 
 export function withoutPrivateFacts(one: Condition): Condition {
   return hasPrivateFacts(one) ? conditionOf(one.code) : one;
+}
+
+/** Applies `withoutPrivateFacts` to a list of conditions in JSON. Returns "" for any other text. */
+export function jsonWithoutPrivateFacts(json: string): string {
+  const conditions = asConditions(parseJson(json));
+  return conditions === undefined ? "" : JSON.stringify(conditions.map(withoutPrivateFacts));
 }
 
 /** Returns whether a member waits to join only because its cluster already has its full size. */

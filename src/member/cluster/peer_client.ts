@@ -30,6 +30,7 @@ import {
   LEASES_PATH,
   ORIGIN_PATH,
   POSITION_PATH,
+  PRIVATE_QUERY,
   PROMOTE_PATH,
   PROMOTION_TEXTS,
   PROTOBUF_TYPE,
@@ -186,7 +187,7 @@ export class PeerClient {
 
   /** Asks a member for its state. etcd does not support the request. */
   async state(to: bigint): Promise<MessageShape<typeof MemberStateSchema> | undefined> {
-    const response = await this.#ask(to, { ...NO_BODY, path: STATE_PATH }, PEER_STATE_MS_MAX);
+    const response = await this.#ask(to, { ...NO_BODY, path: STATE_PATH + PRIVATE_QUERY }, PEER_STATE_MS_MAX);
     const state = read(MemberStateSchema, response);
     return state?.memberId === to ? state : undefined;
   }

@@ -10,6 +10,7 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import { utf8, utf8Text } from "../../base/bytes.ts";
+import { jsonWithoutPrivateFacts } from "../../base/conditions/condition.ts";
 import { parseInteger } from "../../base/text/scalars.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
@@ -39,6 +40,7 @@ import {
   LEASES_PATH,
   ORIGIN_PATH,
   POSITION_PATH,
+  PRIVATE_QUERY,
   PROMOTE_PATH,
   PROMOTION_TEXTS,
   PROTOBUF_TYPE,
@@ -139,7 +141,7 @@ export class PeerService {
       // Concurrent repair requests share one comparison, so their number needs no limit.
       [REPAIR_PATH, ["POST", () => this.#repair()]],
       [DATABASE_PATH, ["POST", (request) => this.#serveData(() => this.#sendDatabase(request))]],
-      [STATE_PATH, ["GET", () => protobufResponse(MemberStateSchema, parts.state())]],
+      [STATE_PATH, ["GET", (request) => this.#state(request)]],
       [SERIES_PATH, [
         "GET",
         ({ path }) => protobufResponse(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY))),
@@ -160,6 +162,12 @@ export class PeerService {
     const [method, handle] = this.#endpoints.get(path.startsWith(PROMOTE_PATH) ? PROMOTE_PATH : path) ?? [];
     if (handle === undefined) return textResponse(404, "404 page not found");
     return method === request.method ? await handle(request) : textResponse(405, "Method Not Allowed");
+  }
+
+  #state({ path }: PeerRequest): PeerResponse {
+    const state = this.#parts.state();
+    const conditions = path.endsWith(PRIVATE_QUERY) ? state.conditions : jsonWithoutPrivateFacts(state.conditions);
+    return protobufResponse(MemberStateSchema, { ...state, conditions });
   }
 
   #revisionAt(peerRequest: PeerRequest): PeerResponse {

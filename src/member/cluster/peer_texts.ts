@@ -23,6 +23,8 @@ export const TOKENS_PATH = "/keelson/v1/tokens";
 /** The peer endpoint that applies a client's WatchChangeRequest on the member that holds the watch stream. */
 export const WATCH_CHANGE_PATH = "/keelson/v1/watch-change";
 export const DAY_QUERY = "?day";
+/** Asks for a state with the private facts of its conditions. Release 0.7.0 would show those to every user. */
+export const PRIVATE_QUERY = "?private";
 /** The paths to hash the current rows, to tell a member that its data differs, and to request a whole database. */
 export const ROWS_HASH_PATH = "/keelson/v1/hash";
 export const REPAIR_PATH = "/keelson/v1/repair";

@@ -2,6 +2,8 @@ import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { describe, expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
+import { condition } from "../../../src/base/conditions/condition.ts";
+import { type MemberState, MemberStateSchema } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { LONG_REQUESTS_MAX } from "../../../src/member/cluster/peer_service.ts";
 import {
   CompactionRequestSchema,
@@ -152,6 +154,19 @@ describe("one of several members", () => {
     const soon = ask(internal(7n));
     endStall();
     expect((await soon).status).toBe(500);
+    await cluster.stopAll();
+  });
+
+  test("sends the private facts of conditions only to a peer that asks for them, as 0.7.0 does not", async () => {
+    const doubtful = condition("USERS_FILE_DOUBTFUL", { doubts: ["role hidden has an empty prefix"] });
+    const cluster = await SimulatedCluster.start(3, { processConditions: () => [doubtful] });
+    const leader = await cluster.untilLeader(), [other] = cluster.others(leader);
+    const { conditions } = fromBinary(MemberStateSchema, (await cluster.ask(leader, { path: "/keelson/state" })).body);
+    expect([conditions.includes(doubtful.code), conditions.includes("hidden")]).toEqual([true, false]);
+    const state = await cluster.clockUntilSettled<MemberState | undefined>((settle) =>
+      void other.running.stateOf(leader.running.id).then(settle)
+    );
+    expect(state!.conditions).toContain("hidden");
     await cluster.stopAll();
   });
 
