@@ -27,7 +27,7 @@ export const MEMORY_WARNING_RATIO = 0.75;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** An archiver with an implausibly short retention deletes nothing until it has run this long: more than a weekend. */
+/** An archiver with a doubtful retention deletes nothing until it has run this long: more than a weekend. */
 export const SHORT_RETENTION_GRACE_MS = 3 * DAY_MS;
 
 /** Whether a backup's retention is implausibly short, such as `1m` that was meant as a month. */

@@ -13,6 +13,7 @@ import {
   withoutPrivateFacts,
 } from "../base/conditions/condition.ts";
 import { SHORTFALL } from "../base/conditions/table.ts";
+import { SHORT_RETENTION_GRACE_MS } from "../base/thresholds.ts";
 import type { Config, Doubt } from "../config/mod.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
@@ -46,7 +47,7 @@ export interface ProcessState extends QuorumWatchParts {
   /** The limit that recently caused unauthenticated clients (guests) to be refused, if any. */
   readonly guestLimit?: GuestLimit;
   readonly frontStall?: Condition;
-  readonly backup?: { readonly sharedWith: readonly string[] };
+  readonly backup?: { readonly sharedWith: readonly string[]; readonly replacedRetentionMs?: number | undefined };
   readonly backupRetentionMs?: number;
 }
 
@@ -63,6 +64,8 @@ export function processConditions(state: ProcessState): Condition[] {
     !!backup?.sharedWith.length &&
     condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
     retentionCondition(backupRetentionMs),
+    backup?.replacedRetentionMs !== undefined &&
+    condition("BACKUP_RETENTION_UNSET", { earlierMs: backup.replacedRetentionMs, graceMs: SHORT_RETENTION_GRACE_MS }),
     ...certificateConditions(state.expiries, clock.wallMs()),
     state.isUsersFileFailing && conditionOf("USERS_FILE_FAILING"),
     state.isShortOf?.bytes && conditionOf("CLIENT_MEMORY_LOW"),

@@ -211,6 +211,7 @@ export class BackupWorld {
       baseIntervalMs: 60_000,
       baseLogSize: 1e9,
       retentionMs: 1e12,
+      isRetentionSet: true,
       retentionGraceMs: 0,
       holdSize: 1e12,
       ...this.#options,

@@ -91,8 +91,8 @@ export async function soak(life: Life, minutes: number): Promise<void> {
     site.extraFlags = [...site.extraFlags, `--backup-base-interval=${often}`, `--backup-retention=${partOfRun(12)}`];
     for (const machine of site.members) {
       // The record says that the wait for so short a retention is over, so the archiver deletes at once.
-      const record = join(machine.disk.data.path, "backup", "short-retention");
-      const line = `${parseInt(partOfRun(12)) * 1000} ${SHORT_RETENTION_GRACE_MS}\n`;
+      const record = join(machine.disk.data.path, "backup", "retention");
+      const line = `${parseInt(partOfRun(12)) * 1000} ${SHORT_RETENTION_GRACE_MS} 0\n`;
       await machine.whileDown("SIGTERM", async () => writeFileSync(record, line));
       await heal(life);
     }

@@ -133,6 +133,7 @@ export class Archiver {
       baseMs: end?.base.ms ?? 0,
       verifiedMs: end === undefined ? 0 : this.#survey.verifiedMs,
       sharedWith: this.#isOnDuty ? this.#rivals.clusterIds : [],
+      replacedRetentionMs: this.#grace.replacedMs,
     };
   }
 

@@ -1,20 +1,26 @@
 /**
  * Delays the first deletion under a retention that may be a mistake, so that the operator has time to see the warning.
+ * That is an implausibly short retention, or a default that replaces a longer one, as after a misspelled variable.
  *
  * Only running time counts, since a stopped process warns no one. It is kept in a file of the work directory, so it
  * adds up across restarts. A standby archiver counts too, so a change of the leader does not prolong the wait. If the
- * file is lost, the wait begins again, which deletes nothing.
+ * file is lost, the wait for a short retention begins again, but an earlier, longer retention is forgotten.
  */
 
 import { utf8, utf8Text } from "../../base/bytes.ts";
+import { condition } from "../../base/conditions/condition.ts";
 import { formatDuration } from "../../base/text/duration.ts";
+import { isRetentionShort } from "../../base/thresholds.ts";
 import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 
-/** The file has one line: the retention and the time that the archiver has run with it, both in milliseconds. */
-const FILE_NAME = "short-retention";
+/**
+ * The file has one line with three numbers of milliseconds: the configured retention, the time that the archiver has
+ * run with it, and the last retention that was in effect.
+ */
+const FILE_NAME = "retention";
 /** The pauses between saves double up to this limit, so that a process that lives only for seconds also counts. */
 const SAVE_PAUSE_MS_MAX = 600_000;
 
@@ -24,16 +30,25 @@ export interface RetentionGraceParts {
   readonly log: Logger;
   readonly workDirectory: string;
   readonly retentionMs: number;
-  /** How long the archiver must have run with this retention before it deletes anything; 0 for a plausible one. */
+  /** False if `retentionMs` is only the default. */
+  readonly isRetentionSet: boolean;
+  /** How long the archiver must have run with a doubtful retention before it deletes anything. */
   readonly retentionGraceMs: number;
+}
+
+interface Earlier {
+  /** How long earlier processes have run with the current retention. */
+  readonly ranMs: number;
+  /** The last retention that was in effect, or 0 if none is known. */
+  readonly retentionMs: number;
 }
 
 export class RetentionGrace {
   readonly #parts: RetentionGraceParts;
   readonly #path: string;
   readonly #startMs: number;
-  /** The running time of earlier processes; undefined until the file has been read. */
-  #earlierMs: number | undefined;
+  /** This is undefined until the file has been read. */
+  #earlier: Earlier | undefined;
   /** The running time of this process at which the file is written next. */
   #saveDueMs = 0;
 
@@ -43,49 +58,64 @@ export class RetentionGrace {
     this.#startMs = parts.clock.monotonicMs();
   }
 
+  /** The longer retention that the default is about to replace, or undefined if there is none. */
+  get replacedMs(): number | undefined {
+    return this.#mayReplaceLonger && this.#remainingMs > 0 ? this.#earlier?.retentionMs : undefined;
+  }
+
   /** Returns true, and logs the remaining time, if old backups must not be removed yet. */
   postponesRemoval(): boolean {
     const remainingMs = this.#remainingMs;
     if (remainingMs === 0) return false;
-    this.#parts.log.warn("not removing old backups yet, because the retention is implausibly short", {
+    this.#parts.log.warn("not removing old backups yet, because the retention may be a mistake", {
       "retention": formatDuration(this.#parts.retentionMs),
       "remaining": formatDuration(Math.ceil(remainingMs / 1000) * 1000),
     });
     return true;
   }
 
-  /** Records the running time if that is due. With a plausible retention, it removes the record instead. */
+  /** Records the retention and the running time, if that is due. */
   async save(): Promise<void> {
-    const { disk, workDirectory, retentionMs, retentionGraceMs } = this.#parts, ownMs = this.#ownMs;
+    const { disk, workDirectory, retentionMs } = this.#parts, ownMs = this.#ownMs;
     if (ownMs < this.#saveDueMs) return;
     this.#saveDueMs = ownMs + Math.min(ownMs, SAVE_PAUSE_MS_MAX);
     try {
-      if (retentionGraceMs === 0) await disk.remove(this.#path);
-      else {
-        this.#earlierMs ??= await this.#read();
-        await disk.makeDirectory(workDirectory);
-        const line = `${retentionMs} ${Math.floor(this.#earlierMs + ownMs)}\n`;
-        await writeAtomically(disk, this.#path, `${this.#path}.new`, utf8(line));
-      }
-      if (this.#remainingMs === 0) this.#saveDueMs = Infinity;
+      const earlier = this.#earlier ?? await this.#load(), isInEffect = this.#remainingMs === 0;
+      const numbers = [retentionMs, Math.floor(earlier.ranMs + ownMs), isInEffect ? retentionMs : earlier.retentionMs];
+      await disk.makeDirectory(workDirectory);
+      await writeAtomically(disk, this.#path, `${this.#path}.new`, utf8(`${numbers.join(" ")}\n`));
+      if (isInEffect) this.#saveDueMs = Infinity;
     } catch (error) {
       // A full disk must not stop the backup. This process still counts its time, and the next save tries again.
       if (!(error instanceof DiskError)) throw error;
     }
   }
 
+  get #mayReplaceLonger(): boolean {
+    const { isRetentionSet, retentionMs } = this.#parts;
+    return !isRetentionSet && retentionMs < (this.#earlier?.retentionMs ?? Infinity);
+  }
+
   get #remainingMs(): number {
-    return Math.max(0, this.#parts.retentionGraceMs - (this.#earlierMs ?? 0) - this.#ownMs);
+    const { retentionMs, retentionGraceMs } = this.#parts;
+    if (!isRetentionShort(retentionMs) && !this.#mayReplaceLonger) return 0;
+    return Math.max(0, retentionGraceMs - (this.#earlier?.ranMs ?? 0) - this.#ownMs);
   }
 
   get #ownMs(): number {
     return this.#parts.clock.monotonicMs() - this.#startMs;
   }
 
-  /** Returns the recorded running time, or 0 if the record is missing, invalid or for another retention. */
-  async #read(): Promise<number> {
-    const bytes = await readSmallFile(this.#parts.disk, this.#path);
-    const [, retentionMs, ranMs] = bytes && /^(\S+) (\d+)\n$/.exec(utf8Text(bytes)) || [];
-    return Number(retentionMs) === this.#parts.retentionMs ? Number(ranMs) : 0;
+  /** Reads the file, and warns if the default replaces a longer retention. An invalid file counts as missing. */
+  async #load(): Promise<Earlier> {
+    const { disk, log, retentionMs, retentionGraceMs: graceMs } = this.#parts;
+    const bytes = await readSmallFile(disk, this.#path);
+    const [, configured, ran, inEffect = 0] = bytes && /^([\d.]+) (\d+) ([\d.]+)\n$/.exec(utf8Text(bytes)) || [];
+    this.#earlier = { ranMs: Number(configured) === retentionMs ? Number(ran) : 0, retentionMs: Number(inEffect) };
+    if (this.replacedMs !== undefined) {
+      const { text, remedy } = condition("BACKUP_RETENTION_UNSET", { earlierMs: this.replacedMs, graceMs });
+      log.warn(`the archiver ${text}`, { remedy });
+    }
+    return this.#earlier;
   }
 }

@@ -163,6 +163,11 @@ export const MEMBER_ROWS = {
     "has a --backup-retention of only {retentionMs}, and deletes older backups once it has run with that for {graceMs}",
     "set 1h or more, which applies at once; the unit m means minutes, and a month is 744h",
   ],
+  BACKUP_RETENTION_UNSET: [
+    "warning",
+    "has no --backup-retention, but had {earlierMs}, and deletes backups older than the default once it has run without one for {graceMs}",
+    "set --backup-retention again, or check its spelling; any value of 1h or more applies at once",
+  ],
   CERTIFICATE_VALID: ["fine", CERTIFICATE],
   CERTIFICATE_EXPIRING: ["warning", CERTIFICATE, CERTIFICATE_REMEDY],
   CERTIFICATE_EXPIRED: ["problem", "has an expired certificate[ in {file}]", CERTIFICATE_REMEDY],
@@ -200,8 +205,8 @@ export const MEMBER_ROWS = {
   ],
   AUTHENTICATION_MISSING: [
     "warning",
-    "gives every client full access: {reason}, and authentication was never enabled",
-    "add the user root with the role root, and run `auth enable`; if the cluster is meant to be open, remove that setting",
+    "gives every client full access, since authentication was never enabled: {reason}",
+    "add the user root with the role root, and run `auth enable`; if the cluster is meant to be open, remove ETCD_ROOT_PASSWORD, ETCD_ROOT_PASSWORD_FILE, ALLOW_NONE_AUTHENTICATION and --auth-users-file",
   ],
   SETTING_DOUBTFUL: ["warning", "has a doubtful setting[: {setting} {problem}]", SETTING_REMEDY],
   // Only `doctor` shows this, since the setting concerns neither access nor the backup.

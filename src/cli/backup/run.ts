@@ -62,7 +62,8 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     baseIntervalMs: flags.duration("backup-base-interval"),
     baseLogSize: BACKUP_BASE_LOG_SIZE,
     retentionMs,
-    retentionGraceMs: short === undefined ? 0 : SHORT_RETENTION_GRACE_MS,
+    isRetentionSet: flags.isSet("backup-retention"),
+    retentionGraceMs: SHORT_RETENTION_GRACE_MS,
     holdSize: Number(flags.integer("backup-hold-bytes")),
   });
   const release = console.onInterrupt(() => stop.abort());

@@ -69,7 +69,7 @@ export class AuthenticationSetup {
    * it started.
    */
   async start(member: Member): Promise<void> {
-    const { log, environment } = this.#parts;
+    const { log } = this.#parts;
     const provisioner = new Provisioner(member);
     if (provisioner.isClusterNew) this.checkFounding();
     if (provisioner.isClusterNew && this.#hasRootCredential) {
@@ -82,10 +82,7 @@ export class AuthenticationSetup {
         "enabled authentication on an existing cluster, which has adopted --secret-file: every client needs a user",
       );
     }
-    const isExpected = this.#hasRootCredential || requiresAuthentication(environment) ||
-      this.#unmetSetting !== undefined ||
-      this.#file !== undefined;
-    if (isExpected && !member.facade.access.isEnabled) {
+    if (this.#isExpected && !member.facade.access.isEnabled) {
       const who = member.facade.access.isOpen ? "that can connect" : "with a user's certificate";
       log.warn(`authentication is disabled: every client ${who} has full access`, {
         reason: this.#whyDisabled(provisioner),
@@ -98,9 +95,11 @@ export class AuthenticationSetup {
 
   /** The warnings about access that the settings may not mean. */
   get conditions(): Condition[] {
-    const reason = this.#provisioner?.wasEverEnabled === false ? this.#unmetSetting : undefined;
+    const provisioner = this.#provisioner;
+    // A cluster with a secret lacks authentication only while it adopts that secret, which is no mistake.
+    const isMissing = this.#isExpected && provisioner?.wasEverEnabled === false && !this.#hasSecret;
     return [
-      ...reason === undefined ? [] : [condition("AUTHENTICATION_MISSING", { reason })],
+      ...isMissing ? [condition("AUTHENTICATION_MISSING", { reason: this.#whyDisabled(provisioner) })] : [],
       ...this.#review.conditions,
     ];
   }
@@ -115,11 +114,11 @@ export class AuthenticationSetup {
     return this.#parts.config.secretFile !== "";
   }
 
-  /** Describes a setting that suggests a closed cluster, but does not close it. Undefined if there is none. */
-  get #unmetSetting(): string | undefined {
-    if (this.#hasSecret) return undefined;
-    const variable = emptyRootVariable(this.#parts.environment);
-    return variable === undefined ? this.#file && "--auth-users-file is set" : `${variable} is empty`;
+  /** Whether a setting suggests that the operator expects authentication to be enabled. */
+  get #isExpected(): boolean {
+    const { environment } = this.#parts;
+    return this.#hasRootCredential || this.#file !== undefined || requiresAuthentication(environment) ||
+      emptyRootVariable(environment) !== undefined;
   }
 
   get #hasRootCredential(): boolean {

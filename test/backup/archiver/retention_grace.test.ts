@@ -25,7 +25,7 @@ test("a short retention deletes only after its grace, which restarts neither ski
     // No one is warned while the archiver is down, so that time does not count.
     await world.server.clock.advance(30_000);
   }
-  expect(log.with("the retention is implausibly short")).not.toEqual([]);
+  expect(log.with("the retention may be a mistake")).not.toEqual([]);
   await run(8);
   expect(await run(8)).toBe(true);
   expect(world.failures).toEqual([]);
@@ -48,5 +48,36 @@ test.each([
   await run(20);
   await run(2, between);
   expect(await run(25)).toBe(false);
+  await world.server.stop();
+});
+
+const HOUR_MS = 3_600_000;
+const DEFAULT = { retentionMs: HOUR_MS, isRetentionSet: false, retentionGraceMs: 30_000 };
+
+/** Returns a backup with two hours of history, which was written with a retention of a day. */
+async function startWithHistory() {
+  const started = await start(), day = { ...DEFAULT, retentionMs: 24 * HOUR_MS, isRetentionSet: true };
+  await started.run(12, day);
+  started.world.jumpClock(2 * HOUR_MS);
+  expect(await started.run(2, day)).toBe(false);
+  return started;
+}
+
+test("a default that replaces a longer retention is reported, and deletes only after its grace", async () => {
+  const { world, log, run } = await startWithHistory();
+  for (let count = 0; count < 2; count++) expect(await run(10, DEFAULT)).toBe(false);
+  expect(world.archiver.statistics.replacedRetentionMs).toBe(24 * HOUR_MS);
+  expect(log.with("has no --backup-retention")).toHaveLength(2);
+  expect(await run(25, DEFAULT)).toBe(true);
+  expect(world.archiver.statistics.replacedRetentionMs).toBeUndefined();
+  await world.server.stop();
+});
+
+test("the same retention applies at once if it is set, and may then be left to the default", async () => {
+  const { world, run } = await startWithHistory();
+  expect(await run(2, DEFAULT)).toBe(false);
+  expect(await run(10, { ...DEFAULT, isRetentionSet: true })).toBe(true);
+  await run(2, DEFAULT);
+  expect(world.archiver.statistics.replacedRetentionMs).toBeUndefined();
   await world.server.stop();
 });

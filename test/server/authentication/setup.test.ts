@@ -263,7 +263,9 @@ test("what one bad rendering of the file has granted is reported until it is rev
     return codesOf(first.setup);
   };
   expect(await render(tenantWith("/red/", "red"))).toEqual([]);
-  expect(await render(tenantWith("", "red, root"))).toEqual(["USERS_FILE_DOUBTFUL", "GRANTS_UNDECLARED"]);
+  // The correct grant is no longer declared, but revoking it is not the remedy.
+  expect(await render(tenantWith("", "red"))).toEqual(["USERS_FILE_DOUBTFUL"]);
+  expect(await render(tenantWith("", "red, root"))).toEqual(["USERS_FILE_DOUBTFUL"]);
   expect(first.log.with("doubtful prefixes")).toHaveLength(1);
   expect(await render(tenantWith("/red/", "red"))).toEqual(["GRANTS_UNDECLARED"]);
   // Neither a half-saved file nor an empty password file hides the grants.
@@ -304,7 +306,7 @@ test("each undeclared range has a command for a shell, and a condition names onl
 test.each([
   [{ ETCD_ROOT_PASSWORD: "" }, undefined, "ETCD_ROOT_PASSWORD is empty"],
   [{ ETCD_ROOT_PASSWORD_FILE: "" }, undefined, "ETCD_ROOT_PASSWORD_FILE is empty"],
-  [{}, "", "--auth-users-file is set"],
+  [{}, "", "no root credential is set (--secret-file or ETCD_ROOT_PASSWORD)"],
   [{ ETCD_ROOT_PASSWORD: "", ALLOW_NONE_AUTHENTICATION: "yes" }, undefined, undefined],
   [{ ETCD_ROOT_PASSWORD: "root", ETCD_ROOT_PASSWORD_FILE: "" }, "", undefined],
   [{}, undefined, undefined],
@@ -315,5 +317,15 @@ test.each([
   expect(setup.conditions.map(({ facts }) => facts.reason)).toEqual(reason === undefined ? [] : [reason]);
   expect(log.with("authentication is disabled")).toHaveLength(reason === undefined ? 0 : 1);
   if (reason !== undefined) await enableAccess(server, {});
+  expect(setup.conditions).toEqual([]);
+});
+
+test("a root password that comes after the first key does not end the warning", async () => {
+  const server = await startMember();
+  await server.call(KV.method.put, { key: utf8("a") });
+  const { setup, started } = await begin(server, {}, { ETCD_ROOT_PASSWORD: "late" });
+  await server.clock.run(started);
+  expect(setup.conditions).toMatchObject([{ text: expect.stringContaining("only on a new cluster") }]);
+  await enableAccess(server, {});
   expect(setup.conditions).toEqual([]);
 });
