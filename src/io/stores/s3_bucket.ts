@@ -86,12 +86,18 @@ export class S3Bucket {
     if (request.expected?.includes(status) && !isForeignPage) return response;
     const action = request.key === "" ? "listing" : `${request.method} ${request.key}`;
     const reason = isForeignPage ? "404 from a server that is not an S3 endpoint" : `${status} ${code} ${message}`;
-    const mayNeedEncryption = code === "AccessDenied" && request.method === "PUT" &&
-      Object.keys(this.#settings.encryptionHeaders).length === 0;
-    const hint = mayNeedEncryption
-      ? "; if the bucket's policy demands encryption, set AWS_S3_SERVER_SIDE_ENCRYPTION"
-      : "";
+    const hint = code === "AccessDenied" ? this.#denialHint(request) : "";
     throw new ObjectsError(faultOf(status, code), `${action} failed: ${reason.trim()}${hint}`);
+  }
+
+  /** Names a cause of AccessDenied that the store's own message does not suggest; empty if there is none. */
+  #denialHint({ method, key }: S3Request): string {
+    if (method === "GET" && key !== "") {
+      return "; a missing object also gives 403 unless the credentials may list the whole bucket: " +
+        "allow s3:GetObject, and s3:ListBucket without a prefix condition";
+    }
+    const mayNeedEncryption = method === "PUT" && Object.keys(this.#settings.encryptionHeaders).length === 0;
+    return mayNeedEncryption ? "; if the bucket's policy demands encryption, set AWS_S3_SERVER_SIDE_ENCRYPTION" : "";
   }
 
   /** Adopts the bucket's real region, or drops stale credentials. True if the request is worth sending again. */

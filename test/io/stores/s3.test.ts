@@ -110,6 +110,18 @@ test.each<[Answer, ObjectsError["kind"], string]>([
   expect(server.requests.length).toBe(1);
 });
 
+test("a 403 for a missing object names the permission, and other refusals do not", async () => {
+  using server = await S3Server.start();
+  const objects = open(server), hint = "s3:ListBucket without a prefix condition";
+  server.hidesMissingObjects = true;
+  await expect(objects.read("a")).rejects.toMatchObject({ kind: "refused", message: expect.stringContaining(hint) });
+  await expect(objects.create("a", Uint8Array.of(1))).rejects.toThrow(hint);
+  server.faults.push({ status: 403, body: error("AccessDenied") });
+  await expect(objects.remove("a")).rejects.toThrow(/403 AccessDenied no$/);
+  server.faults.push({ status: 403, body: error("SignatureDoesNotMatch") });
+  await expect(objects.read("a")).rejects.toThrow(/403 SignatureDoesNotMatch no$/);
+});
+
 const page = (contents: string) => `<ListBucketResult>${contents}</ListBucketResult>`;
 const LAST = "<IsTruncated>false</IsTruncated>";
 

@@ -32,6 +32,8 @@ export class S3Server {
   listsByAge = false;
   /** As a bucket policy does, it denies an upload that lacks one of these headers. */
   demandedHeaders: Record<string, string> = {};
+  /** A missing object gives 403, as it does for credentials that may not list the whole bucket. */
+  hidesMissingObjects = false;
   /** How listings encode keys. */
   encodeKey: (key: string) => string = encodeURIComponent;
   readonly #scheme: string;
@@ -102,6 +104,7 @@ export class S3Server {
       this.contents.delete(name);
       return { status: 204 };
     }
+    if (stored === undefined && this.hidesMissingObjects) return { status: 403, body: error("AccessDenied") };
     if (stored === undefined) return { status: 404, body: error("NoSuchKey") };
     const range = /^bytes=0-(\d+)$/.exec(headers.range ?? "");
     if (range !== null && stored.length === 0) return { status: 416, body: error("InvalidRange") };
