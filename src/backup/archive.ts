@@ -73,6 +73,11 @@ export class Archive {
     return found;
   }
 
+  /** Counts the timelines that were ever registered. If there is no new one, this takes one read and no listing. */
+  registeredCount(): Promise<number> {
+    return this.#readPointers();
+  }
+
   /** Stores the pointers by which a timeline is found without a listing. Returns true if it had none before. */
   async register({ name: { folder } }: Timeline, base: Manifest): Promise<boolean> {
     const { objects } = this.parts;

@@ -21,10 +21,12 @@ export class Rivals {
 
   /** Updates `clusterIds`. `peerUrls` are those of the cluster that writes the timeline `own`. */
   async look(own: Timeline, peerUrls: readonly string[]): Promise<void> {
-    const folders = (await this.#archive.timelines()).map(({ name }) => name.folder);
-    const situation = [own.name.folder, ...folders].join();
+    // A pointer shows a new timeline. Only a listing shows that a rival was removed, which should end the warning soon.
+    const listed = this.clusterIds.length > 0 ? await this.#archive.timelines() : undefined;
+    const folders = listed?.map(({ name }) => name.folder) ?? [];
+    const situation = [own.name.folder, await this.#archive.registeredCount(), ...folders].join();
     if (situation === this.#judged && ++this.#lookCount < LOOKS_PER_JUDGMENT) return;
-    this.clusterIds = folders.length > 1 ? await this.#judge(own, peerUrls) : [];
+    this.clusterIds = (listed ?? await this.#archive.timelines()).length > 1 ? await this.#judge(own, peerUrls) : [];
     this.#judged = situation;
     this.#lookCount = 0;
   }

@@ -4,6 +4,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import type { Archive } from "../archive.ts";
 import type { Poll } from "./observer.ts";
+import type { Timeline } from "../timeline.ts";
 import { TimelineFollower } from "./timeline_follower.ts";
 
 /** A standby takes over once the next chunk or heartbeat is overdue by this much. */
@@ -24,6 +25,9 @@ export class Standby {
   /** LOOK_MS plus up to 25% of jitter. Two followers that took over at the same moment would both yield, repeatedly. */
   readonly #lookMs: number;
   readonly #end = new TimelineFollower();
+  /** The newest timeline, and the archive's counts of registered timelines and uploaded objects, at the last search. */
+  #timeline: Timeline | undefined;
+  #registeredCount = 0;
   #uploadedCount = 0;
   #lookedMs = -Infinity;
   /** The monotonic time since which the archive has not changed. */
@@ -40,10 +44,9 @@ export class Standby {
   }
 
   async isNeeded({ status, run }: Poll): Promise<boolean> {
-    const { clock, intervalMs, heartbeatMs } = this.#parts;
-    const nowMs = clock.monotonicMs();
+    const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs - this.#lookedMs >= this.#lookMs) {
-      await this.#look(run.cluster);
+      await this.#look(run.cluster, nowMs);
       this.#lookedMs = nowMs;
       this.#stillMs = Math.min(this.#stillMs, nowMs);
       if (status.appliedIndex > this.#end.restorableIndex) this.#behindMs = Math.min(this.#behindMs, nowMs);
@@ -52,22 +55,45 @@ export class Standby {
       // then belong to another log.
       if (this.#end.index <= status.appliedIndex) run.notes.dropTo(this.#end.index);
     }
-    return this.#lookedMs - TAKEOVER_MS >= Math.min(this.#behindMs + intervalMs, this.#stillMs + heartbeatMs);
+    return this.#lookedMs - TAKEOVER_MS >= this.#dueMs;
+  }
+
+  /** When the next chunk or heartbeat is due, on the monotonic clock. */
+  get #dueMs(): number {
+    return Math.min(this.#behindMs + this.#parts.intervalMs, this.#stillMs + this.#parts.heartbeatMs);
   }
 
   /**
    * Checks the archive, and resets the takeover timers if it has advanced. This takes only a few requests, however
    * large the archive is.
+   *
+   * A listing costs far more than a read, so the search for a newer timeline runs only if a pointer shows one, or if the
+   * known timeline is overdue. The second case finds timelines that have no pointer: those whose first base is still
+   * being uploaded, and those of releases up to 0.6.0.
    */
-  async #look(cluster: string): Promise<void> {
-    const { timeline, uploadedCount } = await this.#parts.archive.newestTimeline(cluster);
-    const { folder, lastName, restorableIndex } = this.#end;
-    if (timeline !== undefined) await this.#end.follow(timeline);
-    const hasBaseGrown = uploadedCount !== this.#uploadedCount || folder !== this.#end.folder;
+  async #look(cluster: string, nowMs: number): Promise<void> {
+    const { archive } = this.#parts;
+    const known = this.#timeline?.name.cluster === cluster ? this.#timeline : undefined;
+    const registeredCount = await archive.registeredCount();
+    if (known !== undefined && registeredCount === this.#registeredCount) {
+      await this.#follow(known);
+      if (nowMs < this.#dueMs) return;
+    }
+    const { timeline, uploadedCount } = await archive.newestTimeline(cluster);
+    if (timeline !== undefined) await this.#follow(timeline);
+    if (uploadedCount !== this.#uploadedCount) this.#stillMs = this.#behindMs = Infinity;
+    this.#timeline = timeline;
+    this.#registeredCount = registeredCount;
     this.#uploadedCount = uploadedCount;
-    if (hasBaseGrown || lastName !== this.#end.lastName) this.#stillMs = Infinity;
+  }
+
+  async #follow(timeline: Timeline): Promise<void> {
+    const { folder, lastName, restorableIndex } = this.#end;
+    await this.#end.follow(timeline);
+    const isNew = folder !== this.#end.folder;
+    if (isNew || lastName !== this.#end.lastName) this.#stillMs = Infinity;
     // Progress resets the takeover timer. An archiver that works off a backlog is not replaced, since another one would
     // only upload the same entries again.
-    if (hasBaseGrown || this.#end.restorableIndex > restorableIndex) this.#behindMs = Infinity;
+    if (isNew || this.#end.restorableIndex > restorableIndex) this.#behindMs = Infinity;
   }
 }
