@@ -27,6 +27,8 @@ const FOREIGN_FLAGS = [
   "patches",
   "set",
   "from-file",
+  "include",
+  "exclude",
   "data-binary",
   "data-urlencode",
   "http1",
