@@ -11,6 +11,8 @@ import {
   ARCHIVE_NAME,
   entryPointerName,
   isManifestName,
+  numberOf,
+  parseManifestName,
   parseTimelineName,
   TIMELINE_POINTERS,
   timelinePointerName,
@@ -21,12 +23,22 @@ import { type ArchiveParts, Timeline } from "./timeline.ts";
 /** How many of the newest pointers to timelines are read at first. Old pointers are never removed, so they pile up. */
 const RECENT_TIMELINES_COUNT = 16;
 
+/** A timeline that a pointer proves to have begun, at the time `ms`. */
+export interface LostTimeline {
+  readonly folder: string;
+  readonly cluster: string;
+  readonly ms: number;
+  readonly pointer: string;
+}
+
 export class Archive {
   readonly parts: ArchiveParts;
   /** The folder of the last timeline that was found to have a complete base. */
   #complete = "";
   /** The timeline folders found through pointers, except those that are known to have been removed. */
   readonly #pointed = new Set<string>();
+  /** The timelines that the pointers name, in the order in which they began. */
+  readonly #begun: LostTimeline[] = [];
   /** The number of the last pointer to a timeline that was read. */
   #pointerCount: number | undefined;
 
@@ -78,6 +90,15 @@ export class Archive {
     return this.#readPointers();
   }
 
+  /**
+   * Returns the timeline that began last, of one cluster or of all, unless it is among the `present` folders. Call it
+   * after `timelines`. An earlier timeline that is missing may just have expired.
+   */
+  lostTimeline(present: readonly string[], cluster?: string): LostTimeline | undefined {
+    const last = this.#begun.findLast((one) => cluster === undefined || one.cluster === cluster);
+    return last === undefined || present.includes(last.folder) ? undefined : last;
+  }
+
   /** Stores the pointers by which a timeline is found without a listing. Returns true if it had none before. */
   async register({ name: { folder } }: Timeline, base: Manifest): Promise<boolean> {
     const { objects } = this.parts;
@@ -96,12 +117,16 @@ export class Archive {
    */
   async #readPointers(): Promise<number> {
     const { objects } = this.parts;
-    let count = this.#pointerCount ??
-      Math.max(0, (await objects.list(TIMELINE_POINTERS)).length - RECENT_TIMELINES_COUNT);
-    for (let base; (base = await readPointer(objects, timelinePointerName(count + 1))) !== undefined; count++) {
-      this.#pointed.add(base.name.split("/")[0]);
+    const listed = this.#pointerCount === undefined ? await objects.list(TIMELINE_POINTERS) : [];
+    const lastListed = listed.flatMap(({ name }) => numberOf(name) ?? []).at(-1) ?? 0;
+    for (let count = this.#pointerCount ?? Math.max(0, lastListed - RECENT_TIMELINES_COUNT);; count++) {
+      const pointer = timelinePointerName(count + 1), base = (await readPointer(objects, pointer))?.name;
+      if (base === undefined && count >= lastListed) return this.#pointerCount = count;
+      const name = parseTimelineName(base?.split("/")[0] ?? "");
+      if (name === undefined) continue;
+      this.#pointed.add(name.folder);
+      this.#begun.push({ ...name, ms: parseManifestName(base!)?.ms ?? 0, pointer });
     }
-    return this.#pointerCount = count;
   }
 
   /** Returns the newest timeline that can be continued, and the count of objects in newer, incomplete timelines. */

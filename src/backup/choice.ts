@@ -7,14 +7,13 @@
 
 import { timeText } from "../base/text/time_text.ts";
 import { type ArchivedTimeline, chooseTimeline } from "../cluster/autopilot/mod.ts";
+import { endingAt, READABLE_ADVICE } from "./ending.ts";
 import { BackupError } from "./error.ts";
-import type { Recording, Span } from "./recording.ts";
-import { exactTimeText, type Target } from "./target.ts";
+import { LIVE_MS, type Recording, type Span } from "./recording.ts";
+import { exactTimeText, isLastReadable, type Target } from "./target.ts";
 
 /** Clocks of archivers may differ by this much before two timelines count as live at the same time. */
 const OVERLAP_MS = 3000;
-/** An older timeline may still be live if it ends less than this long before the end of the newest timeline. */
-const LIVE_MS = 120_000;
 
 export interface Choice {
   readonly recording: Recording;
@@ -24,12 +23,21 @@ export interface Choice {
 
 /** Chooses the recording for a target. `recordings` must be in the order of `readRecordings`. Throws BackupError. */
 export function chooseRecording(recordings: readonly Recording[], target: Target): Choice {
-  const ordered = inSuccession(recordings);
-  if (!ordered.some(({ end }) => end !== undefined)) {
-    throw new BackupError(["the backup has no complete base", ...ordered.flatMap(({ damage }) => damage)].join("\n"));
+  const readable = recordings.filter(({ end }) => end !== undefined);
+  if (readable.length === 0) {
+    throw new BackupError(
+      ["the backup has no complete base", ...recordings.flatMap(({ damage }) => damage)].join("\n"),
+    );
   }
-  if (target.kind === "newest") return { recording: newestRecording(ordered) };
-  return target.kind === "time" ? byTime(ordered, target.ms) : { recording: byRevision(ordered, target.revision) };
+  try {
+    const ordered = inSuccession(isLastReadable(target) ? readable : recordings);
+    if (target.kind === "newest") return { recording: newestRecording(ordered) };
+    return target.kind === "time" ? byTime(ordered, target.ms) : { recording: byRevision(ordered, target.revision) };
+  } catch (error) {
+    const isWhole = recordings.every((one) => one.end !== undefined && endingAt(one, one.end.index).kind === "whole");
+    if (!(error instanceof BackupError) || isWhole || isLastReadable(target)) throw error;
+    throw new BackupError(`${error.message}\n${READABLE_ADVICE}`, { cause: error });
+  }
 }
 
 /**
@@ -76,7 +84,7 @@ function lifetime(recordings: readonly Recording[]): { fromMs: number; toMs: num
 }
 
 /** The recording that began last. Throws BackupError if that is unreadable, or if another one may be as new. */
-export function newestRecording(recordings: readonly Recording[]): Recording {
+function newestRecording(recordings: readonly Recording[]): Recording {
   const newest = recordings.at(-1)!;
   const { end, spans, damage, timeline } = newest;
   if (end === undefined) {

@@ -20,7 +20,7 @@ export async function isProvenKeyless(timeline: Timeline, bases: readonly Manife
   // A folder of archive format 1 may mix data from before and after a restore. Its last base (database copy) then
   // proves nothing about earlier entries, so start from the first.
   const base = timeline.isFormat1 ? bases[0] : bases.at(-1)!;
-  const { chunks, heartbeats } = await timeline.log(base.index);
+  const { chunks, heartbeats, missingIndex } = await timeline.log(base.index);
   if (chunks.length > CHUNKS_MAX || chunks.reduce((sum, { size }) => sum + size, 0) > LOG_SIZE_MAX) return false;
   if (timeline.isFormat1 && chunks.some(({ first }, i) => i > 0 && first <= chunks[i - 1].last)) return false;
   let index = base.index, isDamaged = false;
@@ -28,5 +28,5 @@ export async function isProvenKeyless(timeline: Timeline, bases: readonly Manife
     if (entries.some(({ type, data }) => type === EntryType.NORMAL && mayCreateKeys(data))) return false;
     index += entries.length;
   }
-  return !isDamaged && [...chunks, ...heartbeats].every(({ last }) => last <= index);
+  return !isDamaged && missingIndex <= index && [...chunks, ...heartbeats].every(({ last }) => last <= index);
 }

@@ -11,14 +11,15 @@
  * 4. An archiver may exit at any moment, and start anywhere: what it needs to continue is in the archive.
  * 5. The member's disk comes first: the backup accepts a gap rather than use the disk's reserved space.
  * 6. The end of a timeline, and the newest timeline, are known from pointers, and never from a listing alone.
+ * 7. A replay that reads the WAL to its end says whether the backup is whole, ends early or has a hole (`Ending`).
  *
- * The archive: names, link, format, pointers, timeline, archive, format1, error. `LogFollower` treats an entry as
+ * The archive: names, link, format, pointers, log_search, timeline, archive, format1, error. `LogFollower` treats an entry as
  * committed when a later hard state says so, or when the member has applied it in the entry's own term. Entries carry
  * no time, so `Observer` polls the member with a linearizable read, and vouches only for the times that it saw. Objects
  * are linked by a digest of the last client request, whose ID is unique. The archiver continues a timeline only if the
  * WAL has the same link; any other case starts a new one with a base.
  *
- * Reading: walk, recording, keyless, summary, target, choice, database_file, replay, verify, log_cursor, survivor.
+ * Reading: walk, recording, ending, keyless, summary, target, choice, database_file, replay, verify, log_cursor, survivor.
  * Writing: `archiver/`, beginning with archiver.ts.
  */
 export type { ArchivedTimeline } from "../cluster/autopilot/mod.ts";
@@ -27,12 +28,13 @@ export { Archiver, type ArchiverOptions } from "./archiver/archiver.ts";
 export type { ArchiverMetrics } from "./archiver/metrics.ts";
 export { currentRecordings } from "./choice.ts";
 export type { LoadParts } from "./database_file.ts";
+export { endingAt, shortfallText } from "./ending.ts";
 export { BackupError, DamagedObjectError, NoBackupError } from "./error.ts";
 export type { Origin } from "./format.ts";
 export { type End, readRecordings, type Recording, type Span } from "./recording.ts";
-export { caveatOf, type Replayed, stateAt } from "./replay.ts";
+export { caveatsOf, type Replayed, stateAt } from "./replay.ts";
 export type { BackupSource, MemberStatus } from "./archiver/source.ts";
 export { incarnationOf, summarizeTimelines } from "./summary.ts";
 export { completeLog, hasForked, type StoppedLog } from "./survivor.ts";
-export { exactTimeText, parseMoment, type Target } from "./target.ts";
+export { exactTimeText, isLastReadable, parseMoment, type Target } from "./target.ts";
 export { type Finding, verifyRecording } from "./verify.ts";

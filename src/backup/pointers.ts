@@ -11,7 +11,7 @@ import * as v from "valibot";
 import type { Objects, StoredObject } from "../io/objects.ts";
 import { DamagedObjectError, unlessDamaged } from "./error.ts";
 import { encodeJson, readJson } from "./format.ts";
-import { basePointerName, type ChunkName, chunkName, entryPointerName, parseChunkName } from "./names.ts";
+import { basePointerName, type ChunkName, entryPointerName, parseChunkName } from "./names.ts";
 
 const PointerSchema = v.object({ name: v.string(), size: v.number() });
 
@@ -41,22 +41,21 @@ export async function basesFrom(objects: Objects, manifest: string): Promise<str
   return [...names];
 }
 
-/**
- * Finds the chunk that contains entry `index` by reading that entry's pointer object. Returns undefined if there is no
- * pointer. For a damaged pointer it names a chunk that does not exist, so that the entry counts as missing.
- */
-export async function pointedChunk(objects: Objects, folder: string, index: number): Promise<ChunkName | undefined> {
+/** What the pointer of an entry proves. */
+export interface Pointed {
+  /** The entries up to this one were stored. */
+  readonly last: number;
+  /** The chunk that contains them; undefined if the pointer is damaged. */
+  readonly chunk: ChunkName | undefined;
+}
+
+/** Reads the pointer of entry `index`. Returns undefined if there is none. */
+export async function pointedChunk(objects: Objects, folder: string, index: number): Promise<Pointed | undefined> {
   const target = await readPointer(objects, entryPointerName(folder, index));
   if (target === undefined) return undefined;
   const chunk = parseChunkName(target.name, target.size);
-  if (chunk !== undefined && chunk.first <= index && index <= chunk.last) return chunk;
-  return {
-    name: `${folder}/log/${chunkName(index, index, "0".repeat(16), false)}`,
-    first: index,
-    last: index,
-    size: 0,
-    hasBreaks: false,
-  };
+  const isValid = chunk !== undefined && chunk.first <= index && index <= chunk.last;
+  return isValid ? { last: chunk.last, chunk } : { last: index, chunk: undefined };
 }
 
 /**
@@ -69,6 +68,6 @@ export async function pointTo(objects: Objects, folder: string, index: number, c
     const other = await pointedChunk(objects, folder, index);
     if (other === undefined || other.last === chunk.last) return;
     index = Math.min(other.last, chunk.last) + 1;
-    if (other.last > chunk.last) chunk = other;
+    if (other.last > chunk.last) chunk = other.chunk!;
   }
 }

@@ -4,13 +4,16 @@
  */
 
 import type { TermRange } from "../cluster/membership/mod.ts";
-import type { Archive } from "./archive.ts";
+import type { Archive, LostTimeline } from "./archive.ts";
 import { MissingObjectError, unlessDamaged } from "./error.ts";
 import { type Break, type ChunkHead, endOf, type Manifest, type Note } from "./format.ts";
 import { separateRecordings } from "./format1.ts";
 import type { ChainPosition } from "./link.ts";
 import { type ChunkName, type HeartbeatName, pathFrom } from "./names.ts";
 import type { RecordingObjects, Timeline } from "./timeline.ts";
+
+/** Two timelines were live at the same time if one continued for this long after the other had begun or ended. */
+export const LIVE_MS = 120_000;
 
 /** A period in which every moment can be restored. */
 export interface Span {
@@ -44,8 +47,12 @@ export interface Recording extends RecordingObjects {
   /** The restorable periods, oldest first; empty if no base can be read. */
   readonly spans: readonly Span[];
   readonly end: End | undefined;
-  /** The highest entry that any object's name mentions. Greater than `end.index` if the log is broken. */
+  /** The highest entry that the name of an existing object mentions. Greater than `end.index` if the log is broken. */
   readonly lastIndex: number;
+  /** The highest entry of the chunks that pointers name, but that do not exist; 0 if there are none. */
+  readonly missingIndex: number;
+  /** The archive's newest timeline, if it is missing and may have replaced this one. */
+  readonly lost?: LostTimeline | undefined;
   /** Messages about the damaged objects that were found. */
   readonly damage: readonly string[];
 }
@@ -54,27 +61,30 @@ export interface Recording extends RecordingObjects {
 export async function readRecordings(archive: Archive, cluster?: string): Promise<Recording[]> {
   const found: Recording[] = [];
   for (const timeline of await archive.timelines(cluster)) found.push(...await readTimeline(timeline));
+  const lost = archive.lostTimeline(found.map(({ timeline }) => timeline.name.folder), cluster);
+  if (lost === undefined) return found;
+  if (found.every(({ end }) => (end?.ms ?? 0) <= lost.ms + LIVE_MS)) return found.map((one) => ({ ...one, lost }));
+  archive.parts.log.warn("a timeline is missing, but an older one has continued since it began", { ...lost });
   return found;
 }
 
 /** Returns a timeline's recordings, or none if its first base was never completed. */
 export async function readTimeline(timeline: Timeline): Promise<Recording[]> {
   const damage = new Set<string>();
-  // Do not report a missing object as damage, since it may just have expired. If it leaves a gap in the log, the
-  // recording's `lastIndex` reveals that.
+  // A missing object is not damage, since it may just have expired. If it leaves a gap in the log, the ending shows it.
   const onDamage = (error: Error): void => void (error instanceof MissingObjectError || damage.add(error.message));
   const bases = await timeline.bases(onDamage);
-  const { chunks, heartbeats, unlisted } = await timeline.log(0, bases.map(({ index }) => index));
+  const { chunks, heartbeats, missingIndex } = await timeline.wholeLog(bases.map(({ index }) => index));
   if (bases.length + chunks.length + damage.size === 0) return [];
   const whole: RecordingObjects = { timeline, id: timeline.name.id, bases, chunks, isMixed: false };
   const found: Recording[] = [];
   for (const objects of timeline.isFormat1 ? await separateRecordings(whole) : [whole]) {
-    const described = await describe(objects, heartbeats, new Set(unlisted.map(({ name }) => name)), onDamage);
+    const described = await describe(objects, heartbeats, onDamage);
     const lastIndex = objects.chunks.reduce(
       (highest, { last }) => Math.max(highest, last),
       Math.max(objects.bases.at(-1)?.index ?? 0, heartbeats.at(-1)?.last ?? 0),
     );
-    found.push({ ...objects, ...described, lastIndex, damage: [...damage] });
+    found.push({ ...objects, ...described, lastIndex, missingIndex, damage: [...damage] });
   }
   return found;
 }
@@ -82,7 +92,6 @@ export async function readTimeline(timeline: Timeline): Promise<Recording[]> {
 async function describe(
   { timeline, bases, chunks: listed }: RecordingObjects,
   heartbeats: readonly HeartbeatName[],
-  unlisted: ReadonlySet<string>,
   onDamage: (error: Error) => void,
 ): Promise<Pick<Recording, "spans" | "end">> {
   const breaks: Break[] = [];
@@ -93,9 +102,7 @@ async function describe(
     return head;
   };
   for (const chunk of listed) {
-    if (chunk.hasBreaks || chunk.size === 0 || unlisted.has(chunk.name)) {
-      breaks.push(...(await readHead(chunk))?.breaks ?? []);
-    }
+    if (chunk.hasBreaks || chunk.size === 0) breaks.push(...(await readHead(chunk))?.breaks ?? []);
   }
   const chunks = listed.filter((chunk) => !unreadable.has(chunk));
   const spans: Span[] = [];

@@ -11,12 +11,13 @@ import { timeText } from "../base/text/time_text.ts";
 import type { OfflineState } from "../member/mod.ts";
 import { chooseRecording } from "./choice.ts";
 import { loadBase, type LoadParts } from "./database_file.ts";
+import { type Ending, endingAt, READABLE_ADVICE, shortfallText } from "./ending.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { Manifest, Note } from "./format.ts";
 import { RevisionCheck } from "./format1.ts";
 import type { Recording, Span } from "./recording.ts";
 import { TIME_PRECISION_MS } from "./archiver/notes.ts";
-import type { Target } from "./target.ts";
+import { isLastReadable, type Target } from "./target.ts";
 import { walkLog } from "./walk.ts";
 
 /** Where the replay of a backup's WAL stops: at its newest entry, or at a revision, a time or a log index. */
@@ -34,13 +35,17 @@ export interface Replayed {
   readonly ms: number;
   /** Entries applied on top of the base. */
   readonly entryCount: number;
-  /** False if the log ended before the goal. */
-  readonly isReached: boolean;
+  /** Undefined if the replay has reached a revision, time or index. Otherwise it has read the WAL to its end. */
+  readonly ending: Ending | undefined;
   /** If the goal is a time, the note of the first entry that was left out. */
   readonly next?: Note;
   /** Messages about damaged objects that were skipped. */
   readonly damage: readonly string[];
+  /** The timelines that were left out because none of their bases can be read. */
+  readonly skippedIds?: readonly string[];
 }
+
+class NoReadableBaseError extends BackupError {}
 
 /** Called after each chunk with the entry reached. */
 export type OnProgress = (index: number) => void;
@@ -54,11 +59,20 @@ export async function stateAt(
 ): Promise<Replayed> {
   const { recording, span } = chooseRecording(recordings, target);
   const goal: Goal = target.kind === "time" ? { ...target, span: span! } : target;
-  const replayed = await replay(recording, goal, parts, onProgress);
+  let replayed: Replayed;
+  try {
+    replayed = await replay(recording, goal, parts, onProgress);
+  } catch (error) {
+    const others = recordings.filter((other) => other !== recording && other.end !== undefined);
+    if (!(error instanceof NoReadableBaseError) || others.length === 0) throw error;
+    if (!isLastReadable(target)) throw new BackupError(`${error.message}\n${READABLE_ADVICE}`, { cause: error });
+    return await stateAt([...others, { ...recording, end: undefined }], target, parts, onProgress);
+  }
   try {
     requireGoal(replayed, goal, recordings);
     assert(goal.kind !== "revision" || replayed.state.revision >= goal.revision, "a restore reaches its revision");
-    return replayed;
+    const skipped = isLastReadable(target) ? recordings.filter(({ end }) => end === undefined) : [];
+    return { ...replayed, skippedIds: skipped.map(({ id }) => id) };
   } catch (error) {
     await replayed.state.close();
     throw error;
@@ -90,7 +104,9 @@ export async function replay(
       throw error;
     }
   }
-  throw new BackupError(`no base before this point in timeline ${recording.id} can be read:\n${damage.join("\n")}`);
+  throw new NoReadableBaseError(
+    `no base before this point in timeline ${recording.id} can be read:\n${damage.join("\n")}`,
+  );
 }
 
 /** Applies the log to the state of `base`, up to the goal or the end of the readable log. */
@@ -105,11 +121,11 @@ export async function advance(
   const check = timeline.isFormat1 ? new RevisionCheck() : undefined;
   const damage: string[] = [];
   let { ms } = base;
-  const result = (isReached: boolean, next?: Note): Replayed => {
+  const result = (ending?: Ending, next?: Note): Replayed => {
     check?.finish();
-    return { recording, state, base, ms, entryCount: state.index - base.index, isReached, damage, ...next && { next } };
+    return { recording, state, base, ms, entryCount: state.index - base.index, ending, damage, ...next && { next } };
   };
-  if (isAt(state, goal)) return result(true);
+  if (isAt(state, goal)) return result();
   for await (const stretch of walkLog(timeline, chunks, base, ({ message }) => damage.push(message))) {
     const { entries, notes } = stretch;
     check?.beginStretch(stretch);
@@ -118,20 +134,32 @@ export async function advance(
       while (notes[note][0] < entry.index) note++;
       // Ignore times from before the goal's span (its restorable period), since they may come from another clock.
       const isTimed = goal.kind === "time" && entry.index > goal.span.from[0];
-      if (isTimed && notes[note][2] > goal.ms) return result(true, notes[note]);
+      if (isTimed && notes[note][2] > goal.ms) return result(undefined, notes[note]);
       assert(entry.index === state.index + 1, "a restore applies each entry once, in order");
       await state.apply(entry);
       check?.afterEntry(entry.index, state.revision);
       ms = notes[note][2];
-      if (isAt(state, goal)) return result(true);
+      if (isAt(state, goal)) return result();
     }
     onProgress(state.index);
   }
-  return result(false);
+  return result(endingAt(recording, state.index));
 }
 
-/** Warns if a restore to a time may be inexact: format 1 cannot tell a stopped archiver from an idle cluster. */
-export function caveatOf({ recording, state, ms, next }: Replayed): string | undefined {
+/** Returns what a user must know about a restored state: what the backup lacks, and whether its time is inexact. */
+export function caveatsOf(replayed: Replayed): string[] {
+  const { ending, skippedIds = [] } = replayed;
+  const shortfall = ending === undefined || ending.kind === "whole" ? [] : shortfallText(ending, lastState(replayed));
+  const skipped = skippedIds.map((id) => `timeline ${id} has no readable base, so its changes are missing`);
+  return [shortfall, skipped, inexactTimeText(replayed) ?? []].flat();
+}
+
+export function lastState({ state, ms }: Replayed): string {
+  return `revision ${state.revision} of ${timeText(ms)}`;
+}
+
+/** Format 1 cannot tell a stopped archiver from an idle cluster. */
+function inexactTimeText({ recording, state, ms, next }: Replayed): string | undefined {
   if (!recording.timeline.isFormat1 || next === undefined || next[2] - ms <= TIME_PRECISION_MS) return undefined;
   return `this part of the backup has format 1, which does not record pauses of the archiver. If it was not running ` +
     `between ${timeText(ms)} and ${timeText(next[2])}, the cluster was at one of the revisions ${state.revision} to ` +
@@ -153,25 +181,22 @@ function isBefore(base: Manifest, goal: Goal): boolean {
   return base.index <= from[0] || (base.ms <= goal.ms && base.index < to[0] && bases.includes(base));
 }
 
-/** Throws BackupError if the log ended before the goal. */
+/** Throws BackupError if the WAL ended before the goal, unless the goal tolerates that ending. */
 function requireGoal(replayed: Replayed, goal: Goal, recordings: readonly Recording[]): void {
-  const { recording, state, ms, isReached, damage } = replayed;
-  const isBroken = recording.lastIndex > state.index;
-  if (isReached || (goal.kind === "newest" && !isBroken)) return;
-  const here = `revision ${state.revision} of ${timeText(ms)}`;
-  const later = (isBroken ? recording.bases : []).find(({ index }) => index > state.index) ??
+  const { recording, state, ending, damage } = replayed;
+  if (ending === undefined) return;
+  if (goal.kind === "newest" && (["whole", goal.tolerates].includes(ending.kind) || goal.tolerates === "hole")) return;
+  const here = lastState(replayed);
+  const later = recording.bases.find(({ index }) => index > state.index) ??
     recordings.flatMap(({ bases }) => bases.slice(0, 1)).sort((a, b) => a.revision - b.revision)
       .find(({ revision }) => revision > state.revision);
-  let problem = `WAL entry ${state.index + 1} is missing or damaged`;
-  if (goal.kind === "revision" && !isBroken) {
-    if (later === undefined) {
-      throw new BackupError(`the backup does not reach revision ${goal.revision}: its newest state is ${here}`);
-    }
-    problem = `revision ${goal.revision} is between two timelines`;
-  }
   const after = later === undefined ? "" : `, and the first one after it is ${describe(later)}`;
-  const text = `${problem}: the last state before it is ${here}${after}`;
-  throw new BackupError([text, ...damage, "Select a state with --to-revision."].join("\n"));
+  if (ending.kind !== "whole") {
+    throw new BackupError([shortfallText(ending, here + after), ...damage, READABLE_ADVICE].join("\n"));
+  }
+  const wanted = goal.kind === "revision" ? `revision ${goal.revision}` : "that time";
+  if (later === undefined) throw new BackupError(`the backup does not reach ${wanted}: its newest state is ${here}`);
+  throw new BackupError(`${wanted} is between two timelines: the last state before it is ${here}${after}`);
 }
 
 function describe({ revision, ms }: Manifest): string {

@@ -24,7 +24,7 @@ export async function summarizeTimelines(archive: Archive): Promise<ArchivedTime
   for (const timeline of await archive.timelines()) {
     let isDamaged = false;
     const bases = await timeline.bases(() => isDamaged = true), base = bases.at(-1);
-    const { chunks, heartbeats } = await timeline.log(base?.index);
+    const { chunks, heartbeats, missingIndex } = await timeline.log(base?.index ?? 0);
     if (base === undefined || isDamaged) used.add(timeline.name.cluster);
     if (base === undefined && chunks.length === 0 && !isDamaged) continue;
     const [chunk, beat] = [chunks.toSorted((a, b) => a.last - b.last).at(-1), heartbeats.at(-1)];
@@ -42,7 +42,7 @@ export async function summarizeTimelines(archive: Archive): Promise<ArchivedTime
     summaries.push({
       id: timeline.name.id,
       history,
-      log: { ranges, commit: Math.max(base?.index ?? 0, chunk?.last ?? 0) },
+      log: { ranges, commit: Math.max(base?.index ?? 0, chunk?.last ?? 0, missingIndex) },
       peerUrls: head?.peerUrls ?? base?.peerUrls,
       memberIds,
       // Include the cluster's initial members, whose IDs are the keys of `history.marks`.

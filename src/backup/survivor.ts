@@ -11,13 +11,15 @@ import type { OfflineState } from "../member/mod.ts";
 import { areForked, type ClusterMember, endRangesAt, type FailoverLog } from "../cluster/membership/mod.ts";
 import type { Entry } from "../cluster/raft/mod.ts";
 import type { WalPosition } from "../storage/wal/mod.ts";
-import { newestRecording } from "./choice.ts";
+import { chooseRecording } from "./choice.ts";
 import type { LoadParts } from "./database_file.ts";
+import { endingAt } from "./ending.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { End, Recording } from "./recording.ts";
 import { type ChainPosition, comparePositions, NO_LINK } from "./link.ts";
 import { LogCursor } from "./log_cursor.ts";
-import { replay, stateAt } from "./replay.ts";
+import { caveatsOf, replay, type Replayed, stateAt } from "./replay.ts";
+import type { Target } from "./target.ts";
 import { positionIn, walkLog } from "./walk.ts";
 
 /** A member that is not running: the state in its database, and its log after that. */
@@ -39,6 +41,8 @@ export interface Archived {
   readonly walDirectory: string;
   /** When the survivor applied one of its last revisions; undefined if that is not known. */
   readonly appliedMs: number | undefined;
+  /** Without this, a backup is refused if it lacks entries that the survivor lacks too. */
+  readonly tolerates?: "hole" | undefined;
 }
 
 export interface Completed {
@@ -50,6 +54,8 @@ export interface Completed {
   readonly archivedCount: number;
   /** The archive's newest entry; undefined without an archive. */
   readonly archiveEnd: End | undefined;
+  /** What the archive lacks, if that was tolerated. */
+  readonly caveats: readonly string[];
 }
 
 /** Applies the entries of survivor and archive. Rejects with BackupError if the archive is unreadable or differs. */
@@ -63,8 +69,9 @@ export async function completeLog(
     (index === start.index ? start.term : entries[index - start.index - 1]?.term) === term;
   let state = stored;
   for (const entry of entries) if (entry.index <= log.commit) await state.apply(entry);
-  let archivedCount = 0;
-  const recording = archived && newestRecording(archived.recordings);
+  let archivedCount = 0, caveats: string[] = [];
+  const target = { kind: "newest", tolerates: archived?.tolerates } as const;
+  const recording = archived && chooseRecording(archived.recordings, target).recording;
   if (archived !== undefined && recording !== undefined) {
     if (hasForked(recording, log)) throw contradiction(recording, state.index);
     const end = recording.end!;
@@ -81,15 +88,17 @@ export async function completeLog(
       }
     } else if (!has(end)) requirePlausible(recording, archived, state);
     // Load the archive's newest state if its log does not continue from here, as when this member was down for days.
-    if (recording.lastIndex > state.index && !(has(end) && end.index === recording.lastIndex)) {
-      state = await newestState(recording, parts);
-      archivedCount = state.index - before;
+    if (endingAt(recording, Math.max(state.index, has(end) ? end.index : 0)).kind !== "whole") {
+      const newest = await newestState(recording, target, parts);
+      caveats = caveatsOf(newest);
+      if (newest.state.index <= state.index) await newest.state.close();
+      else [state, archivedCount] = [newest.state, newest.state.index - before];
     }
   }
   const { members } = state;
   const rest = has(state) ? entries.filter(({ index }) => index > state.index) : [];
   for (const entry of rest) await state.apply(entry);
-  return { state, members, archivedCount, archiveEnd: recording?.end };
+  return { state, members, archivedCount, archiveEnd: recording?.end, caveats };
 }
 
 /** Whether a recording has forked from the survivor's log. Failover logs show this even if no entries overlap. */
@@ -146,7 +155,7 @@ async function isProvenAt(
   if (bases[0].index > own.index) return false;
   const replayed = await replay(recording, { kind: "index", index: own.index }, parts);
   try {
-    if (!replayed.isReached) return false;
+    if (replayed.ending !== undefined) return false;
     if (JSON.stringify(replayed.state.digest()) === JSON.stringify(state.digest())) return true;
     throw contradiction(recording, own.index);
   } finally {
@@ -184,9 +193,9 @@ function contradiction({ id }: Recording, index: number): BackupError {
   );
 }
 
-async function newestState(recording: Recording, parts: LoadParts): Promise<OfflineState> {
+async function newestState(recording: Recording, target: Target, parts: LoadParts): Promise<Replayed> {
   try {
-    return (await stateAt([recording], { kind: "newest" }, parts)).state;
+    return await stateAt([recording], target, parts);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     throw new BackupError(

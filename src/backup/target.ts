@@ -5,9 +5,15 @@ import { timeText } from "../base/text/time_text.ts";
 import { BackupError } from "./error.ts";
 
 export type Target =
-  | { readonly kind: "newest" }
+  /** The backup must be whole, unless the target tolerates an early end, or also a hole (see ending.ts). */
+  | { readonly kind: "newest"; readonly tolerates?: "early" | "hole" | undefined }
   | { readonly kind: "revision"; readonly revision: number }
   | { readonly kind: "time"; readonly ms: number };
+
+/** Whether the target is everything that is readable, whatever is missing. */
+export function isLastReadable(target: Target): boolean {
+  return target.kind === "newest" && target.tolerates === "hole";
+}
 
 /** How far ahead of this machine's clock a time may be: the archiver has another clock. */
 const CLOCK_SKEW_MS = 2000;
@@ -64,7 +70,7 @@ function absoluteMs(text: string, nowMs: number): number {
   const match = ABSOLUTE.exec(text);
   if (match === null) {
     throw new BackupError(
-      `${text === "" ? "the time is empty" : `${quoted} is not a date and time`}\n` +
+      `${quoted} is not a date and time\n` +
         `Write it as ${timeText(nowMs)}, "2026-12-25 14:30+01:00" or "10m ago".`,
     );
   }

@@ -10,7 +10,6 @@ import { type Objects, ObjectsError, type StoredObject } from "../io/objects.ts"
 import { DamagedObjectError, MissingObjectError, unlessDamaged } from "./error.ts";
 import {
   type Chunk,
-  CHUNK_ENTRIES_MAX,
   type ChunkHead,
   decodeChunk,
   decodeHead,
@@ -25,6 +24,7 @@ import {
   type Tools,
   unpack,
 } from "./format.ts";
+import { type FoundLog, listingOf, type LogListing, LogSearch } from "./log_search.ts";
 import {
   type ChunkName,
   entryPointerName,
@@ -32,12 +32,10 @@ import {
   type HeartbeatName,
   indexText,
   isManifestName,
-  parseChunkName,
-  parseHeartbeatName,
-  pathFrom,
+  numberOf,
   type TimelineName,
 } from "./names.ts";
-import { basesFrom, pointedChunk, readPointer } from "./pointers.ts";
+import { basesFrom, readPointer } from "./pointers.ts";
 
 export interface ArchiveParts extends Tools {
   readonly objects: Objects;
@@ -45,15 +43,6 @@ export interface ArchiveParts extends Tools {
 }
 
 export type Piece = Manifest["pieces"][number];
-
-export interface LogListing {
-  /** The chunks, sorted by their first entry. */
-  readonly chunks: ChunkName[];
-  /** The heartbeats, oldest first. */
-  readonly heartbeats: HeartbeatName[];
-  /** The name of the log object that sorts last; empty if there is none. */
-  readonly lastName: string;
-}
 
 /** The objects of one recording. That is a whole timeline, unless a folder of format 1 holds several. */
 export interface RecordingObjects {
@@ -119,54 +108,14 @@ export class Timeline {
     );
   }
 
-  /**
-   * Lists the chunks with entries after `index`, and the heartbeats from `index` on. A listing may be incomplete, so
-   * the log after each of `baseIndexes` is extended by following pointers. Chunks found only that way are also returned
-   * as `unlisted`, and may have been deleted.
-   */
-  async log(
-    index = 0,
-    baseIndexes: readonly number[] = [index],
-  ): Promise<LogListing & { readonly unlisted: ChunkName[] }> {
-    const { objects } = this.parts, { folder } = this.name, found = new Map<string, StoredObject>();
-    const unlisted: ChunkName[] = [];
-    const listFrom = async (from: number): Promise<ChunkName[]> => {
-      const listed = await objects.list(`${folder}/log/`, `${folder}/log/${indexText(from)}`);
-      for (const object of listed) found.set(object.name, object);
-      return listingOf(listed).chunks;
-    };
-    // Format 1 names chunks by their first entry, so its listing has to begin a whole chunk earlier.
-    let listed = await listFrom(this.isFormat1 ? Math.max(0, index - CHUNK_ENTRIES_MAX) : index), end = -1;
-    for (const baseIndex of this.isFormat1 ? [] : baseIndexes) {
-      if (baseIndex <= end) continue;
-      // The first listing may have been cut short. Listing again from this base can help even without pointers.
-      if (baseIndex > index && pathFrom(listed, baseIndex).length === 0) listed = await listFrom(baseIndex);
-      for (end = baseIndex;;) {
-        const last = pathFrom(listed, end).at(-1);
-        end = last?.last ?? end;
-        const next = await this.#chunkAfter(end, last?.first);
-        if (next === undefined) break;
-        unlisted.push(next);
-        found.set(next.name, next);
-        listed = await listFrom(end = next.last);
-      }
-    }
-    const all = listingOf([...found.values()]);
-    return { ...all, unlisted, chunks: all.chunks.filter(({ last }) => last > index) };
+  /** Finds the chunks with entries after `index`, and the heartbeats from `index` on. */
+  log(index: number): Promise<FoundLog> {
+    return new LogSearch(this.parts.objects, this.name).after(index);
   }
 
-  /**
-   * Finds the chunk after entry `end` by following pointers. The search starts at `lastFirst`, the first entry of the
-   * last known chunk. That chunk may be left over from a failed upload, and the entry after it then has no pointer.
-   */
-  async #chunkAfter(end: number, lastFirst = Infinity): Promise<ChunkName | undefined> {
-    const read = (index: number) => pointedChunk(this.parts.objects, this.name.folder, index);
-    for (let index = lastFirst; index <= end;) {
-      const chunk = await read(index);
-      if (chunk !== undefined && chunk.last > end) return chunk;
-      index = (chunk?.last ?? end) + 1;
-    }
-    return await read(end + 1);
+  /** Finds all chunks and heartbeats, given the sorted indexes of the bases. */
+  wholeLog(baseIndexes: readonly number[]): Promise<FoundLog> {
+    return new LogSearch(this.parts.objects, this.name).all(baseIndexes);
   }
 
   /** The log objects that the store lists after the name `after`. */
@@ -226,7 +175,7 @@ export class Timeline {
   /** Indexes of the bases that `verify` has proven. */
   async verified(): Promise<number[]> {
     const found = await this.list("verified/");
-    return found.map(({ name }) => Number(/(\d{16})\.json$/.exec(name)?.[1])).filter(Number.isSafeInteger);
+    return found.flatMap(({ name }) => numberOf(name) ?? []);
   }
 
   async #read(name: string, sizeMax?: number): Promise<Uint8Array> {
@@ -234,17 +183,4 @@ export class Timeline {
     if (data === undefined) throw new MissingObjectError(name);
     return data;
   }
-}
-
-function listingOf(found: readonly StoredObject[]): LogListing {
-  const chunks: ChunkName[] = [];
-  const heartbeats: HeartbeatName[] = [];
-  for (const { name, size } of found.toSorted((a, b) => a.name < b.name ? -1 : 1)) {
-    const chunk = parseChunkName(name, size);
-    const heartbeat = chunk === undefined ? parseHeartbeatName(name) : undefined;
-    if (chunk !== undefined) chunks.push(chunk);
-    if (heartbeat !== undefined) heartbeats.push(heartbeat);
-  }
-  const lastName = [chunks.at(-1)?.name ?? "", heartbeats.at(-1)?.name ?? ""].sort()[1];
-  return { chunks: chunks.sort((a, b) => a.first - b.first), heartbeats, lastName };
 }

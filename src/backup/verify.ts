@@ -7,13 +7,15 @@ import { timeText } from "../base/text/time_text.ts";
 import { ObjectsError } from "../io/objects.ts";
 import type { OfflineState, StateDigest } from "../member/mod.ts";
 import { digestOf, loadBase, type LoadParts } from "./database_file.ts";
+import { READABLE_ADVICE, shortfallText } from "./ending.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { Manifest } from "./format.ts";
 import type { Recording } from "./recording.ts";
-import { advance, type OnProgress } from "./replay.ts";
+import { advance, lastState, type OnProgress } from "./replay.ts";
 
 export interface Finding {
-  readonly kind: "ok" | "note" | "problem";
+  /** A "warning" is for a backup that ends early, which a restore to a new place accepts. */
+  readonly kind: "ok" | "note" | "warning" | "problem";
   readonly text: string;
 }
 
@@ -120,16 +122,15 @@ async function replayToNext(
 ): Promise<boolean> {
   try {
     const goal = next === undefined ? { kind: "newest" } as const : { kind: "index", index: next.index } as const;
-    const { isReached, ms, damage } = await advance(recording, base, state, goal, onProgress);
+    const replayed = await advance(recording, base, state, goal, onProgress), { ending, damage } = replayed;
     for (const text of damage) report("problem", text);
-    if (isReached) return true;
-    const here = `revision ${state.revision} of ${timeText(ms)}`;
-    const missing = `WAL entry ${state.index + 1} is missing or damaged`;
+    if (ending === undefined) return true;
+    const here = lastState(replayed);
     if (next !== undefined) {
+      const missing = `WAL entry ${state.index + 1} is missing or damaged`;
       report("problem", `${missing}: nothing can be restored between ${here} and revision ${next.revision}`);
-    } else if (recording.lastIndex > state.index) {
-      report("problem", `${missing}: nothing after ${here} can be restored`);
-    } else report("ok", `the WAL after it can be read up to ${here}`);
+    } else if (ending.kind === "whole") report("ok", `the WAL after it can be read up to ${here}`);
+    else report(ending.kind === "early" ? "warning" : "problem", `${shortfallText(ending, here)}. ${READABLE_ADVICE}`);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     report("problem", error.message);

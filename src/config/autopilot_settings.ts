@@ -36,6 +36,7 @@ const COMPANIONS = [
   "leader-priority",
   "restore-if-empty",
   "restore-from",
+  "restore-to-last-readable",
 ];
 /** These flags conflict with `--cluster-peers`, because each also determines the member's cluster. */
 const OTHER_WAYS = [

@@ -196,7 +196,7 @@ test("a timeline of a million chunks can be listed", async () => {
     return { name: "", first: base.index + i + 1, last: base.index + i + 1, size: 1, hasBreaks: false };
   });
   const note = [last, 7, base.ms + 1] as const;
-  timeline.log = () => Promise.resolve({ chunks, heartbeats: [], unlisted: [], lastName: "" });
+  timeline.wholeLog = () => Promise.resolve({ chunks, heartbeats: [], unlisted: [], lastName: "", missingIndex: 0 });
   timeline.readHead = () => Promise.resolve({ last, notes: [note], current: note } as unknown as Chunk["head"]);
   expect((await readTimeline(timeline))[0]).toMatchObject({ lastIndex: last, end: { index: last, revision: 7 } });
   await world.server.stop();

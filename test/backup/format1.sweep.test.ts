@@ -1,7 +1,7 @@
 /** Archives of format 1, made here by rewriting one of format 2. test/compatibility has one that a release wrote. */
 import { expect, test } from "bun:test";
 import { decodeChunk, decodeManifest, encodeJson } from "../../src/backup/format.ts";
-import { caveatOf, stateAt, verifyRecording } from "../../src/backup/mod.ts";
+import { caveatsOf, stateAt, verifyRecording } from "../../src/backup/mod.ts";
 import { indexText } from "../../src/backup/names.ts";
 import { concatBytes } from "../../src/base/bytes.ts";
 import { restoreSnapshot, save } from "./disasters.ts";
@@ -66,7 +66,7 @@ test("an archive of format 1 verifies and restores, and the backup continues nex
   const target = { kind: "time", ms: Math.floor(idle.ms + 4000) } as const;
   const replayed = await world.server.clock.run(stateAt(await world.recordings(), target, world.loadParts));
   expect(replayed.state.revision).toBe(idle.revision);
-  expect(caveatOf(replayed)).toContain("does not record pauses");
+  expect(caveatsOf(replayed).join()).toContain("does not record pauses");
 
   await world.pass(30);
   expect((await world.recordings()).map(({ timeline }) => timeline.isFormat1)).toEqual([false]);

@@ -25,22 +25,33 @@ test.each([1, 2, 3])("a restore has everything, whatever the store omits from it
   }
 });
 
-test("a timeline that is not listed is still the newest, until its folder is deleted", async () => {
+test("a timeline that is not listed is still the newest, and is missed if its folder is deleted", async () => {
   const world = await BackupWorld.start(4), { objects } = world;
   await world.pass(9, 1);
-  objects.contents.delete(world.names(".zst")[0]);
+  const [piece] = world.names(".zst"), intact = objects.contents.get(piece)!;
+  objects.contents.delete(piece);
   await world.pass(30, 1);
   await world.archive(true);
   objects.isUnlisted = (name) => name.includes("-000002-");
   await world.expectNewest();
+  objects.contents.set(piece, intact);
+  objects.contents.delete(world.names(".zst").at(-1)!);
+  await expect(world.restore({ kind: "newest" })).rejects.toThrow(/can be read:[^]*--to-last-readable/);
+  expect((await world.restore({ kind: "newest", tolerates: "hole" })).revision).toBeGreaterThan(1);
   objects.contents.delete(world.names("base.json").at(-1)!);
   await expect(world.restore({ kind: "newest" })).rejects.toThrow("the store lists no intact one");
   for (const name of world.names("-000002-")) objects.contents.delete(name);
-  expect((await world.recordings()).length).toBe(1);
+  await expect(world.restore({ kind: "newest", tolerates: "early" })).rejects.toThrow(
+    "the newest timeline, which began",
+  );
+  expect((await world.restore({ kind: "newest", tolerates: "hole" })).revision).toBeGreaterThan(1);
+  objects.contents.delete(world.names("timelines/").at(-1)!);
+  expect(await world.recordings()).toMatchObject([{ missingIndex: 0 }]);
+  await world.restore({ kind: "newest" });
 });
 
 test.each(["intact", "damaged"])(
-  "a lost last chunk fails a restore and verify, if its pointer is %s",
+  "a restore and verify notice a lost last chunk, if its pointer is %s",
   async (pointer) => {
     const world = await BackupWorld.start(5), { contents } = world.objects;
     await world.pass(9, 1);
@@ -48,9 +59,10 @@ test.each(["intact", "damaged"])(
     if (pointer === "damaged") contents.set(world.names("/entries/").at(-1)!, new Uint8Array(3));
     await world.expectNewest();
     for (const name of [world.names(".log").at(-1)!, ...world.names("-alive-")]) contents.delete(name);
-    await expect(world.restore({ kind: "newest" })).rejects.toThrow("is missing or damaged");
-    const [recording] = await world.recordings();
-    expect(await world.server.clock.run(verifyRecording(recording, world.loadParts, () => {}))).toBe(false);
+    await expect(world.restore({ kind: "newest" })).rejects.toThrow("the backup ends early");
+    const [recording] = await world.recordings(), kinds: string[] = [];
+    await world.server.clock.run(verifyRecording(recording, world.loadParts, ({ kind }) => kinds.push(kind)));
+    expect(kinds).toEqual(["ok", "warning"]);
   },
 );
 

@@ -62,7 +62,7 @@ test("an idle cluster can be restored up to its last heartbeat, and not beyond",
   expect(world.names("-alive-")).toHaveLength(1);
   // A reader may have listed a heartbeat that the archiver then replaces.
   const [{ timeline }] = await world.recordings();
-  const [listed] = (await timeline.log()).heartbeats;
+  const [listed] = (await timeline.log(0)).heartbeats;
   await world.pass(20);
   expect((await timeline.readHeartbeat(listed))!.current[2]).toBeGreaterThan(restorableMs);
   await world.server.stop();
@@ -111,7 +111,7 @@ test.each([
 });
 
 test.each([
-  ["", "the time is empty"],
+  ["", "is not a date and time"],
   ["10:41", "is not a date and time"],
   ["-10m ago", "is not a date and time"],
   ["2 months ago", "is not a date and time"],

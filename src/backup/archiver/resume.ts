@@ -41,12 +41,11 @@ export interface FoundEnd {
 export async function findEnd(timeline: Timeline, sinceIndex: number): Promise<FoundEnd> {
   const base = (await timeline.bases()).at(-1);
   if (base === undefined) throw new Discontinuity("damage", `timeline ${timeline.name.id} has no readable base`);
-  const { chunks, heartbeats, lastName, unlisted } = await timeline.log(base.index);
-  for (const chunk of unlisted) await timeline.readHead(chunk);
+  const { chunks, heartbeats, lastName, missingIndex } = await timeline.log(base.index);
   const path = pathFrom(chunks, base.index);
   const last = path.at(-1);
   const index = last?.last ?? base.index;
-  if (chunks.some((chunk) => chunk.last > index) || heartbeats.some((beat) => beat.last > index)) {
+  if (missingIndex > index || [...chunks, ...heartbeats].some(({ last }) => last > index)) {
     throw new Discontinuity("damage", `entry ${index + 1} is missing in timeline ${timeline.name.id}`);
   }
   const head = last && (await timeline.readChunk(last)).head;

@@ -71,10 +71,8 @@ export class Scrubber {
   async #listLog(lastIndex: number): Promise<Read[]> {
     const timeline = this.#timeline;
     const { chunks, unlisted } = await timeline.log(this.base.index), path = pathFrom(chunks, this.base.index);
-    for (const chunk of unlisted.filter(({ last }) => last <= lastIndex).slice(0, READS_MAX)) {
-      await timeline.readHead(chunk);
-      timeline.warnOfUnlisted(chunk.name);
-    }
+    const omitted = unlisted.find(({ last }) => last <= lastIndex);
+    if (omitted !== undefined) timeline.warnOfUnlisted(omitted.name);
     const reached = path.at(-1)?.last ?? this.base.index;
     if (reached < lastIndex) {
       throw new DamagedObjectError(`${timeline.name.folder}/log`, `entry ${reached + 1} is missing`);

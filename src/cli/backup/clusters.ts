@@ -13,6 +13,7 @@ import {
   readRecordings,
   type Recording,
   type Replayed,
+  stateAt,
   summarizeTimelines,
   type Target,
 } from "../../backup/mod.ts";
@@ -97,13 +98,24 @@ export async function selectedRecordings(
   if (!flags.isSet("timeline")) return { archive, all, selected: all };
   const exact = all.filter(({ id }) => id === wanted);
   const selected = exact.length > 0 ? exact : all.filter(({ id }) => id.startsWith(`${wanted}-`));
-  if (selected.length > 0) return { archive, all, selected };
+  // A later timeline that is missing does not concern the one that the operator has selected.
+  if (selected.length > 0) return { archive, all, selected: selected.map((one) => ({ ...one, lost: undefined })) };
   const ids = all.map(({ id }) => id).join(", ") || "none";
   throw new CommandError(ExitCode.ERROR, `${address} holds no timeline ${JSON.stringify(wanted)}\nIt has ${ids}.`);
 }
 
+/** Replays the state that the flags and `target` select among the recordings. Rejects with BackupError. */
+export function selectedState(
+  flags: FlagValues,
+  request: { selected: readonly Recording[]; ends: BackupEnds; target: Target; parts: LoadParts },
+  onProgress: (index: number) => void,
+): Promise<Replayed> {
+  const { target, parts } = request, isChosen = isChosenBy(flags, target);
+  return chooseState({ ...request, isChosen }, (recordings) => stateAt(recordings, target, parts, onProgress));
+}
+
 /** Whether the operator has selected a state explicitly. Such a state is restored even if it is empty. */
-export function isChosenBy(flags: FlagValues, target: Target): boolean {
+function isChosenBy(flags: FlagValues, target: Target): boolean {
   return target.kind !== "newest" || flags.isSet("cluster") || flags.isSet("timeline");
 }
 

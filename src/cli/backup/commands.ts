@@ -35,7 +35,7 @@ const TIMELINE: Flag = {
   kind: "string",
   isSelector: true,
   defaultValue: "",
-  usage: "use only this timeline, as 'backup list' shows it",
+  usage: "use only this timeline of 'backup list'",
 };
 
 const RUN: Command = {
@@ -140,8 +140,15 @@ const TEMPORARY: Flag = {
   completes: "file",
 };
 
+export const LAST_READABLE: Flag = {
+  name: "to-last-readable",
+  kind: "bool",
+  defaultValue: false,
+  usage: "all that is readable in an incomplete backup",
+};
+
 /** The flags, besides `--from`, with which other commands read a state from a backup. */
-export const ARCHIVE_FLAGS: readonly Flag[] = [CLUSTER, TIMELINE, KEY_FILE, TEMPORARY];
+export const ARCHIVE_FLAGS: readonly Flag[] = [CLUSTER, TIMELINE, LAST_READABLE, KEY_FILE, TEMPORARY];
 
 const RESTORED_FLAGS = ["data-dir", "wal-dir", "name", "initial-cluster", "initial-advertise-peer-urls"];
 
@@ -167,6 +174,14 @@ const RESTORE: Command = {
       isSelector: true,
       defaultValue: "",
       usage: 'the state at this time: "2026-12-17T10:41:00Z", "2026-12-17 11:41+01:00" or "10m ago"',
+    },
+    LAST_READABLE,
+    {
+      name: "for-parent",
+      kind: "bool",
+      defaultValue: false,
+      usage: "refuse a backup that ends early, because a member restores its own cluster",
+      isHidden: true,
     },
     {
       name: "output",

@@ -2,10 +2,12 @@
 
 import {
   type Archive,
+  endingAt,
   exactTimeText,
   NoBackupError,
   type Origin,
   type Recording,
+  shortfallText,
   type Span,
   summarizeTimelines,
 } from "../../backup/mod.ts";
@@ -57,7 +59,7 @@ async function summariesOf(opening: Promise<Archive>): ReturnType<typeof summari
 }
 
 function linesOf(recording: Recording, proven: ReadonlySet<number>, isFirst: boolean): string[] {
-  const { id, bases, spans, end, lastIndex, damage, isMixed, timeline } = recording;
+  const { id, bases, spans, end, damage, isMixed, timeline } = recording;
   const lines: string[] = [];
   const origin = isFirst || bases.length === 0 ? "" : ORIGINS[bases[0].origin.reason];
   if (origin !== "") lines.push(`(new timeline: ${origin})`);
@@ -76,10 +78,9 @@ function linesOf(recording: Recording, proven: ReadonlySet<number>, isFirst: boo
       `timeline ${id}${timeline.isFormat1 ? " (format 1)" : ""}`,
     ].join("   "));
   }
-  if (end === undefined) lines.push(`(timeline ${id} has no readable base)`);
-  else if (lastIndex > end.index) {
-    lines.push(`(WAL entry ${end.index + 1} is missing or damaged: later ones cannot be restored)`);
-  }
+  const ending = end && endingAt(recording, end.index);
+  if (ending === undefined) lines.push(`(timeline ${id} has no readable base)`);
+  else if (ending.kind !== "whole") lines.push(`(${shortfallText(ending, `revision ${end!.revision}`)})`);
   return [...lines, ...damage.map((text) => `(${text})`)];
 }
 

@@ -1,27 +1,20 @@
 /** `backup restore` writes the state at a point in time to a data directory or a snapshot file. */
 
 import { randomUUID } from "node:crypto";
-import {
-  BackupError,
-  caveatOf,
-  incarnationOf,
-  parseMoment,
-  type Replayed,
-  stateAt,
-  type Target,
-} from "../../backup/mod.ts";
+import { caveatsOf, incarnationOf, type Replayed, type Target } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
+import { readTarget } from "../moment.ts";
 import { writeStateDirectory, writeStateFile } from "../utl/mod.ts";
-import { asCommandError, backupEnds, chooseState, isChosenBy, loadParts, selectedRecordings } from "./clusters.ts";
+import { asCommandError, backupEnds, loadParts, selectedRecordings, selectedState } from "./clusters.ts";
 import { recordRestoredFrom } from "./lineage.ts";
 
 export async function restoreBackup(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
-  const target = readTarget(flags);
+  const target: Target = flags.boolean("for-parent") ? { kind: "newest" } : readTarget(flags);
   const output = flags.string("output");
   if (output.endsWith("/")) {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, `--output takes the name of a file, such as ${output}state.db`);
@@ -35,17 +28,14 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
   let found: Replayed | undefined;
   try {
     const { archive, selected } = await selectedRecordings(invocation);
-    const ends = await backupEnds(archive), request = { selected, isChosen: isChosenBy(flags, target), ends };
+    const ends = await backupEnds(archive);
     const parts = await loadParts(flags, console);
     const readState = async (progress: FileProgress) => {
       const onProgress = (index: number): void => {
         progress.check();
         line.show(() => `restoring: entry ${index}`);
       };
-      found = await chooseState(
-        request,
-        (recordings) => stateAt(recordings, target, { ...parts, progress }, onProgress),
-      );
+      found = await selectedState(flags, { selected, ends, target, parts: { ...parts, progress } }, onProgress);
       line.clear();
       return found.state.buckets();
     };
@@ -80,8 +70,13 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
         `The backup also has ${hasLater ? "other" : "earlier"} timelines: \`keelson backup list\` shows them.\n`,
       );
     }
-    const caveat = caveatOf(found!);
-    if (caveat !== undefined) console.error(`Warning: ${caveat}\n`);
+    for (const caveat of caveatsOf(found!)) console.error(`Warning: ${caveat}\n`);
+    if (target.kind === "revision" && state.revision >= recording.end!.revision && state.index < recording.end!.index) {
+      console.error(
+        "Warning: --to-revision stops at the change of a key. Later changes of users, roles and leases are left out; " +
+          "--to-last-readable includes them.\n",
+      );
+    }
     if (!isDry && bump() > 0n) {
       console.out(`The cluster continues at revision ${BigInt(state.revision) + bump()}.\n`);
     }
@@ -97,29 +92,6 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
 function detailsOf({ recording, base, entryCount }: Replayed): string {
   return `(cluster ${recording.timeline.name.cluster}, timeline ${recording.id}: the base of revision ${base.revision}, ` +
     `${timeText(base.ms)}, and ${entryCount} entries of the WAL)\n`;
-}
-
-function readTarget(flags: FlagValues): Target {
-  const revision = flags.integer("to-revision");
-  if (revision === 0n && flags.isSet("to-revision")) {
-    throw new CommandError(
-      ExitCode.BAD_ARGUMENTS,
-      "--to-revision: 0 is not a revision; omit the flag for the newest state",
-    );
-  }
-  if (revision > 0n && flags.isSet("to-time")) {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, "--to-revision and --to-time are mutually exclusive");
-  }
-  if (revision > 0n) return { kind: "revision", revision: Number(revision) };
-  // Only an absent --to-time selects the newest state. An empty value is probably an unset shell variable.
-  if (!flags.isSet("to-time")) return { kind: "newest" };
-  try {
-    return { kind: "time", ms: parseMoment(flags.string("to-time"), Date.now()) };
-  } catch (error) {
-    throw error instanceof BackupError
-      ? new CommandError(ExitCode.BAD_ARGUMENTS, `--to-time: ${error.message}`)
-      : error;
-  }
 }
 
 /**

@@ -15,6 +15,7 @@
 
 import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
 import type { Command } from "../../terminal/command_line/mod.ts";
+import { LAST_READABLE } from "../backup/mod.ts";
 
 export const RECOVER: Command = {
   name: "recover",
@@ -64,6 +65,7 @@ export const RECOVER: Command = {
       usage: "directory with free space for a database from the archive (default: the temporary directory)",
       completes: "file",
     },
+    LAST_READABLE,
     {
       name: "bump-revision",
       kind: "uint64",

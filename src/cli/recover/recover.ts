@@ -9,6 +9,7 @@ import { DataDirectoryError } from "../../storage/data_directory.ts";
 import { WalError } from "../../storage/wal/mod.ts";
 import { archives } from "../backup/mod.ts";
 import {
+  badArguments,
   CommandError,
   type Console,
   ExitCode,
@@ -111,6 +112,7 @@ async function recordOf(dataDirectory: string, { clusterId }: StoppedMember): Pr
 
 async function archiveOf({ flags, console }: Invocation): Promise<Archive | undefined> {
   const address = flags.string("archive"), { openArchive } = await archives();
+  if (address === "" && flags.boolean("to-last-readable")) throw badArguments("--to-last-readable needs --archive");
   return address === "" ? undefined : await openArchive(address, flags.string("backup-key-file"), console);
 }
 
@@ -133,7 +135,11 @@ async function recoverFrom(
   // WAL are not replayed. They only tell which revisions have been used.
   const selected = (opened === undefined ? [] : await read(opened, cluster))
     .filter((timeline) => !isHeld || !hasForked(timeline, stopped.log));
-  const survivor = { walDirectory: walDirectory || join(dataDirectory, "member", "wal"), appliedMs: stopped.timed?.ms };
+  const survivor = {
+    walDirectory: walDirectory || join(dataDirectory, "member", "wal"),
+    appliedMs: stopped.timed?.ms,
+    tolerates: flags.boolean("to-last-readable") ? "hole" as const : undefined,
+  };
   const ends = await backupEnds(opened), parts = await loadParts(flags, console);
   const completed = await chooseState(
     { selected, isChosen: false, ends },
@@ -162,6 +168,7 @@ async function recoverFrom(
   console.out(
     describe({ stopped, self, others, reachable, hasArchive, archived, archivedCount, state, newest, isComplete }),
   );
+  for (const caveat of completed.caveats) console.error(`Warning: ${caveat}\n`);
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
   const bump = newest - state.revision + Number(flags.integer("bump-revision"));
   // An interrupted run may have moved autopilot.json aside already.

@@ -1,10 +1,10 @@
 /** Reads the flags that the commands share, and writes command lines for the user to run next. */
 
-import { BackupError, parseMoment, type Target } from "../../backup/mod.ts";
 import { keyText, shellWord } from "../../base/text/key_text.ts";
 import type { LeasePolicy } from "../../client/rollback/mod.ts";
 import { CLIENT_FLAGS } from "../../connection/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
+import { readRevision } from "../moment.ts";
 import { readPrefix } from "../target.ts";
 
 const SECRET_FLAGS = ["password", "auth-jwt-token"];
@@ -17,24 +17,6 @@ export function readSelection(flags: FlagValues): Uint8Array {
   if (!flags.boolean("all")) return readPrefix(flags, "Select keys with --prefix, or all of them with --all.");
   if (flags.isSet("prefix")) throw badArguments("--prefix and --all are mutually exclusive");
   return new Uint8Array(0);
-}
-
-export function readRevision(flags: FlagValues, name: string): number | undefined {
-  if (!flags.isSet(name)) return undefined;
-  const revision = Number(flags.integer(name));
-  if (revision >= 1 && Number.isSafeInteger(revision)) return revision;
-  throw badArguments(`--${name}: ${flags.integer(name)} is not a revision; the first one is 1`);
-}
-
-export function readTarget(flags: FlagValues): Target {
-  const revision = readRevision(flags, "to-revision");
-  if (!flags.isSet("to-time")) return revision === undefined ? { kind: "newest" } : { kind: "revision", revision };
-  if (revision !== undefined) throw badArguments("--to-revision and --to-time are mutually exclusive");
-  try {
-    return { kind: "time", ms: parseMoment(flags.string("to-time"), Date.now()) };
-  } catch (error) {
-    throw error instanceof BackupError ? badArguments(`--to-time: ${error.message}`) : error;
-  }
 }
 
 export interface WriteOptions {

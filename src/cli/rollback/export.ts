@@ -15,7 +15,8 @@ import {
 } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { clusterDoubt, refuseDoubts } from "../target.ts";
-import { prefixName, readSelection, readTarget } from "./arguments.ts";
+import { readTarget } from "../moment.ts";
+import { prefixName, readSelection } from "./arguments.ts";
 import { earlierExport, type ExportHead, writeExport } from "./export_file.ts";
 import { asCommandError } from "./failure.ts";
 import type { Origin } from "./offline_origin.ts";

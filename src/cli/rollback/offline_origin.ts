@@ -1,6 +1,6 @@
 /** A state from a backup or a snapshot. Its large values stay on the disk until a page needs them. */
 
-import { caveatOf, stateAt, type Target } from "../../backup/mod.ts";
+import { caveatsOf, type Target } from "../../backup/mod.ts";
 import { successor } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { abortError, prefixRange } from "../../client/mod.ts";
@@ -39,16 +39,16 @@ export interface Origin {
 
 export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, target: Target): Promise<Origin> {
   const { flags, console } = invocation;
-  const { asCommandError, backupEnds, chooseState, isChosenBy, loadParts, selectedRecordings } = await archives();
+  const { asCommandError, backupEnds, loadParts, selectedRecordings, selectedState } = await archives();
   const line = new LiveLine(console);
   try {
     const { archive, selected } = await selectedRecordings(invocation);
     const parts = await loadParts(flags, console);
     const onProgress = (index: number) => line.show(() => `reading the backup: entry ${index}`);
-    const request = { selected, isChosen: isChosenBy(flags, target), ends: await backupEnds(archive) };
-    const found = await chooseState(request, (recordings) => stateAt(recordings, target, parts, onProgress));
+    const ends = await backupEnds(archive);
+    const found = await selectedState(flags, { selected, ends, target, parts }, onProgress);
     const { state, recording, ms } = found;
-    const { cluster } = recording.timeline.name, { timelines } = request.ends;
+    const { cluster } = recording.timeline.name, { timelines } = ends;
     const own = timelines.filter(({ history }) => history.clusterId === cluster);
     const relatives = timelines.filter((other) => own.some((one) => areRelated(one, other)));
     const given = ["from", "backup-key-file", "work-dir"].filter((name) => flags.isSet(name));
@@ -61,7 +61,7 @@ export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, t
         ...given.flatMap((name) => [`--${name}`, flags.string(name)]),
         ...["--cluster", cluster, "--timeline", recording.id, "--to-revision", `${state.revision}`],
       ],
-      caveat: caveatOf(found),
+      caveat: caveatsOf(found).join("; ") || undefined,
       cluster,
       relatives: relatives.map(({ history }) => history.clusterId),
       close: () => state.close(),

@@ -1,16 +1,18 @@
 /** Implements `keelson rollback`. */
 
+import { isLastReadable } from "../../backup/mod.ts";
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
 import type { Session } from "../../connection/mod.ts";
 import { badArguments, type Invocation } from "../../terminal/command_line/mod.ts";
-import { prefixName, prefixWords, readSelection, readTarget, readWriteOptions } from "./arguments.ts";
+import { readTarget } from "../moment.ts";
+import { prefixName, prefixWords, readSelection, readWriteOptions } from "./arguments.ts";
 import { asCommandError } from "./failure.ts";
 import { historyDoubt, historyOrigin, offlineOrigin, openCluster, originDoubt, originKind } from "./origin.ts";
 import { reconcile } from "./reconcile.ts";
 import { fileTask, sourceTask } from "./tasks.ts";
 
 /** These flags are refused with --continue and --undo, because the plan file already selects the keys and the state. */
-const SELECTING_FLAGS = ["prefix", "all", "to-revision", "to-time", "from", "base-revision"];
+const SELECTING_FLAGS = ["prefix", "all", "to-revision", "to-time", "to-last-readable", "from", "base-revision"];
 
 export async function rollBack(invocation: Invocation): Promise<number> {
   const action = (["continue", "undo"] as const).find((name) => invocation.flags.isSet(name));
@@ -27,7 +29,7 @@ export async function rollBack(invocation: Invocation): Promise<number> {
 function fromSource(invocation: Invocation): (session: Session) => Promise<number> {
   const { flags, console } = invocation;
   const prefix = readSelection(flags), target = readTarget(flags), kind = originKind(flags);
-  if (target.kind === "newest" && kind !== "snapshot") {
+  if (target.kind === "newest" && kind !== "snapshot" && !isLastReadable(target)) {
     throw badArguments('--to-time or --to-revision is required, for example --to-time "10m ago"');
   }
   if (flags.boolean("overwrite")) throw badArguments("--overwrite needs --continue or --undo");
@@ -65,7 +67,6 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
 function fromPlanFile(invocation: Invocation, action: "continue" | "undo"): (session: Session) => Promise<number> {
   const { flags } = invocation;
   const path = flags.string(action);
-  if (path === "") throw badArguments(`--${action} is empty\nName the plan file that the rollback or import printed.`);
   const excluded = [
     ...SELECTING_FLAGS,
     ...action === "continue" ? ["undo", "live-leases", "expired-leases", "held-keys"] : [],

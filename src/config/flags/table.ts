@@ -192,6 +192,12 @@ const CLUSTERING = group("Clustering", [
     "",
     "If all members are empty, start as a copy of the backup at this URL, which is only read.",
   ),
+  own(
+    "restore-to-last-readable",
+    "bool",
+    "false",
+    "Let --restore-if-empty and --restore-from use a backup whose later changes are missing or damaged.",
+  ),
   etcd(
     "initial-advertise-peer-urls",
     "urls",

@@ -13,6 +13,7 @@ import {
 } from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
 import { ownCommand, systemClock as clock, systemDisk as disk } from "../../io/system/mod.ts";
+import type { Logger } from "../../io/log.ts";
 import { cleanPath } from "../../io/path.ts";
 import { syncParent } from "../../storage/path.ts";
 import { parseTimelines } from "./formats.ts";
@@ -145,11 +146,16 @@ class BackupLookout {
 }
 
 /**
- * Restores the newest state of the founders' backup as a cluster of one, and returns the command's summary. The WAL
+ * Restores the newest state of the founders' backup as a cluster of one, and logs the command's summary. The WAL
  * moves into place last: until then a restart finds no member, and restores again. Rejects with an Error that says why
  * it failed.
  */
-export async function restoreBackup(config: Config, { token, founders }: Plan, source: BackupLookout): Promise<string> {
+export async function restoreBackup(
+  config: Config,
+  { token, founders }: Plan,
+  source: BackupLookout,
+  log: Logger,
+): Promise<void> {
   const [own] = founders;
   const failure = (why: string): Error => new Error(`cannot restore ${source.address}: ${why}`);
   if (source.state !== "present") throw failure(source.problem ?? "it holds no backup");
@@ -162,14 +168,20 @@ export async function restoreBackup(config: Config, { token, founders }: Plan, s
   await disk.removeDirectory(`${dataDir}/restoring`);
   if (stagedWal !== undefined) await disk.removeDirectory(stagedWal);
   await disk.makeDirectory(staging);
-  const { output, problem } = await run([
+  // A copy of another cluster may end early. This cluster's own backup must be whole, since its clients saw the rest.
+  const isOwn = source.address === config.backup?.address;
+  const target = config.restoreToLastReadable ? ["--to-last-readable"] : isOwn ? ["--for-parent"] : [];
+  const { output, problem, warnings } = await run([
     // `--timeline` is omitted, because it would count as an operator's choice and turn off the command's guards.
-    ...["restore", ...source.flags, "--data-dir", `${staging}/data`, "--work-dir", staging],
+    ...["restore", ...source.flags, ...target, "--data-dir", `${staging}/data`, "--work-dir", staging],
     ...["--name", own.name, "--initial-cluster", `${own.name}=${own.peerUrl}`, "--initial-cluster-token", token],
     ...["--initial-advertise-peer-urls", own.peerUrl, ...stagedWal === undefined ? [] : ["--wal-dir", stagedWal]],
   ], 0);
   if (problem !== undefined) {
-    throw failure(`${problem}\nTo restore by hand, first stop all members and move their data directories away.`);
+    throw failure(
+      `${problem}\nA member's flag for --to-last-readable is --restore-to-last-readable. To restore by hand, first ` +
+        "stop all members and move their data directories away.",
+    );
   }
   for (const name of ["backup", "member"]) {
     if (await disk.stat(`${staging}/data/${name}`) === undefined) continue;
@@ -183,7 +195,8 @@ export async function restoreBackup(config: Config, { token, founders }: Plan, s
     await syncParent(disk, cleanPath(walDir));
   }
   await disk.removeDirectory(`${dataDir}/restoring`);
-  return output.split("\n")[0].replace(` to ${staging}/data`, "");
+  log.info("restored the backup", { result: output.split("\n")[0].replace(` to ${staging}/data`, "") }, "notable");
+  if (warnings) log.warn("the restore of the backup has warned", { warnings });
 }
 
 /** Runs `keelson backup ...`. A `timeout` of 0 is none. */
@@ -191,14 +204,14 @@ function run(
   args: readonly string[],
   timeout: number,
   signal?: AbortSignal,
-): Promise<{ output: string; problem?: string }> {
+): Promise<{ output: string; problem?: string; warnings?: string }> {
   const [program, ...own] = ownCommand();
   return new Promise((resolve) => {
     execFile(program, [...own, "backup", ...args], { timeout, signal }, (error, output, errors) => {
       const problem = error?.signal === "SIGKILL"
         ? "the command was killed; if it ran out of memory, raise the memory limit"
         : errors.trim().replace(/^Error: /, "").replaceAll("\n", "; ") || "no response";
-      resolve(error === null ? { output } : { output, problem });
+      resolve(error === null ? { output, warnings: errors.trim() } : { output, problem });
     });
   });
 }

@@ -148,7 +148,7 @@ export class Pilot {
     const { plan, disk, stage } = this.#state.record;
     if (plan?.restores && !this.#state.hasWal) {
       await this.#backups.refreshSource(BACKUP_READ_INTERVAL_MS);
-      log.info("restored the backup", { result: await restoreBackup(config, plan, this.#backups.source) }, "notable");
+      await restoreBackup(config, plan, this.#backups.source, log);
     }
     this.#backups.forget();
     // The backup is read while the data is opened.

@@ -1,4 +1,4 @@
-/** Members and `recover` have the guards of `backup restore`, which commands.test.ts covers. */
+/** Members, `recover` and `verify` have the guards of `backup restore`, which commands.test.ts covers. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -46,4 +46,9 @@ test.each(["--restore-from", "--restore-if-empty --backup-to"])("%s refuses a wi
 test("recover --archive refuses a wiped member's state", async () => {
   const args = ["recover", "--data-dir", join(directory, "data"), "--archive", url, "--yes"];
   expect(await runTool(args, { program: "keelson" })).toMatchObject({ code: 1, error: REFUSAL });
+});
+
+test("verify reports that a restore would refuse a wiped member's state", async () => {
+  const { code, out } = await runTool(["backup", "verify", "--from", url], { program: "keelson" });
+  expect({ code, out }).toEqual({ code: 1, out: REFUSAL });
 });

@@ -265,7 +265,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
     "conditionalWrite(batch.map(writeOf), leases);",
     "{ ...conditionalWrite(batch.map(writeOf), leases), compare: [] };",
   ],
-  ["end-a-restore-at-a-gap", ["backup"], "backup/replay", '"newest" && !isBroken', '"newest"'],
+  ["end-a-restore-at-a-gap", ["backup"], "backup/replay", '["whole", goal.tolerates].includes(ending.kind)', "true"],
   ["take-a-stalled-wal-for-a-gap", ["backup"], "archiver/lateness", "= mayArrive ?", "= false ?"],
   ["continue-a-diverged-wal", ["backup"], "backup/archiver/resume", 'if (verdict === "different")', "if (false)"],
 ];

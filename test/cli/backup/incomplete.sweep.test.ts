@@ -1,0 +1,126 @@
+/** Every way to restore, on a backup that ends early and on one with a hole. */
+
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { writeStore } from "../../backup/disasters.ts";
+import { BackupWorld } from "../../backup/support.ts";
+import { freePorts } from "../../harness/free_ports.ts";
+import { until } from "../../harness/until.ts";
+import { runTool } from "../tool.ts";
+
+const MAIN = join(import.meta.dirname, "../../../src/main.ts");
+const TEXTS = { early: "the backup ends early, at revision", hole: "is missing or damaged: the last state before it" };
+const KINDS = ["early", "hole"] as const;
+
+const directory = mkdtempSync(join(tmpdir(), "keelson-incomplete-"));
+const fresh = () => mkdtempSync(join(directory, "place-"));
+const keelson = (...args: string[]) => runTool(args, { program: "keelson" });
+let world: BackupWorld, chunks: string[];
+
+beforeAll(async () => {
+  world = await BackupWorld.start(1);
+  await world.pass(3, 1);
+  await world.stopMember();
+  for (const [name, data] of world.server.disk.contents()) {
+    if (name.endsWith("/")) continue;
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    writeFileSync(join(directory, name), data);
+  }
+  await world.startMember();
+  await world.pass(20, 1);
+  await world.archive(true);
+  await world.server.stop();
+  chunks = world.names(".log");
+  for (const name of world.names("-alive-")) world.objects.contents.delete(name);
+});
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+/** Writes a copy of the backup that lacks its last chunk, or the one before it, and returns the copy's URL. */
+function copyWith(kind: keyof typeof TEXTS): string {
+  const url = writeStore(world, fresh());
+  rmSync(new URL(`${url}/${chunks.at(kind === "early" ? -1 : -2)}`));
+  return url;
+}
+
+function expectRefusal({ code, error }: { code: number | null; error: string }, kind: keyof typeof TEXTS): void {
+  expect([code, error, error]).toEqual([1, ...[TEXTS[kind], "--to-last-readable"].map(expect.stringContaining)]);
+}
+
+function expectWarning({ code, error }: { code: number; error: string }, kind: keyof typeof TEXTS): void {
+  expect([code, error]).toEqual([
+    0,
+    expect.stringMatching(new RegExp(`Warning: .*${TEXTS[kind]}.*at least \\d+ later`)),
+  ]);
+}
+
+test.each(KINDS)("`backup restore` and `export` need the flag only for a hole (%s)", async (kind) => {
+  const from = `--from=${copyWith(kind)}`;
+  for (const command of [["backup", "restore", "--dry-run"], ["export", "--all", join(fresh(), "all.export")]]) {
+    (kind === "early" ? expectWarning : expectRefusal)(await keelson(...command, from), kind);
+    expectWarning(await keelson(...command, from, "--to-last-readable"), kind);
+  }
+  for (const command of ["verify", "list"]) {
+    const { code, out } = await keelson("backup", command, from);
+    expect([code, out]).toEqual([
+      command === "verify" && kind === "hole" ? 1 : 0,
+      expect.stringContaining(TEXTS[kind]),
+    ]);
+    expect(out).not.toContain("is sound");
+  }
+});
+
+test.each(KINDS)("`recover` needs the flag, and then takes what is readable (%s)", async (kind) => {
+  const data = join(fresh(), "data");
+  cpSync(join(directory, "data"), data, { recursive: true });
+  const args = ["recover", "--data-dir", data, "--archive", copyWith(kind), "--yes"];
+  expectRefusal(await keelson(...args), kind);
+  const recovered = await keelson(...args, "--to-last-readable");
+  expectWarning(recovered, kind);
+  expect(recovered.out).toMatch(/with \d+ entries from the archive/);
+});
+
+test.each(
+  [
+    ["--restore-from", "early", true],
+    ["--restore-from", "hole", false],
+    ["--restore-to-last-readable --restore-from", "hole", true],
+    ["--restore-if-empty --backup-to", "early", false],
+    ["--restore-to-last-readable --restore-if-empty --backup-to", "early", true],
+  ] as const,
+)("a member with %s, given a backup that is %s, serves: %p", async (flags, kind, serves) => {
+  const [peer, client] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`), url = copyWith(kind);
+  const place = fresh(), log = join(place, "log");
+  const member = Bun.spawn([
+    ...[process.execPath, MAIN, ...flags.split(" "), url, "--data-dir", join(place, "data")],
+    ...["--cluster-peers", peer, "--cluster-address", peer, "--cluster-size", "1"],
+    ...["--listen-client-urls", `http://${client}`],
+  ], { stderr: Bun.file(log) });
+  try {
+    const said = () => readFileSync(log, "utf8");
+    await until(() => member.exitCode !== null || said().includes("ready to serve"), "the member starts");
+    if (!serves) return expectRefusal({ code: member.exitCode, error: said() }, kind);
+    expect([member.exitCode, said()]).toEqual([null, expect.stringContaining(TEXTS[kind])]);
+    if (kind === "early") return;
+    await keelson("del", "k", "--prefix", "--endpoints", client);
+    const rollback = ["rollback", "--all", "--from", url, "--to-last-readable", "--yes", "--endpoints", client];
+    expectWarning(await keelson(...rollback, "--plan-file", join(place, "plan"), "--force"), kind);
+  } finally {
+    member.kill("SIGKILL");
+    await member.exited;
+  }
+}, 120_000);
+
+test("a restore to the last revision warns of the later entries that it leaves out", async () => {
+  const other = await BackupWorld.start(2);
+  await other.pass(3, 1);
+  do await other.write(); while (other.moments.at(-1)!.revision !== other.moments.at(-2)!.revision);
+  await other.pass(4);
+  await other.archive(true);
+  await other.server.stop();
+  const args = ["--from", writeStore(other, fresh()), "--to-revision", `${other.moments.at(-1)!.revision}`];
+  expect((await keelson("backup", "restore", "--dry-run", ...args)).error).toContain(
+    "--to-last-readable includes them",
+  );
+});
