@@ -19,6 +19,7 @@ const LAST_ROUND_MS = 12_000;
 const SEGMENT_SIZE = 64_000;
 const HOLD_SEGMENT_COUNT = 10;
 const DAMAGE_COUNT = 4;
+const ENDS_EARLY = "the backup ends early";
 
 interface Moment {
   readonly what: string;
@@ -59,7 +60,10 @@ export async function lastWrites(rig: Rig): Promise<void> {
   rig.check(count === archive.writes.length, `of a ${role}'s ${archive.writes.length} writes, it restores ${count}`);
 }
 
-/** A damaged backup restores the exact state or refuses, and `verify` notices whatever makes it refuse. */
+/**
+ * A damaged backup restores the exact state, refuses, or warns that it ends early. `verify` notices whatever makes it
+ * refuse or warn.
+ */
 export async function damagedBackup(rig: Rig): Promise<void> {
   const { site, random } = rig, archive = new Archive(rig), { writes } = archive, states: [string[], number][] = [];
   await archive.start({ "backup-interval": "1s" });
@@ -74,11 +78,17 @@ export async function damagedBackup(rig: Rig): Promise<void> {
   await site.sleep(POLL_MS);
   for (let round = 0; round < DAMAGE_COUNT; round++) {
     const url = archive.damagedCopy();
-    const isSound = (await site.run(["backup", "verify", "--from", url])).code === 0;
+    const { code, stdout } = await site.run(["backup", "verify", "--from", url]);
+    const { stderr } = await site.run(["backup", "restore", "--from", url, "--dry-run"]);
+    const endsEarly = stderr.includes(`Warning: ${ENDS_EARLY}`);
+    rig.check(!endsEarly || stdout.includes(ENDS_EARLY), `a restore warns, but verify says: ${stdout}`);
     for (const [target, count] of [[[], writes.length] as const, random.pick(states)]) {
       const found = await archive.restore(target, url), isRefused = typeof found === "string";
-      site.coverage.count(`restores from a damaged backup: ${isRefused ? "refused" : "exact"}`);
-      rig.check(isRefused ? !isSound : found === count, `[${target}] has ${count} writes; the restore gives ${found}`);
+      const isShort = !isRefused && endsEarly && target.length === 0 && found < count;
+      site.coverage.count(`restores from a damaged backup: ${isRefused ? "refused" : isShort ? "short" : "exact"}`);
+      // If the backup ends early, a later time or revision is refused although `verify` only warns.
+      const isRight = isRefused ? code !== 0 || (endsEarly && target.length > 0) : isShort || found === count;
+      rig.check(isRight, `[${target}] has ${count} writes; the restore gives ${found}`);
     }
   }
 }
