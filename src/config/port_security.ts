@@ -33,6 +33,10 @@ export function readPortSecurity(settings: Settings, port: "client" | "peer", ho
   // If only the cluster secret is trusted, a peer's address is not checked against its certificate. A holder of the
   // secret can sign for any address, so the check would only refuse members behind NAT or slow DNS.
   const hasOnlySecret = file !== "" && caFile === "";
+  const isVerifying = file !== "" || caFile !== "" || settings.boolean(`${prefix}client-cert-auth`);
+  if (port === "client" && !isVerifying && settings.list("client-cert-allowed-cn").length > 0) {
+    settings.doubts.add("client-cert-allowed-cn", "--client-cert-allowed-cn", "ineffective");
+  }
   return {
     ...file !== "" && { secret: identity },
     ...port === "client" && { publicNames: publicNames(settings) },

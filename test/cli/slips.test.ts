@@ -9,7 +9,7 @@ import { findTool } from "../../src/cli/tools.ts";
 import { readFileSettings } from "../../src/config/flags/file.ts";
 import { fileKey, findFlag, type Flag, FLAGS, type Note, variableNames } from "../../src/config/flags/mod.ts";
 import { makeConfig, parseArguments, readEnvironment, Settings } from "../../src/config/mod.ts";
-import { type Command, flagsOf, parseFlags } from "../../src/terminal/command_line/mod.ts";
+import { type Command, findCommand, flagsOf, parseFlags } from "../../src/terminal/command_line/mod.ts";
 
 type AnyFlag = { name: string; kind: string; choices?: readonly string[]; isSecret?: boolean };
 /** An undefined value stands for a missing one, so that the next flag follows at once. */
@@ -201,6 +201,22 @@ test("one of etcd's flags cannot swallow one of ours, and is reported if it swal
     { setting: "--name", slip: "swallowing", isSensitive: true },
   ]);
   expect(doubtsOf(["--audit-log=--audit-strict"])).toEqual([]);
+});
+
+test("a flag that is joined to the value of another is reported by a member, and refused by a command", () => {
+  expect(doubtsOf(["--data-dir=d --secret-file=s", "--name=a --b"])).toEqual([
+    { setting: "--data-dir", slip: "joined", isSensitive: true },
+  ]);
+  expect(doubtsOf([], { KEELSON_BACKUP_TO: "s3://b/p --backup-key-file=key" })).toMatchObject([{ slip: "joined" }]);
+  const { path } = findCommand(findTool("keelson", ["import"])!, ["import"]);
+  expect(() => parseFlags(["--plan-file=p --dry-run"], flagsOf(path))).toThrow("has another flag inside its value");
+});
+
+test("a list of allowed names that restricts nothing is reported", () => {
+  expect(doubtsOf(["--client-cert-allowed-cn=a"])).toMatchObject([{ slip: "ineffective", isSensitive: true }]);
+  const settings = new Settings();
+  readFileSettings("tls-san: []\nclient-transport-security: {allowed-cn: []}", settings);
+  expect(settings.doubts.all()).toMatchObject([{ slip: "empty", isSensitive: true }]);
 });
 
 test("a list of allowed names with only empty entries still allows no client", () => {

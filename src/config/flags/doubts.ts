@@ -3,10 +3,10 @@
  * member, so each keeps its meaning and is only reported.
  */
 
-import { type Slip, slipIn, slipInList } from "../../terminal/command_line/mod.ts";
+import { flagNamesInside, type Slip, slipIn, slipInList } from "../../terminal/command_line/mod.ts";
 import type { Flag } from "./flag.ts";
 import { SECURITY_FLAGS } from "./near_miss.ts";
-import { FLAGS } from "./table.ts";
+import { findFlag, FLAGS } from "./table.ts";
 
 export interface Doubt {
   /** The flag, variable or key, as the operator wrote it. */
@@ -28,9 +28,14 @@ export class Doubts {
     this.#byFlag.set(flagName, { setting, slip, isSensitive: SENSITIVE_FLAGS.includes(flagName) });
   }
 
-  /** Checks a new value of an own flag. A file may give a list's `entries` one by one. A secret may hold any text. */
+  /**
+   * Checks a new value. A file may give a list's `entries` one by one. A secret may hold any text, and the value of one
+   * of etcd's flags is checked only for a flag that it has swallowed.
+   */
   check(flag: Flag, setting: string, text: string, entries: readonly string[] = text.split(",")): void {
-    if (!flag.isOwn) return;
+    const lost = flagNamesInside(text).filter((name) => findFlag(name) !== undefined);
+    if (lost.length > 0) this.add(lost.find((name) => SENSITIVE_FLAGS.includes(name)) ?? flag.name, setting, "joined");
+    if (!flag.isOwn || lost.length > 0) return;
     const slip = flag.kind === "list" || flag.kind === "set" ? slipInList(entries) : slipIn(text);
     if (slip === undefined || (flag.isSecret && slip !== "empty")) this.#byFlag.delete(flag.name);
     else this.add(flag.name, setting, slip);

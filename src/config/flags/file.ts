@@ -158,8 +158,8 @@ function setFromFile(flag: Flag, key: string, value: YamlValue, settings: Settin
   const items = flag.kind === "list" || flag.kind === "set" ? value.items?.map(({ text }) => text) : undefined;
   const elements = items?.every((item) => item !== undefined) ? items : undefined;
   const text = elements?.join(",") ?? textOf(flag, key, value);
-  // An empty YAML list is no slip: it has to be written out.
-  if (elements?.length !== 0) settings.doubts.check(flag, key, text, elements);
+  // An empty YAML list is the usual way to say "none", but in a list of allowed names it means "all".
+  if (elements?.length !== 0 || flag.allowsAllIfEmpty) settings.doubts.check(flag, key, text, elements);
   // A comma is part of an element here, as in the common name "Example, Inc.".
   if (flag.kind === "list" && elements) return settings.setValue(flag, entriesOf(flag, elements), text, "file");
   if (flag.kind === "duration" && value.integer !== undefined) {

@@ -26,5 +26,14 @@ export { FlagValues } from "./flag_values.ts";
 export { findCommand, flagsOf, parseFlags, UsageError } from "./parse.ts";
 export { flagHead, flagsText, flagUsage, rowsText } from "./usage.ts";
 export { Interruption, readConfirmation } from "./interaction.ts";
-export { flagNameIn, readList, type Slip, slipIn, slipInList, SLIPS, swallowingText } from "./slips.ts";
+export {
+  flagNameIn,
+  flagNamesInside,
+  readList,
+  type Slip,
+  slipIn,
+  slipInList,
+  SLIPS,
+  swallowingText,
+} from "./slips.ts";
 export { DURATION_FORM, parseWithUnit, type Unit, UNIT_FORMS } from "./units.ts";

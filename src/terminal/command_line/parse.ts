@@ -7,7 +7,7 @@ import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { badArguments, type Command } from "./command.ts";
 import { type Flag, FlagError, type FlagValue, NOT_UTF8, readFlagValue } from "./flag.ts";
 import { FlagValues } from "./flag_values.ts";
-import { flagNameIn, slipIn, slipInList, SLIPS, swallowingText } from "./slips.ts";
+import { flagNameIn, flagNamesInside, slipIn, slipInList, SLIPS, swallowingText } from "./slips.ts";
 
 /** The error for an invalid command line. Its message is worded as in etcd's Go tools. */
 export class UsageError extends Error {
@@ -167,6 +167,8 @@ function checkValue(flags: FlagValues, { name, kind, isSelector }: Flag, text: s
 }
 
 function setFlag(flags: FlagValues, flag: Flag, text: string): void {
+  const inside = flagNamesInside(text).flatMap((name) => flags.find(name) ?? []);
+  if (inside.some(({ isOwn }) => isOwn || flag.isOwn)) throw new UsageError(`--${flag.name} ${SLIPS.joined}`);
   try {
     const value = readFlagValue(flag, text);
     if (flag.isOwn) checkValue(flags, flag, text, value);

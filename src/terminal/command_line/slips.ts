@@ -11,6 +11,8 @@ export const SLIPS = {
   unexpanded: "contains a ~ or a variable that was not expanded",
   repeated: "is given more than once, with different values",
   swallowing: "has the next flag as its value",
+  joined: "has another flag inside its value; each flag must be an argument of its own",
+  ineffective: "restricts nothing, because no client certificate is verified: also set --trusted-ca-file",
   overridden: "is ignored, because --config-file overrides it",
   unrecognized: "has no effect, but looks like a misspelled or misplaced setting",
   laterDocument: "has several YAML documents, of which only the first is read",
@@ -42,6 +44,11 @@ export function slipInList(entries: readonly string[]): Slip | undefined {
 /** Returns the name of the flag that an argument would set, or "" if it does not look like a flag. */
 export function flagNameIn(argument: string): string {
   return /^--?([^=]+)/.exec(argument)?.[1] ?? "";
+}
+
+/** Returns the names of what looks like flags inside a value, as when a quoted "$FLAGS" became one argument. */
+export function flagNamesInside(text: string): string[] {
+  return [...text.matchAll(/\s--([\w-]+)/g)].map(([, name]) => name);
 }
 
 /** Returns the error text for a flag whose value is missing, usually because an unquoted variable was empty. */
