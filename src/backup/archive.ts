@@ -5,6 +5,7 @@
  * small object with a predictable name, through which another object is found without a listing (pointers.ts).
  */
 
+import { timeText } from "../base/text/time_text.ts";
 import { BackupError, DamagedObjectError, NoBackupError, unlessDamaged } from "./error.ts";
 import { encodeJson, FORMAT, type Manifest, readJson } from "./format.ts";
 import {
@@ -15,6 +16,7 @@ import {
   parseManifestName,
   parseTimelineName,
   TIMELINE_POINTERS,
+  type TimelineName,
   timelinePointerName,
 } from "./names.ts";
 import { readPointer, storePointer } from "./pointers.ts";
@@ -24,11 +26,15 @@ import { type ArchiveParts, Timeline } from "./timeline.ts";
 const RECENT_TIMELINES_COUNT = 16;
 
 /** A timeline that a pointer proves to have begun, at the time `ms`. */
-export interface LostTimeline {
-  readonly folder: string;
-  readonly cluster: string;
+export interface LostTimeline extends TimelineName {
   readonly ms: number;
+  /** What an operator deletes to give the timeline up: its pointer, or all of them if no timeline is left. */
   readonly pointer: string;
+}
+
+export function lostText({ folder, ms, pointer }: LostTimeline): string {
+  return `the newest timeline, which began at ${timeText(ms)}, is missing (if you deleted its folder ${folder} on ` +
+    `purpose, delete ${pointer} too)`;
 }
 
 export class Archive {
@@ -91,12 +97,13 @@ export class Archive {
   }
 
   /**
-   * Returns the timeline that began last, of one cluster or of all, unless it is among the `present` folders. Call it
+   * Returns the timeline that began last, of one cluster or of all, unless it is among the `present` ones. Call it
    * after `timelines`. An earlier timeline that is missing may just have expired.
    */
-  lostTimeline(present: readonly string[], cluster?: string): LostTimeline | undefined {
+  lostTimeline(present: readonly Pick<TimelineName, "cluster" | "id">[], cluster?: string): LostTimeline | undefined {
     const last = this.#begun.findLast((one) => cluster === undefined || one.cluster === cluster);
-    return last === undefined || present.includes(last.folder) ? undefined : last;
+    if (last === undefined || present.some(({ cluster, id }) => cluster === last.cluster && id === last.id)) return;
+    return present.length === 0 ? { ...last, pointer: TIMELINE_POINTERS } : last;
   }
 
   /** Stores the pointers by which a timeline is found without a listing. Returns true if it had none before. */

@@ -1,7 +1,6 @@
 /** Judges the point at which a recording's readable WAL ends. Every restore, `verify` and `list` use this verdict. */
 
-import { timeText } from "../base/text/time_text.ts";
-import type { LostTimeline } from "./archive.ts";
+import { lostText, type LostTimeline } from "./archive.ts";
 import type { Recording } from "./recording.ts";
 
 export type Ending = { readonly kind: "whole" } | Shortfall;
@@ -22,7 +21,8 @@ export interface Shortfall {
 export const READABLE_ADVICE = "To restore everything that is readable, use --to-last-readable.";
 
 /** Returns the ending of `recording`, given that its WAL can be read up to entry `index` and no further. */
-export function endingAt({ lastIndex, missingIndex, lost }: Recording, index: number): Ending {
+export function endingAt(recording: Recording, index: number): Ending {
+  const { lastIndex, missingIndex } = recording, lost = recording.lost?.isSuccessor ? recording.lost : undefined;
   const missingCount = Math.max(lastIndex, missingIndex, index) - index;
   if (missingCount === 0 && lost === undefined) return { kind: "whole" };
   return { kind: lastIndex > index || lost !== undefined ? "hole" : "early", index, missingCount, lost };
@@ -38,7 +38,7 @@ export function shortfallText({ kind, index, missingCount, lost }: Shortfall, la
   return missingCount === 0 ? `${lostText(lost)}; ${before}` : `${gap}; also, ${lostText(lost)}`;
 }
 
-export function lostText({ folder, ms, pointer }: LostTimeline): string {
-  return `the newest timeline, which began at ${timeText(ms)}, is missing (if you deleted its folder ${folder} on ` +
-    `purpose, delete ${pointer} too)`;
+/** Returns the warning about a missing timeline that did not replace `recording`, if there is one. */
+export function lostRivalText({ lost }: Recording): string | undefined {
+  return lost?.isSuccessor === false ? `${lostText(lost)}; an older one has continued beside it` : undefined;
 }

@@ -4,8 +4,8 @@
  */
 
 import type { TermRange } from "../cluster/membership/mod.ts";
-import type { Archive, LostTimeline } from "./archive.ts";
-import { MissingObjectError, unlessDamaged } from "./error.ts";
+import { type Archive, lostText, type LostTimeline } from "./archive.ts";
+import { BackupError, MissingObjectError, unlessDamaged } from "./error.ts";
 import { type Break, type ChunkHead, endOf, type Manifest, type Note } from "./format.ts";
 import { separateRecordings } from "./format1.ts";
 import type { ChainPosition } from "./link.ts";
@@ -51,21 +51,27 @@ export interface Recording extends RecordingObjects {
   readonly lastIndex: number;
   /** The highest entry of the chunks that pointers name, but that do not exist; 0 if there are none. */
   readonly missingIndex: number;
-  /** The archive's newest timeline, if it is missing and may have replaced this one. */
-  readonly lost?: LostTimeline | undefined;
+  /**
+   * The archive's newest timeline, if it is missing. It counts as the successor of the others, unless one of them has
+   * continued beside it: then it was probably a copy of the cluster.
+   */
+  readonly lost?: LostTimeline & { readonly isSuccessor: boolean } | undefined;
   /** Messages about the damaged objects that were found. */
   readonly damage: readonly string[];
 }
 
-/** The recordings of one cluster or of all, in the order in which they began within each cluster. */
+/**
+ * The recordings of one cluster or of all, in the order in which they began within each cluster. Rejects with
+ * BackupError if all timelines are missing, since that archive must not be taken for an empty one.
+ */
 export async function readRecordings(archive: Archive, cluster?: string): Promise<Recording[]> {
   const found: Recording[] = [];
   for (const timeline of await archive.timelines(cluster)) found.push(...await readTimeline(timeline));
-  const lost = archive.lostTimeline(found.map(({ timeline }) => timeline.name.folder), cluster);
+  const lost = archive.lostTimeline(found.map(({ timeline }) => timeline.name), cluster);
   if (lost === undefined) return found;
-  if (found.every(({ end }) => (end?.ms ?? 0) <= lost.ms + LIVE_MS)) return found.map((one) => ({ ...one, lost }));
-  archive.parts.log.warn("a timeline is missing, but an older one has continued since it began", { ...lost });
-  return found;
+  if (found.length === 0 && cluster === undefined) throw new BackupError(lostText(lost));
+  const isSuccessor = found.every(({ end }) => (end?.ms ?? 0) <= lost.ms + LIVE_MS);
+  return found.map((one) => ({ ...one, lost: { ...lost, isSuccessor } }));
 }
 
 /** Returns a timeline's recordings, or none if its first base was never completed. */

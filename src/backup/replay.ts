@@ -11,7 +11,7 @@ import { timeText } from "../base/text/time_text.ts";
 import type { OfflineState } from "../member/mod.ts";
 import { chooseRecording } from "./choice.ts";
 import { loadBase, type LoadParts } from "./database_file.ts";
-import { type Ending, endingAt, READABLE_ADVICE, shortfallText } from "./ending.ts";
+import { type Ending, endingAt, lostRivalText, READABLE_ADVICE, shortfallText } from "./ending.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { Manifest, Note } from "./format.ts";
 import { RevisionCheck } from "./format1.ts";
@@ -45,7 +45,7 @@ export interface Replayed {
   readonly skippedIds?: readonly string[];
 }
 
-class NoReadableBaseError extends BackupError {}
+export class NoReadableBaseError extends BackupError {}
 
 /** Called after each chunk with the entry reached. */
 export type OnProgress = (index: number) => void;
@@ -151,7 +151,7 @@ export function caveatsOf(replayed: Replayed): string[] {
   const { ending, skippedIds = [] } = replayed;
   const shortfall = ending === undefined || ending.kind === "whole" ? [] : shortfallText(ending, lastState(replayed));
   const skipped = skippedIds.map((id) => `timeline ${id} has no readable base, so its changes are missing`);
-  return [shortfall, skipped, inexactTimeText(replayed) ?? []].flat();
+  return [shortfall, skipped, lostRivalText(replayed.recording) ?? [], inexactTimeText(replayed) ?? []].flat();
 }
 
 export function lastState({ state, ms }: Replayed): string {

@@ -13,13 +13,12 @@ import type { Entry } from "../cluster/raft/mod.ts";
 import type { WalPosition } from "../storage/wal/mod.ts";
 import { chooseRecording } from "./choice.ts";
 import type { LoadParts } from "./database_file.ts";
-import { endingAt } from "./ending.ts";
+import { endingAt, READABLE_ADVICE, shortfallText } from "./ending.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { End, Recording } from "./recording.ts";
 import { type ChainPosition, comparePositions, NO_LINK } from "./link.ts";
 import { LogCursor } from "./log_cursor.ts";
-import { caveatsOf, replay, type Replayed, stateAt } from "./replay.ts";
-import type { Target } from "./target.ts";
+import { replay, stateAt } from "./replay.ts";
 import { positionIn, walkLog } from "./walk.ts";
 
 /** A member that is not running: the state in its database, and its log after that. */
@@ -55,7 +54,7 @@ export interface Completed {
   /** The archive's newest entry; undefined without an archive. */
   readonly archiveEnd: End | undefined;
   /** What the archive lacks, if that was tolerated. */
-  readonly caveats: readonly string[];
+  readonly shortfall: string | undefined;
 }
 
 /** Applies the entries of survivor and archive. Rejects with BackupError if the archive is unreadable or differs. */
@@ -69,7 +68,7 @@ export async function completeLog(
     (index === start.index ? start.term : entries[index - start.index - 1]?.term) === term;
   let state = stored;
   for (const entry of entries) if (entry.index <= log.commit) await state.apply(entry);
-  let archivedCount = 0, caveats: string[] = [];
+  let archivedCount = 0, shortfall: string | undefined;
   const target = { kind: "newest", tolerates: archived?.tolerates } as const;
   const recording = archived && chooseRecording(archived.recordings, target).recording;
   if (archived !== undefined && recording !== undefined) {
@@ -78,27 +77,36 @@ export async function completeLog(
     const own = await ownPosition(recording, archived, Math.min(end.index, state.index), state, parts);
     const before = state.index;
     if (end.index <= before) requireSameEnd(recording, own, state);
-    else if (await isProvenAt(recording, own!, state, parts)) {
+    // The archive's readable end may lie before a hole that the survivor's own WAL fills.
+    const last = end.index < before ? await ownPosition(recording, archived, before, state, parts) : own;
+    if (recording.lastIndex > before && await isProvenAt(recording, last!, state, parts)) {
       const onDamage = ({ message }: Error) => parts.log.warn("skipped a damaged chunk", { "error": message });
-      for await (const stretch of walkLog(recording.timeline, recording.chunks, own!, onDamage)) {
+      for await (const stretch of walkLog(recording.timeline, recording.chunks, last!, onDamage)) {
         for (const entry of stretch.entries) {
           if (!has(entry)) archivedCount++;
           await state.apply(entry);
         }
       }
-    } else if (!has(end)) requirePlausible(recording, archived, state);
+    } else if (end.index > before && !has(end)) requirePlausible(recording, archived, state);
+    const reached = (): number => Math.max(state.index, has(end) ? end.index : 0);
     // Load the archive's newest state if its log does not continue from here, as when this member was down for days.
-    if (endingAt(recording, Math.max(state.index, has(end) ? end.index : 0)).kind !== "whole") {
-      const newest = await newestState(recording, target, parts);
-      caveats = caveatsOf(newest);
-      if (newest.state.index <= state.index) await newest.state.close();
-      else [state, archivedCount] = [newest.state, newest.state.index - before];
+    if (end.index > reached()) {
+      const { state: newest } = await stateAt([recording], { kind: "newest", tolerates: "hole" }, parts);
+      if (newest.index <= state.index) await newest.close();
+      else [state, archivedCount] = [newest, newest.index - before];
+    }
+    const ending = endingAt(recording, reached());
+    shortfall = ending.kind === "whole" ? undefined : shortfallText(ending, `revision ${state.revision}`);
+    if (shortfall !== undefined && archived.tolerates === undefined) {
+      if (state !== stored) await state.close();
+      const problem = `the backup continues after the member's WAL, but cannot be read to its end: ${shortfall}`;
+      throw new BackupError([problem, READABLE_ADVICE, ALTERNATIVES].join("\n"));
     }
   }
   const { members } = state;
   const rest = has(state) ? entries.filter(({ index }) => index > state.index) : [];
   for (const entry of rest) await state.apply(entry);
-  return { state, members, archivedCount, archiveEnd: recording?.end, caveats };
+  return { state, members, archivedCount, archiveEnd: recording?.end, shortfall };
 }
 
 /** Whether a recording has forked from the survivor's log. Failover logs show this even if no entries overlap. */
@@ -191,16 +199,4 @@ function contradiction({ id }: Recording, index: number): BackupError {
     `timeline ${id} of the backup contradicts what this member has committed at entry ${index}: it is another history ` +
       `of the same cluster ID, from before or after a restore\n${ALTERNATIVES}`,
   );
-}
-
-async function newestState(recording: Recording, target: Target, parts: LoadParts): Promise<Replayed> {
-  try {
-    return await stateAt([recording], target, parts);
-  } catch (error) {
-    if (!(error instanceof BackupError)) throw error;
-    throw new BackupError(
-      `the backup continues after the member's WAL, but cannot be read to its end: ${error.message}\n${ALTERNATIVES}`,
-      { cause: error },
-    );
-  }
 }

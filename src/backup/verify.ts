@@ -7,15 +7,15 @@ import { timeText } from "../base/text/time_text.ts";
 import { ObjectsError } from "../io/objects.ts";
 import type { OfflineState, StateDigest } from "../member/mod.ts";
 import { digestOf, loadBase, type LoadParts } from "./database_file.ts";
-import { READABLE_ADVICE, shortfallText } from "./ending.ts";
+import { lostRivalText, READABLE_ADVICE, shortfallText } from "./ending.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { Manifest } from "./format.ts";
 import type { Recording } from "./recording.ts";
 import { advance, lastState, type OnProgress } from "./replay.ts";
 
 export interface Finding {
-  /** A "warning" is for a backup that ends early, which a restore to a new place accepts. */
-  readonly kind: "ok" | "note" | "warning" | "problem";
+  /** "early" and "problem" fail the verification, because at least one way to restore would refuse the backup. */
+  readonly kind: "ok" | "note" | "warning" | "early" | "problem";
   readonly text: string;
 }
 
@@ -31,11 +31,13 @@ export async function verifyRecording(
   const problems = new Set<string>();
   const report: Report = (kind, text) => {
     if (problems.has(text)) return;
-    if (kind === "problem") problems.add(text);
+    if (kind === "problem" || kind === "early") problems.add(text);
     onFinding({ kind, text });
   };
   const { timeline, bases } = recording;
   for (const text of recording.damage) report("problem", text);
+  const rival = lostRivalText(recording);
+  if (rival !== undefined) report("warning", rival);
   if (recording.isMixed) {
     report("problem", "format 1 holds two incarnations of this cluster ID; each is restored separately");
   }
@@ -130,7 +132,7 @@ async function replayToNext(
       const missing = `WAL entry ${state.index + 1} is missing or damaged`;
       report("problem", `${missing}: nothing can be restored between ${here} and revision ${next.revision}`);
     } else if (ending.kind === "whole") report("ok", `the WAL after it can be read up to ${here}`);
-    else report(ending.kind === "early" ? "warning" : "problem", `${shortfallText(ending, here)}. ${READABLE_ADVICE}`);
+    else report(ending.kind === "early" ? "early" : "problem", `${shortfallText(ending, here)}. ${READABLE_ADVICE}`);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     report("problem", error.message);

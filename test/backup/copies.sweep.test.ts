@@ -63,6 +63,7 @@ async function judge(world: BackupWorld): Promise<string> {
   const [whole, early, readable] = results, findings = await verify(world);
   const textsOf = (wanted: string) => findings.filter(({ kind }) => kind === wanted).map(({ text }) => text).join("\n");
   if (early === undefined) expect(textsOf("problem")).not.toBe("");
+  if (whole === undefined) expect(textsOf("problem") + textsOf("early")).not.toBe("");
   if (readable === undefined) {
     expect(results).toEqual([undefined, undefined, undefined]);
     return "refused";
@@ -77,7 +78,7 @@ async function judge(world: BackupWorld): Promise<string> {
   expect([whole, early]).toEqual([kind === "whole" ? readable : undefined, kind === "hole" ? undefined : readable]);
   expect(readable.caveats.length).toBe(kind === "whole" ? 0 : 1);
   const [cause = ""] = readable.caveats.map((text) => text.split(": ")[0]);
-  expect(textsOf(kind === "early" ? "warning" : "problem")).toContain(cause);
+  expect(textsOf(kind === "early" ? "early" : "problem")).toContain(cause);
 
   // This oracle reads only names: a backup is whole unless an object mentions a later entry or timeline.
   const names = world.names(`${newest.timeline.name.folder}/`);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { verifyRecording } from "../../src/backup/mod.ts";
-import { chunkName, parseChunkName } from "../../src/backup/names.ts";
-import { pointedChunk, pointTo } from "../../src/backup/pointers.ts";
+import { type Finding, verifyRecording } from "../../src/backup/mod.ts";
+import { chunkName, manifestName, parseChunkName, timelinePointerName } from "../../src/backup/names.ts";
+import { pointedChunk, pointTo, storePointer } from "../../src/backup/pointers.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
 import { SimulatedRandom } from "../harness/simulated_disk.ts";
 import { FaultyObjects } from "./faulty_objects.ts";
@@ -50,6 +50,18 @@ test("a timeline that is not listed is still the newest, and is missed if its fo
   await world.restore({ kind: "newest" });
 });
 
+test("a missing timeline that an older one has outlived draws only a warning", async () => {
+  const world = await BackupWorld.start(9), name = manifestName("1-000001-abcdef", 1, world.wallMs);
+  await world.pass(130);
+  await storePointer(world.objects, timelinePointerName(2), { name, size: 1 });
+  await world.expectNewest();
+  const [recording] = await world.recordings(), findings: Finding[] = [];
+  await world.server.clock.run(verifyRecording(recording, world.loadParts, (finding) => findings.push(finding)));
+  expect(findings.filter(({ kind }) => kind !== "ok")).toEqual([
+    { kind: "warning", text: expect.stringContaining(`delete ${timelinePointerName(2)} too`) },
+  ]);
+});
+
 test.each(["intact", "damaged"])(
   "a restore and verify notice a lost last chunk, if its pointer is %s",
   async (pointer) => {
@@ -62,7 +74,7 @@ test.each(["intact", "damaged"])(
     await expect(world.restore({ kind: "newest" })).rejects.toThrow("the backup ends early");
     const [recording] = await world.recordings(), kinds: string[] = [];
     await world.server.clock.run(verifyRecording(recording, world.loadParts, ({ kind }) => kinds.push(kind)));
-    expect(kinds).toEqual(["ok", "warning"]);
+    expect(kinds).toEqual(["ok", "early"]);
   },
 );
 

@@ -156,7 +156,7 @@ export const MEMBER_ROWS = {
   BACKUP_SHARED: [
     "warning",
     "shares its backup with {clusterIds}, so --restore-if-empty would wait, or restore other data",
-    "compare them with `keelson backup list`, and delete the folders of clusters that you have given up. Give each live cluster its own --backup-to, and make copies with --restore-from",
+    "compare them with `keelson backup list`, and delete the folders of clusters that you have given up, and then any pointer that `keelson backup verify` names. Give each live cluster its own --backup-to, and make copies with --restore-from",
   ],
   BACKUP_RETENTION_SHORT: [
     "warning",

@@ -10,6 +10,7 @@ import {
   currentRecordings,
   DamagedObjectError,
   type LoadParts,
+  NoReadableBaseError,
   readRecordings,
   type Recording,
   type Replayed,
@@ -35,6 +36,9 @@ import { openObjects } from "./objects.ts";
 import { PatientObjects } from "./patient_objects.ts";
 
 export { recordRestoredFrom } from "./lineage.ts";
+
+/** A missing timeline may have begun with a raised revision, so the usual bump could reuse the same revisions. */
+const LOST_REVISION_COUNT = 1_000_000_000;
 
 /**
  * If `isPatient` is set, reads wait out an outage of the object store. Rejects with BackupError if there is no backup.
@@ -62,14 +66,20 @@ export interface BackupEnds {
   readonly timelines: readonly ArchivedTimeline[];
   /** The highest revision of any cluster in the backup. Clients may have seen it, whichever cluster is restored. */
   readonly revision: number;
+  /** How many revisions clients may have seen beyond that, in a timeline that is missing. */
+  readonly unknownCount: number;
   /** Returns the time at which a cluster's backup ends, or 0 if the cluster has no backup. */
   endMsOf(clusterId: string): number;
 }
 
 export async function backupEnds(archive: Archive | undefined): Promise<BackupEnds> {
   const timelines = archive === undefined ? [] : await summarizeTimelines(archive);
+  const lost = archive?.lostTimeline(
+    timelines.filter(({ endMs }) => endMs > 0).map(({ id, history }) => ({ id, cluster: history.clusterId })),
+  );
   return {
     timelines,
+    unknownCount: lost === undefined ? 0 : LOST_REVISION_COUNT,
     revision: Math.max(0, ...timelines.map(({ revision }) => revision)),
     endMsOf: (id) =>
       Math.max(0, ...timelines.filter(({ history }) => history.clusterId === id).map(({ endMs }) => endMs)),
@@ -110,12 +120,18 @@ export function selectedState(
   request: { selected: readonly Recording[]; ends: BackupEnds; target: Target; parts: LoadParts },
   onProgress: (index: number) => void,
 ): Promise<Replayed> {
-  const { target, parts } = request, isChosen = isChosenBy(flags, target);
-  return chooseState({ ...request, isChosen }, (recordings) => stateAt(recordings, target, parts, onProgress));
+  const { selected, target, parts } = request;
+  const read = (recordings: readonly Recording[]): Promise<Replayed> =>
+    stateAt(recordings, target, parts, onProgress).catch((error) => {
+      // If no base of the current cluster can be read, the cluster before it may be what is readable.
+      if (error instanceof NoReadableBaseError && recordings.length < selected.length) return read(selected);
+      throw error;
+    });
+  return chooseState({ ...request, isChosen: isChosenBy(flags, target) }, read);
 }
 
 /** Whether the operator has selected a state explicitly. Such a state is restored even if it is empty. */
-function isChosenBy(flags: FlagValues, target: Target): boolean {
+export function isChosenBy(flags: FlagValues, target: Target): boolean {
   return target.kind !== "newest" || flags.isSet("cluster") || flags.isSet("timeline");
 }
 
@@ -124,11 +140,11 @@ function isChosenBy(flags: FlagValues, target: Target): boolean {
  * recordings (the restorable parts of timelines), and replays one of them. Rejects with BackupError if the newest state
  * is empty although `selected` has data, as after a start on a wiped disk.
  */
-export async function chooseState<Found extends Pick<Replayed, "state">>(
+export async function chooseState<Found extends { readonly state: Pick<Replayed["state"], "revision" | "close"> }>(
   { selected, isChosen, ends }: { selected: readonly Recording[]; isChosen: boolean; ends: BackupEnds },
   read: (recordings: readonly Recording[]) => Promise<Found>,
 ): Promise<Found> {
-  if (isChosen) return await read(selected);
+  if (isChosen || selected.length === 1) return await read(selected);
   const timelines = ends.timelines.filter(({ id, history }) =>
     selected.some(({ timeline: { name } }) => name.id === id && name.cluster === history.clusterId)
   );

@@ -177,12 +177,13 @@ const RESTORE: Command = {
     },
     LAST_READABLE,
     {
-      name: "for-parent",
+      name: "require-whole",
       kind: "bool",
       defaultValue: false,
       usage: "refuse a backup that ends early, because a member restores its own cluster",
       isHidden: true,
     },
+    { name: "for-parent", kind: "bool", defaultValue: false, usage: "print the result as JSON", isHidden: true },
     {
       name: "output",
       kind: "string",

@@ -51,7 +51,10 @@ export async function listBackups({ flags, console }: Invocation): Promise<numbe
 /** Returns no timelines if there is no backup yet. Other errors reject, since they do not prove an empty backup. */
 async function summariesOf(opening: Promise<Archive>): ReturnType<typeof summarizeTimelines> {
   try {
-    return await summarizeTimelines(await opening);
+    const archive = await opening, timelines = await summarizeTimelines(archive);
+    // This rejects if pointers prove that the backup is not empty.
+    if (timelines.length === 0) await recordingsIn(archive);
+    return timelines;
   } catch (error) {
     if (error instanceof NoBackupError) return [];
     throw error;

@@ -14,7 +14,7 @@ import { recordRestoredFrom } from "./lineage.ts";
 
 export async function restoreBackup(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
-  const target: Target = flags.boolean("for-parent") ? { kind: "newest" } : readTarget(flags);
+  const target: Target = flags.boolean("require-whole") ? { kind: "newest" } : readTarget(flags);
   const output = flags.string("output");
   if (output.endsWith("/")) {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, `--output takes the name of a file, such as ${output}state.db`);
@@ -43,7 +43,7 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
     const bump = () => {
       const { revision } = found!.state;
       const more = flags.integer("bump-revision");
-      return more === 0n ? 0n : BigInt(Math.max(ends.revision, revision) - revision) + more;
+      return more === 0n ? 0n : BigInt(Math.max(ends.revision, revision) - revision + ends.unknownCount) + more;
     };
     const parent = () => {
       const { recording: { timeline, end }, base } = found!;
@@ -62,6 +62,10 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
     if (!isDry && output === "") await recordRestoredFrom(place, recording.timeline.name.cluster);
     const text = `revision ${state.revision} of ${timeText(ms)}`;
     const took = formatDuration(Math.round(performance.now() - beganMs));
+    if (flags.boolean("for-parent")) {
+      console.out(`${JSON.stringify({ result: `Restored ${text} in ${took}`, caveats: caveatsOf(found!) })}\n`);
+      return ExitCode.SUCCESS;
+    }
     console.out(isDry ? `It would be ${text}\n` : `Restored ${text} to ${place} in ${took}\n`);
     console.out(detailsOf(found!));
     if (target.kind === "newest" && selected.length > 1) {

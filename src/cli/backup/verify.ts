@@ -1,13 +1,28 @@
 /** `backup verify` replays the WAL from each base backup to the next, and compares the two states. */
 
-import { BackupError, type Finding, verifyRecording } from "../../backup/mod.ts";
+import {
+  type Archive,
+  BackupError,
+  chooseRecording,
+  type Finding,
+  type LoadParts,
+  type Recording,
+  stateAt,
+  verifyRecording,
+} from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
+import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
-import { asCommandError, backupEnds, loadParts, selectedRecordings, selectedState } from "./clusters.ts";
+import { asCommandError, backupEnds, chooseState, isChosenBy, loadParts, selectedRecordings } from "./clusters.ts";
 
-const LABELS = { ok: "ok      ", note: "note    ", warning: "warning ", problem: "PROBLEM " };
-const INCOMPLETE = "ends early, which `backup restore` accepts";
+const LABELS = { ok: "ok      ", note: "note    ", warning: "warning ", early: "MISSING ", problem: "PROBLEM " };
+/** The worst finding decides the verdict. */
+const VERDICTS = [
+  ["problem", "has problems"],
+  ["early", "ends early, so only `backup restore`, `export` and `--restore-from` accept it without a flag"],
+  ["warning", "can be restored, but see the warnings"],
+] as const;
 
 export async function verifyBackup(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
@@ -28,25 +43,42 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
       console.out(`cluster ${recording.timeline.name.cluster}, timeline ${recording.id}\n`);
       await verifyRecording(recording, parts, onFinding, onProgress);
     }
-    // Intact timelines may still be ambiguous, so try the choice that a restore makes among them.
-    if (selected.length > 1 && !kinds.has("problem")) {
-      const target = { kind: "newest", tolerates: "early" } as const, ends = await backupEnds(archive);
-      await selectedState(flags, { selected, ends, target, parts }, onProgress).then(
-        ({ state }) => state.close(),
-        (error) => {
-          if (!(error instanceof BackupError)) throw error;
-          onFinding({ kind: "problem", text: `a restore of the newest state would be refused: ${error.message}` });
-        },
-      );
+    const refusal = kinds.has("problem") ? undefined : await refusalOfChoice(flags, archive, selected, parts);
+    if (refusal !== undefined) {
+      onFinding({ kind: "problem", text: `a restore of the newest state would be refused: ${refusal}` });
     }
     line.clear();
-    const verdict = kinds.has("problem") ? "has problems" : kinds.has("warning") ? INCOMPLETE : "is sound";
+    const verdict = VERDICTS.find(([kind]) => kinds.has(kind))?.[1] ?? "is sound";
     const took = formatDuration(Math.round(performance.now() - beganMs));
     console.out(`The backup ${verdict}; reading all of it took ${took}.\n`);
-    return kinds.has("problem") ? ExitCode.ERROR : ExitCode.SUCCESS;
+    return kinds.has("problem") || kinds.has("early") ? ExitCode.ERROR : ExitCode.SUCCESS;
   } catch (error) {
     throw asCommandError(error);
   } finally {
     line.clear();
+  }
+}
+
+/** Intact timelines may still be ambiguous. Returns the reason if a restore could not choose among them. */
+async function refusalOfChoice(
+  flags: FlagValues,
+  archive: Archive,
+  selected: readonly Recording[],
+  parts: LoadParts,
+): Promise<string | undefined> {
+  const target = { kind: "newest", tolerates: "early" } as const;
+  // The choice depends on whether the state has keys. That needs a replay only if no recorded revision proves it.
+  const read = async (recordings: readonly Recording[]) => {
+    const { revision } = chooseRecording(recordings, target).recording.end!;
+    if (revision > FIRST_REVISION) return { state: { revision, close: () => Promise.resolve() } };
+    return await stateAt(recordings, target, parts);
+  };
+  try {
+    const request = { selected, isChosen: isChosenBy(flags, target), ends: await backupEnds(archive) };
+    await (await chooseState(request, read)).state.close();
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof BackupError)) throw error;
+    return error.message;
   }
 }

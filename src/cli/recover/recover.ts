@@ -168,9 +168,9 @@ async function recoverFrom(
   console.out(
     describe({ stopped, self, others, reachable, hasArchive, archived, archivedCount, state, newest, isComplete }),
   );
-  for (const caveat of completed.caveats) console.error(`Warning: ${caveat}\n`);
+  if (completed.shortfall !== undefined) console.error(`Warning: ${completed.shortfall}\n`);
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
-  const bump = newest - state.revision + Number(flags.integer("bump-revision"));
+  const bump = newest - state.revision + ends.unknownCount + Number(flags.integer("bump-revision"));
   // An interrupted run may have moved autopilot.json aside already.
   const hasAutopilot = earlier?.hasAutopilot ||
     await systemDisk.stat(join(dataDirectory, AUTOPILOT_RECORD_NAME)) !== undefined;

@@ -170,10 +170,10 @@ export async function restoreBackup(
   await disk.makeDirectory(staging);
   // A copy of another cluster may end early. This cluster's own backup must be whole, since its clients saw the rest.
   const isOwn = source.address === config.backup?.address;
-  const target = config.restoreToLastReadable ? ["--to-last-readable"] : isOwn ? ["--for-parent"] : [];
-  const { output, problem, warnings } = await run([
+  const target = config.restoreToLastReadable ? ["--to-last-readable"] : isOwn ? ["--require-whole"] : [];
+  const { output, problem } = await run([
     // `--timeline` is omitted, because it would count as an operator's choice and turn off the command's guards.
-    ...["restore", ...source.flags, ...target, "--data-dir", `${staging}/data`, "--work-dir", staging],
+    ...["restore", "--for-parent", ...source.flags, ...target, "--data-dir", `${staging}/data`, "--work-dir", staging],
     ...["--name", own.name, "--initial-cluster", `${own.name}=${own.peerUrl}`, "--initial-cluster-token", token],
     ...["--initial-advertise-peer-urls", own.peerUrl, ...stagedWal === undefined ? [] : ["--wal-dir", stagedWal]],
   ], 0);
@@ -195,8 +195,9 @@ export async function restoreBackup(
     await syncParent(disk, cleanPath(walDir));
   }
   await disk.removeDirectory(`${dataDir}/restoring`);
-  log.info("restored the backup", { result: output.split("\n")[0].replace(` to ${staging}/data`, "") }, "notable");
-  if (warnings) log.warn("the restore of the backup has warned", { warnings });
+  const { result, caveats } = JSON.parse(output) as { result: string; caveats: string[] };
+  log.info("restored the backup", { result }, "notable");
+  for (const caveat of caveats) log.warn("the restored backup is incomplete", { reason: caveat });
 }
 
 /** Runs `keelson backup ...`. A `timeout` of 0 is none. */
@@ -204,14 +205,14 @@ function run(
   args: readonly string[],
   timeout: number,
   signal?: AbortSignal,
-): Promise<{ output: string; problem?: string; warnings?: string }> {
+): Promise<{ output: string; problem?: string }> {
   const [program, ...own] = ownCommand();
   return new Promise((resolve) => {
     execFile(program, [...own, "backup", ...args], { timeout, signal }, (error, output, errors) => {
       const problem = error?.signal === "SIGKILL"
         ? "the command was killed; if it ran out of memory, raise the memory limit"
         : errors.trim().replace(/^Error: /, "").replaceAll("\n", "; ") || "no response";
-      resolve(error === null ? { output, warnings: errors.trim() } : { output, problem });
+      resolve(error === null ? { output } : { output, problem });
     });
   });
 }

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { writeStore } from "../../backup/disasters.ts";
+import { restoreBackup, writeStore } from "../../backup/disasters.ts";
 import { BackupWorld } from "../../backup/support.ts";
 import { freePorts } from "../../harness/free_ports.ts";
 import { until } from "../../harness/until.ts";
@@ -23,11 +23,7 @@ beforeAll(async () => {
   world = await BackupWorld.start(1);
   await world.pass(3, 1);
   await world.stopMember();
-  for (const [name, data] of world.server.disk.contents()) {
-    if (name.endsWith("/")) continue;
-    mkdirSync(dirname(join(directory, name)), { recursive: true });
-    writeFileSync(join(directory, name), data);
-  }
+  writeDisk(world, directory);
   await world.startMember();
   await world.pass(20, 1);
   await world.archive(true);
@@ -36,6 +32,14 @@ beforeAll(async () => {
   for (const name of world.names("-alive-")) world.objects.contents.delete(name);
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+function writeDisk({ server }: BackupWorld, place: string): void {
+  for (const [name, data] of server.disk.contents()) {
+    if (name.endsWith("/")) continue;
+    mkdirSync(dirname(join(place, name)), { recursive: true });
+    writeFileSync(join(place, name), data);
+  }
+}
 
 /** Writes a copy of the backup that lacks its last chunk, or the one before it, and returns the copy's URL. */
 function copyWith(kind: keyof typeof TEXTS): string {
@@ -64,7 +68,7 @@ test.each(KINDS)("`backup restore` and `export` need the flag only for a hole (%
   for (const command of ["verify", "list"]) {
     const { code, out } = await keelson("backup", command, from);
     expect([code, out]).toEqual([
-      command === "verify" && kind === "hole" ? 1 : 0,
+      command === "verify" ? 1 : 0,
       expect.stringContaining(TEXTS[kind]),
     ]);
     expect(out).not.toContain("is sound");
@@ -102,6 +106,7 @@ test.each(
     await until(() => member.exitCode !== null || said().includes("ready to serve"), "the member starts");
     if (!serves) return expectRefusal({ code: member.exitCode, error: said() }, kind);
     expect([member.exitCode, said()]).toEqual([null, expect.stringContaining(TEXTS[kind])]);
+    expect(said().match(/the restored backup is incomplete/g)).toHaveLength(1);
     if (kind === "early") return;
     await keelson("del", "k", "--prefix", "--endpoints", client);
     const rollback = ["rollback", "--all", "--from", url, "--to-last-readable", "--yes", "--endpoints", client];
@@ -111,6 +116,50 @@ test.each(
     await member.exited;
   }
 }, 120_000);
+
+test("`recover` needs no flag if the survivor's WAL fills the hole", async () => {
+  const other = await BackupWorld.start(3), place = fresh();
+  await other.pass(15, 1);
+  await other.stopMember();
+  writeDisk(other, place);
+  const filled = other.names(".log").at(-2)!;
+  await other.startMember();
+  await other.pass(10, 1);
+  await other.archive(true);
+  await other.server.stop();
+  other.objects.contents.delete(filled);
+  const args = ["--data-dir", join(place, "data"), "--archive", writeStore(other, place), "--yes"];
+  const { code, out, error } = await keelson("recover", ...args);
+  expect([code, error]).toEqual([0, ""]);
+  expect(out).toContain(`The recovered data ends at revision ${other.moments.at(-1)!.revision},`);
+});
+
+test("without a restored cluster's timeline, the older state needs the flag, and reuses no revision", async () => {
+  const other = await BackupWorld.start(4), { contents } = other.objects;
+  await other.pass(8, 1);
+  await other.archive(true);
+  const old = other.names("/");
+  await restoreBackup(other, other.moments.at(-1)!, "--name", "new", "--initial-cluster", "new=http://localhost:2380");
+  await other.pass(8, 1);
+  await other.archive(true);
+  await other.server.stop();
+  const added = other.names("-000001-").filter((name) =>
+    !old.includes(name) && name.slice(0, 16) !== old[0].slice(0, 16)
+  );
+  for (const removed of [added.filter((name) => name.endsWith(".zst")), added]) {
+    for (const name of removed) contents.delete(name);
+    const args = ["backup", "restore", "--from", writeStore(other, fresh()), "--data-dir", join(fresh(), "data")];
+    expect(await keelson(...args)).toMatchObject({ code: 1, error: expect.stringContaining("--to-last-readable") });
+    const { code, out } = await keelson(...args, "--to-last-readable");
+    expect(code).toBe(0);
+    expect(Number(/continues at revision (\d+)/.exec(out)![1])).toBeGreaterThan(other.moments.at(-1)!.revision + 1e5);
+  }
+  for (const name of other.names("-000001-")) contents.delete(name);
+  for (const command of [["list"], ["list", "--for-parent"], ["verify"]]) {
+    expect(await keelson("backup", ...command, "--from", writeStore(other, fresh())))
+      .toMatchObject({ code: 1, error: expect.stringContaining("delete timelines/ too") });
+  }
+});
 
 test("a restore to the last revision warns of the later entries that it leaves out", async () => {
   const other = await BackupWorld.start(2);

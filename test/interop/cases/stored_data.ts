@@ -85,7 +85,7 @@ async function followPointers(context: Context, archive: string): Promise<void> 
   const names = readdirSync(archive, { recursive: true, encoding: "utf8" }).sort();
   const lastChunk = names.findLast((name) => name.endsWith(".log"))!;
   for (const name of [lastChunk, ...names.filter((name) => name.includes("-alive-"))]) rmSync(join(archive, name));
-  await rejects(context.keelson(["backup", "verify", "--from", `file://${archive}`]), /missing/);
+  await rejects(context.keelson(["backup", "verify", "--from", `file://${archive}`]), /ends early/);
 }
 
 async function openLogins(context: Context, folder: string): Promise<void> {

@@ -86,8 +86,7 @@ export async function damagedBackup(rig: Rig): Promise<void> {
       const found = await archive.restore(target, url), isRefused = typeof found === "string";
       const isShort = !isRefused && endsEarly && target.length === 0 && found < count;
       site.coverage.count(`restores from a damaged backup: ${isRefused ? "refused" : isShort ? "short" : "exact"}`);
-      // If the backup ends early, a later time or revision is refused although `verify` only warns.
-      const isRight = isRefused ? code !== 0 || (endsEarly && target.length > 0) : isShort || found === count;
+      const isRight = isRefused ? code !== 0 : isShort || found === count;
       rig.check(isRight, `[${target}] has ${count} writes; the restore gives ${found}`);
     }
   }
