@@ -82,6 +82,7 @@ export { needsOf } from "./database/mod.ts";
 export { Member } from "./member.ts";
 export {
   type Declarations,
+  type DeclaredPermission,
   type DeclaredRole,
   Provisioner,
   type ProvisioningReport,

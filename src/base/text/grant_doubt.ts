@@ -8,6 +8,8 @@ export interface PrefixGrant {
   readonly prefix: string;
   /** The kind of access, if it is to be compared. */
   readonly type?: number;
+  /** Set if the users file does not declare the grant. It then counts against a wider prefix of its own role too. */
+  readonly isUndeclared?: boolean;
 }
 
 const SEGMENT_END = /[/.:]/;
@@ -29,7 +31,9 @@ export function isNamedAfterRole({ role, prefix }: PrefixGrant): boolean {
  */
 export function grantDoubt(grant: PrefixGrant, all: readonly PrefixGrant[]): string | undefined {
   const { role, prefix } = grant, { length } = prefix;
-  const inside = all.filter((one) => one.prefix.length > length && one.prefix.startsWith(prefix) && one.role !== role);
+  const inside = all.filter((one) =>
+    one.prefix.length > length && one.prefix.startsWith(prefix) && (one.role !== role || one.isUndeclared)
+  );
   const covers = (...grants: PrefixGrant[]) =>
     `covers ${grants.map((one) => `${JSON.stringify(one.prefix)} of role ${one.role}`).join(" and ")}`;
   const sibling = inside.find((one) => INSIDE_NAME.test(one.prefix.slice(length - 1, length + 1)));

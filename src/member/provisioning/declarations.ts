@@ -1,9 +1,14 @@
 import type { Permission } from "../../state/auth/mod.ts";
 
+export interface DeclaredPermission extends Permission {
+  /** Set if the range was written as a prefix. Only such a range is checked for mistakes. */
+  readonly prefix?: string;
+}
+
 export interface DeclaredRole {
   readonly name: string;
   /** The role's permissions, at most one for each range. */
-  readonly permissions: readonly Permission[];
+  readonly permissions: readonly DeclaredPermission[];
 }
 
 export interface DeclaredUser {

@@ -10,9 +10,9 @@
  * 2. Nothing is proposed for what is already as declared.
  * 3. Undeclared users, roles, grants and passwords are left as they are.
  *
- * Read: declarations, grants, provisioner.
+ * Read: declarations, grants, prefix_doubts, provisioner.
  */
 
-export type { Declarations, DeclaredRole } from "./declarations.ts";
+export type { Declarations, DeclaredPermission, DeclaredRole } from "./declarations.ts";
 export type { UndeclaredGrant } from "./grants.ts";
 export { Provisioner, type ProvisioningReport } from "./provisioner.ts";

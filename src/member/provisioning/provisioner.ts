@@ -17,6 +17,7 @@ import type { Caller, Read } from "../core/mod.ts";
 import type { StateFacade } from "../facade/mod.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
 import { rangeId, rangeText, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
+import { prefixDoubts } from "./prefix_doubts.ts";
 
 export interface ProvisionedMember {
   readonly keyspace: Keyspace;
@@ -61,6 +62,10 @@ export class Provisioner {
   /** A number that grows with each change of a user or a role. */
   get authRevision(): number {
     return this.#auth.revision;
+  }
+
+  prefixDoubts(declared: Declarations): string[] {
+    return prefixDoubts(this.#auth, declared);
   }
 
   undeclaredGrants(declared: Declarations): UndeclaredGrant[] {

@@ -4,7 +4,7 @@ import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import { type Declarations, type Member, Provisioner, type ProvisioningReport } from "../../member/mod.ts";
 import { emptyRootVariable, hasRootPassword, readRootPassword, requiresAuthentication } from "./root_credential.ts";
-import type { DeclaredUsers, UsersFile } from "./users_file.ts";
+import type { UsersFile } from "./users_file.ts";
 import { UsersReview } from "./users_review.ts";
 
 /** A changed file is applied once two polls in a row have read the same, so that a half-written one is not. */
@@ -27,7 +27,7 @@ export class AuthenticationSetup {
   readonly #review: UsersReview;
   /** This is set once `start` has finished. */
   #provisioner: Provisioner | undefined;
-  #lastRead: DeclaredUsers | undefined;
+  #lastRead: Declarations | undefined;
   #applied: Declarations | undefined;
   /** Aborts the current attempt to apply the users file, when the file changes or cannot be read. */
   #pass: AbortController | undefined;

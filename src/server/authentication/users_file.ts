@@ -18,14 +18,12 @@ const PASSWORDS_PER_STEP = 100;
 /** A parsed document, or the parser's error message. */
 type Parsed = UsersDocument | string;
 
-export type DeclaredUsers = Declarations & Pick<UsersDocument, "doubts">;
-
 /** `--auth-users-file` and the password files that it names. */
 export class UsersFile {
   readonly #path: string;
   readonly #source: string;
   #parsed: { readonly text: string; readonly result: Parsed } | undefined;
-  #last: { readonly document: UsersDocument; readonly declarations: DeclaredUsers } | undefined;
+  #last: { readonly document: UsersDocument; readonly declarations: Declarations } | undefined;
 
   constructor(path: string) {
     this.#path = path;
@@ -33,13 +31,13 @@ export class UsersFile {
   }
 
   /** Returns the same object for as long as no file changes. Throws an Error that names the file and the fault. */
-  read(): DeclaredUsers {
+  read(): Declarations {
     const document = this.#parse(this.#readText());
     return this.#declare(document, this.#readPasswords(document.users));
   }
 
   /** Like `read`, but never blocks the main thread for long. It awaits `pause` between steps. */
-  async readInSteps(pause: () => Promise<void>): Promise<DeclaredUsers> {
+  async readInSteps(pause: () => Promise<void>): Promise<Declarations> {
     const text = this.#readText();
     if (text.length > PARSED_AT_ONCE_SIZE_MAX && this.#parsed?.text !== text) {
       this.#parsed = { text, result: await parseOnThread(text) };
@@ -72,7 +70,7 @@ export class UsersFile {
     });
   }
 
-  #declare(document: UsersDocument, passwords: readonly (string | undefined)[]): DeclaredUsers {
+  #declare(document: UsersDocument, passwords: readonly (string | undefined)[]): Declarations {
     const last = this.#last;
     if (last?.document === document && last.declarations.users.every(({ password }, i) => password === passwords[i])) {
       return last.declarations;

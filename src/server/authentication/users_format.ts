@@ -3,9 +3,8 @@
 import * as v from "valibot";
 import { type Document, isNode, isScalar, LineCounter, parseAllDocuments, visit } from "yaml";
 import { compareBytes, EMPTY_BYTES, prefixEnd, utf8 } from "../../base/bytes.ts";
-import { grantDoubt } from "../../base/text/grant_doubt.ts";
 import { Type as PermissionType } from "../../gen/fields/authpb.ts";
-import type { DeclaredRole, Permission } from "../../member/mod.ts";
+import type { DeclaredPermission, DeclaredRole } from "../../member/mod.ts";
 
 export interface UserEntry {
   readonly name: string;
@@ -16,8 +15,6 @@ export interface UserEntry {
 export interface UsersDocument {
   readonly roles: readonly DeclaredRole[];
   readonly users: readonly UserEntry[];
-  /** Descriptions of the prefixes that are valid, but may be mistakes. */
-  readonly doubts: readonly string[];
 }
 
 const ACCESS = { read: PermissionType.READ, write: PermissionType.WRITE, readwrite: PermissionType.READWRITE };
@@ -64,7 +61,7 @@ const PermissionSchema = v.pipe(
       end === undefined || (key !== undefined && (end === "\0" || compareBytes(utf8(key), utf8(end)) < 0)),
     "range-end needs a key that sorts before it",
   ),
-  v.transform(({ access, prefix, key, "range-end": end }): Permission & { readonly prefix?: string } => {
+  v.transform(({ access, prefix, key, "range-end": end }): DeclaredPermission => {
     const type = ACCESS[access];
     if (prefix === "") return { type, key: ZERO, rangeEnd: ZERO, prefix };
     if (prefix !== undefined) return { type, key: utf8(prefix), rangeEnd: prefixEnd(utf8(prefix)), prefix };
@@ -101,7 +98,7 @@ export function parseUsers(text: string): UsersDocument {
   }
   const [document, second] = documents.filter(({ contents }) => !isScalar(contents) || contents.value !== null);
   if (second !== undefined) throw new Error(`${lineAt(second.range[0])}: the file must have only one YAML document`);
-  if (document === undefined) return { roles: [], users: [], doubts: [] };
+  if (document === undefined) return { roles: [], users: [] };
   keepSpelling(document);
   // Allow any number of YAML aliases, since thousands of users may share one anchor. That is safe: aliases are not
   // copied, and the schema follows them only four levels deep.
@@ -115,23 +112,8 @@ export function parseUsers(text: string): UsersDocument {
   const { roles, users } = result.output;
   return {
     roles,
-    doubts: prefixDoubts(roles),
     users: users.map(({ name, roles, "password-file": passwordFile }) => ({ name, roles, passwordFile })),
   };
-}
-
-/** Describes each prefix that is empty, has spaces around it, or seems to cover other tenants. */
-function prefixDoubts(roles: readonly v.InferOutput<typeof RoleSchema>[]): string[] {
-  const all = roles.flatMap(({ name: role, permissions }) =>
-    permissions.flatMap(({ prefix, type }) => prefix === undefined ? [] : { role, prefix, type })
-  );
-  return all.flatMap((grant) => {
-    const { role, prefix } = grant, quoted = JSON.stringify(prefix);
-    if (prefix === "") return `role ${role} has an empty prefix, which covers all keys`;
-    if (prefix !== prefix.trim()) return `role ${role} has spaces around its prefix ${quoted}`;
-    const doubt = grantDoubt(grant, all);
-    return doubt === undefined ? [] : `role ${role} has the prefix ${quoted}, which also ${doubt}`;
-  });
 }
 
 /** Keeps scalars such as `007` and `true` as strings, since here they are names and keys. */

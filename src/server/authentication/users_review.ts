@@ -5,16 +5,16 @@
 
 import { type Condition, conditionOf } from "../../base/conditions/condition.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Provisioner, UndeclaredGrant } from "../../member/mod.ts";
-import type { DeclaredUsers } from "./users_file.ts";
+import type { Declarations, Provisioner, UndeclaredGrant } from "../../member/mod.ts";
 
 /** A condition names this many doubts or grants. The server log has all of them. */
 const NAMED_MAX = 5;
 
 export class UsersReview {
   readonly #log: Logger;
-  #declared: DeclaredUsers | undefined;
+  #declared: Declarations | undefined;
   #authRevision = 0;
+  #doubts: readonly string[] = [];
   #grants: readonly UndeclaredGrant[] = [];
 
   constructor(log: Logger) {
@@ -22,7 +22,7 @@ export class UsersReview {
   }
 
   get conditions(): Condition[] {
-    const doubts = this.#declared?.doubts ?? [], named = this.#grants.slice(0, NAMED_MAX);
+    const doubts = this.#doubts, named = this.#grants.slice(0, NAMED_MAX);
     const moreCount = ({ length }: readonly unknown[]) => length > NAMED_MAX ? length - NAMED_MAX : undefined;
     return [
       doubts.length > 0 &&
@@ -36,11 +36,11 @@ export class UsersReview {
   }
 
   /** Compares the file with the member's users and roles, if either has changed, and logs what it newly finds. */
-  update(declared: DeclaredUsers, provisioner: Provisioner): void {
+  update(declared: Declarations, provisioner: Provisioner): void {
     const { authRevision } = provisioner;
     if (declared === this.#declared && authRevision === this.#authRevision) return;
-    const { doubts } = declared, grants = provisioner.undeclaredGrants(declared);
-    if (hasNew(doubts, this.#declared?.doubts ?? [])) {
+    const doubts = provisioner.prefixDoubts(declared), grants = provisioner.undeclaredGrants(declared);
+    if (hasNew(doubts, this.#doubts)) {
       this.#log.warn("--auth-users-file has doubtful prefixes; they apply as written", { doubts });
     }
     const commands = grants.map(({ command }) => command);
@@ -52,6 +52,7 @@ export class UsersReview {
     }
     this.#declared = declared;
     this.#authRevision = authRevision;
+    this.#doubts = doubts;
     this.#grants = grants;
   }
 }

@@ -329,3 +329,58 @@ test("a root password that comes after the first key does not end the warning", 
   await enableAccess(server, {});
   expect(setup.conditions).toEqual([]);
 });
+
+/** Starts a member, and returns a function that declares one permission for each role and returns the doubts. */
+async function startReview() {
+  const server = await startMember(), { setup, started } = await begin(server, declare(""));
+  await server.clock.run(started);
+  const doubtsOf = async (roles: Record<string, string>) => {
+    const items = Object.entries(roles).map(([name, fields]) => `{ name: ${name}, permissions: [{ ${fields} }] }`);
+    declare(`roles: [${items}]`);
+    await server.clock.advance(3500);
+    return setup.conditions.find(({ code }) => code === "USERS_FILE_DOUBTFUL")?.facts.doubts ?? [];
+  };
+  return { server, doubtsOf };
+}
+const writing = (prefix: string) => `access: readwrite, prefix: ${prefix}`;
+
+test.each([
+  ['prefix: ""', ["role a has an empty prefix, which covers all keys"]],
+  ['prefix: "/red/ "', ['role a has spaces around its prefix "/red/ "']],
+  ["prefix: /red", ['role a has the prefix "/red", which also covers "/redwood/" of role b']],
+  ["prefix: /", ['role a has the prefix "/", as it would with an unset variable']],
+  ["prefix: /redwood", []],
+  ["prefix: /red/", []],
+  ["prefix: /blue}, {access: write, prefix: /blues", []],
+  ["key: /red, range-end: /ree", []],
+  ["key: /, range-end: 0", []],
+  ['key: "\\0", range-end: "\\0"', []],
+])("{%s} beside a role for /redwood/ raises the doubts %j", async (fields, doubts) => {
+  const { doubtsOf } = await startReview();
+  expect(await doubtsOf({ a: `access: read, ${fields}`, b: "access: read, prefix: /redwood/" })).toEqual(doubts);
+});
+
+test.each([
+  [writing("/t/"), 1],
+  ["access: readwrite, key: /t/, range-end: /t0", 0],
+  ["access: read, prefix: /t/", 0],
+])("{%s} above two tenants raises %d doubts, also if only the cluster has those", async (a, count) => {
+  const { doubtsOf } = await startReview();
+  expect(await doubtsOf({ a, blue: writing("/t/1/"), green: writing("/t/2/") })).toHaveLength(count);
+  expect(await doubtsOf({ a })).toHaveLength(count);
+});
+
+test("a prefix that has lost its tenant's name is doubtful until the earlier grant is revoked", async () => {
+  const { server, doubtsOf } = await startReview();
+  expect(await doubtsOf({ red: writing("/t/red/"), app: writing("/app/config/") })).toEqual([]);
+  const widened = { red: writing("/t/"), app: writing("/app/") };
+  expect(await doubtsOf(widened)).toEqual(['role red has the prefix "/t/", which also covers "/t/red/" of role red']);
+  await server.call(Auth.method.roleRevokePermission, { role: "red", key: utf8("/t/red/"), rangeEnd: utf8("/t/red0") });
+  expect(await doubtsOf(widened)).toEqual([]);
+});
+
+test("a template that gives all tenants the same prefix is doubtful for each", async () => {
+  const { doubtsOf } = await startReview();
+  expect(await doubtsOf({ red: writing("/t/1/"), blue: writing("/t/2/") })).toEqual([]);
+  expect(await doubtsOf({ red: writing("/t/"), blue: writing("/t/") })).toHaveLength(2);
+});

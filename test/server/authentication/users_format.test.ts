@@ -18,7 +18,7 @@ test.each([
 });
 
 test.each(["", "# nothing\n", "---\nusers:\nroles: []\n---\n", "users:\rroles:\r"])("%j declares nothing", (text) => {
-  expect(parseUsers(text)).toEqual({ roles: [], users: [], doubts: [] });
+  expect(parseUsers(text)).toEqual({ roles: [], users: [] });
 });
 
 test.each([
@@ -57,29 +57,4 @@ test("any number of users may share an anchor", () => {
 
 test.each(['key: ""', "prefix:", 'key: a, range-end: ""', "key: a, range-end:"])("{%s} is refused", (fields) => {
   expect(() => parseUsers(withPermissions(`{access: read, ${fields} }`))).toThrow(/must not be empty|must be a string/);
-});
-
-test.each([
-  ['prefix: ""', ["role a has an empty prefix, which covers all keys"]],
-  ['prefix: "/red/ "', ['role a has spaces around its prefix "/red/ "']],
-  ["prefix: /red", ['role a has the prefix "/red", which also covers "/redwood/" of role b']],
-  ["prefix: /redwood", []],
-  ["prefix: /red/", []],
-  ["prefix: /", []],
-  ["prefix: /blue}, {access: write, prefix: /blues", []],
-  ["key: /red, range-end: /ree", []],
-  ['key: "\\0", range-end: "\\0"', []],
-])("{%s} beside a role for /redwood/ raises the doubts %j", (fields, doubts) => {
-  const other = "\n  - { name: b, permissions: [{ access: read, prefix: /redwood/ }] }";
-  expect(parseUsers(withPermissions(`{access: read, ${fields}}`) + other).doubts).toEqual(doubts);
-});
-
-test.each([
-  ["access: readwrite, prefix: /t/", 1],
-  ["access: readwrite, prefix: /", 1],
-  ["access: readwrite, key: /t/, range-end: /t0", 0],
-  ["access: read, prefix: /t/", 0],
-])("{%s} above the prefixes of two tenants raises %d doubts", (fields, count) => {
-  const tenant = (name: string) => `\n  - { name: ${name}, permissions: [{ access: readwrite, prefix: /t/${name}/ }] }`;
-  expect(parseUsers(withPermissions(`{${fields}}`) + tenant("blue") + tenant("green")).doubts).toHaveLength(count);
 });

@@ -1,0 +1,38 @@
+/**
+ * Finds declared prefixes that may be mistakes. A template that loses its variable gives all tenants the same prefix,
+ * so only the grants in the cluster still show where the tenants are.
+ */
+
+import { equalBytes, prefixEnd, utf8Text } from "../../base/bytes.ts";
+import { grantDoubt, type PrefixGrant } from "../../base/text/grant_doubt.ts";
+import type { AuthStore } from "../../state/auth/mod.ts";
+import type { Declarations } from "./declarations.ts";
+import { rangeId } from "./grants.ts";
+
+/** A prefix is compared with at most this many grants inside it, so that thousands of roles do not stall the member. */
+const COMPARED_MAX = 100;
+
+/** Describes each declared prefix that is empty or `/`, has spaces around it, or seems to cover other tenants. */
+export function prefixDoubts(auth: AuthStore, { roles }: Declarations): string[] {
+  const declared = roles.flatMap(({ name: role, permissions }) =>
+    permissions.flatMap(({ prefix, type }) => prefix === undefined ? [] : { role, prefix, type })
+  );
+  const ranges = new Map(roles.map(({ name, permissions }) => [name, new Set(permissions.map(rangeId))]));
+  const undeclared = auth.roleNames().flatMap((role) =>
+    auth.permissions(role)!
+      .filter((held) => !ranges.get(role)?.has(rangeId(held)) && equalBytes(held.rangeEnd, prefixEnd(held.key)))
+      .map(({ key, type }) => ({ role, prefix: utf8Text(key), type, isUndeclared: true }))
+  );
+  const sorted: PrefixGrant[] = [...declared, ...undeclared]
+    .sort((a, b) => Number(a.prefix > b.prefix) - Number(a.prefix < b.prefix));
+  // The grants inside a prefix directly follow the last grant of that prefix.
+  const starts = new Map(sorted.map(({ prefix }, index) => [prefix, index + 1]));
+  return declared.flatMap((grant) => {
+    const { role, prefix } = grant, quoted = JSON.stringify(prefix), start = starts.get(prefix)!;
+    if (prefix === "") return `role ${role} has an empty prefix, which covers all keys`;
+    if (prefix === "/") return `role ${role} has the prefix "/", as it would with an unset variable`;
+    if (prefix !== prefix.trim()) return `role ${role} has spaces around its prefix ${quoted}`;
+    const doubt = grantDoubt(grant, sorted.slice(start, start + COMPARED_MAX));
+    return doubt === undefined ? [] : `role ${role} has the prefix ${quoted}, which also ${doubt}`;
+  });
+}
