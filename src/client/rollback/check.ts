@@ -67,7 +67,7 @@ export async function checkPlan(
     : renamedFrom !== undefined
     ? prefixCheck.renameDoubt(renamedFrom)
     : prefixCheck.doubt(summary.update + summary.delete === 0);
-  const doubt = ofName ?? (prunedTo && await prefixCheck.pruneDoubt(prunedTo, summary));
+  const doubt = ofName ?? (prunedTo && await prefixCheck.pruneDoubt(prunedTo, summary, renamedFrom !== undefined));
   const { obstacles, warnings } = await verdictOf(cluster, totals);
   return { obstacles, doubts: doubt === undefined ? [] : [doubt], warnings };
 }

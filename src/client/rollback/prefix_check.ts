@@ -19,6 +19,8 @@ const SIBLING_KEYS_MAX = 100n;
 const EMPTY_SEGMENT = /(?<!:)\/\//;
 /** Matches white space at either end of the prefix or of a segment. */
 const STRAY_SPACE = /(?:^|\/)[ \t\r\n]|[ \t\r\n](?:\/|$)/;
+/** Matches a prefix that ends where a segment does: in "/", or in ":" or "." if it does not use slashes. */
+const CLOSED = /\/$|^[^/]*[:.]$/;
 
 type RangeReader = (range: Init<RangeRequest>) => Promise<RangeResponse>;
 
@@ -98,16 +100,19 @@ export class PrefixCheck {
   }
 
   /**
-   * Returns a warning if pruning to the keys of `source` deletes several whole folders and most keys. `/t/$UNSET` looks
-   * like any other prefix, so only the plan shows that it names the parent of the intended one.
+   * Returns a warning if pruning to the keys of `source` seems to delete other tenants. `/t/$UNSET` looks like any
+   * other prefix, so only the plan shows that it names the parent of the intended one: renamed keys then match no
+   * existing key. If the file has that prefix itself, or a few keys match, several whole folders are deleted.
    */
-  async pruneDoubt(source: Source, summary: Readonly<Summary>): Promise<string | undefined> {
-    if (this.#isTenant || summary.delete <= summary.update + summary.unchanged) return undefined;
+  async pruneDoubt(source: Source, summary: Readonly<Summary>, isRenamed: boolean): Promise<string | undefined> {
+    const matchCount = summary.update + summary.unchanged;
+    if (this.#isTenant || summary.delete <= matchCount) return undefined;
+    const doubt = `The prefix ${keyText(this.#prefix)} may lack its last segment, as with an unset shell variable.`;
+    if (isRenamed && matchCount === 0) return `${doubt} The file has none of its keys, so all would be deleted.`;
     const whole = new Set(this.#pruned);
     for await (const page of source()) for (const { key } of page) whole.delete(this.#folderOf(key));
     if (whole.size <= 1) return undefined;
-    return `The prefix ${keyText(this.#prefix)} may lack its last segment, as with an unset shell variable. ` +
-      `Most of its keys would be deleted, with ${whole.size} whole folders: ${namesText(whole)}`;
+    return `${doubt} Most of its keys would be deleted, with ${whole.size} whole folders: ${namesText(whole)}`;
   }
 
   /** Returns a warning if the prefix covers several tenants. */
@@ -126,7 +131,7 @@ export class PrefixCheck {
     return `Warning: ${doubt}${this.#nested === undefined ? "" : " That key now belongs to this namespace."}\n`;
   }
 
-  /** A note for standard error if the prefix does not end in "/", and so may match unintended keys. Otherwise "". */
+  /** A note for standard error if the prefix ends inside a segment, and so may match unintended keys. Otherwise "". */
   get note(): string {
     const text = keyText(this.#prefix);
     if (!this.#isOpenEnded) return "";
@@ -134,7 +139,7 @@ export class PrefixCheck {
   }
 
   get #isOpenEnded(): boolean {
-    return this.#prefix.length > 0 && this.#prefix.at(-1) !== SLASH;
+    return this.#prefix.length > 0 && !CLOSED.test(latin1(this.#prefix));
   }
 
   /** Returns the Latin-1 prefix of the folder directly below the prefix that holds `key`, or "" if there is none. */

@@ -104,8 +104,8 @@ test("--role accepts a prefix that is clear, also without a final slash or with 
       await run(line);
     }
   }
-  await etcd.put("/solo/a/b", "");
-  for (const [name, prefix] of [["firm", "/firm/"], ["solo", "/solo"], ["dotted", "app."]]) {
+  for (const key of ["/solo/a/b", "app.users/1", "b:users/1"]) await etcd.put(key, "");
+  for (const [name, prefix] of [["firm", "/firm/"], ["solo", "/solo"], ["dotted", "app."], ["b", "b:"]]) {
     expect((await run(`namespace create ${name} --prefix ${prefix} --role`)).code).toBe(0);
     expect((await run(`namespace delete ${name} --delete-keys --yes`)).code).toBe(0);
   }

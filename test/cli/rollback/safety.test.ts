@@ -240,6 +240,17 @@ test("an import into /t/$UNSET prunes no tenant, also without namespaces", async
   expect([(await run(`${red} /t/ --force`)).code, await state("/t/blue/")]).toEqual([0, ""]);
 });
 
+test.each([["u:red:", "u:"], ["app.red.", "app."], ["/pattern/", "/single/"]])(
+  "an export of %s does not prune %s, whose keys it lacks",
+  async (from, parent) => {
+    await putAll(`${from}a`, `${parent}blue${parent.at(-1)}a`);
+    const path = `${directory}/parent${from.length}.export`, line = `import ${path} --prune --yes --prefix`;
+    await run(`export --prefix ${from} ${path}`);
+    await expectRefusal(`${line} ${parent}`, /last segment.* none of its keys[^]*--force/);
+    for (const name of ["blue", "new"]) expect((await run(`${line} ${parent}${name}${parent.at(-1)}`)).code).toBe(0);
+  },
+);
+
 test("a command that is run again names the plan of its interrupted run", async () => {
   await putAll("/again/red/1", "/again/white/1", "/again/white/2");
   await run(`export --prefix /again/ ${directory}/again.export`);
