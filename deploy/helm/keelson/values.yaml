@@ -132,7 +132,7 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
 
-# Further flags, such as --auto-compaction-retention=1h.
+# Further flags, such as --auto-compaction-retention=1h. Each replaces the chart's flag of the same name.
 extraArgs: []
 extraEnv: []
 # For example a private CA, with AWS_CA_BUNDLE in extraEnv or --auth-oidc-ca-file in extraArgs.

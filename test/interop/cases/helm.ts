@@ -88,9 +88,11 @@ async function expectValuesToApply(release: Release): Promise<void> {
   deepStrictEqual(spec.volumes!.at(-1), EVERY_OPTION.extraVolumes[0]);
   deepStrictEqual(spec.containers[0].volumeMounts!.at(-1), EVERY_OPTION.extraVolumeMounts[0]);
   strictEqual((await statefulSetOf(release, { nameOverride: "etcd" })).metadata.name, "db-etcd");
-  for (const extraArgs of [[], ["--quota-auto-compaction=false"]]) {
-    const flags = JSON.stringify(await statefulSetOf(release, { extraArgs })).match(/--quota-auto-compaction[^"]*/g);
-    deepStrictEqual([...flags!], [extraArgs[0] ?? "--quota-auto-compaction"], "a repeated flag would draw a warning");
+  for (const extraArgs of [[], ["--quota-auto-compaction=false", "--auth-users-file=/own.yaml"]]) {
+    const text = JSON.stringify(await statefulSetOf(release, { extraArgs }));
+    const own = ["--auth-users-file=/etc/keelson/config/users.yaml", "--quota-auto-compaction"];
+    const flags = [...text.match(/--(quota-auto-compaction|auth-users-file)[^"]*/g)!];
+    deepStrictEqual(flags, extraArgs.length > 0 ? extraArgs : own, "a repeated flag would draw a warning");
   }
 
   const digest = `sha256:${"a".repeat(64)}`, global = { imageRegistry: "mirror:5000" };

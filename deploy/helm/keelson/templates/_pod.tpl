@@ -1,8 +1,6 @@
 {{/* The pod template. The size and the users are in files, so changing them restarts no pod. */}}
 {{- define "keelson.pod" -}}
 {{- $name := include "keelson.name" . -}}
-{{- $service := printf "%s.%s" $name .Release.Namespace -}}
-{{- $names := list $name $service (printf "%s.svc" $service) (printf "%s.svc.%s" $service .Values.clusterDomain) -}}
 {{- $hasOwnTmp := false -}}
 {{- range .Values.extraVolumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}{{ $hasOwnTmp = true }}{{ end }}{{ end -}}
 metadata:
@@ -45,39 +43,11 @@ spec:
       image: {{ include "keelson.image" . | quote }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args:
-        - --name=$(POD_NAME)
-        - --data-dir=/data/{{ .Values.persistence.directory }}
-        - --cluster-peers={{ include "keelson.peers" . }}
-        - --cluster-address=$(POD_NAME).{{ include "keelson.peers" . }}
-        - --cluster-size-file=/etc/keelson/config/cluster-size
-        {{- if not .Values.insecure }}
-        - --auth-users-file=/etc/keelson/config/users.yaml
-        - {{ printf "--tls-san=%s" (concat $names .Values.extraNames | join ",") | quote }}
+        {{- /* A flag in extraArgs replaces the chart's, because a member warns of a repeated flag. */}}
+        {{- range include "keelson.flags" . | fromYamlArray }}
+        {{- if not (regexMatch (printf "(^| )-?%s(=| |$)" (regexFind "-[^-][^=]*" .)) (join " " $.Values.extraArgs)) }}
+        - {{ quote . }}
         {{- end }}
-        - --listen-metrics-urls=http://0.0.0.0:2381
-        {{- if not (regexMatch "(^| )--?quota-auto-compaction(=| |$)" (join " " .Values.extraArgs)) }}
-        - --quota-auto-compaction
-        {{- end }}
-        {{- with .Values.guestRole }}
-        - {{ printf "--auth-guest-role=%s" . | quote }}
-        {{- end }}
-        {{- with .Values.frontThreads }}
-        - --front-threads={{ . }}
-        {{- end }}
-        {{- if .Values.httpKeys }}
-        - --http-keys
-        {{- end }}
-        {{- with .Values.backup.url }}
-        - {{ printf "--backup-to=%s" . | quote }}
-        {{- end }}
-        {{- if .Values.backup.keySecret }}
-        - --backup-key-file=/etc/keelson/backup/key
-        {{- end }}
-        {{- if .Values.backup.restoreIfEmpty }}
-        - --restore-if-empty
-        {{- end }}
-        {{- with .Values.backup.restoreFrom }}
-        - {{ printf "--restore-from=%s" . | quote }}
         {{- end }}
         {{- range .Values.extraArgs }}
         - {{ quote . }}
@@ -200,6 +170,45 @@ spec:
 {{- if and (or $isChanged $isResumed) (ne (.Values.updateStrategy | default "") "OnDelete") (ne (include "keelson.replicas" .) "0") -}}
 true
 {{- end -}}
+{{- end -}}
+
+{{/* The flags that follow from the values, as a YAML list. */}}
+{{- define "keelson.flags" -}}
+{{- $name := include "keelson.name" . -}}
+{{- $service := printf "%s.%s" $name .Release.Namespace -}}
+{{- $names := list $name $service (printf "%s.svc" $service) (printf "%s.svc.%s" $service .Values.clusterDomain) -}}
+- --name=$(POD_NAME)
+- --data-dir=/data/{{ .Values.persistence.directory }}
+- --cluster-peers={{ include "keelson.peers" . }}
+- --cluster-address=$(POD_NAME).{{ include "keelson.peers" . }}
+- --cluster-size-file=/etc/keelson/config/cluster-size
+{{- if not .Values.insecure }}
+- --auth-users-file=/etc/keelson/config/users.yaml
+- {{ printf "--tls-san=%s" (concat $names .Values.extraNames | join ",") | quote }}
+{{- end }}
+- --listen-metrics-urls=http://0.0.0.0:2381
+- --quota-auto-compaction
+{{- with .Values.guestRole }}
+- {{ printf "--auth-guest-role=%s" . | quote }}
+{{- end }}
+{{- with .Values.frontThreads }}
+- --front-threads={{ . }}
+{{- end }}
+{{- if .Values.httpKeys }}
+- --http-keys
+{{- end }}
+{{- with .Values.backup.url }}
+- {{ printf "--backup-to=%s" . | quote }}
+{{- end }}
+{{- if .Values.backup.keySecret }}
+- --backup-key-file=/etc/keelson/backup/key
+{{- end }}
+{{- if .Values.backup.restoreIfEmpty }}
+- --restore-if-empty
+{{- end }}
+{{- with .Values.backup.restoreFrom }}
+- {{ printf "--restore-from=%s" . | quote }}
+{{- end }}
 {{- end -}}
 
 {{/* The election timeout that extraArgs or extraEnv sets, rounded up to seconds. */}}
