@@ -13,7 +13,6 @@ import {
   withoutPrivateFacts,
 } from "../base/conditions/condition.ts";
 import { SHORTFALL } from "../base/conditions/table.ts";
-import { SHORT_RETENTION_GRACE_MS } from "../base/thresholds.ts";
 import type { Config, Doubt } from "../config/mod.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
@@ -63,9 +62,7 @@ export function processConditions(state: ProcessState): Condition[] {
     state.frontStall,
     !!backup?.sharedWith.length &&
     condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
-    retentionCondition(backupRetentionMs),
-    backup?.replacedRetentionMs !== undefined &&
-    condition("BACKUP_RETENTION_UNSET", { earlierMs: backup.replacedRetentionMs, graceMs: SHORT_RETENTION_GRACE_MS }),
+    retentionCondition(backupRetentionMs, backup?.replacedRetentionMs),
     ...certificateConditions(state.expiries, clock.wallMs()),
     state.isUsersFileFailing && conditionOf("USERS_FILE_FAILING"),
     state.isShortOf?.bytes && conditionOf("CLIENT_MEMORY_LOW"),

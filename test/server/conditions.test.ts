@@ -94,13 +94,22 @@ test.each([[60_000, true], [3_599_000, true], [3_600_000, false]])(
   },
 );
 
-test("a default retention that is about to replace a longer one is a warning", () => {
+test("a retention that is about to replace a longer one is a warning", () => {
   const capacity = { isFallingBehind: false, disk: Level.OK as Level };
   const member = { id: 1n, members: [], capacity, raftStatus: { leader: 1n }, onLeaderLost: () => {} };
   const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
   const backup = { sharedWith: [], replacedRetentionMs: 1e10 };
-  expect(processConditions({ ...parts, isReady: true, expiries: [], isUsersFileFailing: false, backup }))
-    .toMatchObject([{ code: "BACKUP_RETENTION_UNSET", facts: { earlierMs: 1e10 } }]);
+  expect(
+    processConditions({
+      ...parts,
+      isReady: true,
+      expiries: [],
+      isUsersFileFailing: false,
+      backup,
+      backupRetentionMs: 1e8,
+    }),
+  )
+    .toMatchObject([{ code: "BACKUP_RETENTION_SHORT", facts: { earlierMs: 1e10 } }]);
 });
 
 test("with authentication, the pages without a login name no directory, backup or grant", () => {

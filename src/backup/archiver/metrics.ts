@@ -18,6 +18,6 @@ export interface ArchiverMetrics {
   readonly verifiedMs: number;
   /** The IDs of clusters in the same archive that would prevent an automatic restore of this timeline. */
   readonly sharedWith: readonly string[];
-  /** The earlier, longer retention, while the archiver waits before it applies the default one instead. */
+  /** The earlier, longer retention, while the archiver waits before it applies a doubtful one instead. */
   readonly replacedRetentionMs?: number | undefined;
 }

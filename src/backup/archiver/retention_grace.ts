@@ -1,6 +1,7 @@
 /**
  * Delays the first deletion under a retention that may be a mistake, so that the operator has time to see the warning.
- * That is an implausibly short retention, or a default that replaces a longer one, as after a misspelled variable.
+ * That is an implausibly short retention, or one that replaces a longer one as a wrong unit or a misspelled variable
+ * would.
  *
  * Only running time counts, since a stopped process warns no one. It is kept in a file of the work directory, so it
  * adds up across restarts. A standby archiver counts too, so a change of the leader does not prolong the wait. If the
@@ -8,7 +9,7 @@
  */
 
 import { utf8, utf8Text } from "../../base/bytes.ts";
-import { condition } from "../../base/conditions/condition.ts";
+import { retentionCondition } from "../../base/conditions/condition.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { isRetentionShort } from "../../base/thresholds.ts";
 import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
@@ -23,6 +24,8 @@ import type { Logger } from "../../io/log.ts";
 const FILE_NAME = "retention";
 /** The pauses between saves double up to this limit, so that a process that lives only for seconds also counts. */
 const SAVE_PAUSE_MS_MAX = 600_000;
+/** A wrong unit, such as `90h` for `90d`, shortens a retention by at least this factor. */
+const WRONG_UNIT_RATIO = 20;
 
 export interface RetentionGraceParts {
   readonly clock: Clock;
@@ -58,7 +61,7 @@ export class RetentionGrace {
     this.#startMs = parts.clock.monotonicMs();
   }
 
-  /** The longer retention that the default is about to replace, or undefined if there is none. */
+  /** The longer retention that a doubtful one is about to replace, or undefined if there is none. */
   get replacedMs(): number | undefined {
     return this.#mayReplaceLonger && this.#remainingMs > 0 ? this.#earlier?.retentionMs : undefined;
   }
@@ -92,8 +95,8 @@ export class RetentionGrace {
   }
 
   get #mayReplaceLonger(): boolean {
-    const { isRetentionSet, retentionMs } = this.#parts;
-    return !isRetentionSet && retentionMs < (this.#earlier?.retentionMs ?? Infinity);
+    const { isRetentionSet, retentionMs } = this.#parts, earlierMs = this.#earlier?.retentionMs ?? Infinity;
+    return isRetentionSet ? retentionMs * WRONG_UNIT_RATIO <= earlierMs : retentionMs < earlierMs;
   }
 
   get #remainingMs(): number {
@@ -106,16 +109,14 @@ export class RetentionGrace {
     return this.#parts.clock.monotonicMs() - this.#startMs;
   }
 
-  /** Reads the file, and warns if the default replaces a longer retention. An invalid file counts as missing. */
+  /** Reads the file, and warns if the grace has not passed. An invalid file counts as missing. */
   async #load(): Promise<Earlier> {
-    const { disk, log, retentionMs, retentionGraceMs: graceMs } = this.#parts;
+    const { disk, log, retentionMs } = this.#parts;
     const bytes = await readSmallFile(disk, this.#path);
     const [, configured, ran, inEffect = 0] = bytes && /^([\d.]+) (\d+) ([\d.]+)\n$/.exec(utf8Text(bytes)) || [];
     this.#earlier = { ranMs: Number(configured) === retentionMs ? Number(ran) : 0, retentionMs: Number(inEffect) };
-    if (this.replacedMs !== undefined) {
-      const { text, remedy } = condition("BACKUP_RETENTION_UNSET", { earlierMs: this.replacedMs, graceMs });
-      log.warn(`the archiver ${text}`, { remedy });
-    }
+    const doubt = this.#remainingMs > 0 && retentionCondition(retentionMs, this.replacedMs);
+    if (doubt) log.warn(`the archiver ${doubt.text}`, { remedy: doubt.remedy });
     return this.#earlier;
   }
 }

@@ -67,10 +67,10 @@ export function certificateCondition(remainingMs: number, file?: string): Condit
   });
 }
 
-/** Returns the warning for a backup's retention that is implausibly short, or undefined for any other. */
-export function retentionCondition(retentionMs: number): Condition | undefined {
-  if (!isRetentionShort(retentionMs)) return undefined;
-  return condition("BACKUP_RETENTION_SHORT", { retentionMs, graceMs: SHORT_RETENTION_GRACE_MS });
+/** Returns the warning for a backup's retention that is implausibly short, or is about to replace `earlierMs`. */
+export function retentionCondition(retentionMs: number, earlierMs?: number): Condition | undefined {
+  if (!isRetentionShort(retentionMs) && earlierMs === undefined) return undefined;
+  return condition("BACKUP_RETENTION_SHORT", { retentionMs, earlierMs, graceMs: SHORT_RETENTION_GRACE_MS });
 }
 
 export function find(conditions: readonly Condition[], ...codes: ConditionCode[]): Condition | undefined {

@@ -160,13 +160,8 @@ export const MEMBER_ROWS = {
   ],
   BACKUP_RETENTION_SHORT: [
     "warning",
-    "has a --backup-retention of only {retentionMs}, and deletes older backups once it has run with that for {graceMs}",
-    "set 1h or more, which applies at once; the unit m means minutes, and a month is 744h",
-  ],
-  BACKUP_RETENTION_UNSET: [
-    "warning",
-    "has no --backup-retention, but had {earlierMs}, and deletes backups older than the default once it has run without one for {graceMs}",
-    "set --backup-retention again, or check its spelling; any value of 1h or more applies at once",
+    "has a --backup-retention of only {retentionMs}[, down from {earlierMs}], and deletes older backups once it has run with that for {graceMs}",
+    "correct the flag or its variable; the unit m means minutes, and a month is 744h. If it is meant, wait, or set it in steps: 1h or more applies at once if it exceeds a twentieth of the last retention",
   ],
   CERTIFICATE_VALID: ["fine", CERTIFICATE],
   CERTIFICATE_EXPIRING: ["warning", CERTIFICATE, CERTIFICATE_REMEDY],

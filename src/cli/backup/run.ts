@@ -3,8 +3,8 @@
 import { constants, setPriority } from "node:os";
 import { join } from "node:path";
 import { Archiver, type BackupSource } from "../../backup/mod.ts";
-import { retentionCondition } from "../../base/conditions/condition.ts";
 import { SHORT_RETENTION_GRACE_MS } from "../../base/thresholds.ts";
+import type { Logger } from "../../io/log.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -22,11 +22,11 @@ const BACKUP_BASE_LOG_SIZE = 1024 * 1024 * 1024;
  * while it drains.
  */
 const LINGER_MS = 3000;
+const DURATION_FLAGS = ["backup-interval", "backup-base-interval", "backup-retention"];
 
 export async function runBackup(invocation: Invocation): Promise<number> {
-  lowerPriority();
   const { flags, console } = invocation;
-  for (const name of ["backup-interval", "backup-base-interval", "backup-retention"]) {
+  for (const name of DURATION_FLAGS) {
     if (flags.duration(name) <= 0) throw new CommandError(ExitCode.BAD_ARGUMENTS, `--${name} must be more than 0`);
   }
   const stop = new AbortController();
@@ -35,8 +35,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   const source: BackupSource = parent ?? memberSource(session!);
   const log = parent?.log ?? await console.log();
   const dataDirectory = flags.string("data-dir");
-  const retentionMs = flags.duration("backup-retention"), short = retentionCondition(retentionMs);
-  if (short !== undefined) log.warn(`the archiver ${short.text}`, { remedy: short.remedy });
+  if (parent === undefined) warnOfVariables(invocation, log);
   const archiver = new Archiver({
     disk: systemDisk,
     clock: systemClock,
@@ -61,11 +60,12 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     intervalMs: flags.duration("backup-interval"),
     baseIntervalMs: flags.duration("backup-base-interval"),
     baseLogSize: BACKUP_BASE_LOG_SIZE,
-    retentionMs,
+    retentionMs: flags.duration("backup-retention"),
     isRetentionSet: flags.isSet("backup-retention"),
     retentionGraceMs: SHORT_RETENTION_GRACE_MS,
     holdSize: Number(flags.integer("backup-hold-bytes")),
   });
+  lowerPriority();
   const release = console.onInterrupt(() => stop.abort());
   log.info("backing up", { "data-dir": dataDirectory, "archive": flags.string("to") });
   try {
@@ -82,6 +82,17 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   } finally {
     release();
     session?.caller.close();
+  }
+}
+
+/** Warns of a member's variables for the backup. Released versions ignore them, so reading one could stop a backup. */
+function warnOfVariables({ flags, console }: Invocation, log: Logger): void {
+  for (const name of [...DURATION_FLAGS, "backup-hold-bytes", "backup-key-file"]) {
+    for (const program of ["KEELSON", "ETCD"]) {
+      const variable = `${program}_${name.toUpperCase().replaceAll("-", "_")}`;
+      if (!console.environment[variable] || flags.isSet(name)) continue;
+      log.warn(`backup run ignores ${variable}`, { remedy: `pass --${name}, or unset the variable` });
+    }
   }
 }
 

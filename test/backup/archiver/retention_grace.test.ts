@@ -54,27 +54,30 @@ test.each([
 const HOUR_MS = 3_600_000;
 const DEFAULT = { retentionMs: HOUR_MS, isRetentionSet: false, retentionGraceMs: 30_000 };
 
-/** Returns a backup with two hours of history, which was written with a retention of a day. */
-async function startWithHistory() {
-  const started = await start(), day = { ...DEFAULT, retentionMs: 24 * HOUR_MS, isRetentionSet: true };
-  await started.run(12, day);
+/** Returns a backup with two hours of history, which was written with a retention of `hours`. */
+async function startWithHistory(hours: number) {
+  const started = await start(), long = { ...DEFAULT, retentionMs: hours * HOUR_MS, isRetentionSet: true };
+  await started.run(12, long);
   started.world.jumpClock(2 * HOUR_MS);
-  expect(await started.run(2, day)).toBe(false);
+  expect(await started.run(2, long)).toBe(false);
   return started;
 }
 
-test("a default that replaces a longer retention is reported, and deletes only after its grace", async () => {
-  const { world, log, run } = await startWithHistory();
-  for (let count = 0; count < 2; count++) expect(await run(10, DEFAULT)).toBe(false);
-  expect(world.archiver.statistics.replacedRetentionMs).toBe(24 * HOUR_MS);
-  expect(log.with("has no --backup-retention")).toHaveLength(2);
-  expect(await run(25, DEFAULT)).toBe(true);
+test.each([
+  ["a default that replaces a longer retention", 19, DEFAULT],
+  ["a twentieth of the earlier retention", 20, { ...DEFAULT, isRetentionSet: true }],
+])("%s is reported, and deletes only after its grace", async (_, hours, options) => {
+  const { world, log, run } = await startWithHistory(hours);
+  for (let count = 0; count < 2; count++) expect(await run(10, options)).toBe(false);
+  expect(world.archiver.statistics.replacedRetentionMs).toBe(hours * HOUR_MS);
+  expect(log.with(`down from ${hours}h`)).toHaveLength(2);
+  expect(await run(25, options)).toBe(true);
   expect(world.archiver.statistics.replacedRetentionMs).toBeUndefined();
   await world.server.stop();
 });
 
-test("the same retention applies at once if it is set, and may then be left to the default", async () => {
-  const { world, run } = await startWithHistory();
+test("a smaller reduction applies at once if it is set, and may then be left to the default", async () => {
+  const { world, run } = await startWithHistory(19);
   expect(await run(2, DEFAULT)).toBe(false);
   expect(await run(10, { ...DEFAULT, isRetentionSet: true })).toBe(true);
   await run(2, DEFAULT);

@@ -182,3 +182,12 @@ test.each([false, true])(
     expect((await backup(...restore)).out).toContain(`(cluster ${hasKey ? later : first},`);
   },
 );
+
+test("run warns of each variable that it ignores, unless its flag is given", async () => {
+  const environment = { KEELSON_BACKUP_KEY_FILE: "key", ETCD_BACKUP_RETENTION: "90d", KEELSON_BACKUP_INTERVAL: "1s" };
+  // The invalid URL ends the command before it calls a member.
+  const args = ["backup", "run", "--to", "nowhere", "--data-dir", directory, "--backup-interval", "1s"];
+  const { logged } = await runTool(args, { program: "keelson", environment });
+  expect(logged.map(({ message }) => message))
+    .toEqual(["ETCD_BACKUP_RETENTION", "KEELSON_BACKUP_KEY_FILE"].map((name) => `backup run ignores ${name}`));
+});
