@@ -61,7 +61,9 @@ export class Archive {
    * version.
    */
   async open(): Promise<void> {
-    if (await this.#inspect() === "absent") throw new NoBackupError(`there is no backup in ${this.address}`);
+    if (await this.#inspect() !== "absent") return;
+    const lost = this.lostTimeline([]);
+    throw lost ? new BackupError(lostText(lost)) : new NoBackupError(`there is no backup in ${this.address}`);
   }
 
   /**

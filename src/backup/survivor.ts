@@ -15,6 +15,7 @@ import { chooseRecording } from "./choice.ts";
 import type { LoadParts } from "./database_file.ts";
 import { endingAt, READABLE_ADVICE, shortfallText } from "./ending.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
+import { endOf } from "./format.ts";
 import type { End, Recording } from "./recording.ts";
 import { type ChainPosition, comparePositions, NO_LINK } from "./link.ts";
 import { LogCursor } from "./log_cursor.ts";
@@ -51,7 +52,7 @@ export interface Completed {
   readonly members: readonly ClusterMember[];
   /** Entries of the archive that the survivor lacked, or had differently. */
   readonly archivedCount: number;
-  /** The archive's newest entry; undefined without an archive. */
+  /** The archive's newest readable entry; undefined without an archive. */
   readonly archiveEnd: End | undefined;
   /** What the archive lacks, if that was tolerated. */
   readonly shortfall: string | undefined;
@@ -71,6 +72,7 @@ export async function completeLog(
   let archivedCount = 0, shortfall: string | undefined;
   const target = { kind: "newest", tolerates: archived?.tolerates } as const;
   const recording = archived && chooseRecording(archived.recordings, target).recording;
+  let archiveEnd = recording?.end;
   if (archived !== undefined && recording !== undefined) {
     if (hasForked(recording, log)) throw contradiction(recording, state.index);
     const end = recording.end!;
@@ -81,11 +83,13 @@ export async function completeLog(
     const last = end.index < before ? await ownPosition(recording, archived, before, state, parts) : own;
     if (recording.lastIndex > before && await isProvenAt(recording, last!, state, parts)) {
       const onDamage = ({ message }: Error) => parts.log.warn("skipped a damaged chunk", { "error": message });
-      for await (const stretch of walkLog(recording.timeline, recording.chunks, last!, onDamage)) {
-        for (const entry of stretch.entries) {
+      for await (const { entries, head } of walkLog(recording.timeline, recording.chunks, last!, onDamage)) {
+        for (const entry of entries) {
           if (!has(entry)) archivedCount++;
           await state.apply(entry);
         }
+        if (head.last <= end.index) continue;
+        archiveEnd = { ...endOf(head), revision: state.revision, ranges: head.ranges ?? [], ms: head.current[2] };
       }
     } else if (end.index > before && !has(end)) requirePlausible(recording, archived, state);
     const reached = (): number => Math.max(state.index, has(end) ? end.index : 0);
@@ -106,7 +110,7 @@ export async function completeLog(
   const { members } = state;
   const rest = has(state) ? entries.filter(({ index }) => index > state.index) : [];
   for (const entry of rest) await state.apply(entry);
-  return { state, members, archivedCount, archiveEnd: recording?.end, shortfall };
+  return { state, members, archivedCount, archiveEnd, shortfall };
 }
 
 /** Whether a recording has forked from the survivor's log. Failover logs show this even if no entries overlap. */

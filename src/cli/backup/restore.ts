@@ -41,9 +41,12 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
     };
     // The new cluster must not reuse a revision that clients have seen in the old cluster.
     const bump = () => {
-      const { revision } = found!.state;
+      const { state: { revision, index }, recording: { lastIndex, missingIndex, end } } = found!;
+      // Each entry that cannot be read may have created a revision.
+      const unknownCount = ends.unknownCount +
+        Math.max(0, Math.max(lastIndex, missingIndex) - Math.max(index, end!.index));
       const more = flags.integer("bump-revision");
-      return more === 0n ? 0n : BigInt(Math.max(ends.revision, revision) - revision + ends.unknownCount) + more;
+      return more === 0n ? 0n : BigInt(Math.max(ends.revision, revision) - revision + unknownCount) + more;
     };
     const parent = () => {
       const { recording: { timeline, end }, base } = found!;

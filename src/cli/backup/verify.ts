@@ -41,7 +41,11 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
     const parts = await loadParts(flags, console);
     for (const recording of selected) {
       console.out(`cluster ${recording.timeline.name.cluster}, timeline ${recording.id}\n`);
-      await verifyRecording(recording, parts, onFinding, onProgress);
+      // A restore of the newest state does not need the end of a timeline that a later one has replaced.
+      const isReplaced = selected.some(({ bases }) => bases[0]?.ms > (recording.end?.ms ?? Infinity));
+      const report = ({ kind, text }: Finding) =>
+        onFinding({ kind: isReplaced && kind === "early" ? "warning" : kind, text });
+      await verifyRecording(recording, parts, report, onProgress);
     }
     const refusal = kinds.has("problem") ? undefined : await refusalOfChoice(flags, archive, selected, parts);
     if (refusal !== undefined) {

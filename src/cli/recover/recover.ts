@@ -169,6 +169,11 @@ async function recoverFrom(
     describe({ stopped, self, others, reachable, hasArchive, archived, archivedCount, state, newest, isComplete }),
   );
   if (completed.shortfall !== undefined) console.error(`Warning: ${completed.shortfall}\n`);
+  if (ends.unknownCount > 0 || selected.at(-1)?.bases.length === 0) {
+    console.error(
+      "Warning: the backup's newest timeline is missing or has no base, so its writes are not recovered.\n",
+    );
+  }
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
   const bump = newest - state.revision + ends.unknownCount + Number(flags.integer("bump-revision"));
   // An interrupted run may have moved autopilot.json aside already.

@@ -131,7 +131,9 @@ test("`recover` needs no flag if the survivor's WAL fills the hole", async () =>
   const args = ["--data-dir", join(place, "data"), "--archive", writeStore(other, place), "--yes"];
   const { code, out, error } = await keelson("recover", ...args);
   expect([code, error]).toEqual([0, ""]);
-  expect(out).toContain(`The recovered data ends at revision ${other.moments.at(-1)!.revision},`);
+  const { revision, index } = other.moments.at(-1)!;
+  expect(out).toContain(`The recovered data ends at revision ${revision},`);
+  expect(out).toMatch(new RegExp(`Archive .*entry ${index}\\b.* revision ${revision} `));
 });
 
 test("without a restored cluster's timeline, the older state needs the flag, and reuses no revision", async () => {
@@ -154,11 +156,31 @@ test("without a restored cluster's timeline, the older state needs the flag, and
     expect(code).toBe(0);
     expect(Number(/continues at revision (\d+)/.exec(out)![1])).toBeGreaterThan(other.moments.at(-1)!.revision + 1e5);
   }
-  for (const name of other.names("-000001-")) contents.delete(name);
-  for (const command of [["list"], ["list", "--for-parent"], ["verify"]]) {
-    expect(await keelson("backup", ...command, "--from", writeStore(other, fresh())))
-      .toMatchObject({ code: 1, error: expect.stringContaining("delete timelines/ too") });
+  for (const removed of [other.names("-000001-"), ["archive.json"]]) {
+    for (const name of removed) contents.delete(name);
+    for (const command of [["list"], ["list", "--for-parent"], ["verify"]]) {
+      expect(await keelson("backup", ...command, "--from", writeStore(other, fresh())))
+        .toMatchObject({ code: 1, error: expect.stringContaining("delete timelines/ too") });
+    }
   }
+});
+
+test("a restore skips the revisions of missing entries, and its own backup then passes `verify`", async () => {
+  const other = await BackupWorld.start(5);
+  await other.pass(4, 1);
+  const kept = other.names(".log"), moment = other.moments.at(-1)!;
+  await other.pass(30, 1);
+  await other.archive(true);
+  for (const name of other.names("/log/")) if (!kept.includes(name)) other.objects.contents.delete(name);
+  const args = ["--from", writeStore(other, fresh()), "--data-dir", join(fresh(), "data"), "--bump-revision=1"];
+  const { out } = await keelson("backup", "restore", ...args);
+  expect(Number(/continues at revision (\d+)/.exec(out)![1])).toBeGreaterThan(other.moments.at(-1)!.revision);
+  await restoreBackup(other, moment, "--name", "new", "--initial-cluster", "new=http://localhost:2380");
+  await other.pass(5);
+  await other.archive(true);
+  await other.server.stop();
+  expect(await keelson("backup", "verify", "--from", writeStore(other, fresh())))
+    .toMatchObject({ code: 0, out: expect.stringContaining(`warning ${TEXTS.early}`) });
 });
 
 test("a restore to the last revision warns of the later entries that it leaves out", async () => {
