@@ -17,17 +17,25 @@ const SEGMENT_END = /[/.:]/;
 const INSIDE_NAME = /^[\p{L}\p{N}][\p{L}\p{N}_-]$/u;
 
 /** Whether a whole segment of the prefix names the role, as in `/t/red/` for `red` or `tenant-red`. */
-export function isNamedAfterRole({ role, prefix }: PrefixGrant): boolean {
+function isNamedAfterRole({ role, prefix }: PrefixGrant): boolean {
   return prefix.split(SEGMENT_END).some((segment) =>
     segment !== "" && (role === segment || role.endsWith(`-${segment}`) || role.endsWith(`_${segment}`))
   );
 }
 
 /**
+ * Whether `other` may be another tenant than the one that `grant` is for. If the prefix names the role, the roles inside
+ * it are that tenant's, unless they have the same ending: `/prod/` names `billing-prod` no more than `shop-prod`.
+ */
+export function mayBeOtherTenant(grant: PrefixGrant, other: string): boolean {
+  if (grant.prefix.split(SEGMENT_END).includes(grant.role)) return false;
+  return !isNamedAfterRole(grant) || isNamedAfterRole({ ...grant, role: other });
+}
+
+/**
  * Returns a text such as `covers "/t/red/" of role red` if `grant` looks too wide. Its prefix then ends inside a name
- * in another role's prefix, or it is the parent of tenants: of two roles' prefixes, or of one that names its role. The
- * roles inside a prefix that names its own role are taken for that tenant's, as is a single one for `public/` or the
- * like.
+ * in another role's prefix, or it is the parent of tenants: of two roles' prefixes, or of one that names its role. A
+ * single role for `public/` or the like is not taken for a tenant.
  */
 export function grantDoubt(grant: PrefixGrant, all: readonly PrefixGrant[]): string | undefined {
   const { role, prefix } = grant, { length } = prefix;
@@ -38,11 +46,13 @@ export function grantDoubt(grant: PrefixGrant, all: readonly PrefixGrant[]): str
     `covers ${grants.map((one) => `${JSON.stringify(one.prefix)} of role ${one.role}`).join(" and ")}`;
   const sibling = inside.find((one) => INSIDE_NAME.test(one.prefix.slice(length - 1, length + 1)));
   if (sibling !== undefined) return covers(sibling);
-  if (isNamedAfterRole(grant)) return undefined;
   // A template gives all tenants the same access. One reader above many writers, or the reverse, is usually meant.
-  const alike = inside.filter(({ type }) => type === grant.type);
+  const alike = inside.filter((one) => one.type === grant.type && mayBeOtherTenant(grant, one.role));
   const [first] = alike, second = alike.find((one) => one.role !== first.role && one.prefix !== first.prefix);
   if (second !== undefined) return covers(first, second);
-  const tenant = alike.find((one) => isNamedAfterRole({ ...one, prefix: one.prefix.slice(length) }));
+  const tenant = alike.find((one) =>
+    one.prefix.slice(length).split(SEGMENT_END).some((segment) => segment && one.role.startsWith(`${segment}-`)) ||
+    isNamedAfterRole({ ...one, prefix: one.prefix.slice(length) })
+  );
   return tenant && covers(tenant);
 }

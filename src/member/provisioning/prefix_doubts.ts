@@ -27,12 +27,20 @@ export function prefixDoubts(auth: AuthStore, { roles }: Declarations): string[]
     .sort((a, b) => Number(a.prefix > b.prefix) - Number(a.prefix < b.prefix));
   // The grants inside a prefix directly follow the last grant of that prefix.
   const starts = new Map(sorted.map(({ prefix }, index) => [prefix, index + 1]));
+  const doubtOf = (grant: PrefixGrant): string | undefined => {
+    const start = starts.get(grant.prefix)!;
+    if (!sorted[start]?.prefix.startsWith(grant.prefix)) return undefined;
+    return grantDoubt(grant, sorted.slice(start, start + COMPARED_MAX));
+  };
+  // Thousands of roles may share a prefix. If it is fine for a role without a name, it is fine for all of them.
+  const isFine = new Map<string, boolean>();
   return declared.flatMap((grant) => {
-    const { role, prefix } = grant, quoted = JSON.stringify(prefix), start = starts.get(prefix)!;
+    const { role, prefix, type } = grant, quoted = JSON.stringify(prefix), id = `${type} ${prefix}`;
     if (prefix === "") return `role ${role} has an empty prefix, which covers all keys`;
     if (prefix === "/") return `role ${role} has the prefix "/", as it would with an unset variable`;
     if (prefix !== prefix.trim()) return `role ${role} has spaces around its prefix ${quoted}`;
-    const doubt = grantDoubt(grant, sorted.slice(start, start + COMPARED_MAX));
+    if (!isFine.has(id)) isFine.set(id, doubtOf({ role: "\0", prefix, type }) === undefined);
+    const doubt = isFine.get(id) ? undefined : doubtOf(grant);
     return doubt === undefined ? [] : `role ${role} has the prefix ${quoted}, which also ${doubt}`;
   });
 }

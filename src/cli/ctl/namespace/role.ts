@@ -1,14 +1,16 @@
 /** The role of `namespace create --role`, and the other roles that a namespace's prefix covers. */
 
 import { equalBytes, prefixEnd, utf8, utf8Text } from "../../../base/bytes.ts";
-import { grantDoubt, isNamedAfterRole, type PrefixGrant } from "../../../base/text/grant_doubt.ts";
+import { grantDoubt, mayBeOtherTenant, type PrefixGrant } from "../../../base/text/grant_doubt.ts";
 import { keyText, shellWord } from "../../../base/text/key_text.ts";
 import { Auth } from "../../../client/messages/mod.ts";
+import { EtcdError } from "../../../client/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import { badArguments, CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
 
 /** Permission.Type of authpb. */
 const READ_WRITE = 2;
+const READS_AT_ONCE = 64;
 
 /** Converts a namespace's name to the name of its role. Throws a CommandError if it is "root" or is not UTF-8. */
 export function roleName(name: Uint8Array): string {
@@ -54,10 +56,18 @@ async function requireUnused(session: Session, role: string): Promise<void> {
 /** Returns a doubt if the prefix of the namespace `name` seems to cover other tenants, which have only roles. */
 export async function rolesDoubt(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<string | undefined> {
   const own = { role: utf8Text(name), prefix: utf8Text(prefix) }, all: PrefixGrant[] = [];
-  // No role can make such a prefix doubtful, and reading thousands of them is slow.
-  if (own.prefix.endsWith("/") && isNamedAfterRole(own)) return undefined;
-  for (const role of (await session.call(Auth.roleList, {})).roles) {
-    for (const { key } of (await session.call(Auth.roleGet, { role })).perm) all.push({ role, prefix: utf8Text(key) });
+  // Reading thousands of roles is slow, so those that cannot make the prefix doubtful are skipped.
+  const roles = (await session.call(Auth.roleList, {})).roles
+    .filter((role) => !own.prefix.endsWith("/") || mayBeOtherTenant(own, role));
+  const read = (role: string): Promise<PrefixGrant[]> =>
+    session.call(Auth.roleGet, { role }).then(
+      ({ perm }) => perm.map(({ key }) => ({ role, prefix: utf8Text(key) })),
+      // A role that was deleted meanwhile grants nothing.
+      (error) =>
+        error.cause instanceof EtcdError && error.cause.reason === "ROLE_NAME_NOT_FOUND" ? [] : Promise.reject(error),
+    );
+  for (let at = 0; at < roles.length; at += READS_AT_ONCE) {
+    all.push(...(await Promise.all(roles.slice(at, at + READS_AT_ONCE).map(read))).flat());
   }
   const doubt = grantDoubt(own, all);
   return doubt && `The prefix ${keyText(prefix)} also ${doubt}.`;
