@@ -39,8 +39,13 @@ function covers(wide: Permission, held: Permission): boolean {
     (isZero(wide.rangeEnd) || (!isZero(end) && compareBytes(end, wide.rangeEnd) <= 0));
 }
 
-export function rangeId({ key, rangeEnd }: Permission): string {
-  return `${key.length} ${latin1(key)}${latin1(rangeEnd)}`;
+/** All permissions are compared after each change of a user or role. Making their IDs would take most of that time. */
+const rangeIds = new WeakMap<Permission, string>();
+
+export function rangeId(permission: Permission): string {
+  const { key, rangeEnd } = permission;
+  if (!rangeIds.has(permission)) rangeIds.set(permission, `${key.length} ${latin1(key)}${latin1(rangeEnd)}`);
+  return rangeIds.get(permission)!;
 }
 
 export function rangeText({ key, rangeEnd }: Permission): string {
