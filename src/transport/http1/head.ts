@@ -52,11 +52,11 @@ const HOST = /^[\w!$%&'()*+,\-.:;=[\]~]*$/;
 export function parseRequestHead(block: Uint8Array): RequestHead {
   const lines = new Lines(block), { method, target, isVersion10 } = lines.next(requestLines), headers = lines.fields();
   const { path, authority } = splitTarget(target, hostOf(headers, isVersion10));
-  const expectation = isVersion10 ? undefined : onlyValue(headers, "expect")?.toLowerCase();
-  if (expectation !== undefined && expectation !== "100-continue") throw new MalformedError("unknown expectation", 417);
+  const expectation = isVersion10 ? "" : onlyValue(headers, "expect")?.toLowerCase() ?? "";
+  if (expectation !== "" && expectation !== "100-continue") throw new MalformedError("unknown expectation", 417);
   const { framing, size } = framingOf(headers, isVersion10);
   const isKeptAlive = !isVersion10 && !isClosing(headers);
-  const isContinueExpected = expectation !== undefined && framing !== "none";
+  const isContinueExpected = expectation !== "" && framing !== "none";
   return { method, path, authority, headers, isVersion10, isKeptAlive, isContinueExpected, framing, size };
 }
 

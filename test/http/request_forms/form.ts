@@ -4,7 +4,7 @@
  * Differences from etcd:
  * - A gRPC request without `:authority` is served, as by etcd 3.7.1. etcd 3.7.5 refuses it.
  * - HTTP/1 is parsed more strictly. These get 400, although etcd accepts them: folded header lines; a repeated
- *   `Content-Length`, or one beside `Transfer-Encoding`; a space after a chunk's size. An empty `Expect` gets 417.
+ *   `Content-Length`, or one beside `Transfer-Encoding`; a space after a chunk's size.
  * - HTTP/1.0 connections are closed after one response, even with `Connection: keep-alive`.
  * - A client that closes its sending side gets a response that is ready within 100 ms; etcd cancels the call at once.
  * - An offer to upgrade a POST to a WebSocket is ignored; etcd refuses the request.

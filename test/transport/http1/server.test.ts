@@ -475,6 +475,16 @@ describe("a body that waits to be asked for", () => {
     expect(client.take()).toMatch(/^HTTP\/1.1 200 [^]*\[body\]$/);
   });
 
+  test.each(["Expect:", "Expect: \t"])("is not asked for after %j, which is an empty list", (field) => {
+    const { world, client } = connect(echo);
+    client.send(HEAD.replace("Expect: 100-continue", field));
+    world.run();
+    expect(client.take()).toBe("");
+    client.send("body");
+    world.run();
+    expect(client.take()).toBe(responseOf("POST / x [body]"));
+  });
+
   test("is asked for when a handler that was paused reads", () => {
     let exchange: HttpExchange | undefined;
     const { world, client } = connect((given) => {
