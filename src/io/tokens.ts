@@ -1,8 +1,8 @@
 /** Signs and verifies tokens that carry a caller's identity, so that no member has to store them. */
 export interface SignedTokens {
   /**
-   * Signs a token. `binding` ties it to this cluster and the user's password, and is stored in the claim `keelson`,
-   * which etcd ignores. Rejects if this member has no signing key.
+   * Signs a token. `binding` ties it to this cluster, and is stored in the claim `keelson`, which etcd ignores. Rejects
+   * if this member has no signing key.
    */
   sign(username: string, authRevision: number, binding?: object): Promise<string>;
   /** Returns the cached claims of a verified token that is still valid. Otherwise the caller has to use `verify`. */
@@ -17,7 +17,7 @@ export interface TokenClaims {
   readonly authRevision: number;
   /** The expiry in wall-clock milliseconds, or Infinity if the token never expires. */
   readonly untilMs: number;
-  /** The token's `keelson` claim, which ties it to this cluster and to the user's password. */
+  /** The token's `keelson` claim, which ties it to this cluster. */
   readonly binding?: unknown;
 }
 

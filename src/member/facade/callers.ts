@@ -11,7 +11,7 @@ import {
   type Proof,
 } from "../core/mod.ts";
 import type { SimpleTokens } from "../tokens/mod.ts";
-import { isBoundHere, type JwtBindingParts } from "./jwt_binding.ts";
+import { isBoundTo, type JwtBindingParts } from "./jwt_binding.ts";
 import { UnidentifiedCaller } from "./unidentified.ts";
 
 export interface CallersParts extends Pick<Core, "clock" | "log" | "replica" | "linearizableRead">, JwtBindingParts {
@@ -33,8 +33,6 @@ export class Callers {
   readonly #parts: CallersParts;
   readonly #people: People;
   readonly #guests: Readonly<Record<GuestUse, Caller>>;
-  /** JWT claims that have passed `isBoundHere`. The result cannot change while their auth revision is current. */
-  readonly #bound = new WeakSet<TokenClaims>();
 
   constructor(parts: CallersParts) {
     this.#parts = parts;
@@ -119,8 +117,7 @@ export class Callers {
     if (claims.authRevision !== parts.replica.keyspace.auth.revision) {
       return new UnidentifiedCaller(parts, "jwt", "auth_old_revision");
     }
-    if (!this.#bound.has(claims) && isBoundHere(parts, claims)) this.#bound.add(claims);
-    return this.#bound.has(claims)
+    return isBoundTo(parts.history(), claims)
       ? new SignedTokenCaller(parts, claims)
       : new UnidentifiedCaller(parts, "jwt", "invalid_auth_token");
   }

@@ -1,7 +1,7 @@
 /**
  * etcd's JWT is valid at one auth revision. After a restore, the cluster can reach that revision again with different
- * users and passwords. So Keelson's tokens are also bound to the user's password and to the cluster's incarnation, an
- * identity that changes with a restore.
+ * users and passwords. So Keelson's tokens are also bound to the cluster's incarnation, an identity that changes with a
+ * restore.
  *
  * Limit: members that etcd founded, or that joined by `member add`, know none of the random marks that identify an
  * incarnation (cluster/membership/incarnation.ts). They detect a restore only by the cluster ID.
@@ -20,23 +20,18 @@ export interface JwtBindingParts extends Pick<Core, "replica"> {
   readonly history: () => Incarnation;
 }
 
-/** Returns the JWT claim that binds a token to this cluster and to the user's password (frozen). */
-export function bindingOf(parts: JwtBindingParts, username: string): object {
-  const { clusterId, marks } = parts.history();
-  return { clusterId, marks, password: passwordDigestOf(parts, username) };
-}
-
 /**
- * Whether the token is for this cluster and the user's current password. True for tokens of etcd and earlier releases.
+ * Returns the JWT claim that binds a token to this cluster (frozen). Only 0.7.0 reads `password`, and refuses a claim
+ * without one. Members can differ in it, because etcd 3.4 salted a password on each of them.
  */
-export function isBoundHere(parts: JwtBindingParts, { username, binding }: TokenClaims): boolean {
-  if (binding === undefined) return true;
-  const { password, ...cluster } = binding as Readonly<Record<string, unknown>>, issuer = { ...cluster, ancestors: [] };
-  return isIncarnation(issuer) && isSameIncarnation(issuer, parts.history()) &&
-    password === passwordDigestOf(parts, username);
+export function bindingOf({ crypto, replica, history }: JwtBindingParts, username: string): object {
+  const { clusterId, marks } = history(), hash = replica.keyspace.auth.user(username)?.password ?? EMPTY_BYTES;
+  return { clusterId, marks, password: base64(crypto.sha256(hash).subarray(0, DIGEST_SIZE)) };
 }
 
-function passwordDigestOf({ crypto, replica }: JwtBindingParts, username: string): string {
-  const hash = replica.keyspace.auth.user(username)?.password ?? EMPTY_BYTES;
-  return base64(crypto.sha256(hash).subarray(0, DIGEST_SIZE));
+/** Whether the token is for this incarnation. True for tokens of etcd and of releases before 0.7.0. */
+export function isBoundTo(incarnation: Incarnation, { binding }: TokenClaims): boolean {
+  if (binding === undefined) return true;
+  const { clusterId, marks } = binding as Partial<Incarnation>, issuer = { clusterId, marks, ancestors: [] };
+  return isIncarnation(issuer) && isSameIncarnation(issuer, incarnation);
 }

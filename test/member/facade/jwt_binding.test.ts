@@ -17,7 +17,7 @@ const signedTokens: SignedTokens = {
 
 const put = (token: string) => at(leader, token).errorOf(KV.method.put, { key: KEY });
 
-test("a JWT from another incarnation, another password or a later auth revision cannot write", async () => {
+test("a JWT from another incarnation or another auth revision cannot write", async () => {
   const claims = JSON.parse(await start(1, { signedTokens })), { binding } = claims;
   const putWith = (changes: object) => put(JSON.stringify({ ...claims, ...changes }));
   const marks = { [leader.running.id.toString(16)]: "00" };
@@ -28,7 +28,14 @@ test("a JWT from another incarnation, another password or a later auth revision 
   expect(await putWith({ binding: { ...binding, clusterId: "1" } })).toBe(INVALID);
   expect(await putWith({ authRevision: claims.authRevision + 1 })).toContain("revision of auth store is old");
   await at(leader, await logIn()).call(Auth.method.userChangePassword, { name: "ann", password: "new" });
-  expect(await putWith({ authRevision: claims.authRevision + 1 })).toBe(INVALID);
+  expect(await putWith({})).toContain("revision of auth store is old");
+});
+
+test("a JWT is valid although its issuer stores another hash of the password, as after etcd 3.4", async () => {
+  const claims = JSON.parse(await start(1, { signedTokens }));
+  // 0.7.0 needs this digest.
+  expect(claims.binding.password).toMatch(/^[\w+/]{12}$/);
+  expect(await put(JSON.stringify({ ...claims, binding: { ...claims.binding, password: "another" } }))).toBe(VALID);
 });
 
 test("a new JWT waits at a member that lags, and is then served", async () => {
