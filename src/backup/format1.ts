@@ -90,7 +90,7 @@ export class RevisionCheck {
   #disagreements = 0;
   #firstIndex = 0;
 
-  beginStretch({ entries, notes }: Stretch): void {
+  beginStretch({ entries, head: { notes } }: Stretch): void {
     const size = entries.reduce((sum, { data }) => sum + data.length, 0);
     // If the replay begins within a chunk, the chunk's size is unknown, and it is assumed to be full.
     const isPartial = notes[0][0] < entries[0].index;

@@ -13,14 +13,14 @@
  * 6. The end of a timeline, and the newest timeline, are known from pointers, and never from a listing alone.
  * 7. A replay that reads the WAL to its end says whether the backup is whole, ends early or has a hole (`Ending`).
  *
- * The archive: names, link, format, pointers, log_search, timeline, archive, format1, error. `LogFollower` treats an entry as
- * committed when a later hard state says so, or when the member has applied it in the entry's own term. Entries carry
- * no time, so `Observer` polls the member with a linearizable read, and vouches only for the times that it saw. Objects
- * are linked by a digest of the last client request, whose ID is unique. The archiver continues a timeline only if the
- * WAL has the same link; any other case starts a new one with a base.
+ * The archive: names, link, format, pointers, log_search, timeline, archive, format1, error. `LogFollower` treats an
+ * entry as committed when a later hard state says so, or when the member has applied it in the entry's own term.
+ * Entries carry no time, so `Observer` polls the member with a linearizable read, and vouches only for the times that
+ * it saw. Objects are linked by a digest of the last client request, whose ID is unique. The archiver continues a
+ * timeline only if the WAL has the same link; any other case starts a new one with a base.
  *
- * Reading: walk, recording, ending, keyless, summary, target, choice, database_file, replay, verify, log_cursor, survivor.
- * Writing: `archiver/`, beginning with archiver.ts.
+ * Reading: walk, recording, ending, keyless, summary, target, choice, database_file, replay, verify, log_cursor,
+ * survivor. Writing: `archiver/`, beginning with archiver.ts.
  */
 export type { ArchivedTimeline } from "../cluster/autopilot/mod.ts";
 export { Archive } from "./archive.ts";

@@ -92,7 +92,9 @@ export function entryPointerName(timeline: string, index: number): string {
   return `${timeline}/entries/${indexText(index)}.json`;
 }
 
-/** Returns the index or count that a pointer or a record of `verify` is named after, or undefined for any other name. */
+/**
+ * Returns the index or count that a pointer or a record of `verify` is named after, or undefined for any other name.
+ */
 export function numberOf(name: string): number | undefined {
   const match = /\/(\d{16})\.json$/.exec(name);
   return match === null ? undefined : Number(match[1]);

@@ -127,7 +127,7 @@ export async function advance(
   };
   if (isAt(state, goal)) return result();
   for await (const stretch of walkLog(timeline, chunks, base, ({ message }) => damage.push(message))) {
-    const { entries, notes } = stretch;
+    const { entries, head: { notes } } = stretch;
     check?.beginStretch(stretch);
     let note = 0;
     for (const entry of entries) {

@@ -5,7 +5,7 @@
 
 import type { Entry } from "../cluster/raft/mod.ts";
 import { DamagedObjectError, isDamage } from "./error.ts";
-import { type Chunk, type ChunkHead, endOf, type Note, startOf } from "./format.ts";
+import { type Chunk, type ChunkHead, endOf, startOf } from "./format.ts";
 import { type ChainPosition, comparePositions, positionAfter } from "./link.ts";
 import { type ChunkName, pathFrom } from "./names.ts";
 import type { Timeline } from "./timeline.ts";
@@ -17,7 +17,6 @@ const READS_AHEAD = 6;
 export interface Stretch {
   readonly previous: ChainPosition;
   readonly entries: readonly Entry[];
-  readonly notes: readonly Note[];
   /** The head of the chunk that ends with these entries. */
   readonly head: ChunkHead;
 }
@@ -62,7 +61,7 @@ export async function* walkLog(
       reads.delete(next);
     }
     const { head, entries } = chunk;
-    yield { previous: position, entries: entries.slice(position.index - head.first + 1), notes: head.notes, head };
+    yield { previous: position, entries: entries.slice(position.index - head.first + 1), head };
     position = endOf(head);
   }
 }

@@ -67,9 +67,9 @@ export class Standby {
    * Checks the archive, and resets the takeover timers if it has advanced. This takes only a few requests, however
    * large the archive is.
    *
-   * A listing costs far more than a read, so the search for a newer timeline runs only if a pointer shows one, or if the
-   * known timeline is overdue. The second case finds timelines that have no pointer: those whose first base is still
-   * being uploaded, and those of releases up to 0.6.0.
+   * A listing costs far more than a read, so the search for a newer timeline runs only if a pointer shows one, or if
+   * the known timeline is overdue. The second case finds timelines that have no pointer: those whose first base is
+   * still being uploaded, and those of releases up to 0.6.0.
    */
   async #look(cluster: string, nowMs: number): Promise<void> {
     const { archive } = this.#parts;

@@ -24,8 +24,9 @@ function isNamedAfterRole({ role, prefix }: PrefixGrant): boolean {
 }
 
 /**
- * Whether `other` may be another tenant than the one that `grant` is for. If the prefix names the role, the roles inside
- * it are that tenant's, unless they have the same ending: `/prod/` names `billing-prod` no more than `shop-prod`.
+ * Whether `other` may be another tenant than the one that `grant` is for. If the prefix names the role, the roles
+ * inside it are that tenant's, unless they have the same ending: `/prod/` names `billing-prod` no more than
+ * `shop-prod`.
  */
 export function mayBeOtherTenant(grant: PrefixGrant, other: string): boolean {
   if (grant.prefix.split(SEGMENT_END).includes(grant.role)) return false;

@@ -1,7 +1,7 @@
 /** `backup restore` writes the state at a point in time to a data directory or a snapshot file. */
 
 import { randomUUID } from "node:crypto";
-import { caveatsOf, incarnationOf, type Replayed, type Target } from "../../backup/mod.ts";
+import { caveatsOf, endingAt, incarnationOf, type Replayed, type Target } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -41,10 +41,10 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
     };
     // The new cluster must not reuse a revision that clients have seen in the old cluster.
     const bump = () => {
-      const { state: { revision, index }, recording: { lastIndex, missingIndex, end } } = found!;
+      const { state: { revision, index }, recording } = found!;
       // Each entry that cannot be read may have created a revision.
-      const unknownCount = ends.unknownCount +
-        Math.max(0, Math.max(lastIndex, missingIndex) - Math.max(index, end!.index));
+      const ending = endingAt(recording, Math.max(index, recording.end!.index));
+      const unknownCount = ends.unknownCount + (ending.kind === "whole" ? 0 : ending.missingCount);
       const more = flags.integer("bump-revision");
       return more === 0n ? 0n : BigInt(Math.max(ends.revision, revision) - revision + unknownCount) + more;
     };

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { Archiver, type BackupSource } from "../../backup/mod.ts";
 import { SHORT_RETENTION_GRACE_MS } from "../../base/thresholds.ts";
 import type { Logger } from "../../io/log.ts";
+import { variableNames } from "../../config/mod.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -88,8 +89,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
 /** Warns of a member's variables for the backup. Released versions ignore them, so reading one could stop a backup. */
 function warnOfVariables({ flags, console }: Invocation, log: Logger): void {
   for (const name of [...DURATION_FLAGS, "backup-hold-bytes", "backup-key-file"]) {
-    for (const program of ["KEELSON", "ETCD"]) {
-      const variable = `${program}_${name.toUpperCase().replaceAll("-", "_")}`;
+    for (const variable of variableNames(name)) {
       if (!console.environment[variable] || flags.isSet(name)) continue;
       log.warn(`backup run ignores ${variable}`, { remedy: `pass --${name}, or unset the variable` });
     }

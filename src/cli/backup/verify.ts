@@ -70,6 +70,7 @@ async function refusalOfChoice(
   selected: readonly Recording[],
   parts: LoadParts,
 ): Promise<string | undefined> {
+  if (selected.length === 1) return undefined;
   const target = { kind: "newest", tolerates: "early" } as const;
   // The choice depends on whether the state has keys. That needs a replay only if no recorded revision proves it.
   const read = async (recordings: readonly Recording[]) => {
