@@ -45,7 +45,7 @@ const results = (...calls: { result: Promise<string> }[]) =>
 const moveLeader = (from: ClusterMember, to: ClusterMember) =>
   cluster.clockUntilSettled((settle) => from.running.moveLeader(to.running.id, settle));
 
-/** Proposes a put at the follower, without the admission of the API. */
+/** Proposes a put at the follower, without the API's `prepareWrite`. */
 function propose(caller: Caller, request: MessageInitShape<typeof PutRequestSchema>): Promise<unknown> {
   const body = toBinary(PutRequestSchema, create(PutRequestSchema, request));
   return new Promise((resolve) => follower.running.facade.propose(caller, RaftOperation.PUT, body, resolve));

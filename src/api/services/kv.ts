@@ -14,13 +14,13 @@ import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
 import { fail, replyWithRange, replyWithSmallRange } from "../response.ts";
-import { type AdmissionListener, admit, responseOf, resultOf, type WriteContext } from "../writes/mod.ts";
+import { type PrepareListener, prepareWrite, responseOf, resultOf, type WriteContext } from "../writes/mod.ts";
 import { DELETE_RANGE, PUT, TXN } from "./kv_writes.ts";
 import { RangeStream } from "./range_stream.ts";
 import { checkRange, checkRangeStream } from "./validation.ts";
 
-const EXECUTE: AdmissionListener<WriteContext<UnaryCall>> = {
-  onAdmitted: (admission) => admission.execute(),
+const EXECUTE: PrepareListener<WriteContext<UnaryCall>> = {
+  onPrepared: (write) => write.execute(),
   onRefused: (error, { call }) => fail(call, error),
 };
 
@@ -61,20 +61,20 @@ export const kvService = implement(KV, setUp, {
     access: "request",
     effect: "write",
     audit: ({ key }) => ({ keys: [{ use: "put", key }] }),
-    handle: (request, context) => admit(PUT, request, context, EXECUTE),
+    handle: (request, context) => prepareWrite(PUT, request, context, EXECUTE),
   }),
   deleteRange: encoded(DELETE_RANGE.decode, {
     access: "request",
     effect: "write",
     audit: ({ key, rangeEnd }) => ({ keys: [{ use: "delete", key, rangeEnd }] }),
-    handle: (request, context) => admit(DELETE_RANGE, request, context, EXECUTE),
+    handle: (request, context) => prepareWrite(DELETE_RANGE, request, context, EXECUTE),
   }),
   txn: encoded(TXN.decode, {
     access: "request",
     servesGuests: true,
     effect: ({ txn, isWhole }) => isWhole && isReadOnly(txn) ? "read" : "write",
     audit: ({ txn }) => ({ keys: keysOf(txn) }),
-    handle: (request, context) => admit(TXN, request, context, EXECUTE),
+    handle: (request, context) => prepareWrite(TXN, request, context, EXECUTE),
   }),
   compact: {
     access: "admin",

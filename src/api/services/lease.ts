@@ -18,7 +18,7 @@ import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
 import { decoderOf } from "../request.ts";
 import { fail } from "../response.ts";
-import { admit, replicate, responseOf, type Write } from "../writes/mod.ts";
+import { prepareWrite, replicate, responseOf, type Write } from "../writes/mod.ts";
 import { keepAlive } from "./lease_keep_alive.ts";
 import { replyWithLeases, replyWithTimeToLive } from "./lease_lists.ts";
 
@@ -52,7 +52,7 @@ export const leaseService = implement(Lease, setUp, {
     auditResponse: (response) => ({ about: { ...aboutLease(response).about, ttl: Number(response.TTL) } }),
     handle: (request, context) =>
       responseOf(LeaseGrantResponseSchema, (onResult) => {
-        admit(GRANT, request, context, { onAdmitted: (admission) => admission.propose(onResult), onRefused: onResult });
+        prepareWrite(GRANT, request, context, { onPrepared: (write) => write.propose(onResult), onRefused: onResult });
       }),
   },
   leaseRevoke: {

@@ -71,7 +71,7 @@ export function resultOf(outcome: Outcome | undefined, error: MemberError | unde
   return outcome.error === undefined ? outcome : fromApply(outcome.error);
 }
 
-/** Proposes a request that needs no admission, since it takes no quota and returns no records. */
+/** Proposes a request that needs no preparation, since it takes no quota and returns no records. */
 export function replicate<Response extends DescMessage>(
   context: WriteContext,
   operation: number,

@@ -217,7 +217,7 @@ export class StateFacade {
 
   /**
    * Identifies the caller again, to repeat a write after users or roles have changed. `admitted` is the user and the
-   * auth revision with which the write passed admission.
+   * auth revision with which the write was first checked.
    *
    * It returns an error if the change concerns the caller:
    * - The caller may have lost a permission.
@@ -226,7 +226,8 @@ export class StateFacade {
    */
   identifyAgain(caller: Caller, operation: number, body: Uint8Array, admitted: Requester): Requester | AuthError {
     const requester = this.#identify(caller, operation, body), { auth } = this.#keyspace;
-    // Operations on users and roles skip admission, so they need no check here. Applying checks their permission.
+    // Operations on users and roles count against no namespace, so they need no check here. Applying checks their
+    // permission.
     if (typeof requester === "string" || !auth.isEnabled || changesAccess(operation)) return requester;
     const hasNamespaces = this.namespaces.directory.namespaces.length > 0;
     const isConcerned = ({ username }: Requester): boolean =>

@@ -268,10 +268,10 @@ export class NamespaceGate {
 
   /**
    * Checks a put, delete or transaction again after it had to wait for a leader, since the limits may have changed. Its
-   * first admission must have ended. It does not count against the rate limits a second time.
+   * first reservation must have ended. It does not count against the rate limits a second time.
    */
   admitAgain(caller: Caller, call: Patience, operation: number, body: Uint8Array): WriteVerdict {
-    // Only the calls of clients pass admission.
+    // The limits apply only to the calls of clients.
     if (this.directory.namespaces.length === 0 || !("budget" in call)) return undefined;
     const txn = asTransaction(operation, body), plan = runThrough(this.planTxn(caller, txn, txnCost(txn) > 0));
     return this.#admitPlan(caller, call as WaitingCall, plan, true);

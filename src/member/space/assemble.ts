@@ -1,4 +1,4 @@
-/** Assembles compaction, the admission of writes by free disk space and memory, and the monitoring of the quota. */
+/** Assembles compaction, the limits on writes by free disk space and memory, and the monitoring of the quota. */
 
 import type { Core } from "../core/mod.ts";
 import { type AutoCompaction, autoCompaction } from "./auto_compaction.ts";

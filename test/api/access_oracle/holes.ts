@@ -58,9 +58,9 @@ export const HOLES: readonly Hole[] = [
   // Who may call a method at all.
   hole("login", ACCESS_CHECKS, "facade.access.checkUser(caller)"),
   hole("root role", ACCESS_CHECKS, "facade.access.checkAdmin(caller)", "facade.access.checkUser(caller)"),
-  admission("changes of members", "Member(Add|Remove|Update|Promote)"),
-  ...["Compact", "Hash", "HashKV", "Defragment", "MoveLeader", "Downgrade", "Snapshot"].map((name) => admission(name)),
-  ...["LeaseGrant", "LeaseRevoke", "LeaseTimeToLive", "MemberList", "Status"].map((name) => admission(name)),
+  openMethod("changes of members", "Member(Add|Remove|Update|Promote)"),
+  ...["Compact", "Hash", "HashKV", "Defragment", "MoveLeader", "Downgrade", "Snapshot"].map((name) => openMethod(name)),
+  ...["LeaseGrant", "LeaseRevoke", "LeaseTimeToLive", "MemberList", "Status"].map((name) => openMethod(name)),
   hole("Alarm", MAINTENANCE, "facade.access.checkAdmin(caller)"),
   hole("question for alarms", MAINTENANCE, "facade.access.checkUser(caller)"),
   // Users and roles.
@@ -100,7 +100,7 @@ function hole(name: string, file: string, check: string, without = "undefined"):
 }
 
 /** A method that anybody may call. */
-function admission(name: string, pattern = name): Hole {
+function openMethod(name: string, pattern = name): Hole {
   return hole(
     name,
     ACCESS_CHECKS,

@@ -73,7 +73,7 @@ export interface Source {
   readonly call: Patience;
   /** The memory reservation for the response (see `ApplyContext.reservation`). The caller keeps ownership of it. */
   readonly reservation: Reservation | undefined;
-  /** What the write's admission has reserved from its tenants, if anything. The caller ends it. */
+  /** What the write has reserved from its tenants, if anything. The caller ends it. */
   readonly tenants: TenantsShare | undefined;
 }
 

@@ -7,43 +7,43 @@ import { fail, replyWithHeader, sizeOf } from "../response.ts";
 import type { Demand, WriteContext } from "./demand.ts";
 import { type OnResult, type OnSettled, propose } from "./proposal.ts";
 
-interface Readmission {
+interface MemoryRetry {
   waitForMemory(bytes: Uint8Array, refused: Reservation): void;
 }
 
 /**
- * An admitted request, and the owner of all that was reserved for it. It is used once, by `propose` or `execute`, and
- * releases everything whatever becomes of the call.
+ * A request that has passed its checks, and the owner of all that was reserved for it. It is used once, by `propose` or
+ * `execute`, and releases everything whatever becomes of the call.
  */
-export class Admission<OwnCall extends Call> {
+export class PreparedWrite<OwnCall extends Call> {
   readonly #context: WriteContext<OwnCall>;
   readonly #demand: Demand;
   readonly #memory: Reservation | undefined;
   readonly #tenants: AdmittedWrite | undefined;
-  readonly #readmission: Readmission;
+  readonly #retry: MemoryRetry;
 
   constructor(
     context: WriteContext<OwnCall>,
     demand: Demand,
     memory: Reservation | undefined,
     tenants: AdmittedWrite | undefined,
-    readmission: Readmission,
+    retry: MemoryRetry,
   ) {
     this.#context = context;
     this.#demand = demand;
     this.#memory = memory;
     this.#tenants = tenants;
-    this.#readmission = readmission;
+    this.#retry = retry;
   }
 
-  /** Proposes the admitted write to Raft. It is for writes whose response contains no key-value records. */
+  /** Proposes the write to Raft. It is for writes whose response contains no key-value records. */
   propose(onResult: OnResult): void {
     this.#memory?.end();
     propose(this.#context, this.#demand, onResult, this.#tenants);
   }
 
   /** Proposes the write, or runs a transaction that only reads, and responds with the encoded result. */
-  execute(this: Admission<UnaryCall>): void {
+  execute(this: PreparedWrite<UnaryCall>): void {
     const memory = this.#memory, { operation, readOnlyTxn } = this.#demand;
     if (memory !== undefined) {
       if (readOnlyTxn !== undefined) return this.#read(this.#context.call, readOnlyTxn, memory);
@@ -59,11 +59,11 @@ export class Admission<OwnCall extends Call> {
   }
 
   #read(call: UnaryCall, request: TxnRequest, memory: Reservation): void {
-    const { facade, caller } = this.#context, { bytes } = this.#demand, readmission = this.#readmission;
+    const { facade, caller } = this.#context, { bytes } = this.#demand, retry = this.#retry;
     this.#tenants?.end();
     facade.readTxn(caller, call, request, memory, (result) => {
       // A read-only transaction has changed nothing, so it can run again once more memory is reserved for its result.
-      if (result === "response_too_large") readmission.waitForMemory(bytes, memory);
+      if (result === "response_too_large") retry.waitForMemory(bytes, memory);
       else if (typeof result === "string") refuse(call, fromRead(result), memory);
       else replyWithHeader(call, facade, result.revision, result.body, memory);
     });

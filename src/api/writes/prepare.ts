@@ -4,63 +4,64 @@ import { NamespaceRefusal } from "../../member/mod.ts";
 import { Reservation, Use } from "../../transport/admission/mod.ts";
 import { RESULT_TOO_LARGE, retryWithRoom, type RpcError, statusOfFault } from "../../transport/rpc/call/mod.ts";
 import { ApiError, fromRefusal } from "../errors.ts";
-import { Admission } from "./admission.ts";
+import { PreparedWrite } from "./prepared_write.ts";
 import type { Demand, Write, WriteContext } from "./demand.ts";
 import { LongRequests } from "./long_requests.ts";
 
-/** Receives the result of admission. A promise would let other writes be admitted before this one is proposed. */
-export interface AdmissionListener<Context extends WriteContext> {
-  /** The callback must use the admission before it returns. */
-  readonly onAdmitted: (admission: Admission<Context["call"]>) => void;
+/** Receives the result of `prepareWrite`. A promise would let other writes be prepared before this one is proposed. */
+export interface PrepareListener<Context extends WriteContext> {
+  /** The callback must use the write before it returns. */
+  readonly onPrepared: (write: PreparedWrite<Context["call"]>) => void;
   readonly onRefused: (error: RpcError, context: Context) => void;
 }
 
 /**
- * Admits a request, nearly always synchronously. The listener is not called if the call ends while the request waits.
+ * Checks a request against quotas and limits, and reserves what it needs, nearly always synchronously. The listener is
+ * not called if the call ends while the request waits.
  */
-export function admit<Request, Subject, Context extends WriteContext>(
+export function prepareWrite<Request, Subject, Context extends WriteContext>(
   write: Write<Request, Subject, NoInfer<Context>>,
   request: Request,
   context: Context,
-  listener: AdmissionListener<Context>,
+  listener: PrepareListener<Context>,
 ): void {
   new PendingWrite(write, context, listener).assess(request);
 }
 
 class PendingWrite<Request, Subject, Context extends WriteContext> {
   readonly #write: Write<Request, Subject, Context>;
-  readonly #listener: AdmissionListener<Context>;
+  readonly #listener: PrepareListener<Context>;
   #context: Context;
   /**
-   * Whether the request has passed admission before. A read that needs more memory is admitted again, but counts only
+   * Whether the request has been prepared before. A read that needs more memory is prepared again, but counts only
    * once in its tenants' request rates.
    */
-  #wasAdmitted = false;
+  #wasPrepared = false;
 
-  constructor(write: Write<Request, Subject, Context>, context: Context, listener: AdmissionListener<Context>) {
+  constructor(write: Write<Request, Subject, Context>, context: Context, listener: PrepareListener<Context>) {
     this.#write = write;
     this.#context = context;
     this.#listener = listener;
   }
 
   /**
-   * Computes the resources that the request needs, and tries to admit it. `granted` is the memory reservation that the
-   * request has waited for, if any.
+   * Computes the resources that the request needs, and tries to reserve them. `granted` is the memory reservation that
+   * the request has waited for, if any.
    */
   assess(request: Request, granted?: Reservation): void {
     const demand = this.#write.assess(request, this.#context);
-    if ("cost" in demand) this.#admit(demand, granted);
+    if ("cost" in demand) this.#reserve(demand, granted);
     else this.#assessInSteps(demand, granted);
   }
 
   #assessInSteps(steps: Steps<Demand<Subject>>, granted: Reservation | undefined): void {
     // Drop the view of the request, which would keep the transport's buffer in memory. `steps` has its own copy.
     const { facade, call } = this.#context = { ...this.#context, bytes: EMPTY_BYTES };
-    LongRequests.of(facade).run(call, steps, (assessed) => this.#admit(assessed, granted))
+    LongRequests.of(facade).run(call, steps, (assessed) => this.#reserve(assessed, granted))
       .catch((reason) => this.#refuse(statusOfFault(reason), granted));
   }
 
-  #admit(demand: Demand<Subject>, granted: Reservation | undefined): void {
+  #reserve(demand: Demand<Subject>, granted: Reservation | undefined): void {
     const { facade, call, caller } = this.#context, { cost, resultSize, objection } = demand;
 
     // 1. Space in the quota, on disk and in memory. A waiting write may cause a compaction, so only authenticated
@@ -83,7 +84,7 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
 
     // 3. The tenants' limits. They precede the cluster's quota, because a tenant that exceeds its own quota must not
     //    raise the NOSPACE alarm, which stops all other tenants.
-    const tenants = this.#wasAdmitted ? undefined : this.#write.admitTenants(demand.subject, this.#context);
+    const tenants = this.#wasPrepared ? undefined : this.#write.admitTenants(demand.subject, this.#context);
     if (tenants instanceof NamespaceRefusal) return this.#refuse(fromRefusal(tenants), result);
 
     // 4. The cluster's quota, and then the request's validity.
@@ -94,18 +95,18 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
       return this.#refuse(error, result);
     }
 
-    this.#wasAdmitted = true;
-    this.#listener.onAdmitted(new Admission(this.#context, demand, result, tenants, this));
+    this.#wasPrepared = true;
+    this.#listener.onPrepared(new PreparedWrite(this.#context, demand, result, tenants, this));
   }
 
-  /** Ends the reservation `refused`, which was too small, and admits the request again once it has a larger one. */
+  /** Ends the reservation `refused`, which was too small, and prepares the request again once it has a larger one. */
   waitForMemory(bytes: Uint8Array, refused: Reservation): void {
     const { facade, call } = this.#context;
     if (!retryWithRoom(call, refused, facade, this.#suspend(bytes))) this.#refuse(RESULT_TOO_LARGE, refused);
   }
 
   /**
-   * Prepares the request for a wait, and returns the function that resumes its admission. Only a copy of its bytes is
+   * Suspends the request for a wait, and returns the function that resumes it. Only a copy of its bytes is
    * kept, since the decoded request may be many times larger.
    */
   #suspend(view: Uint8Array): (granted?: Reservation) => void {
