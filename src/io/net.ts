@@ -158,7 +158,7 @@ export interface TlsServer {
    * it.
    */
   admit(security: StreamSecurity, remoteAddress: string): void | Promise<void>;
-  /** Called for every connection that ended before its TLS handshake and admission had succeeded. */
+  /** Called for every connection that ended before its TLS handshake and `admit` had succeeded. */
   refused(remoteAddress: string, serverName: string, reason: TlsError): void;
 }
 

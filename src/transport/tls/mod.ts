@@ -9,9 +9,10 @@
  * 3. No key or secret is ever part of a message.
  * 4. What is derived from a secret stays in memory, and the CA for clients never vouches for a peer.
  *
- * Read: security; verification (name_constraints, host_names), which checks chains by Go's rules; admission; pem_files,
- * watched_files, system_cas, cipher_suites. The parsers are certificate, chain_certificate and revocation_list. For
- * generated certificates: certificate_writer, self_signed, secret, derived_ca, secret_credentials, public_certificate.
+ * Read: security; verification (name_constraints, host_names), which checks chains by Go's rules; certificate_policy;
+ * pem_files, watched_files, system_cas, cipher_suites. The parsers are certificate, chain_certificate and
+ * revocation_list. For generated certificates: certificate_writer, self_signed, secret, derived_ca, secret_credentials,
+ * public_certificate.
  *
  * Differences from etcd:
  * - A revoked certificate is refused with a TLS alert; etcd only closes the connection.

@@ -13,7 +13,7 @@ import {
   type TlsVersion,
 } from "../../io/net.ts";
 import { refusalText } from "../../io/net_error_text.ts";
-import { checkAddress, checkChain, quoted } from "./admission.ts";
+import { checkAddress, checkChain, quoted } from "./certificate_policy.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { hostMismatch } from "./host_names.ts";
 import { type CaBundle, certificatesIn, type KeyPair, watchCaBundle, watchKeyPair } from "./pem_files.ts";

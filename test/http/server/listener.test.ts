@@ -113,7 +113,7 @@ test("what requests count in the budget is given back, also of those that were n
 test("a client whose handshake is under way when the listener closes is not served any more", async () => {
   const authority = await Authority.create("authority");
   const identity = await authority.issue("server");
-  const [asked, admission] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const [asked, policyCheck] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const listener = await Listener.open({ ...tcpUrl(0), scheme: "https" }, {
     traffic: "grpc+http",
     limit: new ConnectionLimit(10),
@@ -125,7 +125,7 @@ test("a client whose handshake is under way when the listener closes is not serv
         settings: () => ({ ...identity, versionMin: "1.2", versionMax: "1.3" }),
         admit: () => {
           asked.resolve();
-          return admission.promise;
+          return policyCheck.promise;
         },
         refused() {},
       }),
@@ -139,7 +139,7 @@ test("a client whose handshake is under way when the listener closes is not serv
   socket.write(GET);
   await asked.promise;
   listener.close();
-  admission.resolve();
+  policyCheck.resolve();
   await closed;
   expect(served).toBe(0);
 });

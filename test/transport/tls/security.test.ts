@@ -70,7 +70,7 @@ function shown(...identities: Identity[]): StreamSecurity {
   return { protocol: "h2", serverName: "", certificates: identities.map(derOf) };
 }
 
-async function admission(security: Security, identity: Identity, address = "127.0.0.1:1"): Promise<string> {
+async function verdictOn(security: Security, identity: Identity, address = "127.0.0.1:1"): Promise<string> {
   try {
     await security.server(PORT).admit(shown(identity), address);
     return "admitted";
@@ -101,12 +101,12 @@ test("without an authority in a file, those of this machine vouch for the others
 
 describe("who is let in with a good certificate", () => {
   test("everybody, unless names are given", async () => {
-    expect(await admission(open(), alice)).toBe("admitted");
+    expect(await verdictOn(open(), alice)).toBe("admitted");
     const refused = "client certificate authentication failed";
-    expect(await admission(open({ commonNames: ["bob", "alice"] }), alice)).toBe("admitted");
-    expect(await admission(open({ commonNames: ["bob"] }), alice)).toBe(refused);
-    expect(await admission(open({ hostNames: ["alice.example"] }), alice)).toBe("admitted");
-    expect(await admission(open({ hostNames: ["alice"] }), alice)).toBe(refused);
+    expect(await verdictOn(open({ commonNames: ["bob", "alice"] }), alice)).toBe("admitted");
+    expect(await verdictOn(open({ commonNames: ["bob"] }), alice)).toBe(refused);
+    expect(await verdictOn(open({ hostNames: ["alice.example"] }), alice)).toBe("admitted");
+    expect(await verdictOn(open({ hostNames: ["alice"] }), alice)).toBe(refused);
     expect(() => open({ commonNames: ["a", "b"], hostNames: ["c"] })).toThrow(
       'AllowedCNs and AllowedHostnames are mutually exclusive (cns=["a" "b"], hostnames=["c"])',
     );
@@ -115,25 +115,25 @@ describe("who is let in with a good certificate", () => {
   test("nobody whose certificate, or whose authority's, was revoked since", async () => {
     writeFileSync(path("crl"), await authority.revoke());
     const security = open({ revocationFile: path("crl") });
-    expect(await admission(security, alice)).toBe("admitted");
+    expect(await verdictOn(security, alice)).toBe("admitted");
     writeFileSync(path("crl"), await authority.revoke(alice));
-    expect(await admission(security, alice)).toBe(`transport: certificate serial ${alice.serialNumber} revoked`);
+    expect(await verdictOn(security, alice)).toBe(`transport: certificate serial ${alice.serialNumber} revoked`);
     expect(() => security.server(PORT).admit(shown(server, alice), "@")).toThrow("revoked");
-    expect(await admission(security, server)).toBe("admitted");
+    expect(await verdictOn(security, server)).toBe("admitted");
   });
 
   test("a member calls from an address that its certificate names, if it names any", async () => {
     const security = open({ checksAddresses: true });
     const member = await authority.issue("", { names: ["127.0.0.1"] });
-    expect(await admission(security, member)).toBe("admitted");
-    expect(await admission(security, member, "[::1]:2380")).toMatch(
+    expect(await verdictOn(security, member)).toBe("admitted");
+    expect(await verdictOn(security, member, "[::1]:2380")).toMatch(
       /^x509: certificate is valid for 127.0.0.1, not ::1/,
     );
-    expect(await admission(security, await authority.issue("nameless"), "10.0.0.9:1")).toBe("admitted");
-    expect(await admission(security, await authority.issue("", { names: ["localhost"] }))).toBe("admitted");
-    expect(await admission(security, await authority.issue("", { names: ["other.invalid"] })))
+    expect(await verdictOn(security, await authority.issue("nameless"), "10.0.0.9:1")).toBe("admitted");
+    expect(await verdictOn(security, await authority.issue("", { names: ["localhost"] }))).toBe("admitted");
+    expect(await verdictOn(security, await authority.issue("", { names: ["other.invalid"] })))
       .toMatch(/^tls: "127.0.0.1" does not match any of DNSNames \["other.invalid"\]/);
-    expect(await admission(security, member, "@")).toBe("admitted");
+    expect(await verdictOn(security, member, "@")).toBe("admitted");
   });
 });
 
@@ -161,7 +161,7 @@ describe("files that change", () => {
     unlinkSync(path("crl"));
     for (let i = 0; i < 3; i++) {
       expect(tls.settings()).toBe(before);
-      expect(await admission(security, alice)).toContain("revoked");
+      expect(await verdictOn(security, alice)).toContain("revoked");
     }
     expect(log.lines.length).toBe(3);
     writeFileSync(path("server.key"), renewed.key);

@@ -224,15 +224,15 @@ class ServerHandshake implements SocketOwner {
       this.#remoteAddress,
     );
     socket.data = stream;
-    let admission: void | Promise<void>;
+    let policyCheck: void | Promise<void>;
     try {
-      admission = this.#tls.admit(security, this.#remoteAddress);
+      policyCheck = this.#tls.admit(security, this.#remoteAddress);
     } catch (reason) {
       return this.#refuse(serverName, refusal(reason, security));
     }
-    if (admission === undefined) return stream.open();
+    if (policyCheck === undefined) return stream.open();
     stream.pause();
-    admission.then(
+    policyCheck.then(
       () => this.#isOver || stream.open(),
       (reason) => this.#refuse(serverName, refusal(reason, security), "after the handshake"),
     );

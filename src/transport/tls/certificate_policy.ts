@@ -5,7 +5,7 @@ import { TlsError } from "../../io/net.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { isForHost } from "./host_names.ts";
 
-export interface AdmissionRules {
+export interface CertificatePolicy {
   /** The certificate must have one of these common names. An empty list allows any. */
   readonly commonNames: readonly string[];
   /** The certificate must be valid for one of these names or addresses. An empty list allows any. */
@@ -14,11 +14,11 @@ export interface AdmissionRules {
   readonly revoked: ReadonlySet<string>;
 }
 
-/** Checks the other side's chain (DER, leaf first) and returns its leaf. Throws if the rules refuse it. */
-export function checkChain(chain: readonly Uint8Array[], rules: AdmissionRules): Certificate | undefined {
+/** Checks the other side's chain (DER, leaf first) and returns its leaf. Throws if the policy refuses it. */
+export function checkChain(chain: readonly Uint8Array[], policy: CertificatePolicy): Certificate | undefined {
   if (chain.length === 0) return undefined;
   const [own, ...others] = chain.map(readCertificate);
-  const { commonNames, hostNames, revoked } = rules;
+  const { commonNames, hostNames, revoked } = policy;
   const isNamed = commonNames.length > 0
     ? commonNames.includes(own.commonName)
     : hostNames.length === 0 || hostNames.some((name) => isForHost(own, name));
