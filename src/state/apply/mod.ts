@@ -16,7 +16,7 @@
  *    member can permanently stop a member with an entry.
  *
  * Read: limits, outcome, message, request, cost, gates, access, operations, values, txn_writes, txn, response,
- * login_fields, auth, cluster, applier, admission, old_requests.
+ * login_fields, auth, cluster, applier, validation, old_requests.
  *
  * A WAL with v2 requests is accepted if etcd 3.6 would accept it. (etcd 3.7 crashes on all v2 requests except those for
  * member attributes and the cluster version.) A WAL with a plain-text password, from etcd before 3.5, is refused.
@@ -30,7 +30,7 @@ export {
   objectionToPut,
   objectionToRange,
   objectionToTxn,
-} from "./admission.ts";
+} from "./validation.ts";
 export { estimateApplyMs, operationCount, putCost, txnCost } from "./cost.ts";
 export { type AppliedConfChange, applyConfChange, publisherOf, readConfChange } from "./cluster.ts";
 export { Applier, TXN_TURN_SIZE_MAX } from "./applier.ts";
