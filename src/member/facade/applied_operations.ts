@@ -1,5 +1,5 @@
 import { fromBinary } from "@bufbuild/protobuf";
-import { changesAccess, type Outcome } from "../../state/apply/mod.ts";
+import { isAuthOperation, type Outcome } from "../../state/apply/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import {
   LeaseCheckpointRequestSchema,
@@ -50,7 +50,7 @@ export class AppliedOperations {
       for (const id of leasesOf(operation, body)) duties.retryRenewals(id);
     }
     if (operation === RaftOperation.CLUSTER_VERSION_SET) versions.onApplied();
-    if (changesAccess(operation)) onAccessChanged();
+    if (isAuthOperation(operation)) onAccessChanged();
     const warningApplyMs = this.#parts.warningApplyMs();
     if (durationMs > warningApplyMs && warningApplyMs > 0) this.#warnOfSlow(operation, body, outcome, durationMs);
   }

@@ -1,8 +1,8 @@
 import {
   type ApplyError,
-  changesAccess,
   estimateApplyMs,
   failed,
+  isAuthOperation,
   mayPropose,
   type Outcome,
 } from "../../state/apply/mod.ts";
@@ -228,7 +228,7 @@ export class StateFacade {
     const requester = this.#identify(caller, operation, body), { auth } = this.#keyspace;
     // Operations on users and roles count against no namespace, so they need no check here. Applying checks their
     // permission.
-    if (typeof requester === "string" || !auth.isEnabled || changesAccess(operation)) return requester;
+    if (typeof requester === "string" || !auth.isEnabled || isAuthOperation(operation)) return requester;
     const hasNamespaces = this.namespaces.directory.namespaces.length > 0;
     const isConcerned = ({ username }: Requester): boolean =>
       (hasNamespaces ? auth.changeRevisionOf(username) : auth.lossRevisionOf(username)) > admitted.authRevision;

@@ -14,7 +14,7 @@ import type { Keyspace } from "../keyspace/mod.ts";
 import { RaftOperation, type RequestOp, TxnDecoder, type TxnRequest } from "../../transport/wire/mod.ts";
 import type { Steps } from "../../base/steps.ts";
 import { StepBudget } from "./outcome.ts";
-import { changesAccess, type EntryRequest, readRequest } from "./request.ts";
+import { type EntryRequest, isAuthOperation, readRequest } from "./request.ts";
 
 // Compilation fails here for a new kind of operation, which would otherwise be allowed without any permission.
 true satisfies Handles<Record<RequestOp["kind"], unknown>, "range" | "put" | "delete" | "txn" | "none">;
@@ -52,7 +52,7 @@ export function mayPropose(keyspace: Keyspace, operation: number, body: Uint8Arr
   if (operation === RaftOperation.AUTH_ROLE_GET) {
     if (keyspace.auth.hasRole(requester.username, fromBinary(AuthRoleGetRequestSchema, body).role)) return true;
   }
-  if (changesAccess(operation)) return keyspace.auth.checkAdmin(requester) === undefined;
+  if (isAuthOperation(operation)) return keyspace.auth.checkAdmin(requester) === undefined;
   const request = operation === RaftOperation.TXN ? decodeFirstStep(body) : readRequest(operation, body);
   return request !== undefined && isPermittedSoFar(checkAccess(keyspace, request, requester));
 }

@@ -39,8 +39,8 @@ export type EntryRequest =
   | { readonly kind: "auth"; readonly perform: AuthOperation }
   | { readonly kind: "cluster"; readonly perform: ClusterOperation };
 
-/** Returns whether an operation belongs to the Auth service, and so may change users, roles or authentication. */
-export function changesAccess(operation: number): boolean {
+/** Returns whether an operation belongs to the Auth service. That includes logins, and reads of users and roles. */
+export function isAuthOperation(operation: number): boolean {
   return operation >= RaftOperation.AUTH_ENABLE && operation < RaftOperation.CLUSTER_VERSION_SET;
 }
 

@@ -1,6 +1,6 @@
 /** The record that a member keeps for a write until its outcome is known. */
 import type { Fence } from "../../../cluster/raft/mod.ts";
-import { changesAccess, type Outcome } from "../../../state/apply/mod.ts";
+import { isAuthOperation, type Outcome } from "../../../state/apply/mod.ts";
 import { type AuthError, NO_USER, type Requester } from "../../../state/auth/mod.ts";
 import type { Reservation } from "../../../transport/admission/mod.ts";
 import { RaftOperation } from "../../../transport/wire/mod.ts";
@@ -146,7 +146,7 @@ export function hasUser({ source, authRevision }: Proposal): boolean {
 
 /** Whether the proposal is a user's request to read or change users and roles. */
 export function administersUsers(proposal: Proposal): boolean {
-  return changesAccess(proposal.operation) && hasUser(proposal);
+  return isAuthOperation(proposal.operation) && hasUser(proposal);
 }
 
 /** Whether users or roles have changed since its caller was identified. */
