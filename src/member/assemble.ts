@@ -193,9 +193,7 @@ export function assemble(
     ...core,
     table: tokenTable,
     history,
-    // A peer's support for logouts is inferred from its support for another feature of the same release: fenced
-    // proposals (cluster/peer/fence.ts).
-    knowsLogouts: (id) => options.transport?.honorsFences(id),
+    knowsLogouts: (id) => options.transport?.supportsFencesAndLogouts(id),
     replicatesWith: (id) =>
       peers.isActiveSince(id, Infinity) && integrity.firstContact.admits(id) && !integrity.forkGuard.isForked(id),
     ask: (to, request) => peerClient.tokens(to, request),
@@ -242,7 +240,7 @@ export function assemble(
     replayEndIndex: raft.log.lastIndex,
     snapshotCatchUpEntries: options.snapshotCatchUpEntries,
     send: (messages) => peers.send(messages),
-    honorsFences: (id) => options.transport!.honorsFences(id) === true,
+    honorsFences: (id) => options.transport!.supportsFencesAndLogouts(id) === true,
     // Keep the whole Raft log while the state is rebuilt from a peer's database. The rebuild replays the log from that
     // database's last index.
     logHold: () =>

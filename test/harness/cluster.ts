@@ -152,7 +152,7 @@ class MemoryTransport implements Transport {
     return this.activeSinceMs(id) === undefined ? undefined : "3.7.5";
   }
 
-  honorsFences(id: bigint): boolean {
+  supportsFencesAndLogouts(id: bigint): boolean {
     return this.#peers.has(id) && !this.#network.withoutFences.has(id);
   }
 

@@ -11,12 +11,15 @@ import type { HttpField } from "../../io/net.ts";
 import { type Message, MessageType } from "../raft/mod.ts";
 import { fieldValue } from "./http/mod.ts";
 
-/** With this header in a stream's request or response, the sender declares that it honors fences (frozen). */
+/**
+ * With this header in a stream's request or response, the sender declares that it honors fences and applies logouts
+ * (frozen). Release 0.7.0 introduced both, so they share one header.
+ */
 export const FENCE_FIELD: HttpField = ["x-keelson-proposal-fence", "1"];
 /** The path to which fenced proposals are posted (frozen: on the wire). */
 export const FENCED_PROPOSAL_PATH = "/raft/fenced";
 
-export function honorsFences(fields: readonly HttpField[]): boolean {
+export function announcesFencesAndLogouts(fields: readonly HttpField[]): boolean {
   return fieldValue(fields, FENCE_FIELD[0]) === FENCE_FIELD[1];
 }
 

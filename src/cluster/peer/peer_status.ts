@@ -2,7 +2,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import type { HttpField } from "../../io/net.ts";
 import { idText } from "../membership/mod.ts";
-import { honorsFences } from "./fence.ts";
+import { announcesFencesAndLogouts } from "./fence.ts";
 import { fieldValue } from "./http/mod.ts";
 import { SERVER_VERSION_FIELD } from "./identity.ts";
 import type { PeerMetrics } from "./peer_statistics.ts";
@@ -17,10 +17,10 @@ export class PeerStatus {
   #version: string | undefined;
   #streamCount = 0;
   /**
-   * Whether the peer supports fenced proposals, which are valid in one term only (see fence.ts). The value is kept
-   * while the peer is unreachable, because proposals for a leader that has just died need their fence most.
+   * Whether the peer supports fenced proposals (see fence.ts) and logouts. The value is kept while the peer is
+   * unreachable, because proposals for a leader that has just died need their fence most.
    */
-  honorsFences: boolean | undefined;
+  supportsFencesAndLogouts: boolean | undefined;
 
   constructor(clock: Clock, log: Logger, id: bigint, metrics: PeerMetrics) {
     this.#clock = clock;
@@ -43,7 +43,7 @@ export class PeerStatus {
   streamOpened(fields: readonly HttpField[]): void {
     this.#streamCount++;
     this.#version = fieldValue(fields, SERVER_VERSION_FIELD);
-    this.honorsFences = honorsFences(fields);
+    this.supportsFencesAndLogouts = announcesFencesAndLogouts(fields);
     this.#activate();
   }
 

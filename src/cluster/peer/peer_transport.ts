@@ -179,8 +179,8 @@ export class PeerTransport implements Transport {
     return this.#peers.get(id)?.status.version;
   }
 
-  honorsFences(id: bigint): boolean | undefined {
-    return this.#peers.get(id)?.status.honorsFences;
+  supportsFencesAndLogouts(id: bigint): boolean | undefined {
+    return this.#peers.get(id)?.status.supportsFencesAndLogouts;
   }
 
   #handle(exchange: Http1Exchange): void {

@@ -3,7 +3,7 @@ import type { HttpExchange } from "../../io/net.ts";
 import { idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
 import { emptyWriter, type PeerContext } from "./context.ts";
-import { honorsFences, isFenced } from "./fence.ts";
+import { announcesFencesAndLogouts, isFenced } from "./fence.ts";
 import type { PeerMetrics } from "./peer_statistics.ts";
 import type { PeerStatus } from "./peer_status.ts";
 import type { StreamEncoder, StreamKind } from "./stream_kind.ts";
@@ -59,7 +59,7 @@ export class StreamWriter {
       handler.reportUnreachable(this.#peerId);
     }
     this.#exchange = exchange;
-    this.#honorsFences = honorsFences(exchange.headers);
+    this.#honorsFences = announcesFencesAndLogouts(exchange.headers);
     this.#encoder = this.#kind.encoder();
     exchange.onAbort(() => this.#lose(exchange));
     this.#heartbeat = clock.every(readTimeoutMs / HEARTBEATS_PER_TIMEOUT, () => this.#sendHeartbeat());

@@ -78,11 +78,11 @@ export interface Transport {
   /** The version that the peer reports, such as "3.7.1"; undefined if unknown. */
   versionOf(id: bigint): string | undefined;
   /**
-   * Whether the peer supported fenced proposals, which are valid in one term only (fence.ts), when it last opened or
-   * served a stream. If it has since restarted as a program that does not, fenced proposals for it are lost. Undefined
-   * before its first stream.
+   * Whether the peer supported fenced proposals (fence.ts) and logouts when it last opened or served a stream. If it
+   * has since restarted as a program that does not, fenced proposals for it are lost. Undefined before its first
+   * stream.
    */
-  honorsFences(id: bigint): boolean | undefined;
+  supportsFencesAndLogouts(id: bigint): boolean | undefined;
 }
 
 /**

@@ -13,7 +13,7 @@ test("members learn from their streams that they honor fences, and remember it w
   expect(b.handler.messages).toEqual([proposal(a.id, b.id, 7)]);
   await world.wait(b.transport.stop());
   await world.clock.advance(1000);
-  expect([a.transport.activeSinceMs(b.id), a.transport.honorsFences(b.id)]).toEqual([undefined, true]);
+  expect([a.transport.activeSinceMs(b.id), a.transport.supportsFencesAndLogouts(b.id)]).toEqual([undefined, true]);
 });
 
 test("without a stream, a fenced proposal is posted", async () => {
@@ -38,7 +38,7 @@ test("a peer that returns as another program gets no fenced proposal on its stre
   const streamed = world.exchange(etcd.host, a, requestHead("GET /raft/stream/message/b", b.id, { "X-Raft-To": "a" }));
   world.clock.after(500, () => a.transport.send([proposal(a.id, b.id, 7), proposal(a.id, b.id, 0)]));
   expect((await streamed).match(/put with fence \d/g)).toEqual(["put with fence 0"]);
-  expect([paths, a.transport.honorsFences(b.id)]).toEqual([["/raft/fenced"], false]);
+  expect([paths, a.transport.supportsFencesAndLogouts(b.id)]).toEqual([["/raft/fenced"], false]);
 });
 
 test("fenced proposals are posted one at a time, and none follows one that has failed", async () => {

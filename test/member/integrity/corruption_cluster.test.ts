@@ -75,7 +75,7 @@ test("a start that fails while others are asked for their hashes leaves nothing 
     send() {},
     activeSinceMs: () => undefined,
     versionOf: () => undefined,
-    honorsFences: () => false,
+    supportsFencesAndLogouts: () => false,
   };
   const failure = cluster.wait(cluster.begin(machine, { transport }).catch((error) => error));
   expect(await failure).toBeInstanceOf(MemberRemovedError);

@@ -33,12 +33,12 @@ function withoutEpoch(message: Message): Message {
 export function wrapOlderPrograms(current: () => World | undefined): void {
   const program = (): Program => current()?.entered?.program ?? "this release";
   const isOlder = (): boolean => program() !== "this release", isEtcd = (): boolean => program() === "etcd";
-  const { honorsFences, send } = PeerTransport.prototype;
+  const { supportsFencesAndLogouts, send } = PeerTransport.prototype;
   PeerTransport.prototype.send = function (this: PeerTransport, messages) {
     send.call(this, isOlder() ? messages.map(withoutReceipt).map(withoutEpoch) : messages);
   };
-  PeerTransport.prototype.honorsFences = function (this: PeerTransport, id) {
-    return !isEtcd() && honorsFences.call(this, id);
+  PeerTransport.prototype.supportsFencesAndLogouts = function (this: PeerTransport, id) {
+    return !isEtcd() && supportsFencesAndLogouts.call(this, id);
   };
   const leaderChecksEpochs = Object.getOwnPropertyDescriptor(Raft.prototype, "leaderChecksEpochs")!.get!;
   Object.defineProperty(Raft.prototype, "leaderChecksEpochs", {
