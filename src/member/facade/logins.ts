@@ -120,7 +120,7 @@ export class Logins {
     const unreadable = await this.#whenReadable();
     if (unreadable !== undefined) return unreadable;
     // Record that this member has caught up, so that the first write with the new token needs no linearizable read.
-    tokens.onCurrent(beganMs);
+    tokens.onCaughtUp(beganMs);
     for (;;) {
       // Even a cached password waits in the queue. Otherwise a client could recognize a wrong guess by its wait, and
       // cancel it before it costs a hash.

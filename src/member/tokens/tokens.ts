@@ -20,7 +20,7 @@ const INTERVAL_MS = 1000;
  * The table is out of date if the peers' changes have not been fetched for this long. This is also the longest that a
  * start or a snapshot install waits for the peers' tables.
  */
-const CURRENT_MS = 3 * INTERVAL_MS;
+const TABLE_AGE_MS_MAX = 3 * INTERVAL_MS;
 /** The fetch interval while calls wait. It is short, so that a client with a short deadline learns to log in again. */
 const AWAITED_INTERVAL_MS = 100;
 /** Maximum calls that wait for the peers' next changes. Further ones wait for a linearizable read instead. */
@@ -82,7 +82,7 @@ export class SimpleTokens {
       }
     };
     parts.table.onLogin = (hashedKey, remainingMs) => {
-      if (remainingMs < CURRENT_MS) this.#lateLoginMs = parts.clock.monotonicMs();
+      if (remainingMs < TABLE_AGE_MS_MAX) this.#lateLoginMs = parts.clock.monotonicMs();
       if (remainingMs > 0) this.#resume(hashedKey, () => true);
     };
     parts.tasks.onStop(() => this.#resumeWaiters());
@@ -94,7 +94,7 @@ export class SimpleTokens {
 
   /** This member has applied every entry that was committed at this monotonic time, as the peers' responses show. */
   get caughtUpMs(): number {
-    if (this.#parts.replica.appliedIndex >= this.#barrier.index) this.onCurrent(this.#barrier.ms);
+    if (this.#parts.replica.appliedIndex >= this.#barrier.index) this.onCaughtUp(this.#barrier.ms);
     return this.#caughtUpMs;
   }
 
@@ -102,7 +102,7 @@ export class SimpleTokens {
    * Records that this member has applied every entry that was committed at the monotonic time `ms`, for example because
    * a linearizable read that began then has finished.
    */
-  onCurrent(ms: number): void {
+  onCaughtUp(ms: number): void {
     this.#caughtUpMs = Math.max(this.#caughtUpMs, ms);
   }
 
@@ -163,7 +163,7 @@ export class SimpleTokens {
     const index = loginIndexOf(token);
     if (index === undefined) return undefined;
     const { clock, replica } = this.#parts, nowMs = clock.monotonicMs();
-    const sinceMs = index > replica.appliedIndex ? nowMs : Math.max(nowMs - CURRENT_MS, this.#lateLoginMs);
+    const sinceMs = index > replica.appliedIndex ? nowMs : Math.max(nowMs - TABLE_AGE_MS_MAX, this.#lateLoginMs);
     return this.#isRuledOut(index, sinceMs) ? undefined : this.#decide(token, index, sinceMs, call);
   }
 
@@ -176,7 +176,7 @@ export class SimpleTokens {
   async fetchAll(): Promise<void> {
     const { clock, keyspace } = this.#parts;
     if (this.#phase === "started" && keyspace.auth.isEnabled) {
-      await within(clock, CURRENT_MS, this.#exchange.fetchAll());
+      await within(clock, TABLE_AGE_MS_MAX, this.#exchange.fetchAll());
     }
   }
 
