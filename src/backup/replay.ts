@@ -3,7 +3,8 @@
  * that members run.
  *
  * A replay to a revision stops after the entry that created the revision. A replay to a time stops after the last entry
- * that the archiver had seen applied by then, never later. A target that cannot be reached exactly is refused.
+ * that the archiver had seen applied by then, never later. A revision or time that the backup does not reach is
+ * refused. The newest state is refused if the backup is incomplete, unless the target tolerates that.
  */
 
 import { assert } from "../base/assert.ts";

@@ -1,4 +1,7 @@
-/** The command line, read as Go's `flag` package reads it. */
+/**
+ * The command line, read as Go's `flag` package reads it. Unlike there, a flag may not take the next flag for its value
+ * if either is Keelson's own.
+ */
 
 import { invisibleCharacterIn, pastingMistakeInArguments, withCause } from "../../base/text/pasted.ts";
 import { flagNameIn, swallowingText } from "../../terminal/command_line/mod.ts";

@@ -1,6 +1,7 @@
 /**
- * Requests to other members outside of raft. Paths, bodies and codes are those of etcd's peer port (frozen), so
- * members of both programs can respond.
+ * Requests to other members outside of Raft. Single lease renewals and TTL queries, promotions and HashKV use etcd's
+ * paths, bodies and statuses (frozen), so etcd members respond to them too. All other requests are Keelson's own, and
+ * etcd responds to them with 404 (see peer_texts.ts).
  */
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";

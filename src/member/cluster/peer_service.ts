@@ -1,5 +1,6 @@
 /**
- * Responds to requests on the peer port outside of raft, with etcd's statuses, types and bodies, to the byte (frozen).
+ * Responds to requests on the peer port outside of Raft. etcd's paths have etcd's statuses, types and bodies (frozen),
+ * except where a comment names a difference. The paths under /keelson are Keelson's own.
  */
 import {
   create,

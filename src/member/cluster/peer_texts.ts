@@ -1,6 +1,6 @@
 /**
  * Constants shared by PeerClient and PeerService: paths, types and the texts of errors (frozen: the asking member tells
- * some errors apart by their texts). Source: etcd 3.7.1.
+ * some errors apart by their texts). All but the paths under /keelson and their queries are those of etcd 3.7.1.
  */
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import type { PeerResponse } from "../../cluster/peer/mod.ts";

@@ -1,7 +1,13 @@
 /**
- * etcd's comparisons of the members' hashes: at the start, periodically, and at compactions. A member that differs from
- * a quorum at a compaction is told to examine itself (quarantine.ts). Any other difference raises CORRUPT for the
- * member that is wrong, or for all if that cannot be told. The log messages are etcd's.
+ * Compares the members' data. etcd's three comparisons of hashes keep etcd's log messages. The comparison of revisions
+ * is Keelson's own.
+ *
+ * At the start, a member that differs from a peer gets a CorruptionError, unless a quorum agrees with it. The leader's
+ * periodic comparison of all data raises CORRUPT for the first member that it finds wrong.
+ *
+ * The leader also compares the hashes of compactions, and the revisions after the same log entries. A member that
+ * differs there is told to examine itself (quarantine.ts). These two comparisons raise CORRUPT only with
+ * `alarmsAtCompactions`: for a member that refuses, or for the whole cluster if no quorum agrees on a hash.
  */
 import { formatDuration } from "../../base/text/duration.ts";
 import { idText, quorumOf } from "../../cluster/membership/mod.ts";

@@ -1,6 +1,7 @@
 /**
  * The one owner of a member's capacity. It measures quota, disk and memory, has the model assess them, and acts: it
- * reclaims space, lets writes wait, and then refuses them. Only writes that add data are affected.
+ * reclaims space, lets writes wait, and then refuses them. Only writes that add data are affected, except that a full
+ * backlog of the WAL holds back writes of every kind.
  *
  * The table shows what happens to a put, by where it comes from: a client of this member, a follower that forwards it,
  * or the leader's append. A member is "full" when its disk or memory has reached a first limit, and "exhausted" at a

@@ -1,4 +1,4 @@
-/** The audit log's file. It is rotated like the server log, but written asynchronously. */
+/** The audit log's file. It is written in the background, and rotated like the server log. */
 
 import { constants, writeSync } from "node:fs";
 import { type FileHandle, mkdir, open, rename, stat } from "node:fs/promises";

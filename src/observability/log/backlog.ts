@@ -1,4 +1,7 @@
-/** Log lines on their way to an output that may be slow, stalled or broken. Adding a line never waits. */
+/**
+ * Log lines on their way to an output that may be slow, stalled or broken. Adding a line never waits for a reader. It
+ * waits for a file's disk only if the line is final, or the output has no background writes.
+ */
 
 import process from "node:process";
 import { concatBytes, utf8 } from "../../base/bytes.ts";

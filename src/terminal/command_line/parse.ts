@@ -1,6 +1,7 @@
 /**
  * A command line, read as Go's cobra and pflag packages read it: flags may stand anywhere, also before the subcommand
- * they belong to; a subcommand may be shortened to any unambiguous prefix.
+ * they belong to; a subcommand may be shortened to any unambiguous prefix. Keelson's own flags are also checked for
+ * slips (slips.ts), some of which are refused.
  */
 
 import { hasRawBytes } from "../../base/text/raw_text.ts";
