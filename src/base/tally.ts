@@ -11,9 +11,16 @@
 /** The cells in each of a tally's two rows. Collisions in both rows become likely only with thousands of clients. */
 const TALLY_ROW_CELLS = 65_536;
 
-/** The number of cells at the start of the shared array that hold process-wide sums. The per-client cells follow. */
-const FIXED_CELLS = 16;
-const COUNTERS = 9;
+/** The stages at which a call may wait for memory (see `Use` in transport/admission). */
+export const STAGES = [0, 1, 2, 3] as const;
+/** The process-wide sums, in the order of their cells: bytes, connections, and two for each stage's wait queue. */
+const SUMS = [
+  ...["allowance", "shared", "transit", "lasting", "overdrafts", "unsent", "unread"] as const,
+  ...["connections", "newcomers"] as const,
+  ...STAGES.flatMap((stage) => [`waiters${stage}`, `overdrawn${stage}`] as const),
+];
+/** The elements of `Tally.counters`: the refusals at each limit, and the peak memory use. */
+export const COUNTERS = ["connections", "calls", "requests", "bytes", "peak"] as const;
 
 /** The shared memory of the sums. It can be sent to another thread. */
 export interface Tally {
@@ -25,8 +32,8 @@ export interface Tally {
 
 export function newTally(seed: number): Tally {
   return {
-    cells: new Int32Array(new SharedArrayBuffer(4 * (FIXED_CELLS + 2 * TALLY_ROW_CELLS))),
-    counters: new BigInt64Array(new SharedArrayBuffer(8 * COUNTERS)),
+    cells: new Int32Array(new SharedArrayBuffer(4 * (SUMS.length + 2 * TALLY_ROW_CELLS))),
+    counters: new BigInt64Array(new SharedArrayBuffer(8 * COUNTERS.length)),
     seed,
   };
 }
@@ -43,16 +50,16 @@ export class Amount {
   #publishedUnits = 0;
 
   /**
-   * `place` selects the shared cells: a name is hashed to two cells, and a number is the index of a fixed cell. This
-   * thread publishes its part only in multiples of `unit`, so most changes do not write to shared memory.
+   * `name` is one of SUMS, or else a phrase that names a client's sum and is hashed to two cells. This thread
+   * publishes its part only in multiples of `unit`, so most changes do not write to shared memory.
    */
-  constructor(tally: Tally | undefined, place: string | number, unit: number) {
+  constructor(tally: Tally | undefined, name: typeof SUMS[number] | `${string} ${string}`, unit: number) {
     this.#cells = tally?.cells;
     this.#unit = unit;
     if (tally === undefined) return;
-    const isFixed = typeof place === "number";
-    this.#first = isFixed ? place : FIXED_CELLS + cellOf(place, tally.seed);
-    this.#second = isFixed ? place : FIXED_CELLS + TALLY_ROW_CELLS + cellOf(place, ~tally.seed);
+    const index = (SUMS as readonly string[]).indexOf(name);
+    this.#first = index >= 0 ? index : SUMS.length + cellOf(name, tally.seed);
+    this.#second = index >= 0 ? index : SUMS.length + TALLY_ROW_CELLS + cellOf(name, ~tally.seed);
   }
 
   /** The parts of all threads together. */

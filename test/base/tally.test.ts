@@ -43,3 +43,29 @@ test("connections are counted over all threads", () => {
   budgets[0].disconnect("10.0.0.1:1");
   expect(budgets[1].tryConnect("10.0.2.1:1")).toBe(true);
 });
+
+test("every thread sees each process-wide sum and counter, and no two of them share a cell", () => {
+  const [own, other] = threads();
+  const sums = (budget: Budget) => {
+    const { allowancePool, sharedPool, transitPool, lasting, overdrafts, connections } = budget;
+    return [allowancePool, sharedPool, transitPool, lasting, overdrafts, connections]
+      .concat(budget.unsent.size, budget.unread.size, budget.newcomers.count, budget.queues.map(({ count }) => count));
+  };
+  sums(own).forEach((sum, i) => sum.add((i + 1) * MB));
+  for (const queue of own.queues) queue.tryOverdraw({});
+  (["connections", "calls", "requests", "bytes"] as const).forEach((limit, i) => {
+    for (let count = 0; count <= i; count++) own.noteRefusal(limit);
+  });
+  own.notePeak();
+  expect(sums(other).map(({ used }) => used / MB)).toEqual(sums(other).map((_, i) => i + 1));
+  expect([other.refusals, other.peak]).toEqual([{ connections: 1, calls: 2, requests: 3, bytes: 4 }, own.used]);
+});
+
+test("an overdraft on another thread counts as progress, but only for the waiters of its stage", () => {
+  const [own, other] = threads();
+  const stuckMs = (nowMs: number) => own.queues.map((queue) => queue.pollStuckMs(nowMs));
+  for (const { count } of own.queues) count.add(1);
+  stuckMs(0);
+  other.queues[2].tryOverdraw({});
+  expect(stuckMs(1000)).toEqual([1000, 1000, 0, 1000]);
+});

@@ -21,8 +21,6 @@ import { TimeAccount } from "./time_account.ts";
 
 /** This many of the most recent user addresses are remembered. */
 export const USER_ADDRESSES_MAX = 4096;
-/** The index of the newcomer count among the sums that threads share (`Tally`). It follows LASTING_CELL in pools.ts. */
-const NEWCOMERS_CELL = 11;
 
 export class Newcomers {
   readonly count: Amount;
@@ -34,7 +32,7 @@ export class Newcomers {
 
   constructor(tally: Tally | undefined) {
     this.#tally = tally;
-    this.count = new Amount(tally, NEWCOMERS_CELL, 1);
+    this.count = new Amount(tally, "newcomers", 1);
   }
 
   has(remoteAddress: string): boolean {

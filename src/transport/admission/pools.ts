@@ -28,7 +28,7 @@ import { Newcomers } from "./newcomers.ts";
 import { RateMeter } from "./rate_meter.ts";
 import { SparePool } from "./spare_pool.ts";
 import { WaitQueue } from "./wait_queue.ts";
-import { Amount, type Tally } from "../../base/tally.ts";
+import { Amount, COUNTERS, STAGES, type Tally } from "../../base/tally.ts";
 
 /** Bytes that all connections of a server may have buffered. */
 export const RPC_BUFFERED_BYTES_MAX = 256 * 1024 * 1024;
@@ -82,8 +82,7 @@ export interface ClientLimits {
 }
 
 /** The limits that a client can exceed. */
-const CLIENT_LIMITS = ["connections", "calls", "requests", "bytes"] as const;
-export type ClientLimit = typeof CLIENT_LIMITS[number];
+export type ClientLimit = "connections" | "calls" | "requests" | "bytes";
 
 /**
  * The limit that refuses lasting memory: the server's total, the client's fair share, or the configured per-client
@@ -91,17 +90,7 @@ export type ClientLimit = typeof CLIENT_LIMITS[number];
  */
 export type LastingLimit = "server" | "share" | "client";
 
-/**
- * The index of the peak memory use in the statistics counters that threads share. The refusal counts precede it, and
- * the wait queues' counters follow.
- */
-const PEAK_COUNTER = CLIENT_LIMITS.length;
-const STAGE_COUNT = 4;
-/**
- * The index of the total lasting memory among the sums that threads share (`Tally`). It follows that of the unsent
- * bytes.
- */
-const LASTING_CELL = 10;
+const PEAK_COUNTER = COUNTERS.indexOf("peak");
 
 /** A usage counter for a limited resource, such as memory. `hasRoom` decides how much of it one client may take. */
 export class Pool extends Amount {
@@ -164,7 +153,7 @@ export class Pools {
   #peak = 0;
 
   constructor(limit: number = RPC_BUFFERED_BYTES_MAX, limits: ClientLimits = {}, tally?: Tally) {
-    this.#counters = tally?.counters ?? new BigInt64Array(PEAK_COUNTER + 1 + STAGE_COUNT);
+    this.#counters = tally?.counters ?? new BigInt64Array(COUNTERS.length);
     this.#addresses = new ClientAccounts("address", tally);
     this.#guestAddresses = new ClientAccounts("guests", tally);
     this.#users = new ClientAccounts("user", tally);
@@ -173,20 +162,20 @@ export class Pools {
     this.limits = { ...NO_LIMITS, ...limits };
     this.allowanceSize = Math.min(ALLOWANCE_SIZE_MAX, Math.floor(limit * ALLOWANCE_SIZE_FRACTION));
     const allowanceLimit = Math.floor(limit * ALLOWANCE_POOL_FRACTION);
-    this.allowancePool = new Pool(allowanceLimit, tally, 0, TALLY_UNIT_SIZE);
-    this.sharedPool = new Pool(limit - allowanceLimit, tally, 1, TALLY_UNIT_SIZE);
-    this.transitPool = new Pool(this.sharedPool.limit * TRANSIT_FRACTION, tally, 3, TALLY_UNIT_SIZE);
-    this.lasting = new Amount(tally, LASTING_CELL, TALLY_UNIT_SIZE);
-    this.overdrafts = new Amount(tally, 4, TALLY_UNIT_SIZE);
+    this.allowancePool = new Pool(allowanceLimit, tally, "allowance", TALLY_UNIT_SIZE);
+    this.sharedPool = new Pool(limit - allowanceLimit, tally, "shared", TALLY_UNIT_SIZE);
+    this.transitPool = new Pool(this.sharedPool.limit * TRANSIT_FRACTION, tally, "transit", TALLY_UNIT_SIZE);
+    this.lasting = new Amount(tally, "lasting", TALLY_UNIT_SIZE);
+    this.overdrafts = new Amount(tally, "overdrafts", TALLY_UNIT_SIZE);
     this.unsent = new SparePool("unsent", this, tally);
     this.unread = new SparePool("unread", this, tally);
-    this.queues = Array.from({ length: STAGE_COUNT }, (_, stage) => new WaitQueue(stage, this.#counters, tally));
+    this.queues = STAGES.map((stage) => new WaitQueue(stage, tally));
     this.unreservedSizeMax = Math.min(this.sharedPool.limit, this.limits.clientBytesMax) / 8;
     const { connectionsMax, callsMax, requestsMax, clientConnectionsMax, clientCallsMax, clientRequestsMax } =
       this.limits;
-    this.connections = new Pool(connectionsMax, tally, 2, 1);
+    this.connections = new Pool(connectionsMax, tally, "connections", 1);
     this.newcomers = new Newcomers(tally);
-    this.calls = new Pool(callsMax, undefined, 0, 1);
+    this.calls = new Pool(callsMax, undefined, "open calls", 1);
     this.limitsRequests = Math.min(requestsMax, clientRequestsMax) < Infinity;
     this.limitsCalls = this.limitsRequests || Math.min(callsMax, clientConnectionsMax, clientCallsMax) < Infinity;
   }
@@ -256,7 +245,7 @@ export class Pools {
   /** Lets waiting calls try again after memory was released. */
   reviewQueues(): void {
     const { queues } = this;
-    for (let stage = STAGE_COUNT - 1; stage >= 0; stage--) queues[stage].review();
+    for (let stage = queues.length - 1; stage >= 0; stage--) queues[stage].review();
   }
 
   /** The peak memory use in bytes. */
@@ -266,12 +255,12 @@ export class Pools {
 
   /** The number of refusals at each limit. */
   get refusals(): Record<ClientLimit, number> {
-    const [connections, calls, requests, bytes] = Array.from(this.#counters, Number);
-    return { connections, calls, requests, bytes };
+    const at = (limit: ClientLimit): number => Number(this.#counters[COUNTERS.indexOf(limit)]);
+    return { connections: at("connections"), calls: at("calls"), requests: at("requests"), bytes: at("bytes") };
   }
 
   noteRefusal(limit: ClientLimit): void {
-    Atomics.add(this.#counters, CLIENT_LIMITS.indexOf(limit), 1n);
+    Atomics.add(this.#counters, COUNTERS.indexOf(limit), 1n);
   }
 
   /** The number of address, user and tenant accounts. */

@@ -27,8 +27,6 @@ const FREED_FRACTION = 1 / 16;
  * eviction to the other threads.
  */
 const THREAD_FRACTION = 1 / 8;
-/** The indexes of the two pools' sizes among the sums that threads share (`Tally`). */
-const CELLS = { unsent: 9, unread: 12 };
 
 /** The memory that one stream or connection holds in a `SparePool`. */
 export interface Holding {
@@ -69,7 +67,7 @@ interface Holder {
 
 export class SparePool {
   readonly size: Amount;
-  readonly #kind: keyof typeof CELLS;
+  readonly #kind: "unsent" | "unread";
   readonly #pools: Pools;
   readonly #items = new Map<object, Item>();
   readonly #holders = new Set<Holder>();
@@ -79,10 +77,10 @@ export class SparePool {
   #nowMs = 0;
   #isTrimDue = false;
 
-  constructor(kind: keyof typeof CELLS, pools: Pools, tally: Tally | undefined) {
+  constructor(kind: "unsent" | "unread", pools: Pools, tally: Tally | undefined) {
     this.#kind = kind;
     this.#pools = pools;
-    this.size = new Amount(tally, CELLS[kind], TALLY_UNIT_SIZE);
+    this.size = new Amount(tally, kind, TALLY_UNIT_SIZE);
   }
 
   /**

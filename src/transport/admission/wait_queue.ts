@@ -1,16 +1,11 @@
 import { assert } from "../../base/assert.ts";
-import { Amount, type Tally } from "../../base/tally.ts";
+import { Amount, type STAGES, type Tally } from "../../base/tally.ts";
 
 /**
  * A pass over the queue ends after this many consecutive connections whose first waiter cannot be granted memory. The
  * next pass starts after them.
  */
 const MISSES_MAX = 32;
-/**
- * Each `WaitQueue` uses one element of `Tally.cells` and one of `Tally.counters`, which threads share. These are the
- * indexes for the first queue.
- */
-const FIRST_CELL = 5, FIRST_COUNTER = 5;
 
 /** A reservation that waits for memory. */
 export interface Waiter {
@@ -39,16 +34,15 @@ export class WaitQueue {
   /** The connection whose reservation is currently allowed to exceed the budget (the overdraft). */
   #holder: object | undefined = undefined;
   readonly #waiters = new Map<object, Set<Waiter>>();
-  readonly #counters: BigInt64Array;
-  readonly #counter: number;
+  /** How often the overdraft was taken on all threads. It may wrap around, since only its changes matter. */
+  readonly #overdraftCount: Amount;
   #isPassDue = false;
-  #seenOverdraftCount = 0n;
+  #seenOverdraftCount = 0;
   #movedMs = Infinity;
 
-  constructor(stage: number, counters: BigInt64Array, tally: Tally | undefined) {
-    this.count = new Amount(tally, FIRST_CELL + stage, 1);
-    this.#counters = counters;
-    this.#counter = FIRST_COUNTER + stage;
+  constructor(stage: typeof STAGES[number], tally: Tally | undefined) {
+    this.count = new Amount(tally, `waiters${stage}`, 1);
+    this.#overdraftCount = new Amount(tally, `overdrawn${stage}`, 1);
   }
 
   get holder(): object | undefined {
@@ -116,7 +110,7 @@ export class WaitQueue {
    * (the right to exceed the budget) passes to another reservation. Call it regularly.
    */
   pollStuckMs(nowMs: number): number {
-    const overdraftCount = Atomics.load(this.#counters, this.#counter);
+    const overdraftCount = this.#overdraftCount.used;
     if (this.count.used === 0) this.#movedMs = Infinity;
     else if (overdraftCount !== this.#seenOverdraftCount || this.#movedMs === Infinity) this.#movedMs = nowMs;
     this.#seenOverdraftCount = overdraftCount;
@@ -126,7 +120,7 @@ export class WaitQueue {
   #overdraw(connection: object): void {
     assert(this.#holder === undefined, "a stage has one overdraft");
     this.#holder = connection;
-    Atomics.add(this.#counters, this.#counter, 1n);
+    this.#overdraftCount.add(1);
   }
 
   /**
