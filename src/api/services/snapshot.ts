@@ -18,14 +18,12 @@ import { SnapshotResponseField } from "../../gen/fields/etcdserverpb.ts";
 import { type Clock, within } from "../../io/clock.ts";
 import type { Crypto, DigestStream } from "../../io/crypto.ts";
 import type { Logger } from "../../io/log.ts";
-import { Scheduler } from "../../transport/admission/mod.ts";
+import { Scheduler, UNREAD_MS } from "../../transport/admission/mod.ts";
 import { ownError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
 import { type DatabaseSnapshot, type MemberDatabase, ProgressLog } from "../../member/mod.ts";
 
 true satisfies Handles<typeof SnapshotResponseField, "header" | "remainingBytes" | "blob" | "version">;
 
-/** A stream whose client reads nothing for this long ends, which releases the file. */
-export const SNAPSHOT_STALL_MS = 5 * 60 * 1000;
 /** The limit on concurrent snapshot streams, each of which holds a file and two blocks. More get RESOURCE_EXHAUSTED. */
 export const SNAPSHOT_STREAMS_MAX = 16;
 
@@ -164,12 +162,12 @@ class SnapshotStream {
     return this.#call.send(writer.view());
   }
 
-  /** Rejects when the client reads nothing for too long. */
+  /** Rejects when the client reads nothing for too long. The HTTP transports would let it pause, as in a watch. */
   async #untilDrained(): Promise<void> {
     const drained = new Promise<true>((resolve) => this.#wake = () => resolve(true));
-    const isDrained = await within(this.#options.clock, SNAPSHOT_STALL_MS, drained);
+    const isDrained = await within(this.#options.clock, UNREAD_MS, drained);
     this.#wake = () => {};
     if (isDrained || this.#call.isClosed) return;
-    throw ownError("SNAPSHOT_STALLED", { detail: formatDuration(SNAPSHOT_STALL_MS) });
+    throw ownError("SNAPSHOT_STALLED", { detail: formatDuration(UNREAD_MS) });
   }
 }

@@ -69,7 +69,7 @@ export class PeerTransport implements Transport {
     this.#server = new Http1Server({
       clock,
       handler: (exchange) => this.#handle(exchange),
-      rules: { ...PEER_RULES, stallMs: writeTimeoutMs, streamStallMs: writeTimeoutMs },
+      rules: { ...PEER_RULES, writeMs: writeTimeoutMs },
     });
   }
 

@@ -101,7 +101,7 @@ export class Pipeline {
         connectMs: connectTimeoutMs,
         responseMs: readTimeoutMs,
         idleMs: readTimeoutMs,
-        stallMs: writeTimeoutMs,
+        writeMs: writeTimeoutMs,
       },
       action: "write",
       source: "pipeline",

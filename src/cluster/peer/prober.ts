@@ -79,7 +79,7 @@ export class Prober {
       connectMs: connectTimeoutMs,
       responseMs: readTimeoutMs,
       idleMs: readTimeoutMs,
-      stallMs: readTimeoutMs,
+      writeMs: readTimeoutMs,
     };
     const request = { method: "GET", path: PROBING_PATH, headers: [], patience } as const;
     const { status, body } = await client.collect(url, request, PEER_REPLY_SIZE_MAX);

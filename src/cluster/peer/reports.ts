@@ -39,7 +39,7 @@ export class ReportClient {
   async get(peerUrl: string, askerId: string, timeoutMs: number): Promise<ReportResponse> {
     const url = parsePeerUrl(peerUrl);
     if (url === undefined) return { failure: "not a peer URL" };
-    const patience = { connectMs: timeoutMs, responseMs: timeoutMs, idleMs: timeoutMs, stallMs: timeoutMs };
+    const patience = { connectMs: timeoutMs, responseMs: timeoutMs, idleMs: timeoutMs, writeMs: timeoutMs };
     const request = { method: "GET", path: REPORT_PATH + askerId, headers: [], patience, body: undefined } as const;
     try {
       const { status, body } = await this.#client.collect(url, request, REPORT_SIZE_MAX);

@@ -47,7 +47,7 @@ export async function callRequest(call: RequestCall): Promise<PeerResponse | und
     const leftMs = deadlineMs - clock.monotonicMs();
     if (leftMs <= 0) return undefined;
     const ms = Math.max(leftMs, call.patienceMsMin ?? 0);
-    const patience = { connectMs: ms, responseMs: ms, idleMs: ms, stallMs: ms };
+    const patience = { connectMs: ms, responseMs: ms, idleMs: ms, writeMs: ms };
     // etcd reads the request to /members/hashkv from the body of a GET.
     const request = { method, path, headers, patience, body: method === "POST" || body.length > 0 ? body : undefined };
     try {

@@ -79,7 +79,7 @@ export class StreamReader implements HttpCallListener {
         connectMs: connectTimeoutMs,
         responseMs: readTimeoutMs,
         idleMs: readTimeoutMs,
-        stallMs: writeTimeoutMs,
+        writeMs: writeTimeoutMs,
       },
     }, this);
     this.#refusal = 0;

@@ -1,16 +1,10 @@
 /** The responses that routes return, and the functions that write them to a request's `Outlet`. */
 
-import { within } from "../../io/clock.ts";
 import type { HttpField } from "../../io/net.ts";
 import type { HttpRequest } from "./request.ts";
 
 /** The maximum size of one write to an outlet. It limits the copy that HTTP/2 makes of bytes it cannot send yet. */
 const WRITE_SIZE = 64 * 1024;
-/**
- * A unary response without Content-Length is aborted if its client reads nothing for this long, which releases the MVCC
- * records that the response keeps in memory. The transports have their own timeouts for responses with a length.
- */
-const UNSIZED_STALL_MS = 5 * 60 * 1000;
 
 /** Bytes of a response, or a promise that resolves when more bytes are available. */
 export type Piece = Uint8Array | Promise<void>;
@@ -78,7 +72,7 @@ export function piecedResponse({ fields, pieces, size }: PiecedContent): Respons
     if (request.isOver) return;
     for (const piece of pieces) {
       if (piece instanceof Promise) await piece;
-      else await sendBytes(request, piece, size === undefined ? UNSIZED_STALL_MS : Infinity);
+      else await sendBytes(request, piece);
       await request.wait();
       if (request.isOver) return;
     }
@@ -124,20 +118,13 @@ function respond(request: HttpRequest, status: number, fields: readonly HttpFiel
 }
 
 /** Returns a promise only if the outlet applies backpressure. */
-function sendBytes(request: HttpRequest, bytes: Uint8Array | undefined, stallMs = Infinity): Promise<void> | undefined {
+function sendBytes(request: HttpRequest, bytes: Uint8Array | undefined): Promise<void> | undefined {
   while (bytes !== undefined && bytes.length > 0 && !request.isOver) {
     const part = bytes.length <= WRITE_SIZE ? bytes : bytes.subarray(0, WRITE_SIZE);
     const rest: Uint8Array | undefined = bytes = part === bytes ? undefined : bytes.subarray(WRITE_SIZE);
-    if (!request.outlet.write(part)) return drained(request, stallMs).then(() => sendBytes(request, rest, stallMs));
+    if (!request.outlet.write(part)) return request.drained().then(() => sendBytes(request, rest));
   }
   return undefined;
-}
-
-async function drained(request: HttpRequest, stallMs: number): Promise<void> {
-  const isDrained = request.drained().then(() => true);
-  if (await (stallMs === Infinity ? isDrained : within(request.clock, stallMs, isDrained))) return;
-  request.outlet.abort();
-  request.end();
 }
 
 function end(request: HttpRequest): void {

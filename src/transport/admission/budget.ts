@@ -31,13 +31,14 @@
 import { assert } from "../../base/assert.ts";
 import { addTo, allowanceOf, callsOf, chargedOf, type ClientAccount, lastingOf, transitOf } from "./client_account.ts";
 import { GUEST_ALLOWANCE_SIZE, GUEST_FRACTION, GUEST_TENANT, type GuestLimit } from "./guests.ts";
-import { Fraction, STALL_MS } from "./limits.ts";
+import { Fraction } from "./limits.ts";
 import { type ClientLimit, hasRoom, LASTING_LEFT_FRACTION, Pools, TRANSIT_FRACTION } from "./pools.ts";
 import type { LastingLimit } from "./pools.ts";
 import { msUntil } from "./rate_meter.ts";
 import { type NamedTenant, TenantVote, timeWithin } from "./tenancy.ts";
 import { TimeAccount } from "./time_account.ts";
 import type { Holding } from "./spare_pool.ts";
+import { STALL_MS } from "./stall.ts";
 import { UnreadInput } from "./unread_input.ts";
 import type { WaitQueue } from "./wait_queue.ts";
 

@@ -7,9 +7,6 @@ export const TALLY_UNIT_SIZE = 16 * 1024;
  * many, since it may be a proxy for many clients.
  */
 export const CONNECTIONS_LEFT_MAX = 2048;
-/** A transfer has stalled if its client has read or sent fewer than this many bytes in STALL_MS. */
-export const STALL_PROGRESS_MIN = 16 * 1024;
-export const STALL_MS = 10_000;
 /**
  * Limits on one client's total memory, as fractions of the space that other clients leave in the shared pool. The
  * client is granted memory of a kind only while its total stays within the fraction for that kind. The fractions rise,

@@ -47,12 +47,12 @@
  * except for applying, which is estimated. Watch fan-out and hashes are charged to no client.
  *
  * Read: client_account (rate_meter), tenancy, guests, newcomers, wait_queue, spare_pool, unread_input, pools, budget,
- * reservation, login_attempts, scheduler (time_account), handshake_queue, arrival_queue, limits.
+ * reservation, stall, login_attempts, scheduler (time_account), handshake_queue, arrival_queue, limits.
  */
 
 export { ArrivalQueue } from "./arrival_queue.ts";
 export { Budget, BudgetShare, CLIENT_WAIT_MS, type MemoryBudget, type Wait } from "./budget.ts";
-export { STALL_MS, STALL_PROGRESS_MIN } from "./limits.ts";
+export { type Stall, STALL_MS, STALL_PROGRESS_MIN, stallLimitMs, UNREAD_MS, updateStall } from "./stall.ts";
 export { BUFFERED_BYTES_MIN, type ClientLimits, type LastingLimit, RPC_BUFFERED_BYTES_MAX } from "./pools.ts";
 export { clientAddress } from "./client_account.ts";
 export type { GuestLimit } from "./guests.ts";

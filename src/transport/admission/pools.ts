@@ -23,10 +23,11 @@
 import { type ClientAccount, ClientAccounts, clientAddress, lastingOf } from "./client_account.ts";
 import { Guests } from "./guests.ts";
 import { HandshakeSource } from "./handshake_queue.ts";
-import { CONNECTIONS_LEFT_MAX, Fraction, STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
+import { CONNECTIONS_LEFT_MAX, Fraction, TALLY_UNIT_SIZE } from "./limits.ts";
 import { Newcomers } from "./newcomers.ts";
 import { RateMeter } from "./rate_meter.ts";
 import { SparePool } from "./spare_pool.ts";
+import { STALL_MS } from "./stall.ts";
 import { WaitQueue } from "./wait_queue.ts";
 import { Amount, COUNTERS, STAGES, type Tally } from "../../base/tally.ts";
 

@@ -13,7 +13,8 @@
  */
 import { Amount, type Tally } from "../../base/tally.ts";
 import { chargedOf, type ClientAccount } from "./client_account.ts";
-import { STALL_MS, TALLY_UNIT_SIZE } from "./limits.ts";
+import { TALLY_UNIT_SIZE } from "./limits.ts";
+import { STALL_MS } from "./stall.ts";
 
 /**
  * A pool may use at least LEAST_FRACTION of the memory budget, however much the other pools hold, and at most

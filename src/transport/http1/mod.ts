@@ -11,13 +11,12 @@
  * 4. A response is complete or visibly truncated. If only closing the connection delimits it, an abort sends a TCP
  *    reset.
  * 5. An object never calls its listener from within one of the listener's own calls to it, or after the final event.
- * 6. If a connection has a share of the budget, reading it is charged to its client's CPU time, and it is dropped if it
- *    stalls while other calls wait for its memory.
+ * 6. If a connection has a share of the budget, reading it is charged to its client's CPU time.
  *
  * The ports differ only in their `Http1Rules`.
  *
- * Read: head_reader, head (line_cache), body, watchdog, output, input; rules, exchange (status_text), stalls,
- * server_connection, server.
+ * Read: head_reader, head (line_cache), body, watchdog, output, input; rules, exchange (status_text), server_connection,
+ * server.
  */
 
 export { BodyReader } from "./body.ts";

@@ -41,8 +41,8 @@ export interface OutputListener {
   onDrained(): void;
   /** Called when all output has been sent, including the end of the stream. */
   onEnded(): void;
-  /** Called when the socket has accepted no output for `Output.stallMs`. */
-  onStalled(): void;
+  /** Called when the socket has accepted no output for `Output.writeMs`. */
+  onWriteTimeout(): void;
 }
 
 interface Segment {
@@ -87,11 +87,12 @@ export class Output {
    * function returns.
    */
   holdUnsent: (() => Holding) | undefined = undefined;
+  /** How long a write that begins from now on may stay blocked before `onWriteTimeout` is called. */
+  writeMs = Infinity;
   readonly #stream: ByteStream;
   readonly #group: OutputGroup;
   readonly #listener: OutputListener;
-  #stall: Watchdog | undefined = undefined;
-  #stallMs = Infinity;
+  #timeout: Watchdog | undefined = undefined;
   #unsent: Holding | undefined = undefined;
 
   #buffer: Uint8Array | undefined = undefined;
@@ -111,13 +112,6 @@ export class Output {
     this.#stream = stream;
     this.#group = group;
     this.#listener = listener;
-  }
-
-  /** How long the stream may stay blocked before `onStalled` is called. Default: Infinity. */
-  set stallMs(ms: number) {
-    if (ms === this.#stallMs) return;
-    this.#stallMs = ms;
-    if (this.#isBlocked) this.#watchStall();
   }
 
   /** Bytes that the stream has not taken. */
@@ -231,17 +225,17 @@ export class Output {
   drained(): void {
     if (!this.#isBlocked) return;
     this.#isBlocked = false;
-    this.#stall?.stop();
+    this.#timeout?.stop();
     this.#unsent?.noteProgress();
     this.#release(this.#segments.shift()!);
     this.flush();
   }
 
-  /** Discards all unsent output and stops the stall timer. Call it when the connection has closed. */
+  /** Discards all unsent output and cancels the write timeout. Call it when the connection has closed. */
   close(): void {
     this.#state = "closed";
     this.#isBlocked = false;
-    this.#stall?.stop();
+    this.#timeout?.stop();
     this.#unsent = this.#unsent?.end();
     this.#segments.length = this.#size = this.#queuedSize = 0;
     this.#chunkStart = -1;
@@ -278,7 +272,9 @@ export class Output {
 
   #block(segment: Segment): void {
     this.#isBlocked = true;
-    this.#watchStall();
+    if (this.writeMs !== Infinity) {
+      (this.#timeout ??= new Watchdog(this.#group.clock, () => this.#listener.onWriteTimeout())).start(this.writeMs);
+    }
     if (segment.buffer?.length !== HTTP1_BUFFER_SIZE) return;
     // Let the stream copy the unsent bytes, or thousands of paused clients would each keep a whole buffer.
     const copySize = this.#stream.keepCopy?.();
@@ -286,11 +282,6 @@ export class Output {
     if (copySize === undefined) return;
     buffers.give(segment.buffer);
     segment.buffer = undefined;
-  }
-
-  #watchStall(): void {
-    if (this.#stallMs === Infinity) return this.#stall?.stop();
-    (this.#stall ??= new Watchdog(this.#group.clock, () => this.#listener.onStalled())).start(this.#stallMs);
   }
 
   #count(owner: object, size: number): void {

@@ -18,10 +18,8 @@ export interface Http1Rules {
   readonly headMs: number;
   /** The longest pause between two reads of a request body. */
   readonly bodyMs: number;
-  /** How long a client may read nothing of a response that has a Content-Length or is complete. */
-  readonly stallMs: number;
-  /** How long a client may read nothing of any other response. */
-  readonly streamStallMs: number;
+  /** How long one write to the socket may take. Clients have no such timeout: see `admission/stall.ts`. */
+  readonly writeMs: number;
   /** How soon a response must begin after the client has half-closed. With 0, a half-close counts as a disconnect. */
   readonly halfCloseMs: number;
   /** How much of a request body is read and discarded after an early response. A longer body ends the connection. */
@@ -32,15 +30,14 @@ export interface Http1Rules {
   readonly lingerMs: number;
 }
 
-/** The HTTP/1.1 limits and timeouts for peer connections. The idle and stall timeouts are the same as etcd's. */
+/** The HTTP/1.1 limits and timeouts for peer connections. The idle and write timeouts are the same as etcd's. */
 export const PEER_RULES: Http1Rules = {
   isLenient: false,
   connectionsMax: 1024,
   idleMs: 5 * 60 * 1000,
   headMs: 30_000,
   bodyMs: 60_000,
-  stallMs: 5000,
-  streamStallMs: 5000,
+  writeMs: 5000,
   halfCloseMs: 0,
   discardSizeMax: 256 * 1024,
   lingerMs: 1000,
@@ -56,8 +53,7 @@ export const CLIENT_RULES: Http1Rules = {
   idleMs: Infinity,
   headMs: HTTP_HEADER_TIMEOUT_MS,
   bodyMs: Infinity,
-  stallMs: 60_000,
-  streamStallMs: Infinity,
+  writeMs: Infinity,
   // `nc` half-closes the connection after its request, and still reads the response.
   halfCloseMs: 100,
   discardSizeMax: Infinity,

@@ -3,7 +3,8 @@
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { ByteStream, ByteStreamListener } from "../../io/net.ts";
-import type { BudgetShare, ClientJob, Scheduler, UnreadInput } from "../admission/mod.ts";
+import type { BudgetShare, ClientJob, Scheduler, Stall, UnreadInput } from "../admission/mod.ts";
+import { stallLimitMs, updateStall } from "../admission/mod.ts";
 import { BodyReader } from "./body.ts";
 import { type ExchangeConnection, Http1Exchange } from "./exchange.ts";
 import { checkRequestLine, type Framing, parseRequestHead, type RequestHead } from "./head.ts";
@@ -11,7 +12,6 @@ import { CR, HeadReader, LF, MalformedError } from "./head_reader.ts";
 import { Input, type InputReader } from "./input.ts";
 import { Output, type OutputGroup, type OutputListener } from "./output.ts";
 import type { Http1Rules } from "./rules.ts";
-import { Stalls } from "./stalls.ts";
 import { statusText } from "./status_text.ts";
 
 /** Replaces `Http1Rules.lingerMs` after malformed input, and when a connection is retired. */
@@ -88,20 +88,20 @@ export class ServerConnection
   #deadlineMs: number;
   /** Drops the connection after a half-close, or after lingering. */
   #timer: Timer | undefined = undefined;
-  /** Undefined while the connection is idle. See `tryRest`. */
-  #stalls: Stalls | undefined;
+  /** Defined while the sweeps find the connection waiting for its client. */
+  #stall: Stall | undefined = undefined;
+  /** False while the connection is idle. See `tryRest`. */
+  #isActive = true;
 
   constructor(server: ConnectionServer, stream: ByteStream, share: BudgetShare | undefined) {
-    const nowMs = server.clock.monotonicMs();
     this.#server = server;
     this.stream = stream;
     this.share = share;
     this.output = new Output(stream, server.outputs, this);
-    this.output.stallMs = server.rules.stallMs;
+    this.output.writeMs = server.rules.writeMs;
     this.#input = new Input(stream, this);
     this.#lingerMs = server.rules.lingerMs;
-    this.#deadlineMs = nowMs + server.rules.idleMs;
-    this.#stalls = new Stalls(nowMs);
+    this.#deadlineMs = server.clock.monotonicMs() + server.rules.idleMs;
   }
 
   /** Makes the current or next response the last one. */
@@ -127,18 +127,19 @@ export class ServerConnection
 
   // --- For the server.
 
-  /** Drops a connection that has timed out or stalls others. `isStuck`: calls have been waiting too long for memory. */
+  /** Drops a connection that has timed out or stalled. `isStuck`: calls have been waiting too long for memory. */
   sweep(nowMs: number, isStuck: boolean): void {
-    const { share, output } = this;
+    const { share, output: { isBlocked, sentSize } } = this;
     if (nowMs >= this.#deadlineMs) return this.drop();
-    if (share === undefined) return;
-    const transfer = {
-      isUnread: output.isBlocked,
-      awaitsInput: this.#awaitsInput,
-      readSize: this.#readSize,
-      sentSize: output.sentSize,
-    };
-    if (this.#activate(nowMs).isInTheWay(share, transfer, nowMs, isStuck)) this.drop();
+    if (!isBlocked && !this.#awaitsInput) return void (this.#stall = undefined);
+    this.#activate();
+    this.#stall = updateStall(this.#stall, sentSize + (isBlocked ? 0 : this.#readSize), nowMs);
+    const stalledMs = nowMs - this.#stall.sinceMs, isInTheWay = isStuck && share?.isInTransit === true;
+    if (!isBlocked) share?.refuseBlockingRequests(stalledMs);
+    const mayPause = this.#exchange !== undefined && this.#response === "stream";
+    if (stalledMs < stallLimitMs(isInTheWay, isBlocked && !mayPause)) return;
+    if (isInTheWay) share.noteRefusal();
+    this.drop();
   }
 
   /** Returns true if the connection is idle, so that only full sweeps need to visit it until it gets input. */
@@ -146,13 +147,13 @@ export class ServerConnection
     const isQuiet = this.#exchange === undefined || this.#response === "stream";
     if (!isQuiet || this.#deadlineMs !== Infinity || this.output.isBlocked && this.share?.isInTransit) return false;
     if (this.#awaitsInput) return false;
-    this.#stalls = undefined;
+    this.#isActive = false;
     return true;
   }
 
-  #activate(nowMs: number): Stalls {
-    if (this.#stalls === undefined) this.#server.onActive(this);
-    return this.#stalls ??= new Stalls(nowMs);
+  #activate(): void {
+    if (!this.#isActive) this.#server.onActive(this);
+    this.#isActive = true;
   }
 
   /** Whether the request is blocked on input. A streaming call normally is not, since its client may stay silent. */
@@ -165,9 +166,8 @@ export class ServerConnection
   /** Gives the client `ms` milliseconds from now to send the expected input. */
   #expectInput(ms: number): void {
     if (ms === Infinity) return void (this.#deadlineMs = Infinity);
-    const nowMs = this.#server.clock.monotonicMs();
-    this.#deadlineMs = nowMs + ms;
-    this.#activate(nowMs);
+    this.#deadlineMs = this.#server.clock.monotonicMs() + ms;
+    this.#activate();
   }
 
   // --- The stream.
@@ -223,7 +223,7 @@ export class ServerConnection
     else this.#timer = this.#server.clock.after(this.#lingerMs, () => this.stream.destroy());
   }
 
-  onStalled(): void {
+  onWriteTimeout(): void {
     this.drop();
   }
 
@@ -319,7 +319,7 @@ export class ServerConnection
 
   #begin(head: RequestHead): void {
     assert(this.#exchange === undefined, "a request is read only after the previous response");
-    const { clock, rules, handler } = this.#server;
+    const { rules, handler } = this.#server;
     const exchange = this.#exchange = new Http1Exchange(this, head);
     const body = this.#body = new BodyReader(head.framing, head.size, BODY_PIECE_SIZE_MAX);
     this.#state = "body";
@@ -327,7 +327,7 @@ export class ServerConnection
     this.#isContinueAwaited = head.isContinueExpected;
     this.#isReusable &&= head.isKeptAlive;
     this.#expectInput(rules.bodyMs);
-    if (this.#stalls === undefined) this.#activate(clock.monotonicMs());
+    this.#activate();
     this.share?.tryBeginCall(0);
     handler(exchange, this.share);
     if (this.#state !== "body" || this.#isPaused) return;
@@ -407,9 +407,7 @@ export class ServerConnection
   }
 
   beginResponse(framing: Framing): boolean {
-    const { stallMs, streamStallMs } = this.#server.rules;
     this.#response ??= framing === "until close" ? "unary until close" : "unary";
-    this.output.stallMs = framing === "chunked" || framing === "until close" ? streamStallMs : stallMs;
     if (this.share?.isSurplus) this.retire();
     // A client that waits for "100 Continue" may or may not send its body after all. The connection could not tell
     // where the next request begins.
@@ -431,7 +429,8 @@ export class ServerConnection
 
   onResponded(): void {
     this.#endExchange();
-    this.output.stallMs = this.#server.rules.stallMs;
+    // The client of a stream may have paused long ago. Its time to read the rest begins now.
+    this.#stall = undefined;
     if (this.#body!.isDone) return this.#next();
     if (!this.#isReusable) return this.#finish();
     // The rest of this body must be read and discarded before the next request can be parsed.

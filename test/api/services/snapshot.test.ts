@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { fromBinary } from "@bufbuild/protobuf";
-import { SNAPSHOT_STALL_MS, SNAPSHOT_STREAMS_MAX, Snapshots } from "../../../src/api/services/snapshot.ts";
+import { SNAPSHOT_STREAMS_MAX, Snapshots } from "../../../src/api/services/snapshot.ts";
+import { UNREAD_MS } from "../../../src/transport/admission/mod.ts";
 import { SNAPSHOT_BLOCK_SIZE } from "../../../src/base/limits.ts";
 import { type SnapshotResponse, SnapshotResponseSchema } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import type { Clock } from "../../../src/io/clock.ts";
@@ -107,7 +108,7 @@ test("a client that takes nothing for long is told so, and the file is let go", 
   const clock = new SimulatedClock();
   const call = start(database, clock).call();
   await settle();
-  await clock.advance(SNAPSHOT_STALL_MS - 1);
+  await clock.advance(UNREAD_MS - 1);
   await settle();
   expect(database.closed).toBe(0);
   await clock.advance(1);

@@ -252,38 +252,6 @@ test("a connection that does not finish its header block is closed in time, and 
   await stop();
 });
 
-test("a client that does not read is dropped in time, unless it has nothing to read or may be watching", async () => {
-  const ended: string[] = [];
-  const { port, stop } = await startHttp1(({ url }) => {
-    const isSilent = url.endsWith("/silent");
-    return new Response(
-      new ReadableStream<Uint8Array>({
-        start: (controller) => controller.enqueue(new Uint8Array(1)),
-        pull: (controller) => isSilent ? new Promise(() => {}) : controller.enqueue(new Uint8Array(100_000)),
-        cancel: () => void ended.push(new URL(url).pathname),
-      }),
-      { headers: url.endsWith("/watch") ? {} : { "content-length": String(2 ** 40) } },
-    );
-  }, { stallMs: 200 });
-  const watching = new RawConnection(port);
-  watching.send("GET /watch HTTP/1.1\r\nHost: x\r\n\r\n");
-  await watching.until((text) => text.length > 0);
-  watching.socket.pause();
-  await new Promise((resolve) => setTimeout(resolve, 500));
-  const stalled = new RawConnection(port);
-  const silent = new RawConnection(port);
-  stalled.send("GET /endless HTTP/1.1\r\nHost: x\r\n\r\n");
-  silent.send("GET /silent HTTP/1.1\r\nHost: x\r\n\r\n");
-  await stalled.until((text) => text.length > 0);
-  stalled.socket.pause();
-  await until(() => ended.length > 0);
-  expect([ended, silent.isClosed]).toEqual([["/endless"], false]);
-  watching.socket.destroy();
-  stalled.socket.destroy();
-  silent.socket.destroy();
-  await stop();
-});
-
 test("localhost is 127.0.0.1, and cleartext is not served where TLS was asked for", async () => {
   const doors = await startDoors([], {}, [tcpUrl(0, "localhost")]);
   expect(doors.server.addresses[0].address).toStartWith("127.0.0.1:");

@@ -24,7 +24,8 @@ export const h2spec: Case = {
   about: "the HTTP/2 and HPACK conformance suite on the client port",
   nightly: "slow, and guards no data",
   async run(context) {
-    const server = await context.start("subject");
+    // One check opens more streams than the server announces, which by default is 2^31 - 1.
+    const server = await context.start("subject", ["--max-concurrent-streams=1000"]);
     await expectLargeResponses(server);
     const { failures, totals } = await runChecks(context, server);
     const unexpected = failures.filter((name) => !(name in EXCEPTIONS));

@@ -32,6 +32,14 @@ export const pythonHttpx: Case = {
   run: (context) => runScript(context, "httpx_client.py", HTTPX, ["--http-keys"]),
 };
 
+export const pythonHttpxStreams: Case = {
+  name: "http_httpx_streams",
+  about: "httpx sends many uploads beside a watch on one HTTP/2 connection, and they wait for memory",
+  nightly: "needs Python packages",
+  needs: [HTTPX],
+  run: (context) => runScript(context, "httpx_streams.py", HTTPX, ["--max-buffered-bytes=16MiB"]),
+};
+
 async function runScript(
   context: Context,
   script: string,

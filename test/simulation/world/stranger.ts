@@ -148,7 +148,7 @@ export class Stranger {
     what: string,
   ): Promise<void> {
     const { coverage } = this.#world;
-    const patience = { connectMs: PATIENCE_MS, responseMs: PATIENCE_MS, idleMs: PATIENCE_MS, stallMs: PATIENCE_MS };
+    const patience = { connectMs: PATIENCE_MS, responseMs: PATIENCE_MS, idleMs: PATIENCE_MS, writeMs: PATIENCE_MS };
     const url = parsePeerUrl(peerUrlOf(machine.name))!;
     try {
       const { status } = await this.#client.collect(url, { method, path, headers, body, patience }, REPLY_SIZE_MAX);

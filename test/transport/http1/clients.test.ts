@@ -1,6 +1,7 @@
 /** What the engine does for clients and not for peers. The rest is in server.test.ts. */
 import { describe, expect, test } from "bun:test";
 import { bytesFromLatin1, latin1 } from "../../../src/base/bytes.ts";
+import { UNREAD_MS } from "../../../src/transport/admission/mod.ts";
 import { CLIENT_RULES, type Http1Exchange } from "../../../src/transport/http1/mod.ts";
 import { until } from "../../harness/until.ts";
 import { ClientPort, ScriptedStream } from "./support.ts";
@@ -125,8 +126,43 @@ describe.each(["still being written", "written but not sent"])("a response witho
   test("is reset when its handler or the stall limit gives it up", async () => {
     const { clock, client, exchange } = await begin();
     exchange.abort();
-    await clock.advance(2 * CLIENT_RULES.stallMs);
+    await clock.advance(2 * UNREAD_MS);
     expect(client.closings).toEqual(["reset", "destroy"]);
+  });
+});
+
+describe("a client that does not read", () => {
+  test.each(
+    [
+      ["with a length", [["content-length", String(2 * LARGE.length)]]],
+      ["in chunks", []],
+    ] as const,
+  )("a response %s is dropped after five minutes", async (_, fields) => {
+    const { clock, client, exchange } = await ask(GET, 1000);
+    exchange.respond(200, fields);
+    exchange.share(bytesFromLatin1(LARGE));
+    await clock.advance(UNREAD_MS - 1000);
+    expect(client.closings).toEqual([]);
+    await clock.advance(30_000);
+    expect(client.closings).toEqual(["destroy"]);
+  });
+
+  test("a stream stays connected, and has five minutes from the end of the stream", async () => {
+    const { clock, client, exchange } = await ask(GET, 1000);
+    beginStream(exchange, LARGE);
+    await clock.advance(3 * UNREAD_MS);
+    exchange.end();
+    await clock.advance(UNREAD_MS - 1000);
+    expect(client.closings).toEqual([]);
+    await clock.advance(30_000);
+    expect(client.closings).toEqual(["destroy"]);
+  });
+
+  test("stays connected while there is nothing to read", async () => {
+    const { clock, client, exchange } = await ask(GET);
+    exchange.respond(200, [["content-length", "1"]]);
+    await clock.advance(3 * UNREAD_MS);
+    expect(client.closings).toEqual([]);
   });
 });
 

@@ -41,7 +41,7 @@ export interface HttpPatience {
   /** The time allowed between two reads of the response body. It does not run while the call is paused. */
   readonly idleMs: number;
   /** The time allowed without progress in sending the request body. */
-  readonly stallMs: number;
+  readonly writeMs: number;
 }
 
 /**

@@ -73,7 +73,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
     this.#isRequestSent = false;
     this.#patience.stop();
     const output = this.#output;
-    output.stallMs = patience.stallMs;
+    output.writeMs = patience.writeMs;
     const size = body === undefined ? 0 : body instanceof Uint8Array ? body.length : body.size;
     let length = "";
     if (size === undefined) length = "Transfer-Encoding: chunked\r\n";
@@ -145,7 +145,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
 
   onEnded(): void {}
 
-  onStalled(): void {
+  onWriteTimeout(): void {
     this.#fail("ETIMEDOUT", "the server does not take the request");
   }
 

@@ -65,7 +65,7 @@ export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost)
       connectMs: connectTimeoutMs,
       responseMs: PEER_SNAPSHOT_RESPONSE_MS,
       idleMs: readTimeoutMs,
-      stallMs: PEER_SNAPSHOT_STALL_MS,
+      writeMs: PEER_SNAPSHOT_STALL_MS,
     },
     action: "post",
     source: "sendMsgSnap",
@@ -89,7 +89,7 @@ export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost)
 async function decompresses(context: PeerContext, { picked }: UrlPicker): Promise<boolean> {
   if (picked === undefined) return false;
   const { client, connectTimeoutMs: connectMs, readTimeoutMs: waitMs } = context;
-  const patience = { connectMs, responseMs: waitMs, idleMs: waitMs, stallMs: waitMs };
+  const patience = { connectMs, responseMs: waitMs, idleMs: waitMs, writeMs: waitMs };
   const headers = [[SNAPSHOT_ENCODING_FIELD, SNAPSHOT_ENCODING]] as const;
   try {
     const response = await client.collect(

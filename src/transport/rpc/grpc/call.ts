@@ -329,14 +329,14 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
 
   protected endOk(): void {
     this.#close(Code.OK);
-    this.stream.mayStall = false;
+    this.stream.mayPause = false;
     this.stream.end(OK_TRAILERS);
   }
 
   fail(code: Code, message: string, details?: Uint8Array): void {
     if (this.isClosed) return;
     this.#close(code);
-    this.stream.mayStall = false;
+    this.stream.mayPause = false;
     const fields = statusFields(code, message, details);
     if (this.stream.areHeadersSent) this.stream.end(fields);
     else this.stream.end([...this.request.responseHeaders.fields.slice(0, 2), ...fields]);

@@ -22,7 +22,7 @@ export class GrpcStreamCall extends GrpcCall implements StreamCall {
     this.begin();
     const method = this.request.method as StreamingMethod;
     if (method.kind === "server_streaming") return;
-    this.stream.mayStall = this.stream.endsAtDrain = method.kind === "bidi_streaming";
+    this.stream.mayPause = this.stream.endsAtDrain = method.kind === "bidi_streaming";
     this.#run(() => method.handle(this));
   }
 

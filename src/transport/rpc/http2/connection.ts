@@ -1,5 +1,12 @@
 import { HTTP2_CONTROL_CREDIT_MAX, HTTP2_CONTROL_CREDIT_PER_SECOND } from "./limits.ts";
-import { type BudgetShare, type ClientJob, STALL_MS, STALL_PROGRESS_MIN } from "../../admission/mod.ts";
+import {
+  type BudgetShare,
+  type ClientJob,
+  STALL_MS,
+  stallLimitMs,
+  UNREAD_MS,
+  updateStall,
+} from "../../admission/mod.ts";
 import type { Job } from "../../../base/steps.ts";
 import type { ByteStream, ByteStreamListener } from "../../../io/net.ts";
 import { ConnectionError } from "./connection_error.ts";
@@ -27,15 +34,6 @@ const HTTP2_DRAIN_PING_TIMEOUT_MS = 1000;
  * first.
  */
 const HTTP2_LINGER_MS = 1000;
-/**
- * A connection whose socket takes no output for this long is dropped, unless it has a stream, such as a watch, whose
- * client may stop reading (`mayStall`).
- */
-export const HTTP2_WRITE_STALL_MS = 60_000;
-/**
- * A stream whose queued output makes no progress for this long is reset with CANCEL, unless it is marked `mayStall`.
- */
-export const HTTP2_REPLY_STALL_MS = 5 * 60_000;
 
 /** The states of a connection, in order. */
 const OPEN = 0;
@@ -91,8 +89,8 @@ export class Http2Connection implements ByteStreamListener {
     );
     this.#writer = new FrameWriter(socket, shared.buffers, this.#budget, clock, shared.flushes, () => this.#flush());
     this.#turns = new SendTurns(this.#writer, credit);
-    this.#streams = new StreamTable(this.#writer, this.#turns, this.#budget, shared, socket, this);
     this.#pings = new Pings(this.#writer, clock, shared, shared.probes);
+    this.#streams = new StreamTable(this.#writer, this.#turns, this.#pings, this.#budget, shared, socket, this);
     this.#handler = new FrameHandler(shared, this.#streams, this.#pings, credit, () => this.#finishDrain());
     this.#reader = new FrameReader(this.#handler, this.#budget, shared.scheduler, () => this.evict());
     this.#stateSinceMs = clock.monotonicMs();
@@ -101,11 +99,11 @@ export class Http2Connection implements ByteStreamListener {
   /** Sends the server's SETTINGS and starts reading, beginning with the `initialBytes` that were already received. */
   start(initialBytes: Uint8Array): void {
     const { headerListSizeMax, concurrentStreamsMax } = this.#shared;
-    const settings: [number, number][] = [
+    this.#writer.settings([
       [Setting.MAX_HEADER_LIST_SIZE, headerListSizeMax],
-    ];
-    if (concurrentStreamsMax < 0xffff_ffff) settings.push([Setting.MAX_CONCURRENT_STREAMS, concurrentStreamsMax]);
-    this.#writer.settings(settings);
+      // Without this, httpx sends one request at a time. The cap is for clients that read it as a signed integer.
+      [Setting.MAX_CONCURRENT_STREAMS, Math.min(concurrentStreamsMax, MAX_STREAM_ID)],
+    ]);
     this.#writer.windowUpdate(0, this.#shared.connectionWindow - DEFAULT_WINDOW_SIZE);
     this.#activate();
     this.#socket.listen(this);
@@ -276,8 +274,8 @@ export class Http2Connection implements ByteStreamListener {
     }
     if (this.#streams.size === 0 && this.#budget.isSurplus && this.#state === OPEN) return this.drain();
     if (this.#state === DRAINING && inStateMs >= HTTP2_DRAIN_PING_TIMEOUT_MS) this.#finishDrain();
-    const isUnread = this.#writer.blockedMs(nowMs) >= HTTP2_WRITE_STALL_MS &&
-      !this.#streams.values().some(({ mayStall }) => mayStall);
+    const isUnread = this.#writer.blockedMs(nowMs) >= UNREAD_MS &&
+      !this.#streams.values().some(({ mayPause }) => mayPause);
     if (isUnread || !this.#pings.keepAlive(nowMs)) return this.#drop();
     this.#streams.restoreWindows();
     if (sweepsStalls) this.#sweepStalls(nowMs, isStuck);
@@ -293,25 +291,20 @@ export class Http2Connection implements ByteStreamListener {
     let requestMovedMs = -Infinity;
     for (const stream of this.#streams.values()) {
       const isUnread = stream.hasQueue && !stream.isAwaitingBody && !(stream.isInTurn && isSending);
-      const isIncomplete = canSend && stream.isReceiving && !stream.isRemoteEnded && !stream.isPaused;
-      const waitsForClient = isUnread || isIncomplete || stream.isResponseSent;
-      const movedSize = stream.sentSize + (isUnread ? 0 : stream.receivedSize);
-      if (!waitsForClient) stream.movedMs = NaN;
-      else if (Number.isNaN(stream.movedMs) || Math.abs(movedSize - stream.movedSize) >= STALL_PROGRESS_MIN) {
-        stream.movedMs = nowMs;
-        stream.movedSize = movedSize;
-      } else if (stream.isResponseSent) {
-        if (nowMs - stream.movedMs >= STALL_MS) stream.reset(ErrorCode.NO_ERROR);
-      } else if (isStuck && nowMs - stream.movedMs >= STALL_MS && this.#isInTheWay(stream)) {
-        this.#budget.noteRefusal();
-        // INTERNAL_ERROR is used because etcd's clients resume their watches after it.
-        if (stream.endsAtDrain) stream.reset(ErrorCode.INTERNAL_ERROR);
-        stream.evict();
-      } else if (isUnread && !stream.mayStall && nowMs - stream.movedMs >= HTTP2_REPLY_STALL_MS) {
-        stream.reset(ErrorCode.CANCEL);
-        stream.handler!.onAbort("reset");
+      const isIncomplete = canSend && stream.awaitsData;
+      if (!isUnread && !isIncomplete && !stream.isResponseSent) {
+        stream.stall = undefined;
+        continue;
       }
-      if (isIncomplete) requestMovedMs = Math.max(requestMovedMs, stream.movedMs);
+      stream.stall = updateStall(stream.stall, stream.sentSize + (isUnread ? 0 : stream.receivedSize), nowMs);
+      const { sinceMs } = stream.stall, isInTheWay = isStuck && this.#holdsReservation(stream);
+      if (isIncomplete) requestMovedMs = Math.max(requestMovedMs, sinceMs);
+      if (stream.isResponseSent) {
+        if (nowMs - sinceMs >= STALL_MS) stream.reset(ErrorCode.NO_ERROR);
+      } else if (nowMs - sinceMs >= stallLimitMs(isInTheWay, isUnread && !stream.mayPause)) {
+        if (isInTheWay) this.#evictStalled(stream);
+        else stream.abort(ErrorCode.CANCEL);
+      }
     }
     if (requestMovedMs > -Infinity) this.#budget.refuseBlockingRequests(nowMs - requestMovedMs);
   }
@@ -320,8 +313,15 @@ export class Http2Connection implements ByteStreamListener {
    * Whether ending a stalled stream may free a memory reservation that other calls wait for. The events queued on a
    * watch hold no such reservation.
    */
-  #isInTheWay(stream: Http2Stream): boolean {
+  #holdsReservation(stream: Http2Stream): boolean {
     return this.#budget.isInTransit && (stream.isReceiving || stream.isUnbuffered || stream.hasBody);
+  }
+
+  #evictStalled(stream: Http2Stream): void {
+    this.#budget.noteRefusal();
+    // INTERNAL_ERROR is used because etcd's clients resume their watches after it.
+    if (stream.endsAtDrain) stream.reset(ErrorCode.INTERNAL_ERROR);
+    stream.evict();
   }
 
   /** Starts a graceful end: tells the client, serves what it has sent, then ends. */

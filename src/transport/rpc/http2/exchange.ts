@@ -69,6 +69,7 @@ export class Http2Exchange implements HttpExchange {
     const { headers } = stream;
     this.#stream = stream;
     stream.isReceiving = stream.isUnbuffered = stream.awaitsRequestEnd = true;
+    stream.isExchange = true;
     this.method = headers.method!;
     this.scheme = headers.scheme ?? "http";
     this.path = headers.path ?? "";
@@ -121,6 +122,7 @@ export class Http2Exchange implements HttpExchange {
     const stream = this.#stream, { cost } = stream;
     this.headers = [];
     stream.awaitsRequestEnd = false;
+    stream.mayPause = true;
     if (stream.isClosed) return 0;
     stream.cost = 0;
     stream.budget.release(cost);
@@ -156,9 +158,6 @@ export class Http2Exchange implements HttpExchange {
   respond(status: number, headers: readonly HttpField[]): void {
     if (this.isClosed) return;
     this.#stream.isReceiving = false;
-    // A response of unknown length may be a watch, so its client may stop reading indefinitely. Responses of unknown
-    // length that are not watches have their own timeouts.
-    this.#stream.mayStall = !headers.some(([name]) => name === "content-length");
     this.#stream.sendHeaders([[":status", String(status)], ...headers]);
   }
 
@@ -189,7 +188,7 @@ export class Http2Exchange implements HttpExchange {
   end(trailers?: readonly HttpField[]): void {
     if (this.isClosed) return;
     this.isEnded = true;
-    this.#stream.mayStall = false;
+    this.#stream.mayPause = false;
     // The response may wait a long time for its client. Replacing the handler lets its objects be garbage collected.
     this.#stream.handler = RESPONDED;
     this.#stream.end(trailers);

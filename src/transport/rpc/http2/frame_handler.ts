@@ -368,6 +368,8 @@ export class FrameHandler {
   #takePing(bytes: Uint8Array, start: number, length: number, flags: number, id: number): void {
     if (id !== 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "PING on a stream");
     if (length !== 8) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "PING of wrong size");
+    const isUploading = (): boolean => this.#streams.values().some(({ awaitsData }) => awaitsData);
+    if (flags & Flag.ACK && this.#pings.takeWakeResponse(bytes, start, isUploading)) return;
     this.#credit.spend(1);
     if ((flags & Flag.ACK) === 0) this.#pings.respond(bytes, start);
     else if (this.#pings.isDrainResponse(bytes, start)) this.#onDrainResponse();

@@ -14,6 +14,7 @@ export const HTTP2_PROBE_TICK_MS = 10;
 const BANDWIDTH_PROBE = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7);
 /** The ping between the two GOAWAYs of a drain; its response tells that the client has seen the first. */
 const DRAIN_PING = Uint8Array.of(0x64, 0x72, 0x61, 0x69, 0x6e, 0x69, 0x6e, 0x67);
+const WAKE_PING = Uint8Array.of(0x77, 0x61, 0x6b, 0x65, 0, 0, 0, 0);
 const KEEPALIVE_PING = new Uint8Array(8);
 
 /** grpc-go forgives two pings that come too soon and ends the connection at the third. */
@@ -31,7 +32,7 @@ export interface PingOptions {
   readonly pingIntervalMinMs: number;
 }
 
-/** Acknowledges the client's pings and limits their rate, as grpc-go does. It also sends keepalive pings. */
+/** Acknowledges the client's pings and limits their rate, as grpc-go does. It also sends the server's pings. */
 export class Pings {
   /** The connection sets this whenever input arrives. */
   hasRead = false;
@@ -43,6 +44,8 @@ export class Pings {
   #keepaliveSentMs = -1;
   #lastPingMs = -Infinity;
   #strikes = 0;
+  /** The pings that `wake` may still send, including the one whose acknowledgment is awaited. */
+  #wakeCount = 0;
   /** Whether the acknowledgment of a bandwidth probe is being delayed, and for how many ticks so far. */
   #isProbeHeld = false;
   #probeTicks = 0;
@@ -108,6 +111,25 @@ export class Pings {
 
   isDrainResponse(bytes: Uint8Array, start: number): boolean {
     return isSame(DRAIN_PING, bytes, start);
+  }
+
+  /**
+   * Sends up to `count` pings, each after the previous one is acknowledged. The requests of httpx take turns to read the
+   * socket, and an upload notices its new window only after a read of its own. If another request has read the
+   * WINDOW_UPDATE, the upload hangs until a further frame arrives for it and for each request that is ahead in turn.
+   */
+  wake(count: number): void {
+    if (this.#wakeCount === 0) this.#writer.frame(FrameType.PING, 0, 0, WAKE_PING);
+    this.#wakeCount = count;
+  }
+
+  /** Returns whether the acknowledged ping is that of `wake`. If so, it sends the next one while `isNeeded()`. */
+  takeWakeResponse(bytes: Uint8Array, start: number, isNeeded: () => boolean): boolean {
+    if (this.#wakeCount === 0 || !isSame(WAKE_PING, bytes, start)) return false;
+    const count = this.#wakeCount - 1;
+    this.#wakeCount = 0;
+    if (count > 0 && isNeeded()) this.wake(count);
+    return true;
   }
 
   /**

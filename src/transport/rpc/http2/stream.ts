@@ -4,7 +4,7 @@
  * The file is long because a stream and its table refer to each other.
  */
 
-import type { BudgetShare, Scheduler, UnreadInput } from "../../admission/mod.ts";
+import type { BudgetShare, Scheduler, Stall, UnreadInput } from "../../admission/mod.ts";
 import type { BufferPool } from "../../../base/memory/buffer_pool.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { IdMap } from "../../../base/id_map.ts";
@@ -21,6 +21,7 @@ import type { HeaderTemplate } from "./encoder.ts";
 import type { HeaderList } from "./field.ts";
 import type { FrameWriter } from "./frame_writer.ts";
 import { DEFAULT_FRAME_SIZE, ErrorCode, Setting } from "../common/mod.ts";
+import type { Pings } from "./pings.ts";
 import { SendQueue } from "./send_queue.ts";
 import type { SendTurns } from "./send_turns.ts";
 
@@ -38,6 +39,8 @@ export const HTTP2_SEND_HIGH_WATER = 256 * 1024;
 const HTTP2_SEND_LOW_WATER = 64 * 1024;
 /** When a connection's streams buffer more input than this, their windows shrink to HTTP2_NARROW_WINDOW_SIZE. */
 const HTTP2_HELD_SIZE_MAX = 256 * 1024;
+/** The most streams that httpx opens on a connection. */
+const HTTPX_STREAMS_MAX = 100;
 
 /**
  * Why a stream ended early: the client or this server reset it ("reset"), the connection went away ("lost"), the server
@@ -98,14 +101,13 @@ export class Http2Stream extends SendQueue {
    * writer thus keeps its memory reservation until all that it wrote has left the queue.
    */
   isUnbuffered = false;
-  /** When the stream last made progress, and the bytes that it had transferred by then. Stall detection uses both. */
-  movedMs = NaN;
-  movedSize = 0;
+  /** Defined while the connection's periodic checks find the stream waiting for its client. */
+  stall: Stall | undefined = undefined;
   /**
    * Whether the client may stop reading for as long as it likes. That is allowed for an open-ended stream, such as a
    * watch, whose queue has a size limit. A finite response may hold much more memory, so it times out.
    */
-  mayStall = false;
+  mayPause = false;
   /**
    * True for a stream that its client keeps open indefinitely. A drain aborts it with "stopping" instead of waiting.
    */
@@ -115,6 +117,8 @@ export class Http2Stream extends SendQueue {
    * before they look at the response, and do not notice a reset while they wait for window.
    */
   awaitsRequestEnd = false;
+  /** True for a request other than gRPC. */
+  isExchange = false;
   /** The response is complete, and the stream only waits for the rest of the request. */
   isResponseSent = false;
 
@@ -248,6 +252,12 @@ export class Http2Stream extends SendQueue {
     this.#table.close(this, !this.isRemoteEnded);
   }
 
+  /** Resets the stream, and tells its handler. */
+  abort(code: ErrorCode): void {
+    this.reset(code);
+    this.handler!.onAbort("reset");
+  }
+
   #finish(): void {
     const { writer } = this.#table;
     if (this.#trailers === undefined) writer.endOfData(this.id);
@@ -281,11 +291,20 @@ export class Http2Stream extends SendQueue {
 
   /** Resets the stream. No error status can be sent, because part of a message may have been sent already. */
   onBodyFailed(): void {
-    this.reset(ErrorCode.INTERNAL_ERROR);
-    this.handler!.onAbort("reset");
+    this.abort(ErrorCode.INTERNAL_ERROR);
   }
 
   // Receiving.
+
+  /** Whether flow control must allow for the faults of httpx: see `StreamTable.countHeld` and `Pings.wake`. */
+  get #mayBeOfHttpx(): boolean {
+    return this.isExchange && this.#table.size <= HTTPX_STREAMS_MAX;
+  }
+
+  /** Whether the request is incomplete, and the handler would take more of it now. */
+  get awaitsData(): boolean {
+    return this.isReceiving && !this.isRemoteEnded && !this.#isPaused;
+  }
 
   get isPaused(): boolean {
     return this.#isPaused;
@@ -332,6 +351,7 @@ export class Http2Stream extends SendQueue {
     if (missing < HTTP2_STREAM_WINDOW_SIZE / 4) return;
     this.#table.writer.windowUpdate(this.id, missing);
     this.receiveWindow += missing;
+    if (this.#mayBeOfHttpx && !this.isAlone) this.#table.pings.wake(this.#table.size);
   }
 
   /** Ends the stream for lack of memory. */
@@ -383,7 +403,7 @@ export class Http2Stream extends SendQueue {
 
   #countHeld(size: number): void {
     this.#heldSize += size;
-    this.#table.countHeld(size);
+    this.#table.countHeld(size, !this.isAlone && !this.#mayBeOfHttpx);
   }
 
   #deliverHeld(): void {
@@ -435,6 +455,7 @@ export class StreamTable {
   readonly connection: { drain(): void; evict(): void };
   readonly writer: FrameWriter;
   readonly turns: SendTurns;
+  readonly pings: Pings;
   readonly budget: BudgetShare;
   readonly buffers: BufferPool;
   readonly scheduler: Scheduler;
@@ -461,6 +482,7 @@ export class StreamTable {
   constructor(
     writer: FrameWriter,
     turns: SendTurns,
+    pings: Pings,
     budget: BudgetShare,
     { buffers, scheduler }: Pick<StreamTable, "buffers" | "scheduler">,
     socket: ByteStream,
@@ -469,6 +491,7 @@ export class StreamTable {
     this.connection = connection;
     this.writer = writer;
     this.turns = turns;
+    this.pings = pings;
     this.budget = budget;
     this.buffers = buffers;
     this.scheduler = scheduler;
@@ -506,13 +529,15 @@ export class StreamTable {
 
   /**
    * Counts buffered input, and narrows the streams' windows if there is too much. Thousands of requests may wait on one
-   * connection, and with the usual window their first bytes alone would fill the budget.
+   * connection, and with the usual window their first bytes alone would fill the budget. Withholding updates cannot
+   * prevent that, because each new stream begins with a full window.
+   *
+   * `mayNarrow` is false for a sole stream, whose window already limits its input. It is also false where the client may
+   * be httpx, which fails an upload whose window becomes negative.
    */
-  countHeld(size: number): void {
+  countHeld(size: number, mayNarrow: boolean): void {
     this.#heldSize += size;
-    // A connection with a single stream is exempt, since that stream's window already limits its input. Narrowing could
-    // make the window negative, which httpx cannot handle.
-    if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.isNarrow || this.size === 1) return;
+    if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.isNarrow || !mayNarrow) return;
     this.windowSlack = HTTP2_STREAM_WINDOW_SIZE - HTTP2_NARROW_WINDOW_SIZE;
     this.#setInitialWindow(HTTP2_NARROW_WINDOW_SIZE);
   }

@@ -19,7 +19,7 @@ import {
 import { CallRecorder, HttpWorld, type RawPeer, SERVER_URL } from "./support.ts";
 
 const bytes = bytesFromLatin1;
-const PATIENCE: HttpPatience = { connectMs: 1000, responseMs: 5000, idleMs: 5000, stallMs: 5000 };
+const PATIENCE: HttpPatience = { connectMs: 1000, responseMs: 5000, idleMs: 5000, writeMs: 5000 };
 
 function get(path = "/", patience = PATIENCE): HttpRequest {
   return { method: "GET", path, headers: [], patience };

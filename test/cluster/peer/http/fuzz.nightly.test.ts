@@ -12,7 +12,7 @@ const GET: HttpRequest = {
   method: "GET",
   path: "/",
   headers: [],
-  patience: { connectMs: 1000, responseMs: 1000, idleMs: 1000, stallMs: 1000 },
+  patience: { connectMs: 1000, responseMs: 1000, idleMs: 1000, writeMs: 1000 },
 };
 
 function textOf(random: Random, lengthMax: number): string {

@@ -12,7 +12,7 @@ import { HttpClient, type HttpRequest, parsePeerUrl, type PeerUrl } from "../../
 import { Http1Server, PEER_RULES } from "../../../../src/transport/http1/mod.ts";
 import { until } from "../../../harness/until.ts";
 
-const PATIENCE = { connectMs: 1000, responseMs: 2000, idleMs: 2000, stallMs: 2000 };
+const PATIENCE = { connectMs: 1000, responseMs: 2000, idleMs: 2000, writeMs: 2000 };
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0)) await cleanup();

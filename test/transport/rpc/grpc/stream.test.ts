@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { NO_BUFFER_SPACE } from "../../../../src/transport/rpc/call/mod.ts";
 import { concatBytes, utf8, utf8Text } from "../../../../src/base/bytes.ts";
-import { HTTP2_REPLY_STALL_MS } from "../../../../src/transport/rpc/http2/connection.ts";
+import { UNREAD_MS } from "../../../../src/transport/admission/mod.ts";
 import { HTTP2_SEND_HIGH_WATER } from "../../../../src/transport/rpc/http2/stream.ts";
 import { HTTP2_STREAM_WINDOW_SIZE } from "../../../../src/transport/rpc/http2/limits.ts";
 import { Code, type Method, RpcError, type StreamCall } from "../../../../src/transport/rpc/call/call.ts";
@@ -308,7 +308,7 @@ describe("a server-streaming call", () => {
     };
     const { peer, clock } = serve([list, bidi("/t.T/Watch", (call) => void call.sendBody(body()))]);
     const ids = [peer.call("/t.T/List", ""), peer.call("/t.T/Watch", "")];
-    await clock.advance(HTTP2_REPLY_STALL_MS + 60_000);
+    await clock.advance(UNREAD_MS + 60_000);
     const resets = [];
     for (const id of ids) resets.push((await peer.answer(id)).reset);
     expect(resets).toEqual([ErrorCode.CANCEL, undefined]);

@@ -1,14 +1,10 @@
 import { Buffer } from "node:buffer";
 import { describe, expect, test } from "bun:test";
+import { UNREAD_MS } from "../../../../src/transport/admission/mod.ts";
 import type { Http2Exchange } from "../../../../src/transport/rpc/http2/mod.ts";
 import { concatBytes, utf8Text } from "../../../../src/base/bytes.ts";
 import { HTTP2_FIELD_COST } from "../../../../src/transport/rpc/http2/frame_handler.ts";
-import {
-  HTTP2_OUTPUT_BACKLOG_MAX,
-  HTTP2_PREFACE_TIMEOUT_MS,
-  HTTP2_REPLY_STALL_MS,
-  HTTP2_WRITE_STALL_MS,
-} from "../../../../src/transport/rpc/http2/connection.ts";
+import { HTTP2_OUTPUT_BACKLOG_MAX, HTTP2_PREFACE_TIMEOUT_MS } from "../../../../src/transport/rpc/http2/connection.ts";
 import { HTTP2_PROBE_TICK_MS } from "../../../../src/transport/rpc/http2/pings.ts";
 import { HTTP2_STREAM_WINDOW_SIZE } from "../../../../src/transport/rpc/http2/limits.ts";
 import { DRAIN_CLOSE_MS } from "../../../../src/transport/rpc/http2/server.ts";
@@ -265,13 +261,15 @@ describe("flow control", () => {
     const peer = new RawPeer(server);
     peer.read();
     const chunk = new Uint8Array(16_000);
-    for (let id = 1; id < 20; id += 2) {
+    const narrows = (id: number): boolean => {
       peer.request(id, requestFields("/"));
       exchanges.at(-1)!.pause();
       peer.data(id, chunk);
       peer.data(id, chunk);
-    }
-    expect(peer.read().some(({ type }) => type === FrameType.SETTINGS)).toBe(true);
+      return peer.read().some(({ type }) => type === FrameType.SETTINGS);
+    };
+    // The 100 streams that httpx may open keep their windows.
+    expect(Array.from({ length: 101 }, (_, index) => narrows(2 * index + 1)).indexOf(true)).toBe(100);
     const acknowledgement = frame(FrameType.SETTINGS, 1, 0, new Uint8Array(0));
     peer.send(acknowledgement, acknowledgement);
     peer.data(1, chunk);
@@ -280,6 +278,23 @@ describe("flow control", () => {
     peer.data(1, chunk);
     expect(resetCode(peer.read(), 1)).toBe(ErrorCode.FLOW_CONTROL_ERROR);
   });
+
+  test.each([["pauses", 3], ["completes", 1]])(
+    "an upload that %s after a window update gets %d pings",
+    (how, count) => {
+      const { server } = makePlain();
+      const peer = new RawPeer(server);
+      for (const id of [1, 3]) peer.request(id, requestFields("/"), true);
+      peer.request(5, requestFields("/"));
+      peer.data(5, new Uint8Array(16_384));
+      if (how === "completes") peer.data(5, new Uint8Array(1), true);
+      let pingCount = 0;
+      for (let ping; (ping = peer.read().find(({ type }) => type === FrameType.PING)); pingCount++) {
+        peer.send(frame(FrameType.PING, 1, 0, ping.payload));
+      }
+      expect(pingCount).toBe(count);
+    },
+  );
 
   test("does not narrow the window of a single large upload that waits", () => {
     const { server, exchanges } = makePlain();
@@ -305,21 +320,23 @@ describe("flow control", () => {
     expect(server.budget.used).toBe(0);
   });
 
-  test("drops a response that its client never makes room for, unless it may be a watch", async () => {
+  test("drops a response that its client never makes room for, unless it is an open stream", async () => {
     const { server, clock, exchanges } = makePlain();
     const peer = new RawPeer(server);
     peer.send(setting(Setting.INITIAL_WINDOW_SIZE, 0));
-    for (const id of [1, 3, 5]) {
+    for (const id of [1, 3, 5, 7]) {
       peer.request(id, requestFields("/"), true);
+      if (id === 1 || id === 7) exchanges.at(-1)!.beginStream();
       exchanges.at(-1)!.respond(200, id === 3 ? [["content-length", "2000"]] : []);
       exchanges.at(-1)!.write(new Uint8Array(1000));
     }
     // The others have more to come.
     exchanges[0].end();
-    await clock.advance(HTTP2_REPLY_STALL_MS + 60_000);
+    await clock.advance(UNREAD_MS + 60_000);
     peer.read();
-    expect([1, 3, 5].map((id) => resetCode(peer.frames, id))).toEqual([ErrorCode.CANCEL, ErrorCode.CANCEL, undefined]);
-    exchanges[2].abort();
+    expect([1, 3, 5, 7].filter((id) => resetCode(peer.frames, id) === ErrorCode.CANCEL)).toEqual([1, 3, 5]);
+    expect(exchanges[3].isClosed).toBe(false);
+    exchanges[3].abort();
     expect(server.budget.used).toBe(0);
   });
 });
@@ -397,7 +414,7 @@ describe("output", () => {
     expect(server.budget.used).toBe(COST);
   });
 
-  test("that a socket does not take for a minute ends its connection", async () => {
+  test("that a socket does not take for five minutes ends its connection", async () => {
     const { server, clock, exchanges } = makePlain();
     const peer = new RawPeer(server);
     peer.request(1, requestFields("/"), true);
@@ -406,7 +423,7 @@ describe("output", () => {
     await clock.advance(10_000);
     expect(server.budget.used).toBeGreaterThan(COST);
     expect(peer.stream.isDestroyed).toBe(false);
-    await clock.advance(HTTP2_WRITE_STALL_MS);
+    await clock.advance(UNREAD_MS);
     expect(peer.stream.isDestroyed).toBe(true);
     expect(server.budget.used).toBe(0);
   });
