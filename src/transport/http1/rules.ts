@@ -8,8 +8,6 @@ export interface Http1Rules {
    * always optional, since health checks omit it on every port.
    */
   readonly isLenient: boolean;
-  /** Connections beyond this number are closed on arrival. */
-  readonly connectionsMax: number;
   /** How long a connection may stay open without a request. */
   readonly idleMs: number;
   /**
@@ -33,7 +31,6 @@ export interface Http1Rules {
 /** The HTTP/1.1 limits and timeouts for peer connections. The idle and write timeouts are the same as etcd's. */
 export const PEER_RULES: Http1Rules = {
   isLenient: false,
-  connectionsMax: 1024,
   idleMs: 5 * 60 * 1000,
   headMs: 30_000,
   bodyMs: 60_000,
@@ -45,11 +42,10 @@ export const PEER_RULES: Http1Rules = {
 
 /**
  * The HTTP/1.1 limits and timeouts for client connections. As in etcd, a client may be idle or pause in a stream
- * indefinitely. The number of connections is limited by the listener instead.
+ * indefinitely.
  */
 export const CLIENT_RULES: Http1Rules = {
   isLenient: true,
-  connectionsMax: Infinity,
   idleMs: Infinity,
   headMs: HTTP_HEADER_TIMEOUT_MS,
   bodyMs: Infinity,

@@ -57,7 +57,7 @@ export class Http1Server implements ConnectionServer {
     head: Uint8Array = EMPTY_BYTES,
     share: BudgetShare | undefined = this.#budget?.share(stream.remoteAddress),
   ): void {
-    if (this.#isStopping || this.#connections.size >= this.rules.connectionsMax) {
+    if (this.#isStopping) {
       share?.close();
       stream.destroy();
       return;

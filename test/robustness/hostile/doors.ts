@@ -29,6 +29,16 @@ const WINDOW_MAX = 0x7fff_ffff;
 const DATA_SIZE_MAX = 16_384;
 const PATHS = ["/metrics", "/health", "/version", "/readyz?verbose", "/livez?verbose", "/v3/none", "/none"];
 const ROUTES = new Map(Object.entries(GATEWAY_ROUTES).map(([route, path]) => [path, route]));
+const OPEN_STREAMS = 1000;
+/** Frames that are valid or cost only their stream, and that serve no call. */
+const USELESS_FRAMES: Readonly<Record<string, (i: number) => Uint8Array>> = {
+  "SETTINGS": (i) => frame(FrameType.SETTINGS, 0, 0, setting(Setting.INITIAL_WINDOW_SIZE, i % 2)),
+  "PING acknowledgment": () => frame(FrameType.PING, Flag.ACK, 0, new Uint8Array(8)),
+  "PRIORITY": () => frame(FrameType.PRIORITY, 0, 1, new Uint8Array(5)),
+  "empty DATA": () => frame(FrameType.DATA, 0, 1, NOTHING),
+  "WINDOW_UPDATE": () => frame(FrameType.WINDOW_UPDATE, 0, 1, uint32(1)),
+  "empty HEADERS": (i) => frame(FrameType.HEADERS, Flag.END_HEADERS, 2 * (OPEN_STREAMS + i) + 1, NOTHING),
+};
 
 export const DOORS: readonly Door[] = [
   {
@@ -81,7 +91,27 @@ export const DOORS: readonly Door[] = [
         return { name: path, isHttp2: false, greeting: () => NOTHING, request: () => request };
       }),
   },
+  {
+    name: "HTTP/2",
+    conversations: () =>
+      Object.entries(USELESS_FRAMES).map(([name, request]) => ({
+        name,
+        isHttp2: true,
+        greeting: openStreams,
+        request,
+      })),
+  },
 ];
+
+/** Opens streams whose requests never end, so that frames can refer to them. */
+function openStreams(): Uint8Array {
+  const block = headerBlock(requestFields("/etcdserverpb.KV/Range", [["content-type", "application/grpc"]]));
+  const streams = Array.from(
+    { length: OPEN_STREAMS },
+    (_, i) => frame(FrameType.HEADERS, Flag.END_HEADERS, 2 * i + 1, block),
+  );
+  return concatBytes([CLIENT_PREFACE, frame(FrameType.SETTINGS, 0, 0, NOTHING), ...streams]);
+}
 
 function http2({ name, method }: CostlyRequest, fields: Fields, body: Uint8Array): Conversation {
   // Under any other name Connect would refuse the request before it reaches its method.

@@ -602,13 +602,6 @@ describe("patience", () => {
     world.run();
     expect(client.received).toBe(responseOf(`POST / x [${"x".repeat(20)}]`));
   });
-
-  test("with connections has a bound", () => {
-    const world = new HttpWorld();
-    world.serve(echo);
-    const clients = Array.from({ length: PEER_RULES.connectionsMax + 1 }, () => world.rawClient());
-    expect(clients.filter((client) => client.hasEnded || client.isClosed)).toEqual([clients.at(-1)!]);
-  });
 });
 
 describe("stop", () => {

@@ -1,4 +1,3 @@
-import { HTTP2_CONTROL_CREDIT_MAX, HTTP2_CONTROL_CREDIT_PER_SECOND } from "./limits.ts";
 import {
   type BudgetShare,
   type ClientJob,
@@ -10,7 +9,6 @@ import {
 import type { Job } from "../../../base/steps.ts";
 import type { ByteStream, ByteStreamListener } from "../../../io/net.ts";
 import { ConnectionError } from "./connection_error.ts";
-import { CreditBucket } from "./credit.ts";
 import { FrameHandler } from "./frame_handler.ts";
 import { FrameReader } from "./frame_reader.ts";
 import { FrameWriter } from "./frame_writer.ts";
@@ -81,17 +79,11 @@ export class Http2Connection implements ByteStreamListener {
     this.#socket = socket;
     this.#owner = owner;
     this.#budget = share;
-    const credit = new CreditBucket(
-      HTTP2_CONTROL_CREDIT_MAX,
-      HTTP2_CONTROL_CREDIT_PER_SECOND,
-      clock,
-      "too many frames that serve no call",
-    );
     this.#writer = new FrameWriter(socket, shared.buffers, this.#budget, clock, shared.flushes, () => this.#flush());
-    this.#turns = new SendTurns(this.#writer, credit);
+    this.#turns = new SendTurns(this.#writer);
     this.#pings = new Pings(this.#writer, clock, shared, shared.probes);
     this.#streams = new StreamTable(this.#writer, this.#turns, this.#pings, this.#budget, shared, socket, this);
-    this.#handler = new FrameHandler(shared, this.#streams, this.#pings, credit, () => this.#finishDrain());
+    this.#handler = new FrameHandler(shared, this.#streams, this.#pings, () => this.#finishDrain());
     this.#reader = new FrameReader(this.#handler, this.#budget, shared.scheduler, () => this.evict());
     this.#stateSinceMs = clock.monotonicMs();
   }

@@ -1,7 +1,5 @@
 import { EMPTY_BYTES, readUint32 } from "../../../base/bytes.ts";
-import { HTTP2_CONTROL_CREDIT_PER_CALL, HTTP2_WINDOW_UPDATE_FREE_MIN } from "./limits.ts";
 import { ConnectionError } from "./connection_error.ts";
-import { CreditBucket } from "./credit.ts";
 import type { HeaderList } from "./field.ts";
 import { HeaderBlock } from "./header_block.ts";
 import { HpackDecoder } from "./hpack.ts";
@@ -18,6 +16,7 @@ import {
   readId,
   Setting,
 } from "../common/mod.ts";
+import { ResetLimit } from "./reset_limit.ts";
 import type { Shared } from "./shared.ts";
 import { Http2Stream, type StreamTable } from "./stream.ts";
 
@@ -25,19 +24,6 @@ import { Http2Stream, type StreamTable } from "./stream.ts";
 export const HTTP2_STREAM_COST = 1024;
 /** The memory counted for each header field that was allocated for one stream alone. Five short fields take 1 KB. */
 export const HTTP2_FIELD_COST = 224;
-/**
- * A DATA frame for a closed stream spends flood-protection credit (see HTTP2_CONTROL_CREDIT_MAX) only below this size.
- * A larger frame is more work for its sender than for the server.
- */
-const HTTP2_LATE_DATA_FREE_MIN = 1024;
-/** The flood-protection credit that a SETTINGS frame or a stream error costs. Other control frames cost 1. */
-const HTTP2_CONTROL_COST_HIGH = 10;
-/**
- * The size and refill rate of the token bucket for streams that the client resets before any response. When it is
- * empty, the connection ends with ENHANCE_YOUR_CALM.
- */
-export const HTTP2_RESET_CREDIT_MAX = 10_000;
-const HTTP2_RESET_CREDIT_PER_SECOND = 1000;
 
 /**
  * Handles each frame of a client (RFC 9113, section 6): checks it and passes it on to its stream, the windows or the
@@ -49,8 +35,7 @@ export class FrameHandler {
   readonly #shared: Shared;
   readonly #streams: StreamTable;
   readonly #pings: Pings;
-  readonly #credit: CreditBucket;
-  readonly #resetCredit: CreditBucket;
+  readonly #resets: ResetLimit;
   readonly #onDrainResponse: () => void;
   readonly #decoder: HpackDecoder;
   readonly #block: HeaderBlock;
@@ -59,23 +44,14 @@ export class FrameHandler {
   /** SETTINGS_INITIAL_WINDOW_SIZE of the client. */
   #streamWindow = DEFAULT_WINDOW_SIZE;
 
-  /**
-   * `credit` is the flood-protection token bucket, which limits frames that serve no call. `onDrainResponse` runs when
-   * the client acknowledges the ping that follows the first GOAWAY of a graceful shutdown.
-   */
-  constructor(shared: Shared, streams: StreamTable, pings: Pings, credit: CreditBucket, onDrainResponse: () => void) {
+  /** `onDrainResponse` runs when the client acknowledges the ping that follows the first GOAWAY of a drain. */
+  constructor(shared: Shared, streams: StreamTable, pings: Pings, onDrainResponse: () => void) {
     this.#shared = shared;
     this.#receiveWindow = shared.connectionWindow;
     this.#streams = streams;
     this.#pings = pings;
-    this.#credit = credit;
     this.#onDrainResponse = onDrainResponse;
-    this.#resetCredit = new CreditBucket(
-      HTTP2_RESET_CREDIT_MAX,
-      HTTP2_RESET_CREDIT_PER_SECOND,
-      shared.clock,
-      "too many resets",
-    );
+    this.#resets = new ResetLimit(shared.clock);
     this.#decoder = new HpackDecoder(DEFAULT_HEADER_TABLE_SIZE, shared.headerListSizeMax);
     this.#block = new HeaderBlock(streams.budget.unreadInput(() => streams.connection.evict()));
   }
@@ -114,14 +90,14 @@ export class FrameHandler {
       case FrameType.GOAWAY:
         if (id !== 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "GOAWAY on a stream");
         if (length < 8) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "GOAWAY too short");
-        return this.#credit.spend(1);
+        return;
       case FrameType.WINDOW_UPDATE:
         return this.#takeWindowUpdate(bytes, start, length, id);
       case FrameType.CONTINUATION:
         return this.#takeContinuation(bytes, start, length, flags);
       default:
         // Section 4.1: unknown types are ignored.
-        return this.#credit.spend(1);
+        return;
     }
   }
 
@@ -147,13 +123,7 @@ export class FrameHandler {
     }
 
     const stream = this.#streams.get(id);
-    if (stream === undefined) {
-      this.#takeForClosed(id, "DATA");
-      // Refund the flood-protection credit. If hundreds of large requests are refused early, their data in flight is
-      // not a flood.
-      if (length >= HTTP2_LATE_DATA_FREE_MIN) this.#credit.regain(1);
-      return;
-    }
+    if (stream === undefined) return this.#takeForClosed(id, "DATA");
     const isEnd = (flags & Flag.END_STREAM) !== 0;
     const size = end - dataStart;
     if (stream.isRemoteEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
@@ -166,8 +136,6 @@ export class FrameHandler {
     if (contentLength >= 0 && (stream.receivedSize > contentLength || (isEnd && stream.receivedSize < contentLength))) {
       return this.#failStream(stream, ErrorCode.PROTOCOL_ERROR);
     }
-    if (size > 0) this.#credit.regain(1);
-    else if (!isEnd) this.#credit.spend(1);
     if (isEnd) stream.isRemoteEnded = true;
     if (size > 0) stream.deliver(bytes, dataStart, end);
     else stream.refillWindow();
@@ -222,7 +190,6 @@ export class FrameHandler {
     if (streams.size >= this.#shared.concurrentStreamsMax || !streams.budget.tryBeginCall(cost)) {
       return this.#refuse(id, isEnd, ErrorCode.REFUSED_STREAM);
     }
-    this.#credit.regain(HTTP2_CONTROL_CREDIT_PER_CALL);
     const stream = new Http2Stream(streams, id, headers, cost, this.#streamWindow, isEnd);
     streams.add(stream);
     this.#shared.application.accept(stream);
@@ -247,8 +214,8 @@ export class FrameHandler {
       throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "RST_STREAM on an idle stream");
     }
     const stream = this.#streams.get(id);
-    if (stream === undefined) return this.#credit.spend(1);
-    if (!stream.areHeadersSent) this.#resetCredit.spend(1);
+    if (stream === undefined) return;
+    if (!stream.areHeadersSent) this.#resets.count();
     this.#streams.close(stream, false);
     stream.handler!.onAbort("reset");
   }
@@ -268,21 +235,18 @@ export class FrameHandler {
     if (end === "forgotten" && frame === "HEADERS") {
       throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "stream id not increasing");
     }
-    this.#credit.spend(1);
   }
 
   /** Resets an open stream with a stream error, and notifies its handler. */
   #failStream(stream: Http2Stream, code: ErrorCode): void {
-    stream.reset(code);
-    stream.handler!.onAbort("reset");
-    this.#credit.spend(HTTP2_CONTROL_COST_HIGH);
+    if (!stream.areHeadersSent) this.#resets.count();
+    stream.abort(code);
   }
 
   /** Resets a new stream before it has a handler. */
   #refuse(id: number, isEnd: boolean, code: ErrorCode): void {
     this.#streams.writer.reset(id, code);
     this.#streams.rememberClosed(id, !isEnd);
-    this.#credit.spend(code === ErrorCode.REFUSED_STREAM ? 1 : HTTP2_CONTROL_COST_HIGH);
   }
 
   // --- Windows, settings and pings.
@@ -297,7 +261,6 @@ export class FrameHandler {
       if (turns.window > MAX_WINDOW_SIZE) {
         throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "connection window too large");
       }
-      if (increment < HTTP2_WINDOW_UPDATE_FREE_MIN) this.#credit.spend(1);
       return;
     }
     const stream = this.#streams.get(id);
@@ -305,12 +268,11 @@ export class FrameHandler {
       if (id > this.#streams.lastId && !this.#streams.isFinal) {
         throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE on an idle stream");
       }
-      return this.#credit.spend(1);
+      return;
     }
     if (increment === 0) return this.#failStream(stream, ErrorCode.PROTOCOL_ERROR);
     stream.sendWindow += increment;
     if (stream.sendWindow > MAX_WINDOW_SIZE) return this.#failStream(stream, ErrorCode.FLOW_CONTROL_ERROR);
-    if (increment < HTTP2_WINDOW_UPDATE_FREE_MIN) this.#credit.spend(1);
     if (stream.hasQueue) turns.add(stream);
   }
 
@@ -318,10 +280,9 @@ export class FrameHandler {
     if (id !== 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "SETTINGS on a stream");
     if (flags & Flag.ACK) {
       if (length !== 0) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "SETTINGS acknowledgement with content");
-      return this.#credit.spend(1);
+      return;
     }
     if (length % 6 !== 0) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "SETTINGS of wrong size");
-    this.#credit.spend(HTTP2_CONTROL_COST_HIGH + this.#streams.size / 100);
     // A frame may repeat the window setting thousands of times. Only the last value is applied to the streams.
     let streamWindow = this.#streamWindow;
     for (let position = start; position < start + length; position += 6) {
@@ -368,22 +329,18 @@ export class FrameHandler {
   #takePing(bytes: Uint8Array, start: number, length: number, flags: number, id: number): void {
     if (id !== 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "PING on a stream");
     if (length !== 8) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "PING of wrong size");
-    const isUploading = (): boolean => this.#streams.values().some(({ awaitsData }) => awaitsData);
-    if (flags & Flag.ACK && this.#pings.takeWakeResponse(bytes, start, isUploading)) return;
-    this.#credit.spend(1);
     if ((flags & Flag.ACK) === 0) this.#pings.respond(bytes, start);
     else if (this.#pings.isDrainResponse(bytes, start)) this.#onDrainResponse();
+    else this.#pings.continueWake(bytes, start, () => this.#streams.values().some(({ awaitsData }) => awaitsData));
   }
 
   /** Priorities are not used (deprecated by RFC 9113), only checked. */
   #takePriority(bytes: Uint8Array, start: number, length: number, id: number): void {
     if (id === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "PRIORITY on stream 0");
-    this.#credit.spend(1);
     if (length === 5 && readId(bytes, start) !== id) return;
     const code = length === 5 ? ErrorCode.PROTOCOL_ERROR : ErrorCode.FRAME_SIZE_ERROR;
     const stream = this.#streams.get(id);
     if (stream !== undefined) return this.#failStream(stream, code);
-    this.#credit.spend(HTTP2_CONTROL_COST_HIGH);
     this.#streams.writer.reset(id, code);
   }
 }

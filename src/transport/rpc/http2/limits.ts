@@ -13,19 +13,5 @@ export const HTTP2_NARROW_WINDOW_SIZE = 1024;
 export const HTTP2_CONNECTION_WINDOW_SIZE = 8 * 1024 * 1024;
 /** The size of an output buffer. A connection holds one only from its first frame until the next flush. */
 export const HTTP2_OUTPUT_BUFFER_SIZE = 64 * 1024;
-/**
- * A token bucket limits frames that cost the server work but serve no call: PING, SETTINGS, PRIORITY, empty DATA and
- * stream errors. A connection starts with the maximum. It regains credit each second, for each call, and 1 for each
- * DATA frame in either direction, since grpc-go pings while it receives to measure bandwidth. Without credit, the
- * connection ends with ENHANCE_YOUR_CALM.
- */
-export const HTTP2_CONTROL_CREDIT_MAX = 10_000;
-export const HTTP2_CONTROL_CREDIT_PER_SECOND = 1000;
-export const HTTP2_CONTROL_CREDIT_PER_CALL = 4;
-/**
- * A WINDOW_UPDATE with a smaller increment spends credit from the token bucket above. Larger increments are free: a
- * window cannot reach 2^31, so the data that we send limits their number.
- */
-export const HTTP2_WINDOW_UPDATE_FREE_MIN = 1024;
 /** Small messages that wait on a stream, in either direction, share blocks of this size. */
 export const HTTP2_BLOCK_SIZE = 4096;

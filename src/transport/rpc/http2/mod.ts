@@ -16,8 +16,8 @@
  * 7. Bytes handed to a handler are valid until it returns; bytes handed to a stream are copied before the call returns.
  *
  * Read: ../common, limits, connection_error, huffman, static_table, field, hpack, encoder; for output: block,
- * flush_queue, frame_writer, send_queue, send_turns; stream; for input: credit, pings, header_block, frame_handler,
- * frame_reader; connection, shared, server; exchange.
+ * flush_queue, frame_writer, send_queue, send_turns; stream; for input: reset_limit, pings, header_block,
+ * frame_handler, frame_reader; connection, shared, server; exchange.
  *
  * Pings without open calls are allowed at `--grpc-keepalive-min-time`; etcd sends `too_many_pings`.
  */

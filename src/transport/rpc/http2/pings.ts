@@ -123,13 +123,12 @@ export class Pings {
     this.#wakeCount = count;
   }
 
-  /** Returns whether the acknowledged ping is that of `wake`. If so, it sends the next one while `isNeeded()`. */
-  takeWakeResponse(bytes: Uint8Array, start: number, isNeeded: () => boolean): boolean {
-    if (this.#wakeCount === 0 || !isSame(WAKE_PING, bytes, start)) return false;
+  /** Sends the next ping of `wake`, if the acknowledged one was its last and `isNeeded()`. */
+  continueWake(bytes: Uint8Array, start: number, isNeeded: () => boolean): void {
+    if (this.#wakeCount === 0 || !isSame(WAKE_PING, bytes, start)) return;
     const count = this.#wakeCount - 1;
     this.#wakeCount = 0;
     if (count > 0 && isNeeded()) this.wake(count);
-    return true;
   }
 
   /**

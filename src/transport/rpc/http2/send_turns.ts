@@ -1,6 +1,5 @@
 import { reportFault } from "../call/mod.ts";
-import { HTTP2_OUTPUT_BUFFER_SIZE, HTTP2_WINDOW_UPDATE_FREE_MIN } from "./limits.ts";
-import type { CreditBucket } from "./credit.ts";
+import { HTTP2_OUTPUT_BUFFER_SIZE } from "./limits.ts";
 import type { FrameWriter } from "./frame_writer.ts";
 import { DEFAULT_WINDOW_SIZE } from "../common/mod.ts";
 import type { SendQueue } from "./send_queue.ts";
@@ -21,13 +20,11 @@ export class SendTurns {
   /** The total bytes sent from the streams' queues. */
   sentSize = 0;
   readonly #writer: FrameWriter;
-  readonly #credit: CreditBucket;
   #first: SendQueue | undefined = undefined;
   #last: SendQueue | undefined = undefined;
 
-  constructor(writer: FrameWriter, credit: CreditBucket) {
+  constructor(writer: FrameWriter) {
     this.#writer = writer;
-    this.#credit = credit;
   }
 
   /** Whether a stream is waiting for its turn, and the window and the socket allow sending. */
@@ -48,7 +45,6 @@ export class SendTurns {
     const size = head.length + body.length;
     this.window -= size;
     stream.sendWindow -= size;
-    this.#credit.regain(1);
     this.#writer.data(stream.id, head, body);
   }
 
@@ -97,9 +93,6 @@ export class SendTurns {
       stream.onBodyFailed();
       return 0;
     }
-    // A client that grants only a few bytes of window at a time causes needless work, so such frames do not refill the
-    // connection's flood-protection token bucket.
-    if (size < sizeMax || size >= HTTP2_WINDOW_UPDATE_FREE_MIN) this.#credit.regain(1);
     this.window -= size;
     this.sentSize += size;
     stream.sendWindow -= size;

@@ -1,8 +1,7 @@
 /** Input that is cheap to send and dear to take: it ends its connection, or is taken in portions. */
 import { describe, expect, spyOn, test } from "bun:test";
 import { concatBytes } from "../../../../src/base/bytes.ts";
-import { HTTP2_CONTROL_CREDIT_MAX } from "../../../../src/transport/rpc/http2/limits.ts";
-import { HTTP2_RESET_CREDIT_MAX } from "../../../../src/transport/rpc/http2/frame_handler.ts";
+import { HTTP2_RESETS_MAX } from "../../../../src/transport/rpc/http2/reset_limit.ts";
 import { ErrorCode } from "../../../../src/transport/rpc/http2/mod.ts";
 import { StreamTable } from "../../../../src/transport/rpc/http2/stream.ts";
 import { FrameType, Setting } from "../../../../src/transport/rpc/common/mod.ts";
@@ -21,11 +20,14 @@ describe("floods end in ENHANCE_YOUR_CALM:", () => {
   }
   const calm = ErrorCode.ENHANCE_YOUR_CALM;
 
-  test("rapid resets", () => {
+  test.each([
+    ["rapid resets", (id: number) => frame(FrameType.RST_STREAM, 0, id, uint32(8))],
+    ["errors that make the server reset", (id: number) => windowUpdate(id, 0)],
+  ])("%s", (_, abandon) => {
     const end = flood((peer, round) => {
       peer.request(round * 2 + 1, requestFields("/"));
-      peer.send(frame(FrameType.RST_STREAM, 0, round * 2 + 1, uint32(8)));
-    }, HTTP2_RESET_CREDIT_MAX + 2);
+      peer.send(abandon(round * 2 + 1));
+    }, HTTP2_RESETS_MAX + 2);
     expect(end).toMatchObject({ code: calm, text: "too many resets" });
   });
 
@@ -44,57 +46,6 @@ describe("floods end in ENHANCE_YOUR_CALM:", () => {
     }, 100);
     expect(end).toMatchObject({ code: calm, text: "header block too large" });
   });
-
-  test.each([
-    ["SETTINGS", frame(FrameType.SETTINGS, 0, 0)],
-    ["PING acknowledgements", frame(FrameType.PING, 1, 0, new Uint8Array(8))],
-    ["PRIORITY", frame(FrameType.PRIORITY, 0, 9, new Uint8Array(5))],
-    ["empty DATA", frame(FrameType.DATA, 0, 1)],
-    ["tiny WINDOW_UPDATE", windowUpdate(0, 1)],
-    ["unknown frames", frame(0x70, 0, 0)],
-    ["malformed requests", frame(FrameType.PRIORITY, 0, 9, uint32(9))],
-  ])("%s", (_, one) => {
-    const end = flood((peer, round) => {
-      if (round === 0) peer.request(1, requestFields("/"));
-      peer.send(one);
-    }, HTTP2_CONTROL_CREDIT_MAX + 10);
-    expect(end).toMatchObject({ code: calm, text: "too many frames that serve no call" });
-  });
-
-  test("window granted byte by byte", () => {
-    const { server, exchanges } = makePlain();
-    const peer = new RawPeer(server);
-    peer.send(setting(Setting.INITIAL_WINDOW_SIZE, 0));
-    peer.request(1, requestFields("/"), true);
-    exchanges[0].respond(200, []);
-    exchanges[0].write(new Uint8Array(100_000));
-    for (let round = 0; round < HTTP2_CONTROL_CREDIT_MAX + 10 && !peer.stream.isEnded; round++) {
-      peer.send(windowUpdate(1, 1));
-    }
-    expect(goaway(peer.read())?.code).toBe(calm);
-  });
-
-  test("but a connection that goes on with its calls never runs out", async () => {
-    const { server, exchanges } = makePlain();
-    const peer = new RawPeer(server);
-    for (let i = 0; i < HTTP2_CONTROL_CREDIT_MAX; i++) {
-      peer.request(i * 2 + 1, requestFields("/"), true);
-      exchanges[i].respond(200, []);
-      exchanges[i].end();
-      peer.send(frame(FrameType.PING, 0, 0, new Uint8Array(8)), windowUpdate(0, 1), windowUpdate(0, 1));
-    }
-    expect(goaway(await peer.settled())).toBeUndefined();
-  });
-});
-
-test("large requests that were refused at their first bytes are no flood, however much of them is still to come", async () => {
-  const { server, exchanges } = makePlain();
-  const peer = new RawPeer(server);
-  peer.request(1, requestFields("/"));
-  exchanges[0].end();
-  const late = concatBytes(new Array<Uint8Array>(100).fill(frame(FrameType.DATA, 0, 1, new Uint8Array(2000))));
-  for (let i = 0; i < 150; i++) peer.send(late);
-  expect(goaway(await peer.settled())).toBeUndefined();
 });
 
 describe("input that would take a turn too long is continued in later turns:", () => {
@@ -143,6 +94,25 @@ describe("input that would take a turn too long is continued in later turns:", (
     expect(await clock.settle()).toBeGreaterThan(5);
     peer.read();
     expect(peer.frames.filter((one) => one.type === FrameType.SETTINGS && one.flags === 1).length).toBe(61);
+  });
+
+  test.each([
+    ["PING acknowledgments", frame(FrameType.PING, 1, 0, new Uint8Array(8))],
+    ["PRIORITY", frame(FrameType.PRIORITY, 0, 9, new Uint8Array(5))],
+    ["empty DATA", frame(FrameType.DATA, 0, 1)],
+    ["tiny WINDOW_UPDATE", windowUpdate(0, 1)],
+    ["unknown frames", frame(0x70, 0, 0)],
+  ])("%s, which leave nothing behind", async (_, one) => {
+    const { server, clock, exchanges, peer } = slowClock();
+    peer.request(1, requestFields("/"));
+    await clock.settle();
+    const usedSize = server.budget.used;
+    peer.send(...new Array<Uint8Array>(200).fill(one));
+    peer.request(3, requestFields("/"), true);
+    expect(exchanges.length).toBe(1);
+    expect(await clock.settle()).toBeGreaterThan(5);
+    exchanges[1].abort();
+    expect(server.budget.used).toBe(usedSize);
   });
 
   test("that of many connections; one that sends little does not wait for them", async () => {

@@ -1,7 +1,10 @@
 /** A server whose exchanges a test answers itself, and frames that many tests send. */
 import { concatBytes } from "../../../../src/base/bytes.ts";
-import type { HttpExchange } from "../../../../src/io/net.ts";
-import { exchangeApplication, type Http2ServerOptions } from "../../../../src/transport/rpc/http2/mod.ts";
+import {
+  exchangeApplication,
+  type Http2Exchange,
+  type Http2ServerOptions,
+} from "../../../../src/transport/rpc/http2/mod.ts";
 import { FrameType } from "../../../../src/transport/rpc/common/mod.ts";
 import { frame, makeServer, uint32 } from "../peer.ts";
 
@@ -9,7 +12,7 @@ import { frame, makeServer, uint32 } from "../peer.ts";
 export function makePlain(
   options: Pick<Http2ServerOptions, "budget" | "concurrentStreamsMax" | "keepaliveIntervalMs"> = {},
 ) {
-  const exchanges: HttpExchange[] = [];
+  const exchanges: Http2Exchange[] = [];
   const application = exchangeApplication((exchange) => exchanges.push(exchange));
   return { exchanges, ...makeServer({ application, ...options }) };
 }
