@@ -2,9 +2,11 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { currentPages } from "../../src/build/reference/main.ts";
 
+const HAND_WRITTEN = ["known-limits.md"];
+
 test("docs/reference says what the code does: otherwise run `npm run generate:reference`", async () => {
   const pages = await currentPages();
-  expect(readdirSync("docs/reference").sort()).toEqual([...pages.keys()].sort());
+  expect(readdirSync("docs/reference").sort()).toEqual([...pages.keys(), ...HAND_WRITTEN].sort());
   for (const [name, text] of pages) {
     const written = readFileSync(`docs/reference/${name}`, "utf8").split("\n");
     const lines = text.split("\n");
