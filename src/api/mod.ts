@@ -25,6 +25,5 @@ export { ClusterEvents, type ConsoleSetting } from "./inspect/mod.ts";
 export { AUDIT_NAME_SIZE_MAX, withoutChanges } from "./interceptors/mod.ts";
 export { outageOf, type WatchedMember } from "./outage.ts";
 export { decode, decodeStreamed } from "./request.ts";
-export { wireTypeOf } from "./surplus_fields.ts";
 export { calledBy } from "./service.ts";
 export { positionAt, SELF_CONTAINED_METADATA } from "./services/mod.ts";

@@ -51,7 +51,7 @@ export function* checkSurplusFields(
   for (const reader of roots) while (walk(root, reader, true) === "paused") yield;
 }
 
-export function wireTypeOf({ message, scalar }: DescField): number {
+function wireTypeOf({ message, scalar }: DescField): number {
   if (message !== undefined || scalar === ScalarType.STRING || scalar === ScalarType.BYTES) return WIRE_BYTES;
   if (scalar === ScalarType.DOUBLE || scalar === ScalarType.FIXED64 || scalar === ScalarType.SFIXED64) {
     return WIRE_FIXED64;

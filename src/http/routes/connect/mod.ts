@@ -10,8 +10,7 @@
  *
  * Absent on purpose: native gRPC, which has its own engine.
  *
- * Read: routes, protocols, request (envelopes, web_text, inflater), errors, unary_format, router (binary_bounds),
- * stream_format, once.
+ * Read: routes, protocols, request (envelopes, web_text, inflater), errors, unary_format, router, stream_format, once.
  */
 
 export { connectErrorContent, connectErrorResponse } from "./errors.ts";

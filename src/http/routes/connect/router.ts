@@ -1,6 +1,6 @@
 /**
- * Serves a unary method through the Connect library's router, which decodes the request, calls the method, and encodes
- * its response or error. The router roughly triples the CPU time of a get.
+ * Serves a unary method through the Connect library's router, which decodes a JSON request, calls the method, and
+ * encodes its response or error. The router roughly triples the CPU time of a get.
  */
 
 import { type DescMethod, type DescMethodUnary, fromBinary, type Message } from "@bufbuild/protobuf";
@@ -11,7 +11,6 @@ import { concatBytes, EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { UnaryMethod } from "../../../transport/rpc/call/mod.ts";
 import { call, ConversionRoom, gatherResponse, type RequestRoom } from "../../call/mod.ts";
 import { wholeResponse } from "../../exchange/mod.ts";
-import { isDecodable } from "./binary_bounds.ts";
 import { connectErrorOf } from "./errors.ts";
 import { COMPRESSED_SIZE_MIN, encodingHeaders } from "./protocols.ts";
 import type { RpcRequest } from "./request.ts";
@@ -30,10 +29,9 @@ export function throughRouter(method: UnaryMethod, descriptor: DescMethod): (req
     // Methods take protobuf bytes, so only a JSON request is encoded. A protobuf request is passed on as it arrived.
     const contextValues = createContextValues()
       .set(INVOKE, (message) => invoke(request, method, protocol.isJson ? request.encode(message) : bytes, room));
-    // Protobuf that is unsafe for the library is hidden from the router. The method still gets the original bytes, and
-    // decodes or rejects them as for native gRPC.
-    const isShown = protocol.isJson || isDecodable(descriptor.input, bytes);
-    const response = await handler({ ...routerRequest(request, isShown ? bytes : EMPTY_BYTES), contextValues });
+    // The router gets no protobuf, since the method decodes or rejects it as for native gRPC. The library's decoder
+    // cannot yield, and takes 0.6 s for 2 MB of tiny fields.
+    const response = await handler({ ...routerRequest(request, protocol.isJson ? bytes : EMPTY_BYTES), contextValues });
     const { status, header = new Headers() } = response, body = concatBytes(await Array.fromAsync(response.body ?? []));
     header.delete("content-length");
     if (protocol.isText) header.set("content-type", protocol.contentType);
