@@ -83,6 +83,8 @@ export interface Declaration<Request, Response> {
    * Translates the error with which an interceptor refuses a call, for a stream whose status codes differ from etcd's.
    */
   readonly restate?: (refusal: RpcError) => RpcError;
+  /** The handler gives etcd's errors the code UNKNOWN (`withLocalClient`), so `Method.checkCaller` does so too. */
+  readonly dropsEtcdCodes?: true;
   /** The gRPC proxy does not serve this method, although it serves the rest of the service. */
   readonly needsMember?: true;
   /** Every call requires a leader, as if it had the metadata `hasleader`. */

@@ -17,7 +17,7 @@ import { EnvelopeReader } from "../../src/http/routes/connect/envelopes.ts";
 import { Base64Reader } from "../../src/http/routes/connect/web_text.ts";
 import { JsonMessageError, messageFromJson } from "../../src/http/routes/gateway/json_reader.ts";
 import { gatewayContext } from "../../src/http/routes/gateway/metadata.ts";
-import { checkJsonBounds, JsonSyntaxError, JsonValues } from "../../src/http/routes/json/mod.ts";
+import { checkForLibrary, JsonSyntaxError, JsonValues, measureJson } from "../../src/http/routes/json/mod.ts";
 import { conditionOf } from "../../src/http/routes/keys/etags.ts";
 import { parametersOf, queryOf } from "../../src/http/routes/keys/request.ts";
 import { FrameReader } from "../../src/http/routes/websocket/frames.ts";
@@ -157,7 +157,7 @@ const PARSERS: Record<string, Parser> = {
   "the limits of Connect's JSON": {
     samples: [TXN_JSON],
     refusals: [RpcError],
-    whole: (bytes) => checkJsonBounds(TxnRequestSchema, bytes, 13),
+    whole: (bytes) => [measureJson(bytes, 13), checkForLibrary(TxnRequestSchema, bytes)],
   },
   "a transaction": { samples: [TXN], refusals: [WireError], whole: decodeTxnRequest },
   "surplus fields": {

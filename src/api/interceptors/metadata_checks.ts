@@ -2,6 +2,7 @@ import { bytesFromLatin1, EMPTY_BYTES } from "../../base/bytes.ts";
 import { strictText } from "../../base/text/strict_utf8.ts";
 import {
   type Call,
+  Code,
   type Metadata,
   type Method,
   RpcError,
@@ -9,7 +10,7 @@ import {
   type UnaryCall,
 } from "../../transport/rpc/call/mod.ts";
 import { ANONYMOUS, type Caller, type Member, tokenOf } from "../../member/mod.ts";
-import { AFTER_LOGOUT, ApiError, fromLogin } from "../errors.ts";
+import { AFTER_LOGOUT, ApiError, fromApply, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
 import { whyBehind } from "../outage.ts";
 import { OpenStreams } from "./open_streams.ts";
@@ -23,7 +24,7 @@ import type { ServiceMethod } from "../service.ts";
 export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, metrics: ApiMetrics): Method[] {
   const streams = new Streams(member), { logins } = member.facade;
   return methods.map((method): Method => {
-    const { path, mayBlock } = method;
+    const { path, mayBlock } = method, checkCaller = checkIdentified.bind(undefined, method, member);
     if (method.kind === "unary") {
       const handle = (call: UnaryCall, request: Uint8Array) => {
         checkServing(method, request, member);
@@ -37,7 +38,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
         if (handled !== undefined && caller !== ANONYMOUS) logins.addUse(call, { token: tokenOf(call) });
         return handled;
       };
-      return { kind: method.kind, path, mayBlock, handle };
+      return { kind: method.kind, path, mayBlock, checkCaller, handle };
     }
     const handle = (call: StreamCall, request: Uint8Array = EMPTY_BYTES) => {
       checkServing(method, request, member);
@@ -52,7 +53,8 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
       if (method.kind === "server_streaming") return handleLater(method, call, request.slice(), caller);
       return method.handle(call, request, new PendingCaller(call, caller));
     };
-    return { kind: method.kind, path, handle: method.restate ? restating(method.restate, handle) : handle };
+    const restated = method.restate ? restating(method.restate, handle) : handle;
+    return { kind: method.kind, path, checkCaller, handle: restated };
   });
 }
 
@@ -76,6 +78,21 @@ function callerOf({ access, servesGuests }: ServiceMethod, call: Call, member: M
   const caller = access === "open" ? ANONYMOUS : member.facade.callerOf(call, use);
   if (!(caller instanceof Promise)) return caller;
   return caller.then((found) => typeof found === "string" ? Promise.reject(fromLogin(found)) : found);
+}
+
+/** Refuses every unidentified caller but a guest whom the method serves. No open method needs a large request. */
+async function checkIdentified(method: ServiceMethod, member: Member, metadata: Metadata): Promise<void> {
+  try {
+    // A member that is out of service may not know a valid token. Only the call itself can judge a learner's request.
+    checkServing({ ...method, onLearner: method.onLearner && true }, EMPTY_BYTES, member);
+    const caller = await member.facade.callerOf({ metadata, certificate: undefined, isClosed: false });
+    if (typeof caller === "string") throw fromLogin(caller);
+    if (caller.refusal === undefined || (method.servesGuests && caller.proof === "guest")) return;
+    const error = fromApply(caller.refusal);
+    throw method.dropsEtcdCodes ? new RpcError(Code.UNKNOWN, error.message, error.details) : error;
+  } catch (reason) {
+    throw reason instanceof RpcError && method.restate ? method.restate(reason) : reason;
+  }
 }
 
 /**

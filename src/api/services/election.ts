@@ -20,6 +20,7 @@ export const electionService = implement(Election, ({ local }: DerivedHost) => (
     effect: "write",
     audit: ({ name }) => ({ keys: [{ use: "elect", key: name }] }),
     mayBlock: true,
+    dropsEtcdCodes: true,
     handle: withLocalClient(async ({ name, lease: givenLease, value }, client) => {
       const lease = await sessionLease(client, givenLease);
       const acquired = await new LeaseQueue(client, name).acquire(lease, value);
@@ -32,6 +33,7 @@ export const electionService = implement(Election, ({ local }: DerivedHost) => (
     effect: "write",
     audit: ({ leader }) => ({ keys: [{ use: "put", key: leader?.key ?? EMPTY_BYTES }] }),
     mayBlock: true,
+    dropsEtcdCodes: true,
     handle: withLocalClient(async ({ leader, value }, client) => {
       if (leader === undefined) throw LEADER_MISSING;
       const { key, rev } = leader, lease = await sessionLease(client, leader.lease);
@@ -46,6 +48,7 @@ export const electionService = implement(Election, ({ local }: DerivedHost) => (
     effect: "read",
     audit: ({ name }) => ({ keys: [{ use: "read", key: name }] }),
     mayBlock: true,
+    dropsEtcdCodes: true,
     handle: withLocalClient(async ({ name }, client) => {
       const { header, kvs: [kv] } = await client.call(KV.method.range, new LeaseQueue(client, name).head);
       if (kv === undefined) throw NO_LEADER;
@@ -75,6 +78,7 @@ export const electionService = implement(Election, ({ local }: DerivedHost) => (
     effect: "write",
     audit: ({ leader }) => ({ keys: [{ use: "delete", key: leader?.key ?? EMPTY_BYTES }] }),
     mayBlock: true,
+    dropsEtcdCodes: true,
     handle: withLocalClient(async ({ leader }, client) => {
       if (leader === undefined) throw LEADER_MISSING;
       await sessionLease(client, leader.lease);

@@ -14,6 +14,7 @@ export const lockService = implement(Lock, ({ local }: DerivedHost) => ({ local 
     effect: "write",
     audit: ({ name }) => ({ keys: [{ use: "lock", key: name }] }),
     mayBlock: true,
+    dropsEtcdCodes: true,
     handle: withLocalClient(async ({ name, lease }, client) => {
       const acquired = await new LeaseQueue(client, name).acquire(await sessionLease(client, lease));
       if (acquired === undefined) throw SESSION_EXPIRED;
@@ -26,6 +27,7 @@ export const lockService = implement(Lock, ({ local }: DerivedHost) => ({ local 
     effect: "write",
     audit: ({ key }) => ({ keys: [{ use: "unlock", key }] }),
     mayBlock: true,
+    dropsEtcdCodes: true,
     handle: withLocalClient(async ({ key }, client) => {
       const { header } = await client.call(KV.method.deleteRange, { key });
       return { header };

@@ -40,7 +40,7 @@
 export { awaitResponse, type CallContext, OBSERVE_PATH } from "./calls.ts";
 export { gzipPieces, gzipShared, gzipWhole, gzipWithSize } from "./gzip.ts";
 export { chain, collectPieces, mapPieces, messagePieces, sizeOf, whenReadable } from "./pieces.ts";
-export { GrowingBytes, readBody, readBytes } from "./read_body.ts";
+export { GrowingBytes, readBody, readBytes, UNCHECKED_SIZE_MAX } from "./read_body.ts";
 export { ConversionRoom, RequestRoom } from "./room.ts";
 export { sharedEncoding, splitRange } from "./shared_encoding.ts";
 export { StreamResponse } from "./stream.ts";

@@ -5,9 +5,19 @@ import type { HttpRequest } from "../exchange/mod.ts";
 import type { RequestRoom } from "./room.ts";
 
 /**
+ * A larger message is decompressed, or parsed as JSON, only after `Central.checkCaller`. Up to this size, the costliest
+ * JSON takes less than 50 ms.
+ */
+export const UNCHECKED_SIZE_MAX = 32 * 1024;
+
+/**
  * Gives `take` each chunk once `room` has reserved memory for it. Rejects with what `take` throws, or with an RpcError.
  */
-export function readBody(request: HttpRequest, room: RequestRoom, take: (chunk: Uint8Array) => void): Promise<void> {
+export function readBody(
+  request: HttpRequest,
+  room: RequestRoom,
+  take: (chunk: Uint8Array) => void | Promise<void>,
+): Promise<void> {
   return request.body.read((chunk) => room.add(chunk.length)?.then(() => take(chunk)) ?? take(chunk));
 }
 

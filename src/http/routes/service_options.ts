@@ -1,9 +1,11 @@
 import type { DescService } from "@bufbuild/protobuf";
 import type { Method } from "../../transport/rpc/call/mod.ts";
+import type { Central } from "./central/mod.ts";
 
 /** What the routes of a protocol need to serve methods. */
 export interface ServiceOptions {
   readonly methods: readonly Method[];
+  readonly central: Central;
   /** The descriptors of the services to which `methods` belong. */
   readonly descriptors: readonly DescService[];
   /** Largest request message, decompressed: `--max-request-bytes` plus half a MiB. */

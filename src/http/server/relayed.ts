@@ -3,14 +3,15 @@
  * `divide` cuts its options into plain data for the front and methods that stay on the core thread; `frontOptions` puts
  * them together again around a relay.
  *
- * `Central` (member pages, idempotency keys, console login and logout) is relayed as four internal methods that no
- * transport exposes. Their calls share the relay channel of the client that causes them, so that client's limits and
- * backpressure apply to them.
+ * `Central` (member pages, idempotency keys, the check of callers, console login and logout) is relayed as five
+ * internal methods that no transport exposes. Their calls share the relay channel of the client that causes them, so
+ * that client's limits and backpressure apply to them.
  */
 import { Hono } from "hono";
-import { concatBytes, utf8, utf8Text } from "../../base/bytes.ts";
+import { concatBytes, EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import {
   gatherMessage,
+  type LocalCallOptions,
   type Method,
   startUnary,
   type UnaryCall,
@@ -19,20 +20,14 @@ import {
 import type { FrontRelay, MethodShape } from "../../transport/rpc/relay/mod.ts";
 import { awaitResponse } from "../call/mod.ts";
 import { createApp, fetchFieldsOf, type HttpRequest, type Lifetime, wholeResponse } from "../exchange/mod.ts";
-import {
-  type Central,
-  type CentralClient,
-  connectErrorContent,
-  type ConsoleOptions,
-  type Credentials,
-} from "../routes/mod.ts";
+import { type Central, connectErrorContent, type ConsoleOptions, type Credentials } from "../routes/mod.ts";
 import type { ClientServerOptions, ClientSettings } from "./client_server.ts";
 import { withLane } from "./held_stream.ts";
 
 /** The plain data that is sent to a front thread to configure its server. */
 export interface FrontPlan {
   readonly settings: ClientSettings;
-  /** The methods in order: the four of `Central`, then `serviceCount` of the services, then the console's. */
+  /** The methods in order: the five of `Central`, then `serviceCount` of the services, then the console's. */
   readonly shapes: readonly MethodShape[];
   readonly serviceCount: number;
   readonly console: { readonly isOn: boolean; readonly cookie: string } | undefined;
@@ -55,7 +50,7 @@ export function divide(options: ClientServerOptions): { plan: FrontPlan; methods
 
 export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...parts }: FrontParts): ClientServerOptions {
   const { settings, shapes, serviceCount, console } = plan;
-  const [page, claimRequest, logIn, logOut, ...methods] = relay.methods(shapes);
+  const [page, claimRequest, checkCaller, logIn, logOut, ...methods] = relay.methods(shapes);
   return {
     settings,
     ...parts,
@@ -66,6 +61,8 @@ export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...par
     central: {
       pages: new Hono().all("*", ({ req, env }) => askForPage(page, req.url, env as HttpRequest)),
       claimRequest: async (key, client) => (await ask(claimRequest, key, client))[0] === 1,
+      checkCaller: async (path, metadata, { peer, budget }) =>
+        void await ask(checkCaller, path, { peer, budget, metadata }),
       logIn: async (credentials, client) => utf8Text(await ask(logIn, credentials, client)),
       logOut: async (token, client) => void await ask(logOut, token, client),
     },
@@ -98,27 +95,28 @@ function centralMethods(central: Central): Method[] {
       "claimRequest",
       async (key: string, call) => Uint8Array.of(await central.claimRequest(key, call) ? 1 : 0),
     ),
+    relayedMethod("checkCaller", async (path: string, call) => await central.checkCaller?.(path, call.metadata, call)),
     relayedMethod("logIn", async (credentials: Credentials, call) => utf8(await central.logIn(credentials, call))),
-    relayedMethod("logOut", (token: string, call) => central.logOut(token, call).then(() => new Uint8Array(0))),
+    relayedMethod("logOut", (token: string, call) => central.logOut(token, call)),
   ];
 }
 
 function relayedMethod<Input>(
   path: string,
-  respond: (request: Input, call: UnaryCall) => Promise<Uint8Array>,
+  respond: (request: Input, call: UnaryCall) => Promise<Uint8Array | void>,
 ): Method {
   const handle = async (call: UnaryCall, request: Uint8Array) =>
-    call.reply(await respond(JSON.parse(utf8Text(request)), call));
+    call.reply(await respond(JSON.parse(utf8Text(request)), call) ?? EMPTY_BYTES);
   return { path, kind: "unary", handle };
 }
 
 async function ask(
   method: Method,
   request: unknown,
-  { peer, budget }: CentralClient,
+  { peer, budget, metadata }: LocalCallOptions,
   lifetime?: Lifetime,
 ): Promise<Uint8Array> {
-  const call = startUnary(method as UnaryMethod, utf8(JSON.stringify(request)), { peer, budget });
+  const call = startUnary(method as UnaryMethod, utf8(JSON.stringify(request)), { peer, budget, metadata });
   return await gatherMessage(await awaitResponse(call, lifetime));
 }
 

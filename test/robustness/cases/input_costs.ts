@@ -1,4 +1,4 @@
-/** What an anonymous request costs the core thread. Only CPU time counts, so a busy machine cannot fail the case. */
+/** What a request costs the core thread. Only CPU time counts, so a busy machine cannot fail the case. */
 import { writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { head, type Ports, type Sender } from "../inputs/senders.ts";
 import { type Input, INPUTS } from "../inputs/table.ts";
 import { rawSocket } from "../sockets.ts";
 
-const BLOCKED_MS_MAX = 50;
+const UNIDENTIFIED_BLOCKED_MS_MAX = 50, IDENTIFIED_BLOCKED_MS_MAX = 250;
 /** Ten times the size may cost this many times as much. A quadratic cost grows a hundredfold. */
 const GROWTH_MAX = 30;
 /** The kernel updates the CPU time of a running thread only at its ticks, so a smaller cost shows no growth. */
@@ -20,6 +20,7 @@ const SAMPLE_COUNT = 5;
 interface Subject {
   readonly frontCount: number;
   readonly ports: Ports;
+  readonly rootToken: string;
   readonly cpuMs: () => number;
   /** A connection to the peer port, which the core thread serves itself. */
   readonly probe: Socket;
@@ -35,13 +36,15 @@ interface Cost {
 
 export const inputCosts: Case = {
   name: "input_costs",
-  about: "each input that is read before authentication costs linear time, and blocks the core thread only briefly",
+  about: "each input costs linear time, and blocks the core thread only briefly",
   nightly: "sends thousands of large requests",
   async run(context) {
     const subjects = await Promise.all([start(context, 0), start(context, 2)]), costs: Cost[] = [];
     for (const input of INPUTS) {
       const small = input.make(input.limit.size / 10), large = input.make(input.limit.size);
-      costs.push(...await Promise.all(subjects.map((subject) => costOf(subject, input, small, large))));
+      for (const callers of input.limit.needsCaller ? [subjects, subjects.map(asRoot)] : [subjects]) {
+        costs.push(...await Promise.all(callers.map((subject) => costOf(subject, input, small, large))));
+      }
     }
     for (const [{ size, refusal }, [{ name, make }]] of Map.groupBy(INPUTS, ({ limit }) => limit)) {
       if (refusal === undefined) continue;
@@ -50,8 +53,9 @@ export const inputCosts: Case = {
     }
     const problems = costs.filter((cost) => !isAcceptable(cost));
     check(problems.length === 0, `these inputs cost too much:${problems.map(describe).join("")}`);
-    const worst = costs.sort((a, b) => b.blockedMs - a.blockedMs).slice(0, 5);
-    return `${INPUTS.length} inputs; the worst five:${worst.map(describe).join("")}`;
+    const groups = Map.groupBy(costs.sort((a, b) => b.blockedMs - a.blockedMs), ({ blockedMsMax }) => blockedMsMax);
+    const worst = [...groups.values()].flatMap((group) => group.slice(0, 5));
+    return `${INPUTS.length} inputs; the worst five for each time limit:${worst.map(describe).join("")}`;
   },
 };
 
@@ -66,27 +70,37 @@ async function start(context: Context, frontCount: number): Promise<Subject> {
       ...["--listen-client-urls", `http://127.0.0.1:${client},https://127.0.0.1:${tls}`, "--auto-tls", "--http-keys"],
       ...["--listen-metrics-urls", `http://127.0.0.1:${metrics}`, "--listen-peer-urls", `http://127.0.0.1:${peer}`],
       ...["--cors", "http://localhost"],
+      ...["--auth-token-ttl", "3600"],
       // The core thread checks tokens with and without front threads, so each member covers one kind.
-      ...["--auth-token", frontCount === 0 ? "simple" : `jwt,sign-method=HS256,priv-key=${key}`],
+      ...["--auth-token", frontCount === 0 ? "simple" : `jwt,sign-method=HS256,ttl=1h,priv-key=${key}`],
     ],
   });
   await server.start();
   await server.call("auth/user/add", { name: "root", password: "root" });
   await server.call("auth/user/grant", { user: "root", role: "root" });
   await server.call("auth/enable", {});
+  const login = await server.call("auth/authenticate", { name: "root", password: "root" }) as { token: string };
   const probe = await rawSocket(peer);
   context.onEnd(() => void probe.destroy());
-  return { frontCount, ports: { client, metrics, tls }, probe, cpuMs: () => mainThreadMicroseconds(server.pid) / 1000 };
+  const cpuMs = () => mainThreadMicroseconds(server.pid) / 1000;
+  return { frontCount, ports: { client, metrics, tls }, rootToken: login.token, probe, cpuMs };
+}
+
+function asRoot(subject: Subject): Subject {
+  return { ...subject, ports: { ...subject.ports, token: subject.rootToken } };
 }
 
 async function costOf(subject: Subject, input: Input, small: Sender, large: Sender): Promise<Cost> {
-  const name = input.name + (subject.frontCount > 0 ? " (front threads)" : ""), { limit } = input;
-  const { totalMs: tenthMs } = await measure(subject, small), blockedMsMax = limit.blockedMsMax ?? BLOCKED_MS_MAX;
+  const { limit } = input, isRoot = subject.ports.token !== undefined;
+  const name = input.name + (isRoot ? " (as root)" : "") + (subject.frontCount > 0 ? " (front threads)" : "");
+  const blockedMsMax = limit.blockedMsMax ?? (isRoot ? IDENTIFIED_BLOCKED_MS_MAX : UNIDENTIFIED_BLOCKED_MS_MAX);
+  const { totalMs: tenthMs } = await measure(subject, small);
   const cost = { name, blockedMsMax, tenthMs, totalMs: Infinity, blockedMs: Infinity };
   // Further samples could only lower a cost that is acceptable already.
   for (let i = 0; i < SAMPLE_COUNT && !isAcceptable(cost); i++) {
     const { outcome, totalMs, blockedMs } = await measure(subject, large);
     check(outcome !== limit.refusal, `${name} was refused within its limit`);
+    check(!isRoot || outcome !== "401", `${name} was not identified`);
     cost.totalMs = Math.min(cost.totalMs, totalMs);
     cost.blockedMs = Math.min(cost.blockedMs, blockedMs);
   }

@@ -6,6 +6,8 @@ export interface Ports {
   readonly client: number;
   readonly metrics: number;
   readonly tls: number;
+  /** The token that a request over HTTP/1.1 presents. Default: none. */
+  readonly token?: string;
 }
 
 /** Sends bytes that were made beforehand. Resolves with the kind of response, such as an HTTP status, or with "closed". */
@@ -30,8 +32,8 @@ export function envelope(message: string, flags = 0): string {
 }
 
 /** `outcomeOf` gets all that has arrived, and returns undefined to wait for more. */
-export function raw(text: string, port: keyof Ports = "client", outcomeOf = statusOf): Sender {
-  const bytes = bytesOf(text);
+export function raw(text: string, port: Exclude<keyof Ports, "token"> = "client", outcomeOf = statusOf): Sender {
+  const bytes = bytesOf(text), fieldsStart = text.indexOf("\n") + 1;
   return async (ports) => {
     const socket = await rawSocket(ports[port]);
     let received = "";
@@ -39,7 +41,11 @@ export function raw(text: string, port: keyof Ports = "client", outcomeOf = stat
       socket.on("close", () => resolve("closed")).on("data", (chunk: Buffer) => {
         const outcome = outcomeOf(received += chunk.toString("latin1"));
         if (outcome !== undefined) resolve(outcome);
-      }).write(bytes);
+      });
+      if (ports.token === undefined) return void socket.write(bytes);
+      // The gateway's WebSocket takes the token from the cookie.
+      socket.write(`${text.slice(0, fieldsStart)}authorization:${ports.token}\r\ncookie:token=${ports.token}\r\n`);
+      socket.write(bytes.subarray(fieldsStart));
     }).finally(() => socket.destroy());
   };
 }

@@ -1,4 +1,4 @@
-/** Every input that a member reads before authentication, with its limit from docs/limits.md and its costly shapes. */
+/** Every input that a member parses, with its limit from docs/limits.md and its costly shapes. */
 import { gzipSync } from "node:zlib";
 import { TUNNEL_PROTOCOL } from "../../../src/base/tunnel.ts";
 import {
@@ -26,8 +26,10 @@ export interface Limit {
   readonly size: number;
   /** The outcome beyond the limit. No input within the limit may have it, or its parser was not reached. */
   readonly refusal?: string;
-  /** For an input that is known to miss the goal of 50 ms. docs/limits.md names each. */
+  /** For an input that is known to miss its goal. docs/limits.md names each. */
   readonly blockedMsMax?: number;
+  /** Only the input of an identified caller is parsed at this size, so it is sent both with and without a token. */
+  readonly needsCaller?: true;
 }
 
 export interface Input {
@@ -39,9 +41,10 @@ export interface Input {
 /** Each size is just below its limit, to leave space for the rest of the request. */
 const HEAD = { size: 65_000, refusal: "431" }, TARGET = { size: 16_000, refusal: "414" };
 const BLOCK = { size: 260_000, refusal: "closed" }, LIST = { size: 260_000, refusal: "reset" };
-const MESSAGE = { size: 2_090_000 },
-  JSON_SIZE = { size: 16_770_000, blockedMsMax: 1500 },
-  JSON_VALUES = { size: 99_900, blockedMsMax: 500 };
+const MESSAGE = { size: 2_090_000 }, UNCHECKED = { size: 32_000 };
+const JSON_SIZE: Limit = { size: 16_770_000, needsCaller: true }, JSON_VALUES = { ...JSON_SIZE, size: 99_900 };
+/** The base64 of the largest message. */
+const JSON_CONTENT = { ...JSON_SIZE, size: 2_790_000 };
 const SLOW_MESSAGE = { ...MESSAGE, blockedMsMax: 300 }, SURPLUS = { ...SLOW_MESSAGE, size: 200_000 };
 const TINY_FIELDS = { ...MESSAGE, blockedMsMax: 100 };
 const RECORD = { size: 16_000 }, TUNNEL_FIELDS = { size: 16_000, refusal: "closed" }, LOGIN = { size: 4000 };
@@ -226,31 +229,58 @@ function* targets(): Iterable<Input> {
 
 // --- Bodies.
 
+const SMALL_TRANSACTIONS = repeated('{"success":[«{},»{}]}', '{"compare":[«{"lease":1},»{}]}');
+
 function* json(): Iterable<Input> {
-  const long = repeated('{"key":"«AAAA»"}', '{"key":"«\\n»"}', '{"limit":«1»}', '{"key":"«\xff»"}');
+  const long = repeated('{"key":"«AAAA»"}', '{"key":"«\\n»"}', '{"limit":«1»}', '{"limit":"«1»"}', '{"key":"«\xff»"}');
+  const escaped = repeated(
+    '{"key":"«\\u002b»"}',
+    '{"key":"«\\u000a»"}',
+    '{"key":"«\\u002d»"}',
+    '{"«\\u0061»":1}',
+    "{« »}",
+  );
   const many: Shapes = {
-    "empty operations": (count) => `{"success":[${"{},".repeat(count / 2)}{}]}`,
+    "empty operations": (count) => `{"success":[${"{},".repeat(count)}{}]}`,
     "comparisons": (count) => `{"compare":[${'{"version":"1"},'.repeat(count / 2)}1]}`,
     "many names": (count) => `{"${names(count).join('":1,"')}":1}`,
     "nested arrays": (count) => `{"a":${"[".repeat(count)}${"]".repeat(count)}}`,
   };
   const nested: Shapes = {
     "a key in nested transactions": (size) => {
-      const depth = Math.floor(size / 2200);
+      const depth = Math.floor(size / 15_000);
       return `${'{"success":[{"requestTxn":'.repeat(depth)}{"compare":[{"key":"${fill("AAAA", size)}"}]}${
         "}]}".repeat(depth)
       }`;
     },
   };
   for (const [what, range, txn] of [["gateway", "/v3/kv/range", "/v3/kv/txn"], ["Connect", RANGE, TXN]]) {
-    yield* rows(`JSON of ${what}`, JSON_SIZE, long, (body) => post(range, JSON_TYPE, body));
+    yield* rows(`JSON of ${what}`, JSON_SIZE, { ...long, ...escaped }, (body) => post(range, JSON_TYPE, body));
+    yield* rows(`JSON content of ${what}`, JSON_CONTENT, long, (body) => post(range, JSON_TYPE, body));
+    yield* rows(`small JSON of ${what}`, UNCHECKED, long, (body) => post(range, JSON_TYPE, body));
+    yield* rows(`small JSON of ${what}`, UNCHECKED, SMALL_TRANSACTIONS, (body) => post(txn, JSON_TYPE, body));
     yield* rows(`JSON of ${what}`, JSON_VALUES, many, (body) => post(txn, JSON_TYPE, body));
-    yield* rows(`JSON of ${what}`, SLOW_MESSAGE, nested, (body) => post(txn, JSON_TYPE, body));
+    yield* rows(`JSON of ${what}`, JSON_CONTENT, nested, (body) => post(txn, JSON_TYPE, body));
   }
+  const zipped: Fields = [["content-encoding", "gzip"]];
+  for (const path of [RANGE, AUTHENTICATE]) {
+    yield* rows(
+      `zipped JSON of ${path}`,
+      JSON_SIZE,
+      { ...long, ...escaped },
+      (body) => post(path, JSON_TYPE, gzip(body), zipped),
+    );
+  }
+  yield* rows(
+    "JSON of a WebSocket",
+    JSON_SIZE,
+    escaped,
+    (body) => webSocket("/v3/watch", webSocketFrame(0x81, `{"create_request":${body}}`)),
+  );
   // The runtime refuses to parse an integer with more digits than these.
   yield* rows(
     "JSON of gateway",
-    { size: 300_000 },
+    { ...JSON_SIZE, size: 300_000 },
     { "scaled number": (size) => `{"limit":${fill("1", size)}0e-1}` },
     (body) => post("/v3/kv/range", JSON_TYPE, body),
   );

@@ -1,7 +1,7 @@
 /**
- * The parts of the HTTP application that exist once per process: health and metrics, idempotency keys and failed
- * logins. Front threads reach them on the core thread (see `relayed`). If each thread had its own, a client could evade
- * their checks by opening a new connection.
+ * The parts of the HTTP application that exist once per process: health and metrics, idempotency keys, failed
+ * logins and the check of callers. Front threads reach them on the core thread (see `relayed`). If each thread had its
+ * own, a client could evade their checks by opening a new connection.
  */
 import { create, type DescMethod, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Hono } from "hono";
@@ -15,6 +15,7 @@ import {
   callUnary,
   Code,
   factsOf,
+  type Metadata,
   metadataFromPairs,
   type Method,
   ownError,
@@ -45,6 +46,8 @@ export interface Central {
   readonly pages: Hono;
   /** Records the `idempotency-key` of a request. Resolves to false if an earlier request had the same key. */
   claimRequest(key: string, client: CentralClient): Promise<boolean>;
+  /** Runs `Method.checkCaller` of the method at `path`. Default: no caller is refused. */
+  checkCaller?(path: string, metadata: Metadata, client: CentralClient): Promise<void>;
   /** Resolves with etcd's token for a user of the console. Rejects with an RpcError. */
   logIn(credentials: Credentials, client: CentralClient): Promise<string>;
   /** Invalidates a token from `logIn`. Rejects with an RpcError if it may still be valid. */
@@ -73,6 +76,10 @@ export class OwnCentral implements Central {
 
   claimRequest(key: string): Promise<boolean> {
     return Promise.resolve(this.#seen.claim(key));
+  }
+
+  async checkCaller(path: string, metadata: Metadata): Promise<void> {
+    await this.#options.methods.find((method) => method.path === path)?.checkCaller?.(metadata);
   }
 
   async logIn({ name, password }: Credentials, { peer, budget }: CentralClient): Promise<string> {

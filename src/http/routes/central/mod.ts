@@ -1,5 +1,5 @@
 /**
- * The state that all threads of a process must share: health and metrics, idempotency keys and failed logins.
+ * The state that all threads of a process must share: health and metrics, idempotency keys, logins and callers.
  *
  * Read: seen_requests, central.
  */

@@ -7,6 +7,7 @@
  * 3. The code path depends only on the method, never on the message. A unary method whose handler uses generated
  *    messages goes through Connect's router. Methods declared `isDirect` and all streams bypass the router, and use
  *    only Connect's protocol functions.
+ * 4. A large message is decompressed, or parsed as JSON, only after its caller was checked (`UNCHECKED_SIZE_MAX`).
  *
  * Absent on purpose: native gRPC, which has its own engine.
  *

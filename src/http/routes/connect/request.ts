@@ -4,10 +4,11 @@ import { type DescMethod, fromJsonString, type Message, toBinary } from "@bufbui
 import { Code, ConnectError } from "@connectrpc/connect";
 import { compressedFlag, type EnvelopedMessage } from "@connectrpc/connect/protocol";
 import type { Reservation } from "../../../transport/admission/mod.ts";
-import { NO_BUFFER_SPACE } from "../../../transport/rpc/call/mod.ts";
-import { AT_ONCE_SIZE_MAX, type CallContext, readBody, readBytes, RequestRoom } from "../../call/mod.ts";
+import { NO_BUFFER_SPACE, pathOf } from "../../../transport/rpc/call/mod.ts";
+import { type CallContext, readBody, readBytes, RequestRoom, UNCHECKED_SIZE_MAX } from "../../call/mod.ts";
 import type { HttpRequest } from "../../exchange/mod.ts";
-import { checkJsonBounds, type JsonLimits } from "../json/mod.ts";
+import { checkForLibrary, type JsonLimits, measureJson } from "../json/mod.ts";
+import type { ServiceOptions } from "../service_options.ts";
 import { ENVELOPE_HEAD_SIZE, EnvelopeReader, tooLarge } from "./envelopes.ts";
 import type { Hold, Inflater } from "./inflater.ts";
 import { negotiate, type Negotiated, type Protocol } from "./protocols.ts";
@@ -16,9 +17,7 @@ import { Base64Reader } from "./web_text.ts";
 /** Like the Connect library's decoder, this one drops a byte order mark. */
 const decoder = new TextDecoder();
 
-export interface ReadOptions {
-  /** Largest request message, decompressed; a larger one is rejected with RESOURCE_EXHAUSTED. */
-  readonly maxRequestSize: number;
+export interface ReadOptions extends Pick<ServiceOptions, "maxRequestSize" | "central"> {
   readonly jsonLimits: JsonLimits;
   readonly inflater: Inflater;
 }
@@ -58,7 +57,7 @@ export class RpcRequest {
     if (error !== undefined) throw error;
     if (this.protocol.hasEnvelopes) return await this.#open(await this.#readOnlyEnvelope(room), hold);
     const bytes = await readBytes(this.http, room, () => tooLarge(this.#sizeMax));
-    return this.#checked(isRequestGzip ? await this.#options.inflater.inflate(bytes, this.#sizeMax, hold) : bytes);
+    return isRequestGzip ? this.#inflate(bytes, hold) : this.#checked(bytes);
   }
 
   /**
@@ -126,14 +125,39 @@ export class RpcRequest {
     if (flags !== compressedFlag || !this.negotiated.isRequestGzip) {
       throw new ConnectError(`protocol error: a message has the flags ${flags}`, Code.Internal);
     }
-    return this.#options.inflater.inflate(data, this.#sizeMax, hold).then((message) => this.#checked(message));
+    return this.#inflate(data, hold);
+  }
+
+  async #inflate(data: Uint8Array, hold: Hold): Promise<Uint8Array> {
+    const { inflater } = this.#options;
+    try {
+      if (data.length <= UNCHECKED_SIZE_MAX) {
+        return await inflater.inflate(data, Math.min(UNCHECKED_SIZE_MAX, this.#sizeMax), hold);
+      }
+    } catch (reason) {
+      if (!(reason instanceof ConnectError && reason.code === Code.ResourceExhausted)) throw reason;
+    }
+    await this.#checkCaller();
+    return await this.#measured(await inflater.inflate(data, this.#sizeMax, hold));
   }
 
   #checked(message: Uint8Array): Uint8Array | Promise<Uint8Array> {
-    if (!this.protocol.isJson || message.length <= AT_ONCE_SIZE_MAX) return message;
-    checkJsonBounds(this.descriptor.input, message, this.#options.jsonLimits.valuesMax);
-    // `checkJsonBounds` has parsed the message, and the protobuf library will parse it again. Yield to other clients in
-    // between.
-    return this.http.pace()?.then(() => message) ?? message;
+    if (!this.protocol.isJson || message.length <= UNCHECKED_SIZE_MAX) return message;
+    return this.#checkCaller().then(() => this.#measured(message));
+  }
+
+  async #checkCaller(): Promise<void> {
+    await this.#options.central.checkCaller?.(pathOf(this.descriptor), this.http.headers, this.http);
+  }
+
+  /** Refuses JSON that would take too long to convert. Other clients run after each pass over the text. */
+  async #measured(message: Uint8Array): Promise<Uint8Array> {
+    if (!this.protocol.isJson) return message;
+    const { maxRequestSize, jsonLimits } = this.#options;
+    if (measureJson(message, jsonLimits.valuesMax) > maxRequestSize) throw tooLarge(maxRequestSize);
+    await this.http.pace();
+    checkForLibrary(this.descriptor.input, message);
+    await this.http.pace();
+    return message;
   }
 }

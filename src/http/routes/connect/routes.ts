@@ -35,8 +35,7 @@ type Route = (request: RpcRequest) => Promise<Response>;
 
 /** The routes of `options.methods`; other methods of their services get none. Throws if a method has no descriptor. */
 export function connectRoutes(options: ConnectOptions): HttpApp {
-  const { maxRequestSize } = options;
-  const readOptions: ReadOptions = { maxRequestSize, jsonLimits: jsonLimits(options), inflater: new Inflater() };
+  const readOptions: ReadOptions = { ...options, jsonLimits: jsonLimits(options), inflater: new Inflater() };
   const descriptors = new Map(options.descriptors.flatMap(({ methods }) => methods).map((rpc) => [pathOf(rpc), rpc]));
   const routes = new Hono<HttpEnvironment>();
   for (const method of options.methods) {

@@ -10,7 +10,6 @@ import {
   redirect,
   textError,
 } from "../../exchange/mod.ts";
-import type { Central } from "../central/mod.ts";
 import { connectErrorResponse, connectRoutes, serveOnce } from "../connect/mod.ts";
 import type { ServiceOptions } from "../service_options.ts";
 import { CONSOLE_FIELDS, type ConsoleFiles, StaticFiles } from "./files.ts";
@@ -28,7 +27,6 @@ export interface ConsoleOptions {
 }
 
 interface ConsoleRouteOptions extends ConsoleOptions, ServiceOptions {
-  readonly central: Central;
   /** Returns an error unless `host` is known to be a name of this server. */
   readonly checkHost: (host: string) => RpcError | undefined;
 }

@@ -12,7 +12,7 @@ import { create, type DescField, type DescMessage, type Message, ScalarType } fr
 import { base64Decode } from "@bufbuild/protobuf/wire";
 import { latin1, utf8Text } from "../../../base/bytes.ts";
 import { strictText } from "../../../base/text/strict_utf8.ts";
-import { goQuoted, runeCount } from "../json/mod.ts";
+import { goQuoted } from "../json/mod.ts";
 
 /** An error message quotes at most this many bytes of a token. */
 const QUOTED_SIZE_MAX = 2048;
@@ -282,15 +282,16 @@ class Reader {
     return new JsonMessageError(`${this.#place(token.start)}: ${message}`);
   }
 
+  /** The column counts code points. The text before `position` has been read, so it is valid UTF-8. */
   #place(position: number): string {
-    let line = 1;
-    let lineStart = 0;
+    let line = 1, column = 1;
     for (let i = 0; i < position; i++) {
-      if (this.#bytes[i] !== 0x0a) continue;
-      line++;
-      lineStart = i + 1;
+      if (this.#bytes[i] === 0x0a) {
+        line++;
+        column = 1;
+      } else if ((this.#bytes[i] & 0xc0) !== 0x80) column++;
     }
-    return `(line ${line}:${runeCount(this.#bytes.subarray(lineStart, position)) + 1})`;
+    return `(line ${line}:${column})`;
   }
 }
 
@@ -328,7 +329,7 @@ function integerOf(number: string): bigint | undefined {
   const match = /^(-?)(?:0|([1-9][0-9]*))(?:\.([0-9]+))?(?:[eE]([+-]?[0-9]*))?$/.exec(number);
   if (match === null) return undefined;
   const integer = match[2] ?? "";
-  const fraction = withoutLastZeros(match[3] ?? "");
+  const fraction = (match[3] ?? "").replace(/(?<!0)0+$/, "");
   if (integer === "" && fraction === "") return 0n;
   const exponent = match[4] === undefined || match[4] === "" ? 0 : Number(match[4]);
   if (!Number.isInteger(exponent) || Math.abs(exponent) > 0x7fff_ffff) return undefined;
@@ -343,13 +344,6 @@ function integerOf(number: string): bigint | undefined {
   }
   const value = BigInt(digits);
   return match[1] === "-" ? -value : value;
-}
-
-/** Uses a loop, because the pattern /0+$/ takes quadratic time, which is hours for a number of 2 MB. */
-function withoutLastZeros(digits: string): string {
-  let end = digits.length;
-  while (digits[end - 1] === "0") end--;
-  return digits.slice(0, end);
 }
 
 /** Uses a loop, because `replace` would take a second for millions of line breaks. */

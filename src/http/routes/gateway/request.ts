@@ -2,35 +2,54 @@
 
 import { type DescMessage, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import type { Clock } from "../../../io/clock.ts";
-import { type Reservation, Scheduler } from "../../../transport/admission/mod.ts";
-import { type LocalStreamCall, NO_BUFFER_SPACE, statusOfFault } from "../../../transport/rpc/call/mod.ts";
-import { readBody, type RequestRoom } from "../../call/mod.ts";
-import type { HttpRequest, RequestBody } from "../../exchange/mod.ts";
-import { type JsonLimits, JsonValues, STREAMED_JSON_SIZE_MAX } from "../json/mod.ts";
+import { type Reservation } from "../../../transport/admission/mod.ts";
+import {
+  type LocalStreamCall,
+  type Metadata,
+  NO_BUFFER_SPACE,
+  statusOfFault,
+} from "../../../transport/rpc/call/mod.ts";
+import { readBody, type RequestRoom, UNCHECKED_SIZE_MAX } from "../../call/mod.ts";
+import type { HttpRequest } from "../../exchange/mod.ts";
+import { type JsonLimits, JsonValues, measureJson, STREAMED_JSON_SIZE_MAX } from "../json/mod.ts";
 import { isMalformedJson, tooLarge } from "./errors.ts";
 import { messageFromJson } from "./json_reader.ts";
+
+/** A stream is scanned in slices of this size, since one chunk of a WebSocket may have 16 MiB. */
+const SLICE_SIZE = 8 * 1024;
 
 /** The request message of a method, and its limits. */
 export interface MessageType extends JsonLimits {
   readonly descriptor: DescMessage;
   /** The size limit of the message once it is converted to protobuf. */
   readonly maxRequestSize: number;
+  readonly checkCaller: (metadata: Metadata, request: HttpRequest) => Promise<void>;
 }
 
 /**
- * Returns a body's first JSON value as protobuf. Errors are thrown as early as possible. The rest is read and ignored.
+ * Returns a body's first JSON value as protobuf. The rest is read and ignored. Errors are thrown as early as possible,
+ * except for a refusal of the caller, which a client that is still sending might miss.
  */
-export async function readMessage(request: HttpRequest, room: RequestRoom, type: MessageType): Promise<Uint8Array> {
-  const values = new JsonValues(type.valuesMax);
-  let message: Uint8Array | undefined, size = 0;
+export async function readMessage(
+  request: HttpRequest,
+  metadata: Metadata,
+  room: RequestRoom,
+  type: MessageType,
+): Promise<Uint8Array> {
+  const values = new JsonValues();
+  let message: Uint8Array | undefined, size = 0, checked: Promise<void> | undefined;
+  const take = (chunk: Uint8Array): void => {
+    values.feed(chunk);
+    message = protobufOf(values.next(), type);
+  };
   await readBody(request, room, (chunk) => {
     size += chunk.length;
     if (size > type.sizeMax) throw tooLarge(size, type.sizeMax);
     if (message !== undefined) return;
-    values.feed(chunk);
-    message = protobufOf(values.next(), type);
+    if (size <= UNCHECKED_SIZE_MAX) return take(chunk);
+    return (checked ??= type.checkCaller(metadata, request)).then(() => take(chunk), () => {});
   });
+  if (checked !== undefined) await checked;
   return message ?? protobufOf(values.last(), type) ?? EMPTY_BYTES;
 }
 
@@ -39,13 +58,12 @@ export async function readMessage(request: HttpRequest, room: RequestRoom, type:
  * earlier requests stay in effect. Never rejects.
  */
 export async function forwardMessages(
-  body: RequestBody,
+  request: HttpRequest,
   call: LocalStreamCall,
   reservation: Reservation,
   type: MessageType,
-  clock: Clock,
 ): Promise<void> {
-  let values: JsonValues | undefined = new JsonValues(type.valuesMax), heldSize = 0;
+  let values: JsonValues | undefined = new JsonValues(), heldSize = 0, checked: Promise<void> | undefined;
   const stop = (): void => {
     values = undefined;
     reservation.end();
@@ -57,12 +75,13 @@ export async function forwardMessages(
       if (chunk !== undefined) source.feed(chunk);
       for (let message; (message = protobufOf(chunk ? source.next() : source.last(), type)) !== undefined;) {
         if (!call.write(message)) await call.writable();
-        await Scheduler.of(clock).pace(call.budget.time);
+        await request.pace();
       }
       reservation.give(heldSize);
       heldSize = source.shrink();
       if (chunk === undefined || call.isClosed || source.pendingSize > STREAMED_JSON_SIZE_MAX) return stop();
       if (!reservation.tryHold(heldSize)) throw NO_BUFFER_SPACE;
+      if (source.pendingSize > UNCHECKED_SIZE_MAX) await (checked ??= type.checkCaller(call.metadata, request));
     } catch (reason) {
       if (!isMalformedJson(reason)) call.cancel(statusOfFault(reason));
       stop();
@@ -70,11 +89,19 @@ export async function forwardMessages(
   };
   // After `stop`, the rest of the body is read and dropped, or the client's pings and disconnect would go unnoticed. A
   // failed read is ignored: if the client has left, the response stream cancels the call.
-  await body.read((chunk) => values && take(values, chunk)).then(() => values && take(values), () => {});
+  await request.body.read(async (chunk) => {
+    for (let at = 0; values !== undefined && at < chunk.length; at += SLICE_SIZE) {
+      if (at > 0) await request.pace();
+      await take(values, chunk.subarray(at, at + SLICE_SIZE));
+    }
+  }).then(() => values && take(values), () => {});
 }
 
-function protobufOf(json: Uint8Array | undefined, { descriptor, maxRequestSize }: MessageType): Uint8Array | undefined {
+function protobufOf(json: Uint8Array | undefined, type: MessageType): Uint8Array | undefined {
   if (json === undefined) return undefined;
+  const { descriptor, maxRequestSize, valuesMax } = type;
+  const size = json.length > UNCHECKED_SIZE_MAX ? measureJson(json, valuesMax) : 0;
+  if (size > maxRequestSize) throw tooLarge(size, maxRequestSize);
   const bytes = toBinary(descriptor, messageFromJson(descriptor, json));
   if (bytes.length > maxRequestSize) throw tooLarge(bytes.length, maxRequestSize);
   return bytes;

@@ -65,7 +65,12 @@ async function serve(request: HttpRequest, route: Route | undefined): Promise<Re
 }
 
 function routeOf(method: Method, descriptor: DescMethod, options: ServiceOptions): Route {
-  const type = { descriptor: descriptor.input, maxRequestSize: options.maxRequestSize, ...jsonLimits(options) };
+  const type: MessageType = {
+    descriptor: descriptor.input,
+    maxRequestSize: options.maxRequestSize,
+    ...jsonLimits(options),
+    checkCaller: async (metadata, request) => await options.central.checkCaller?.(method.path, metadata, request),
+  };
   return method.kind === "unary"
     ? unaryRoute(method, descriptor, type)
     : streamRoute(method, descriptor, type, options.stopSignal);
@@ -75,7 +80,7 @@ function unaryRoute(method: UnaryMethod, { output }: DescMethod, type: MessageTy
   const format = jsonFormat(output);
   return async (request, context) => {
     const room = new RequestRoom(request, type.sizeMax);
-    const response = await readMessage(request, room, type).then((message) =>
+    const response = await readMessage(request, context.metadata, room, type).then((message) =>
       call(request, method, message, room, context)
     );
     return await respond(request, method.path, response, format);
@@ -87,14 +92,13 @@ function streamRoute(method: StreamMethod, { output }: DescMethod, type: Message
   return async (request, context) => {
     const options = { path: method.path, format, stopSignal };
     if (method.kind === "server_streaming") {
-      const message = await readMessage(request, new RequestRoom(request, type.sizeMax), type);
+      const message = await readMessage(request, context.metadata, new RequestRoom(request, type.sizeMax), type);
       return new StreamResponse(options, (stream) => void stream.call(method, message, context));
     }
     return new StreamResponse(options, (stream) => {
-      const { body, budget, clock } = request;
-      const call = stream.call(method, undefined, context), reservation = new Reservation(budget);
+      const call = stream.call(method, undefined, context), reservation = new Reservation(request.budget);
       stream.keep(reservation);
-      void forwardMessages(body, call, reservation, type, clock);
+      void forwardMessages(request, call, reservation, type);
     });
   };
 }

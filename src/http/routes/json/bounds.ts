@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { parseJson } from "../../../base/text/json_text.ts";
-import { ownError, type RpcError } from "../../../transport/rpc/call/mod.ts";
+import { ownError } from "../../../transport/rpc/call/mod.ts";
 
 /** A JSON request may always have this many values. Parsing them blocks the thread for 30 ms. */
 const JSON_VALUES_MIN = 100_000;
@@ -10,8 +10,10 @@ const JSON_VALUES_MIN = 100_000;
 const JSON_VALUES_PER_OPERATION = 40;
 /** The size limit of a JSON body is never lower than this, whatever the flags are. */
 const JSON_SIZE_MIN = 16 * 1024 * 1024;
-/** The bytes that the size limit allows for the name and punctuation of each JSON value. */
+/** The bytes that the size limits allow for the name and punctuation of each JSON value. */
 const JSON_VALUE_SIZE = 32;
+/** Base64 has four characters for three bytes, and some encoders add line breaks. */
+const CHARACTERS_PER_BYTE_MAX = 1.4;
 /** The longest string that a large Connect JSON request may give for a numeric field. */
 const JSON_NUMBER_SIZE_MAX = 100;
 
@@ -23,6 +25,7 @@ export const STREAMED_JSON_SIZE_MAX = 16 * 1024 * 1024;
 
 export interface JsonLimits {
   readonly valuesMax: number;
+  /** The size limit of the text, with its indentation and escapes. */
   readonly sizeMax: number;
 }
 
@@ -38,30 +41,37 @@ export function jsonLimits(
   return { valuesMax, sizeMax: Math.max(JSON_SIZE_MIN, base64Size + JSON_VALUE_SIZE * valuesMax) };
 }
 
-export function tooManyValues(valuesMax: number): RpcError {
-  return ownError("TOO_MANY_JSON_VALUES", { detail: valuesMax });
-}
-
-const COMMA = 0x2c, BRACKET = 0x5b, BRACE = 0x7b;
+const QUOTE = 0x22, BACKSLASH = 0x5c, COMMA = 0x2c, BRACKET = 0x5b, BRACE = 0x7b;
 const decoder = new TextDecoder();
 
-/** Throws an RpcError if `json` exceeds a limit. Other faults are left to the library. */
-export function checkJsonBounds(descriptor: DescMessage, json: Uint8Array, valuesMax: number): void {
-  // Refuse invalid UTF-8 before decoding, since the runtime takes seconds to replace megabytes of invalid sequences.
-  if (!isUtf8(json)) throw ownError("INVALID_REQUEST", { detail: "the JSON is not valid UTF-8" });
-  // Count JSON values by the comma, bracket or brace that precedes each. etcd's keys and values are base64, which has
-  // none of these.
-  let count = 0;
-  for (const byte of [COMMA, BRACKET, BRACE]) {
-    for (let i = -1; (i = json.indexOf(byte, i + 1)) >= 0;) if (++count > valuesMax) throw tooManyValues(valuesMax);
+/**
+ * Returns a lower bound of the size that `json` has as protobuf, if its fields are known. Indentation and escapes cost
+ * little, so this size and the number of values limit the time of a conversion. Throws if there are too many values.
+ */
+export function measureJson(json: Uint8Array, valuesMax: number): number {
+  let valueCount = 1, valueSize = 0, size = 0, isInString = false;
+  for (let i = 0; i < json.length; i++) {
+    const byte = json[i];
+    if (byte === QUOTE) isInString = !isInString;
+    else if (isInString) {
+      if (byte === BACKSLASH) i += json[i + 1] === 0x75 ? 5 : 1;
+    } else if (byte <= 0x20) continue;
+    else if (byte === COMMA || byte === BRACKET || byte === BRACE) {
+      if (++valueCount > valuesMax + 1) break;
+      valueSize = 0;
+    } else if (valueSize === 1 && (byte === BRACKET + 2 || byte === BRACE + 2)) valueCount--; // an empty list or object
+    if (++valueSize > JSON_VALUE_SIZE) size++;
   }
-  const parsed = parseJson(decoder.decode(json));
-  if (parsed !== undefined) checkNumbers(descriptor, parsed);
+  if (valueCount > valuesMax) throw ownError("TOO_MANY_JSON_VALUES", { detail: valuesMax });
+  return Math.floor(size / CHARACTERS_PER_BYTE_MAX);
 }
 
-/** Refuses overlong numbers. The library takes 0.3 s to find that two million digits do not fit into 64 bits. */
-function checkNumbers(descriptor: DescMessage, parsed: unknown): void {
-  const due: [DescMessage, unknown][] = [[descriptor, parsed]];
+/** Refuses what the protobuf library would take long to refuse. Other faults are left to it. */
+export function checkForLibrary(descriptor: DescMessage, json: Uint8Array): void {
+  // Refuse invalid UTF-8 before decoding, since the runtime takes seconds to replace megabytes of invalid sequences.
+  if (!isUtf8(json)) throw ownError("INVALID_REQUEST", { detail: "the JSON is not valid UTF-8" });
+  // The library takes 0.3 s to find that two million digits do not fit into 64 bits.
+  const due: [DescMessage, unknown][] = [[descriptor, parseJson(decoder.decode(json))]];
   for (const [{ fields }, object] of due) {
     if (typeof object !== "object" || object === null) continue;
     for (const key in object) {

@@ -3,9 +3,8 @@
  * returns a value without checking the bytes after it, and it uses the same error messages.
  */
 
-import { isAscii } from "node:buffer";
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { tooManyValues } from "./bounds.ts";
+import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
+import { characterAt } from "../../../base/text/strict_utf8.ts";
 
 /** Deeper nesting counts as malformed, so that reading a request cannot exhaust the stack. Go allows 10,000 levels. */
 const GATEWAY_JSON_DEPTH_MAX = 3001;
@@ -55,17 +54,10 @@ export class JsonValues {
   #position = 0;
   #state = VALUE;
   #enclosing: number[] = [];
-  /** Counts the current top-level value and the values nested in it. */
-  #valueCount = 0;
   #hexLeft = 0;
   #word = "";
   #wordIndex = 0;
   #error: JsonSyntaxError | undefined;
-  readonly #valuesMax: number;
-
-  constructor(valuesMax: number = Infinity) {
-    this.#valuesMax = valuesMax;
-  }
 
   /** Bytes of the value that is not complete yet. */
   get pendingSize(): number {
@@ -99,7 +91,7 @@ export class JsonValues {
     this.#start = 0;
   }
 
-  /** Returns the next complete value, if any. Throws `tooManyValues`, or a JsonSyntaxError that later calls repeat. */
+  /** Returns the next complete value, if any. Throws a JsonSyntaxError that later calls repeat. */
   next(): Uint8Array | undefined {
     if (this.#error !== undefined) throw this.#error;
     while (this.#position < this.#length) {
@@ -142,7 +134,6 @@ export class JsonValues {
   #take(end: number): Uint8Array {
     // The first view of a small array is expensive, because the runtime has to allocate an ArrayBuffer for it.
     const value = end - this.#start === this.#buffer.length ? this.#buffer : this.#buffer.subarray(this.#start, end);
-    this.#valueCount = 0;
     this.#start = end;
     this.#position = end;
     this.#state = VALUE;
@@ -244,7 +235,6 @@ export class JsonValues {
   }
 
   #beginValue(byte: number): boolean {
-    if (++this.#valueCount > this.#valuesMax) throw tooManyValues(this.#valuesMax);
     if (byte === 0x7b) {
       this.#enclose(OBJECT_KEY, byte);
       this.#state = KEY_OR_CLOSE;
@@ -328,25 +318,12 @@ export class JsonValues {
 export function goQuoted(bytes: Uint8Array): string {
   let text = '"';
   for (let i = 0; i < bytes.length;) {
-    const size = runeSize(bytes, i);
-    if (size === 0) {
-      text += `\\x${bytes[i].toString(16).padStart(2, "0")}`;
-      i++;
-      continue;
-    }
-    const rune = runeAt(bytes, i, size);
-    text += rune === QUOTE ? '\\"' : goEscaped(rune);
-    i += size;
+    const character = characterAt(bytes, i);
+    if (character === undefined) text += `\\x${bytes[i].toString(16).padStart(2, "0")}`;
+    else text += character === '"' ? '\\"' : goEscaped(character.codePointAt(0)!);
+    i += character === undefined ? 1 : utf8(character).length;
   }
   return text + '"';
-}
-
-/** Counts the code points of UTF-8 text. As in Go, each invalid byte counts as one. */
-export function runeCount(bytes: Uint8Array): number {
-  if (isAscii(bytes)) return bytes.length;
-  let count = 0;
-  for (let i = 0; i < bytes.length; count++) i += runeSize(bytes, i) || 1;
-  return count;
 }
 
 function quotedByte(byte: number): string {
@@ -379,31 +356,6 @@ function goEscaped(rune: number): string {
   if (rune < 0x20 || rune === 0x7f) return `\\x${rune.toString(16).padStart(2, "0")}`;
   if (rune < 0x10000) return `\\u${rune.toString(16).padStart(4, "0")}`;
   return `\\U${rune.toString(16).padStart(8, "0")}`;
-}
-
-/** Returns the size of the UTF-8 sequence at `offset`, or 0 if it is invalid. */
-function runeSize(bytes: Uint8Array, offset: number): number {
-  const first = bytes[offset];
-  if (first < 0x80) return 1;
-  const size = first >= 0xc2 && first < 0xe0
-    ? 2
-    : first >= 0xe0 && first < 0xf0
-    ? 3
-    : first >= 0xf0 && first < 0xf5
-    ? 4
-    : 0;
-  if (size === 0 || offset + size > bytes.length) return 0;
-  for (let i = 1; i < size; i++) {
-    if ((bytes[offset + i] & 0xc0) !== 0x80) return 0;
-  }
-  const second = bytes[offset + 1];
-  if (first === 0xe0 && second < 0xa0 || first === 0xed && second > 0x9f) return 0;
-  if (first === 0xf0 && second < 0x90 || first === 0xf4 && second > 0x8f) return 0;
-  return size;
-}
-
-function runeAt(bytes: Uint8Array, offset: number, size: number): number {
-  return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes.subarray(offset, offset + size)).codePointAt(0)!;
 }
 
 function isSpace(byte: number): boolean {

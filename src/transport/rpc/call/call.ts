@@ -200,6 +200,8 @@ interface MethodName {
    * reservation when the handler starts, and the handler must charge what it keeps to the call's budget.
    */
   readonly mayBlock?: true;
+  /** Rejects with the error of a call with this metadata if its caller is unidentified. It does not count as a call. */
+  readonly checkCaller?: (metadata: Metadata) => Promise<void>;
 }
 
 type MethodHandler =
