@@ -258,7 +258,8 @@ export class Caller {
 
   /** Returns a new caller for the final requests of a closed client. By default it tries each endpoint once. */
   reopen(changes: ClientOptions = { connectTimeoutMs: 0 }): Caller {
-    const last = new Caller(this.#endpoints.transports, { ...this.#options, ...changes });
+    // A page that has logged out must not be given a token to store.
+    const last = new Caller(this.#endpoints.transports, { ...this.#options, onToken: undefined, ...changes });
     last.#login.adopt(this.#login);
     return last;
   }

@@ -3,7 +3,7 @@
 import { percentDecoded } from "../base/text/percent_encoding.ts";
 import { endpointList } from "./arguments.ts";
 import type { CallerOptions } from "./caller.ts";
-import { OptionSet, type Rule, STRING } from "./options.ts";
+import { FUNCTION, OptionSet, type Rule, STRING } from "./options.ts";
 
 const AMOUNT: Rule = ["a number of at least 0", (given) => typeof given !== "object" && Number(given) >= 0];
 
@@ -11,6 +11,7 @@ export const CONNECT: OptionSet = new OptionSet({
   user: STRING,
   password: STRING,
   token: ["a string, or a function that returns one", (given) => ["string", "function"].includes(typeof given)],
+  onToken: FUNCTION,
   connectTimeoutMs: AMOUNT,
   requestSizeMax: AMOUNT,
 }, {

@@ -17,6 +17,8 @@ export interface LoginOptions {
    * refuses the token.
    */
   readonly token?: string | (() => string | Promise<string>);
+  /** Gets the token of each login with `password`. A page stores it, and passes it as `token` after a reload. */
+  readonly onToken?: (token: string) => void;
 }
 
 /** One request gets at most this many new tokens from a token function. More would only load the identity provider. */
@@ -118,6 +120,11 @@ export class Login {
       this.#use("");
     }
     this.#isDue = false;
+    try {
+      if (this.token !== "") this.#options.onToken?.(this.token);
+    } catch (cause) {
+      throw new EtcdError("UNAUTHENTICATED", `onToken failed: ${(cause as Error)?.message}`, { cause });
+    }
   }
 
   /**
