@@ -134,7 +134,7 @@ export class ConnectTransport implements Transport {
     const once = isRepeatable ? {} : withoutResending(body);
     const response = tunneled ?? await this.#fetch(this.endpoint + path, { ...request, ...once });
     this.#hasResponded = true;
-    if (!response.ok) throw errorOf(await response.text(), response.status, this.endpoint);
+    if (!response.ok) throw errorOf(await response.text(), response.status, this.endpoint, path);
     return response;
   }
 
@@ -253,7 +253,7 @@ async function readStream(
 }
 
 /** Converts an error response to an EtcdError. Connect writes status codes in lower case, as in "invalid_argument". */
-function errorOf(body: string, httpStatus: number, endpoint: string): EtcdError {
+function errorOf(body: string, httpStatus: number, endpoint: string, path = ""): EtcdError {
   try {
     const { code, message = "", details = [] } = JSON.parse(body) as {
       code: string;
@@ -267,12 +267,15 @@ function errorOf(body: string, httpStatus: number, endpoint: string): EtcdError 
       });
     }
   } catch {
-    // The body is not a Connect error, so it comes from a proxy or another kind of server.
+    // The body is not a Connect error, so it comes from a proxy, another kind of server, or a route that is missing.
   }
   const advice = /HTTP request to an HTTPS|sent to HTTPS port/.test(body)
     ? "use https://"
     : "for etcd, use keelson/grpc";
-  const text = `${endpoint}: the endpoint is not Keelson (HTTP status ${httpStatus}); ${advice}`;
+  // A release that lacks one of Keelson's own RPCs responds exactly as etcd does.
+  const text = httpStatus === 404 && path.startsWith("/keelson.")
+    ? `${endpoint}: the endpoint lacks ${path.slice(1)} (HTTP status 404); upgrade it if it is Keelson, or ${advice}`
+    : `${endpoint}: the endpoint is not Keelson (HTTP status ${httpStatus}); ${advice}`;
   return proxyError(httpStatus, (cause) => failureText(cause, endpoint, true)) ??
     new EtcdError("UNIMPLEMENTED", text, { isUnsent: httpStatus === 404, applied: appliedAfter(httpStatus) });
 }

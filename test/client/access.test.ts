@@ -71,6 +71,33 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     expect([await ended, await root.get("app/online")]).toEqual(["UNAUTHENTICATED", undefined]);
   });
 
+  test(`${name}, onToken gets the token of each login, with which another client continues`, async () => {
+    const tokens: string[] = [];
+    const alice = open(server.url, { user: "alice", password: "wonder", onToken: (token) => tokens.push(token) });
+    await Promise.all([alice.put("app/a", "1"), alice.get("app/a")]);
+    expect(tokens).toHaveLength(1);
+    await open(server.url, { token: tokens[0] }).logout();
+    await alice.put("app/a", "2");
+    expect(tokens).toHaveLength(2);
+    const reloaded = open(server.url, { token: tokens[1] });
+    expect((await reloaded.get("app/a"))?.text()).toBe("2");
+    await reloaded.logout();
+    // This logout has to log in first.
+    await alice.logout();
+    expect(tokens).toHaveLength(2);
+  });
+
+  test(`${name}, an exception from onToken fails the request that has logged in, before it is sent`, async () => {
+    const onToken = () => {
+      throw new Error("no storage");
+    };
+    using alice = open(server.url, { user: "alice", password: "wonder", onToken });
+    const error = { message: "onToken failed: no storage", applied: "no" };
+    await expect(alice.put("app/unsent", "1")).rejects.toMatchObject(error);
+    expect(await alice.get("app/unsent")).toBeUndefined();
+    expect(() => open(server.url, { onToken: "token" as never })).toThrow("the option onToken");
+  });
+
   test(`${name}, a login in the URL is used`, async () => {
     using alice = open(server.url.replace("//", "//alice:w%6Fnder@"));
     expect(await alice.put("app/a", "1")).toBeGreaterThan(0);
@@ -84,3 +111,13 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     alice.close();
   });
 }
+
+test("a logout at a release without that RPC says what is missing", async () => {
+  const fetch = () => Promise.resolve(new Response("404 page not found\n", { status: 404 }));
+  const old = connect("http://old:2379", { token: "a.1", fetch });
+  await expect(old.get("a")).rejects.toThrow("the endpoint is not Keelson");
+  await expect(old.logout()).rejects.toMatchObject({
+    status: "UNIMPLEMENTED",
+    message: expect.stringContaining("lacks keelson.v1.Auth/Logout (HTTP status 404); upgrade it"),
+  });
+});
