@@ -18,6 +18,20 @@ test("the Helm chart and the Compose file deploy this version", () => {
   expect(read("deploy/compose.yaml")).toContain(`keelson:${KEELSON_VERSION}}`);
 });
 
+test("npm, pnpm and Deno allow the same install scripts", () => {
+  const { allowScripts } = JSON.parse(read("package.json")),
+    { allow, deny } = JSON.parse(read("deno.json")).allowScripts;
+  expect(Bun.YAML.parse(read("pnpm-workspace.yaml"))).toEqual({ allowBuilds: allowScripts });
+  const inDeno = [...allow, ...deny].map((name: string) => [name.replace("npm:", ""), allow.includes(name)]);
+  expect(Object.fromEntries(inDeno)).toEqual(allowScripts);
+});
+
+// Deno takes a command that it finds in node_modules/.bin for JavaScript, but executes one that is given by its path.
+test.each(["build", "build:client"])("Deno's task %s is npm's script, with the path of Bun", (name) => {
+  const script: string = JSON.parse(read("package.json")).scripts[name];
+  expect(JSON.parse(read("deno.json")).tasks[name]).toBe(script.replaceAll("bun ", "node_modules/.bin/bun "));
+});
+
 test("every locked package accepts each Node.js that `engines` allows, so `npm ci` prints no warning", () => {
   const allowed: string = JSON.parse(read("package.json")).engines.node;
   const packages: Record<string, { engines?: { node?: string } }> = JSON.parse(read("package-lock.json")).packages;

@@ -1,0 +1,6 @@
+# pnpm ignores `allowScripts` in package.json, and fails unless this list decides on every install script.
+allowBuilds:
+  "@bufbuild/buf": true
+  bun: true
+  deno: true
+  protobufjs: false
