@@ -59,8 +59,8 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
 /**
  * By default the runtime reserves 6 GB that it never touches: 4 for the shapes of objects, 1 for compiled code and 1 as
  * the allocator's first arena. With these an idle member reserves 0.6 GB. They are not the default because the first
- * two are hard limits. If the runtime crashes before this file runs, the user must set them: docs/install.md lists
- * them.
+ * two are hard limits. If the runtime crashes before this file runs, the user must set them: the manual's known
+ * limits list them.
  */
 export const SMALL_RESERVATIONS: Readonly<Record<string, string>> = {
   BUN_JSC_structureHeapSizeInKB: String(256 << 10),

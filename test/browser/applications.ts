@@ -83,6 +83,29 @@ await trial.run("the page of docs/start.md shows a key", async () => {
   await page.close();
 });
 
+await trial.run("the page of docs/client.md stays logged in after a reload, until it logs out", async () => {
+  const options = { flags: ["--cors", "localhost"], users: { "ann:hers": ["readwrite --prefix app/"] } };
+  const [member] = (await trial.startCluster([{ name: "logins" }], options)).members;
+  const example = blocksOf(readFileSync(join(PROJECT_DIRECTORY, "docs/client.md"), "utf8"), "js")
+    .find((code) => code.includes("onToken"))!.replace(/^import .*/, "").replace("http://localhost:2379", member.url);
+  const { page } = await open(`${example}
+    const write = () => etcd?.put("app/a", "1").then(() => "written", (error) => error.status) ?? "no client";
+    Object.assign(globalThis, { logIn, logOut, write });`);
+  const afterReload = async (expected: string) => {
+    await page.reload();
+    const outcome = await page.evaluate("write()");
+    check(outcome === expected, `${outcome} instead of ${expected}`);
+  };
+  await page.evaluate('logIn("ann", "hers")');
+  await afterReload("written");
+  const token = await page.evaluate('sessionStorage.getItem("token")');
+  await page.evaluate("logOut()");
+  await afterReload("no client");
+  await page.evaluate(`sessionStorage.setItem("token", "${token}")`);
+  await afterReload("UNAUTHENTICATED");
+  await page.close();
+});
+
 await trial.run("React's useSyncExternalStore follows an observer, and its connection state", async () => {
   let proxy = await CuttingProxy.start(Number(new URL(url).port));
   await etcd.put("react/a", "one");

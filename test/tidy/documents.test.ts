@@ -32,6 +32,7 @@ const FOREIGN_FLAGS = [
   "data-binary",
   "data-urlencode",
   "http1",
+  "allow-build",
   "etcd-prefix",
   "etcd-compaction-interval",
 ];

@@ -11,7 +11,7 @@ import { librariesFromNpm } from "../../runner/packages.ts";
 
 const [BROWSERS, LANGUAGES] = ["browsers", "languages"]
   .map((name) => readFileSync(join(PROJECT_DIRECTORY, `docs/${name}.md`), "utf8"));
-/** The result of the guide's `go get`, so that the versions are fixed. */
+/** The result of the guide's `go get`, so that the versions are fixed, and a program that calls the guide's `logIn`. */
 const GO_MODULE = join(import.meta.dirname, "go");
 const BUILD_TIMEOUT_MS = 600_000;
 
@@ -76,7 +76,7 @@ export async function buildPrograms(directory: string, address: string): Promise
 
   cpSync(GO_MODULE, go, { recursive: true });
   writeFileSync(join(go, "buf.gen.yaml"), blocksOf(page, "yaml")[0]);
-  writeFileSync(join(go, "main.go"), blocksOf(page, "go")[0]);
+  writeFileSync(join(go, "login.go"), blocksOf(page, "go")[0]);
   await shell(go, `${generateGo.replace(/^go get .*/gm, "")}go build -o main .`);
   return { grpcio: [PYTHON_GENERATOR.path, join(python, "main.py")], "connect-go": [join(go, "main")] };
 }

@@ -35,6 +35,19 @@ func main() {
 
 const PYTHON = `import sys
 RECIPES
+async def follow(client, prefix, use):
+    result = await client.get_prefix(prefix)
+    state = {kv.key: kv.value for kv in result}
+    use(state)
+    watch = await client.watch_prefix(prefix, start_revision=result.header.revision + 1)
+    try:
+        async for event in watch:
+            state[event.kv.key] = event.kv.value
+            if event.kind == aetcd.EventKind.DELETE:
+                del state[event.kv.key]
+            use(state)
+    finally:
+        await watch.cancel()
 tokens = []
 async def upload(token): tokens.append(token)
 async def work(client, lock):
