@@ -84,10 +84,12 @@ const LINE_FEED = 0x0a;
 function centralMethods(central: Central): Method[] {
   const pages = createApp().route("/", central.pages);
   return [
-    relayedMethod("page", async ({ path, url, ...init }: PageRequest, call) => {
+    relayedMethod("page", async ({ path, url, method, headers }: PageRequest, call) => {
       const gone = new AbortController();
       call.onCancel(() => gone.abort());
-      const response = await pages.fetch(new Request(url, { ...init, signal: gone.signal }), { path });
+      // The constructor would change or refuse some methods. On Bun, it turns an unknown one into GET.
+      const request = new Request(url, { headers, signal: gone.signal });
+      const response = await pages.fetch(Object.defineProperty(request, "method", { value: method }), { path });
       const head = JSON.stringify({ status: response.status, headers: [...response.headers] });
       return concatBytes([utf8(head), Uint8Array.of(LINE_FEED), new Uint8Array(await response.arrayBuffer())]);
     }),

@@ -7,7 +7,7 @@ import { OperationsMetrics, OperationsServer, type ServerStatus } from "../../..
 import { silentLogger } from "../../../../src/io/log.ts";
 import { systemClock, systemNetwork } from "../../../../src/io/system/mod.ts";
 import { RecordingLog } from "../../../harness/recording_log.ts";
-import { ask, startDoors, tcpUrl, type TestServer } from "../../support.ts";
+import { ask, RawConnection, startDoors, tcpUrl, type TestServer } from "../../support.ts";
 
 let server: TestServer;
 let alarms: string[] = [];
@@ -154,6 +154,19 @@ test("what is read is only read by GET", async () => {
   for (const path of ["/health", "/version", "/livez", "/readyz/non_learner"]) {
     const answer = await ask(server.url, path, { method: "POST" });
     expect([answer.status, answer.headers.allow, answer.body]).toEqual([405, "GET", "Method Not Allowed\n"]);
+  }
+});
+
+test("a front thread passes on the HTTP method unchanged", async () => {
+  const front = await startDoors([], { status, ringSize: 4096 });
+  try {
+    for (const method of ["GET", "get", "BREW", "TRACE", "POST", "HEAD"]) {
+      const connection = new RawConnection(front.port);
+      connection.send(`${method} /health HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n`);
+      expect(await connection.closed(), method).toStartWith(`HTTP/1.1 ${method === "GET" ? 200 : 405} `);
+    }
+  } finally {
+    await front.stop();
   }
 });
 
