@@ -86,7 +86,10 @@ export async function startDoors(
   httpUrls: readonly ListenUrl[] = [],
   opened?: ClientServer,
 ): Promise<TestServer> {
-  const server = opened ?? await ClientServer.open({ network: systemNetwork, urls, httpUrls, budget });
+  // One budget for both ends of a relay shows a test all the memory that is held, but it counts each call twice. So if
+  // calls are limited, which the core thread enforces, the front gets its own budget, as a real front thread does.
+  const ownBudget = ringSize !== undefined && budget?.limitsCalls ? new Budget(budget.limit, budget.limits) : budget;
+  const server = opened ?? await ClientServer.open({ network: systemNetwork, urls, httpUrls, budget: ownBudget });
   const all = {
     methods,
     descriptors: serviceDescriptors,
@@ -116,7 +119,7 @@ export async function startDoors(
     http2,
   };
   const direct = { central: new OwnCentral(all), ...all, settings };
-  server.start(ringSize === undefined ? direct : relayed(direct, server.budget, ringSize));
+  server.start(ringSize === undefined ? direct : relayed(direct, budget ?? server.budget, ringSize));
   const port = Number(server.addresses[0].address.split(":")[1]);
   return { port, url: `http://127.0.0.1:${port}`, budget: server.budget, server, stop: () => server.stop(100) };
 }
