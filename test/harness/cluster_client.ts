@@ -10,8 +10,6 @@ import {
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
-import { services } from "../../src/api/mod.ts";
-import { silentLogger } from "../../src/io/log.ts";
 import { CANCELED } from "../../src/transport/rpc/call/mod.ts";
 import type { Method, RpcError } from "../../src/transport/rpc/call/call.ts";
 import {
@@ -23,8 +21,8 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "../../src/transport/rpc/call/local.ts";
-import { systemCrypto } from "../../src/io/system/mod.ts";
 import type { ClusterMember, SimulatedCluster } from "./cluster.ts";
+import { servicesOf } from "./services.ts";
 
 interface NamedMethod {
   readonly parent: { readonly typeName: string };
@@ -41,15 +39,7 @@ export class ClusterClient {
 
   constructor(cluster: SimulatedCluster, machine: ClusterMember) {
     this.#cluster = cluster;
-    const methods = services(machine.running, {
-      txnOperationsMax: 128,
-      requestSizeMax: 1.5 * 1024 * 1024,
-      watchProgressIntervalMs: 600_000,
-      clock: cluster.clock,
-      crypto: systemCrypto,
-      log: silentLogger,
-      warningUnaryMs: () => 300,
-    });
+    const methods = servicesOf(machine.running, cluster.clock);
     this.#methods = new Map(methods.map((method) => [method.path, method]));
   }
 

@@ -13,7 +13,6 @@ import {
 } from "@bufbuild/protobuf";
 import { Budget, type BudgetShare } from "../../src/transport/admission/budget.ts";
 import { type ClientLimits } from "../../src/transport/admission/pools.ts";
-import { services } from "../../src/api/mod.ts";
 import type { AuditLog } from "../../src/io/audit.ts";
 import type { Entropy } from "../../src/io/entropy.ts";
 import { silentLogger } from "../../src/io/log.ts";
@@ -32,6 +31,7 @@ import { checkAfterTest } from "./held.ts";
 import { plainPasswords } from "./passwords.ts";
 import { SimulatedClock } from "./simulated_clock.ts";
 import { SimulatedDisk, SimulatedRandom } from "./simulated_disk.ts";
+import { servicesOf } from "./services.ts";
 
 export interface TestMemberOptions {
   readonly seed?: number;
@@ -131,15 +131,12 @@ export class TestMember {
       ...options.member,
     });
     const budget = new Budget(options.budget, options.limits);
-    const methods = services(member, {
-      txnOperationsMax: options.txnOperationsMax ?? 128,
-      requestSizeMax: 1.5 * 1024 * 1024,
-      watchProgressIntervalMs: 600_000,
-      clock,
-      crypto: systemCrypto,
-      log: options.member?.log ?? silentLogger,
-      warningUnaryMs: () => options.warningUnaryMs ?? 300,
-      audit: options.audit,
+    const { txnOperationsMax, warningUnaryMs, audit } = options;
+    const methods = servicesOf(member, clock, {
+      txnOperationsMax,
+      warningUnaryMs: warningUnaryMs === undefined ? undefined : () => warningUnaryMs,
+      log: options.member?.log,
+      audit,
     });
     return new TestMember(member, methods, disk, clock, budget, fatal, failure);
   }

@@ -7,7 +7,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { gzipSync } from "node:zlib";
 import { Budget } from "../../src/transport/admission/budget.ts";
-import { type ConsoleSetting, serviceDescriptors, services, withoutChanges } from "../../src/api/mod.ts";
+import { type ConsoleSetting, serviceDescriptors, withoutChanges } from "../../src/api/mod.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import {
   ClientServer,
@@ -36,6 +36,7 @@ import type { ListenerSecurity } from "../../src/http/server/listener.ts";
 import { divide, frontOptions } from "../../src/http/server/relayed.ts";
 import { relayTo, RING_SIZE } from "../harness/relay.ts";
 import { SimulatedDisk } from "../harness/simulated_disk.ts";
+import { servicesOf } from "../harness/services.ts";
 
 const REQUEST_SIZE_MAX = 1.5 * 1024 * 1024;
 
@@ -191,15 +192,7 @@ export async function startServer(
     },
     ...memberOptions,
   });
-  const methods = services(member, {
-    txnOperationsMax: 128,
-    requestSizeMax: REQUEST_SIZE_MAX,
-    watchProgressIntervalMs: 600_000,
-    clock: systemClock,
-    crypto: systemCrypto,
-    log: silentLogger,
-    warningUnaryMs: () => 300,
-  });
+  const methods = servicesOf(member, systemClock);
   const doors = await startDoors(methods, typeof options === "function" ? options(methods) : options);
   const stop = async () => {
     await doors.stop();

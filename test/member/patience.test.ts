@@ -1,7 +1,6 @@
 /** How long reads, writes, logins and checks of tokens wait, and what they report afterwards. */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { services } from "../../src/api/mod.ts";
 import { concatBytes, EMPTY_BYTES } from "../../src/base/bytes.ts";
 import { MessageType } from "../../src/cluster/raft/mod.ts";
 import * as auth from "../../src/gen/etcdserverpb/auth_pb.ts";
@@ -12,6 +11,7 @@ import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 import { withToken } from "../harness/users.ts";
 import { untilEqual } from "./cluster_support.ts";
+import { servicesOf } from "../harness/services.ts";
 
 const HASTY = { isClosed: false }, PATIENT = { isClosed: false, deadlineMs: 1e12 };
 
@@ -130,10 +130,7 @@ test("a login with a deadline outlasts a long loss of the quorum", async () => {
 
 test("a login that times out fails in a way that Go's client retries; with hasleader it waits out an election", async () => {
   await enableAuth();
-  const methods = services(
-    follower.running,
-    { clock: cluster.clock, log: { warn() {} }, warningUnaryMs: () => 1e9 } as never,
-  );
+  const methods = servicesOf(follower.running, cluster.clock);
   const method = methods.find(({ path }) => path === "/etcdserverpb.Auth/Authenticate") as never;
   const request = create(auth.AuthenticateRequestSchema, { name: "root", password: "root" });
   const call = (...metadata: [string, string][]) =>

@@ -1,26 +1,16 @@
 import { expect, test } from "bun:test";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { services } from "../../../src/api/mod.ts";
 import { Inspect, type OverviewResponse, Role } from "../../../src/gen/keelson/v1/inspect_pb.ts";
-import { silentLogger } from "../../../src/io/log.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { startStream, type StreamMethod } from "../../../src/transport/rpc/call/local.ts";
-import { systemCrypto } from "../../../src/io/system/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { TestStream } from "../../harness/member.ts";
+import { servicesOf } from "../../harness/services.ts";
 
 const { method } = Inspect;
 
 function openOverview(cluster: SimulatedCluster, { running }: ClusterMember) {
-  const methods = services(running, {
-    txnOperationsMax: 128,
-    requestSizeMax: 1_000_000,
-    watchProgressIntervalMs: 600_000,
-    clock: cluster.clock,
-    crypto: systemCrypto,
-    log: silentLogger,
-    warningUnaryMs: () => 300,
-  });
+  const methods = servicesOf(running, cluster.clock);
   const found = methods.find(({ path }) => path === "/keelson.v1.Inspect/Overview") as StreamMethod;
   const { input, output } = method.overview;
   return new TestStream(cluster.clock, startStream(found, toBinary(input, create(input))), input, output);

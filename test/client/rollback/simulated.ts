@@ -1,18 +1,15 @@
 /** The rollback engine as a client of members that run on a simulated clock. */
 
-import { services } from "../../../src/api/mod.ts";
 import { abortError, EtcdError, STATUS_NAMES, type StatusName } from "../../../src/client/mod.ts";
 import type { Cluster } from "../../../src/client/rollback/mod.ts";
 import type { Clock } from "../../../src/io/clock.ts";
-import { silentLogger } from "../../../src/io/log.ts";
-import { systemCrypto } from "../../../src/io/system/mod.ts";
 import type { Member } from "../../../src/member/mod.ts";
 import { type Method, RpcError } from "../../../src/transport/rpc/call/call.ts";
 import { callUnary, metadataFromPairs, type UnaryMethod } from "../../../src/transport/rpc/call/local.ts";
+import { servicesOf } from "../../harness/services.ts";
 
-export function methodsOf(member: Member, clock: Clock, txnOperationsMax = 128): Method[] {
-  const limits = { txnOperationsMax, requestSizeMax: 1.5 * 1024 * 1024, watchProgressIntervalMs: 600_000 };
-  return services(member, { ...limits, clock, crypto: systemCrypto, log: silentLogger, warningUnaryMs: () => 300 });
+export function methodsOf(member: Member, clock: Clock, txnOperationsMax?: number): Method[] {
+  return servicesOf(member, clock, { txnOperationsMax });
 }
 
 /** Calls `methods` as the client does: with its metadata and deadline, and with EtcdErrors. */

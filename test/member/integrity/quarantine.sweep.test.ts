@@ -1,17 +1,15 @@
 import { expect, test } from "bun:test";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { services } from "../../../src/api/mod.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { CompactionRequestSchema, RangeRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
-import { silentLogger } from "../../../src/io/log.ts";
 import type { Method } from "../../../src/transport/rpc/call/call.ts";
 import { startStream, startUnary } from "../../../src/transport/rpc/call/local.ts";
-import { systemCrypto } from "../../../src/io/system/mod.ts";
 import { ANONYMOUS, type CorruptionOptions } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import type { Fault } from "../../harness/simulated_disk.ts";
 import { beginPut, damage, type Put, put, startWithKeys, untilEqual, valueAt } from "../cluster_support.ts";
+import { servicesOf } from "../../harness/services.ts";
 
 const CHECKS: CorruptionOptions = { checksAtStart: false, intervalMs: 0, compactionIntervalMs: 1000 };
 
@@ -51,15 +49,7 @@ async function get(cluster: SimulatedCluster, methods: readonly Method[]): Promi
 test("a follower whose data differs serves nobody until it is rebuilt, and the others go on", async () => {
   const cluster = await startCluster();
   const [bad, good] = cluster.others(await cluster.untilLeader());
-  const methods = services(bad.running, {
-    txnOperationsMax: 128,
-    requestSizeMax: 1 << 20,
-    watchProgressIntervalMs: 60_000,
-    clock: cluster.clock,
-    crypto: systemCrypto,
-    log: silentLogger,
-    warningUnaryMs: () => 0,
-  });
+  const methods = servicesOf(bad.running, cluster.clock);
   const watch = methods.find(({ path }) => path === "/etcdserverpb.Watch/Watch");
   if (watch?.kind !== "bidi_streaming") throw new Error("there is no Watch");
   const end = startStream(watch, undefined).receive().catch(({ message }) => message);

@@ -1,7 +1,6 @@
 /** A machine: its disk, its clocks, and the member's process that runs on it, one after the other. */
 
 import { plainPasswords } from "../../harness/passwords.ts";
-import { services } from "../../../src/api/mod.ts";
 import { Budget, type BudgetShare } from "../../../src/transport/admission/budget.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { DiskError } from "../../../src/io/disk.ts";
@@ -29,6 +28,7 @@ import { type SimulatedFront, startFront } from "./front.ts";
 import type { Program } from "./older_program.ts";
 import type { Random } from "./random.ts";
 import type { World } from "./world.ts";
+import { servicesOf } from "../../harness/services.ts";
 
 /** Small, so that a minute of few clients fills segments, makes checkpoints, and leaves followers too far behind. */
 const WAL_SEGMENT_SIZE = 16 * 1024;
@@ -309,12 +309,9 @@ export class Machine {
     if (process.wrongVolume !== undefined) return;
     this.memberId = member.id;
     member.whenReady.then(() => process.isPublished = true, () => {});
-    const methods = services(member, {
-      txnOperationsMax: 128,
+    const methods = servicesOf(member, process.time, {
       requestSizeMax: REQUEST_SIZE_MAX,
       watchProgressIntervalMs: 5000,
-      clock: process.time,
-      crypto: systemCrypto,
       log: world.log(this.name),
       warningUnaryMs: () => 10_000,
     });
