@@ -34,6 +34,8 @@ export class MemoryNetwork {
   filter: (message: Message) => boolean = () => true;
   /** The members that their peers take for etcd or an earlier release. */
   readonly withoutFences = new Set<bigint>();
+  /** The members whose release their peers do not know, as if those had not reached them since their own start. */
+  readonly ofUnknownRelease = new Set<bigint>();
   snapshotCount = 0;
 
   constructor(clock: SimulatedClock) {
@@ -152,8 +154,9 @@ class MemoryTransport implements Transport {
     return this.activeSinceMs(id) === undefined ? undefined : "3.7.5";
   }
 
-  supportsFencesAndLogouts(id: bigint): boolean {
-    return this.#peers.has(id) && !this.#network.withoutFences.has(id);
+  supportsFencesAndLogouts(id: bigint): boolean | undefined {
+    if (!this.#peers.has(id) || this.#network.ofUnknownRelease.has(id)) return undefined;
+    return !this.#network.withoutFences.has(id);
   }
 
   async *#pieces(to: bigint, view: SnapshotView): AsyncGenerator<Uint8Array> {

@@ -16,6 +16,14 @@ test("members learn from their streams that they honor fences, and remember it w
   expect([a.transport.activeSinceMs(b.id), a.transport.supportsFencesAndLogouts(b.id)]).toEqual([undefined, true]);
 });
 
+test("it is unknown whether a peer honors fences until it has been reached", async () => {
+  const world = new World();
+  const a = new Machine(world, "a", 0xan).start(), b = new Machine(world, "b", 0xbn);
+  a.know(b);
+  await world.clock.advance(1000);
+  expect(a.transport.supportsFencesAndLogouts(b.id)).toBeUndefined();
+});
+
 test("without a stream, a fenced proposal is posted", async () => {
   const world = new World();
   const a = new Machine(world, "a", 0xan).start(), b = new Machine(world, "b", 0xbn).start();

@@ -187,6 +187,25 @@ test("beside an older program a logout fails and ends nothing, and it succeeds a
   await expectEverywhere(token, INVALID);
 });
 
+test("a peer of unknown release prevents the logout only of a token that an older program would accept", async () => {
+  const hashed = await start(), { id } = follower.running, { withoutFences, ofUnknownRelease } = cluster.network;
+  withoutFences.add(id);
+  const plain = await logIn();
+  withoutFences.clear();
+  ofUnknownRelease.add(id);
+  cluster.isolate(follower);
+  expect(await logOut(plain)).toStartWith(`9 keelson: the token was not ended, because member ${id.toString(16)}`);
+  expect(await logOut(hashed)).toBe(VALID);
+
+  ofUnknownRelease.clear();
+  cluster.network.heal();
+  await untilEqual(cluster);
+  await expectEverywhere(hashed, INVALID);
+  await expectEverywhere(plain, VALID);
+  expect(await logOut(plain)).toBe(VALID);
+  await expectEverywhere(plain, INVALID);
+});
+
 test("a logout fails without a login", async () => {
   const token = await start(1);
   expect(await logOut(undefined)).toBe("3 etcdserver: user name is empty");
