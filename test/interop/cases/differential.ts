@@ -26,7 +26,7 @@ export const differential: Case = {
 export const differentialSmallCache: Case = {
   name: "differential_small_cache",
   about: "the same with large values and a cache of a few; no read blocks the member",
-  release: "repeats the differential test in another setting",
+  nightly: "runs the differential test a second time",
   isTimed: true,
   run(context) {
     const { subject, operations, port } = context.settings;

@@ -22,7 +22,7 @@ const ATTACK_MS = 3000;
 export const hostileTable: Case = {
   name: "hostile_table",
   about: "clients that flood, never read, trickle or stay silent, over every protocol: one table",
-  release: "takes two to three minutes",
+  nightly: "takes two to three minutes",
   // The member runs at a higher priority, which would starve another case.
   isTimed: true,
   async run(context) {
