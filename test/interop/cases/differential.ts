@@ -20,7 +20,7 @@ export const differential: Case = {
   name: "differential",
   isTimed: true,
   about: "a long random sequence of requests, restarts inside it, answered as etcd answers it",
-  run: (context) => compare(context, context.settings.subject, context.settings.operations),
+  run: (context) => compareWithEtcd(context, context.settings.subject, context.settings.operations),
 };
 
 export const differentialSmallCache: Case = {
@@ -31,7 +31,13 @@ export const differentialSmallCache: Case = {
   run(context) {
     const { subject, operations, port } = context.settings;
     const count = Math.max(SMALL_CACHE_OPERATIONS_MIN, Math.ceil(operations * SMALL_CACHE_SHARE));
-    const run = compare(context, [subject, ...SMALL_CACHE_FLAGS].join(" "), count, "--large-values", "--restarts=2");
+    const run = compareWithEtcd(
+      context,
+      [subject, ...SMALL_CACHE_FLAGS].join(" "),
+      count,
+      "--large-values",
+      "--restarts=2",
+    );
     return withColdReads(`http://127.0.0.1:${port + 2}`, join(context.directory, "subject.etcd"), run);
   },
 };
@@ -47,16 +53,21 @@ export const differentialProxy: Case = {
     const count = Math.min(operations, PROXY_OPERATIONS_MAX);
     const outcomes: string[] = [];
     for (const member of [subject, `${etcdCommand()} --unsafe-no-fsync`]) {
-      outcomes.push(await compare(context, member, count, ...flags));
+      outcomes.push(await compareWithEtcd(context, member, count, ...flags));
     }
     // Without the last flag, watches end with the permission for them, on purpose.
     const guarded = `${subject} --bcrypt-cost 4 --unsafe-no-fsync --auth-keep-watches`;
-    outcomes.push(await compare(context, guarded, Math.ceil(count * PROXY_ACCESS_SHARE), "--access", ...flags));
+    outcomes.push(await compareWithEtcd(context, guarded, Math.ceil(count * PROXY_ACCESS_SHARE), "--access", ...flags));
     return outcomes.join("; ");
   },
 };
 
-async function compare(context: Context, subject: string, operations: number, ...flags: string[]): Promise<string> {
+export async function compareWithEtcd(
+  context: Context,
+  subject: string,
+  operations: number,
+  ...flags: string[]
+): Promise<string> {
   const { seed, port } = context.settings;
   // Nothing here tests etcd's own durability, and a process killed does not lose the page cache.
   const reference = `${etcdCommand()} --unsafe-no-fsync --bcrypt-cost 4`;
