@@ -93,7 +93,8 @@ function asRoot(subject: Subject): Subject {
 async function costOf(subject: Subject, input: Input, small: Sender, large: Sender): Promise<Cost> {
   const { limit } = input, isRoot = subject.ports.token !== undefined;
   const name = input.name + (isRoot ? " (as root)" : "") + (subject.frontCount > 0 ? " (front threads)" : "");
-  const blockedMsMax = limit.blockedMsMax ?? (isRoot ? IDENTIFIED_BLOCKED_MS_MAX : UNIDENTIFIED_BLOCKED_MS_MAX);
+  const goalMs = isRoot ? IDENTIFIED_BLOCKED_MS_MAX : UNIDENTIFIED_BLOCKED_MS_MAX;
+  const blockedMsMax = limit.needsCaller && !isRoot ? goalMs : limit.blockedMsMax ?? goalMs;
   const { totalMs: tenthMs } = await measure(subject, small);
   const cost = { name, blockedMsMax, tenthMs, totalMs: Infinity, blockedMs: Infinity };
   // Further samples could only lower a cost that is acceptable already.

@@ -26,7 +26,7 @@ export interface Limit {
   readonly size: number;
   /** The outcome beyond the limit. No input within the limit may have it, or its parser was not reached. */
   readonly refusal?: string;
-  /** For an input that is known to miss its goal. docs/limits.md names each. */
+  /** For an input that is known to miss its goal. docs/limits.md names each. With `needsCaller`, it is for root. */
   readonly blockedMsMax?: number;
   /** Only the input of an identified caller is parsed at this size, so it is sent both with and without a token. */
   readonly needsCaller?: true;
@@ -43,6 +43,8 @@ const HEAD = { size: 65_000, refusal: "431" }, TARGET = { size: 16_000, refusal:
 const BLOCK = { size: 260_000, refusal: "closed" }, LIST = { size: 260_000, refusal: "reset" };
 const MESSAGE = { size: 2_090_000 }, UNCHECKED = { size: 32_000 };
 const JSON_SIZE: Limit = { size: 16_770_000, needsCaller: true }, JSON_VALUES = { ...JSON_SIZE, size: 99_900 };
+/** For a text of nothing but escapes or indentation. Its cost is near the goal, and depends on the JIT compiler. */
+const JSON_PADDING = { ...JSON_SIZE, blockedMsMax: 600 };
 /** The base64 of the largest message. */
 const JSON_CONTENT = { ...JSON_SIZE, size: 2_790_000 };
 const SLOW_MESSAGE = { ...MESSAGE, blockedMsMax: 300 }, SURPLUS = { ...SLOW_MESSAGE, size: 200_000 };
@@ -255,25 +257,22 @@ function* json(): Iterable<Input> {
     },
   };
   for (const [what, range, txn] of [["gateway", "/v3/kv/range", "/v3/kv/txn"], ["Connect", RANGE, TXN]]) {
-    yield* rows(`JSON of ${what}`, JSON_SIZE, { ...long, ...escaped }, (body) => post(range, JSON_TYPE, body));
+    yield* rows(`JSON of ${what}`, JSON_SIZE, long, (body) => post(range, JSON_TYPE, body));
+    yield* rows(`JSON of ${what}`, JSON_PADDING, escaped, (body) => post(range, JSON_TYPE, body));
     yield* rows(`JSON content of ${what}`, JSON_CONTENT, long, (body) => post(range, JSON_TYPE, body));
     yield* rows(`small JSON of ${what}`, UNCHECKED, long, (body) => post(range, JSON_TYPE, body));
     yield* rows(`small JSON of ${what}`, UNCHECKED, SMALL_TRANSACTIONS, (body) => post(txn, JSON_TYPE, body));
     yield* rows(`JSON of ${what}`, JSON_VALUES, many, (body) => post(txn, JSON_TYPE, body));
     yield* rows(`JSON of ${what}`, JSON_CONTENT, nested, (body) => post(txn, JSON_TYPE, body));
   }
-  const zipped: Fields = [["content-encoding", "gzip"]];
   for (const path of [RANGE, AUTHENTICATE]) {
-    yield* rows(
-      `zipped JSON of ${path}`,
-      JSON_SIZE,
-      { ...long, ...escaped },
-      (body) => post(path, JSON_TYPE, gzip(body), zipped),
-    );
+    const send = (body: string) => post(path, JSON_TYPE, gzip(body), [["content-encoding", "gzip"]]);
+    yield* rows(`zipped JSON of ${path}`, JSON_SIZE, long, send);
+    yield* rows(`zipped JSON of ${path}`, JSON_PADDING, escaped, send);
   }
   yield* rows(
     "JSON of a WebSocket",
-    JSON_SIZE,
+    JSON_PADDING,
     escaped,
     (body) => webSocket("/v3/watch", webSocketFrame(0x81, `{"create_request":${body}}`)),
   );

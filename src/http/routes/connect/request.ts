@@ -155,9 +155,10 @@ export class RpcRequest {
     if (!this.protocol.isJson) return message;
     const { maxRequestSize, jsonLimits } = this.#options;
     if (measureJson(message, jsonLimits.valuesMax) > maxRequestSize) throw tooLarge(maxRequestSize);
-    await this.http.pace();
+    // With `pace`, the first yield may be skipped, and the second then resumes before any socket was read.
+    await this.http.wait();
     checkForLibrary(this.descriptor.input, message);
-    await this.http.pace();
+    await this.http.wait();
     return message;
   }
 }
