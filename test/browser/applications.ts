@@ -84,8 +84,11 @@ await trial.run("the page of docs/start.md shows a key", async () => {
 });
 
 await trial.run("the page of docs/client.md stays logged in after a reload, until it logs out", async () => {
-  const options = { flags: ["--cors", "localhost"], users: { "ann:hers": ["readwrite --prefix app/"] } };
-  const [member] = (await trial.startCluster([{ name: "logins" }], options)).members;
+  const cluster = await trial.startCluster([{ name: "logins" }], { flags: ["--cors", "localhost"] });
+  const [member] = cluster.members;
+  for (const command of ["user add root:secret", "user grant-role root root", "auth enable"]) {
+    await cluster.keelson(...command.split(" "), "--endpoints", member.url);
+  }
   const example = blocksOf(readFileSync(join(PROJECT_DIRECTORY, "docs/client.md"), "utf8"), "js")
     .find((code) => code.includes("onToken"))!.replace(/^import .*/, "").replace("http://localhost:2379", member.url);
   const { page } = await open(`${example}
@@ -96,7 +99,7 @@ await trial.run("the page of docs/client.md stays logged in after a reload, unti
     const outcome = await page.evaluate("write()");
     check(outcome === expected, `${outcome} instead of ${expected}`);
   };
-  await page.evaluate('logIn("ann", "hers")');
+  await page.evaluate('logIn("root", "secret")');
   await afterReload("written");
   const token = await page.evaluate('sessionStorage.getItem("token")');
   await page.evaluate("logOut()");
