@@ -24,7 +24,7 @@ export const h2spec: Case = {
   about: "the HTTP/2 and HPACK conformance suite on the client port",
   nightly: "slow, and guards no data",
   async run(context) {
-    // One check opens more streams than the server announces, which by default is 2^31 - 1.
+    // One check opens more streams than the server announces, and is skipped without a limit.
     const server = await context.start("subject", ["--max-concurrent-streams=1000"]);
     await expectLargeResponses(server);
     const { failures, totals } = await runChecks(context, server);

@@ -91,11 +91,10 @@ export class Http2Connection implements ByteStreamListener {
   /** Sends the server's SETTINGS and starts reading, beginning with the `initialBytes` that were already received. */
   start(initialBytes: Uint8Array): void {
     const { headerListSizeMax, concurrentStreamsMax } = this.#shared;
-    this.#writer.settings([
-      [Setting.MAX_HEADER_LIST_SIZE, headerListSizeMax],
-      // Without this, httpx sends one request at a time. The cap is for clients that read it as a signed integer.
-      [Setting.MAX_CONCURRENT_STREAMS, Math.min(concurrentStreamsMax, MAX_STREAM_ID)],
-    ]);
+    const settings: [number, number][] = [[Setting.MAX_HEADER_LIST_SIZE, headerListSizeMax]];
+    const isLimited = this.#streams.isStreamsMaxAnnounced = concurrentStreamsMax < 0xffff_ffff;
+    if (isLimited) settings.push([Setting.MAX_CONCURRENT_STREAMS, concurrentStreamsMax]);
+    this.#writer.settings(settings);
     this.#writer.windowUpdate(0, this.#shared.connectionWindow - DEFAULT_WINDOW_SIZE);
     this.#activate();
     this.#socket.listen(this);

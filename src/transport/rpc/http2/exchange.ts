@@ -69,7 +69,6 @@ export class Http2Exchange implements HttpExchange {
     const { headers } = stream;
     this.#stream = stream;
     stream.isReceiving = stream.isUnbuffered = stream.awaitsRequestEnd = true;
-    stream.isExchange = true;
     this.method = headers.method!;
     this.scheme = headers.scheme ?? "http";
     this.path = headers.path ?? "";
@@ -80,6 +79,7 @@ export class Http2Exchange implements HttpExchange {
     for (const field of headers.fields) {
       if (field.isPseudo) continue;
       if (field.name === "host") host = field.value;
+      else if (field.name === "user-agent") stream.isOfHttpx = field.value.startsWith("python-httpx");
       fields.push([field.name, field.value]);
     }
     this.headers = fields;
@@ -124,6 +124,7 @@ export class Http2Exchange implements HttpExchange {
     stream.awaitsRequestEnd = false;
     stream.mayPause = true;
     if (stream.isClosed) return 0;
+    stream.allowParallelStreams();
     stream.cost = 0;
     stream.budget.release(cost);
     if (!stream.isRemoteEnded) return cost;

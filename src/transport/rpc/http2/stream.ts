@@ -20,7 +20,7 @@ import { Block } from "./block.ts";
 import type { HeaderTemplate } from "./encoder.ts";
 import type { HeaderList } from "./field.ts";
 import type { FrameWriter } from "./frame_writer.ts";
-import { DEFAULT_FRAME_SIZE, ErrorCode, Setting } from "../common/mod.ts";
+import { DEFAULT_FRAME_SIZE, ErrorCode, MAX_STREAM_ID, Setting } from "../common/mod.ts";
 import type { Pings } from "./pings.ts";
 import { SendQueue } from "./send_queue.ts";
 import type { SendTurns } from "./send_turns.ts";
@@ -39,8 +39,6 @@ export const HTTP2_SEND_HIGH_WATER = 256 * 1024;
 const HTTP2_SEND_LOW_WATER = 64 * 1024;
 /** When a connection's streams buffer more input than this, their windows shrink to HTTP2_NARROW_WINDOW_SIZE. */
 const HTTP2_HELD_SIZE_MAX = 256 * 1024;
-/** The most streams that httpx opens on a connection. */
-const HTTPX_STREAMS_MAX = 100;
 
 /**
  * Why a stream ended early: the client or this server reset it ("reset"), the connection went away ("lost"), the server
@@ -117,8 +115,8 @@ export class Http2Stream extends SendQueue {
    * before they look at the response, and do not notice a reset while they wait for window.
    */
   awaitsRequestEnd = false;
-  /** True for a request other than gRPC. */
-  isExchange = false;
+  /** The client is httpx, whose flow control has two faults: see `StreamTable.countHeld` and `Pings.wake`. */
+  isOfHttpx = false;
   /** The response is complete, and the stream only waits for the rest of the request. */
   isResponseSent = false;
 
@@ -166,6 +164,11 @@ export class Http2Stream extends SendQueue {
   /** Whether this is the only open stream of its connection. */
   get isAlone(): boolean {
     return this.#table.size === 1;
+  }
+
+  /** Tells the client that it may send other requests while this response stays open. */
+  allowParallelStreams(): void {
+    this.#table.allowParallelStreams();
   }
 
   /**
@@ -296,11 +299,6 @@ export class Http2Stream extends SendQueue {
 
   // Receiving.
 
-  /** Whether flow control must allow for the faults of httpx: see `StreamTable.countHeld` and `Pings.wake`. */
-  get #mayBeOfHttpx(): boolean {
-    return this.isExchange && this.#table.size <= HTTPX_STREAMS_MAX;
-  }
-
   /** Whether the request is incomplete, and the handler would take more of it now. */
   get awaitsData(): boolean {
     return this.isReceiving && !this.isRemoteEnded && !this.#isPaused;
@@ -351,7 +349,7 @@ export class Http2Stream extends SendQueue {
     if (missing < HTTP2_STREAM_WINDOW_SIZE / 4) return;
     this.#table.writer.windowUpdate(this.id, missing);
     this.receiveWindow += missing;
-    if (this.#mayBeOfHttpx && !this.isAlone) this.#table.pings.wake(this.#table.size);
+    if (this.isOfHttpx && !this.isAlone) this.#table.pings.wake(this.#table.size);
   }
 
   /** Ends the stream for lack of memory. */
@@ -403,7 +401,7 @@ export class Http2Stream extends SendQueue {
 
   #countHeld(size: number): void {
     this.#heldSize += size;
-    this.#table.countHeld(size, !this.isAlone && !this.#mayBeOfHttpx);
+    this.#table.countHeld(size, !this.isAlone && !this.isOfHttpx);
   }
 
   #deliverHeld(): void {
@@ -473,6 +471,7 @@ export class StreamTable {
    * allowed can arrive later.
    */
   windowSlack = 0;
+  isStreamsMaxAnnounced = false;
   #heldSize = 0;
   readonly #open = new IdMap<Http2Stream>();
   /** The IDs of recently closed streams. An ID is negated if the client may still send on that stream. */
@@ -507,6 +506,15 @@ export class StreamTable {
     if (!this.values().some(({ endsAtDrain }) => endsAtDrain)) this.connection.drain();
   }
 
+  /**
+   * httpx sends one request at a time until it gets SETTINGS_MAX_CONCURRENT_STREAMS, so it needs that setting beside a
+   * watch. It is not sent earlier, because httpx fails the parallel requests of threads that share a connection.
+   */
+  allowParallelStreams(): void {
+    if (!this.isStreamsMaxAnnounced) this.writer.settings([[Setting.MAX_CONCURRENT_STREAMS, MAX_STREAM_ID]]);
+    this.isStreamsMaxAnnounced = true;
+  }
+
   get size(): number {
     return this.#open.size;
   }
@@ -532,8 +540,8 @@ export class StreamTable {
    * connection, and with the usual window their first bytes alone would fill the budget. Withholding updates cannot
    * prevent that, because each new stream begins with a full window.
    *
-   * `mayNarrow` is false for a sole stream, whose window already limits its input. It is also false where the client may
-   * be httpx, which fails an upload whose window becomes negative.
+   * `mayNarrow` is false for a sole stream, whose window already limits its input. It is also false for httpx, which
+   * fails an upload whose window becomes negative.
    */
   countHeld(size: number, mayNarrow: boolean): void {
     this.#heldSize += size;

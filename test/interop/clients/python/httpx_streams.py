@@ -1,8 +1,9 @@
-"""Large uploads beside a watch, on one HTTP/2 connection: httpx_streams.py HOST PORT."""
+"""Threads, and large uploads beside a watch, on one HTTP/2 connection: httpx_streams.py HOST PORT."""
 
 import asyncio
 import base64
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import httpx
 
@@ -15,6 +16,15 @@ async def put(client, count):
     statuses = [response.status_code for response in await asyncio.wait_for(puts, 60)]
     assert statuses == [200] * count, statuses
     print("ok", count)
+
+
+def put_from_threads():
+    """httpx fails some of these if the member lets it send them in parallel."""
+    with httpx.Client(base_url=URL, http1=False, http2=True, timeout=20, trust_env=False) as client:
+        with ThreadPoolExecutor(8) as threads:
+            responses = threads.map(lambda _: client.post("/v3/kv/put", json={"key": "YQ=="}), range(600))
+            assert all(response.is_success for response in responses)
+    print("ok threads")
 
 
 async def main():
@@ -30,4 +40,5 @@ async def main():
             reader.cancel()
 
 
+put_from_threads()
 asyncio.run(main())

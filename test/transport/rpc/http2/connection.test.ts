@@ -261,15 +261,13 @@ describe("flow control", () => {
     const peer = new RawPeer(server);
     peer.read();
     const chunk = new Uint8Array(16_000);
-    const narrows = (id: number): boolean => {
+    for (let id = 1; id < 20; id += 2) {
       peer.request(id, requestFields("/"));
       exchanges.at(-1)!.pause();
       peer.data(id, chunk);
       peer.data(id, chunk);
-      return peer.read().some(({ type }) => type === FrameType.SETTINGS);
-    };
-    // The 100 streams that httpx may open keep their windows.
-    expect(Array.from({ length: 101 }, (_, index) => narrows(2 * index + 1)).indexOf(true)).toBe(100);
+    }
+    expect(peer.read().some(({ type }) => type === FrameType.SETTINGS)).toBe(true);
     const acknowledgement = frame(FrameType.SETTINGS, 1, 0, new Uint8Array(0));
     peer.send(acknowledgement, acknowledgement);
     peer.data(1, chunk);
@@ -279,22 +277,58 @@ describe("flow control", () => {
     expect(resetCode(peer.read(), 1)).toBe(ErrorCode.FLOW_CONTROL_ERROR);
   });
 
-  test.each([["pauses", 3], ["completes", 1]])(
-    "an upload that %s after a window update gets %d pings",
-    (how, count) => {
-      const { server } = makePlain();
-      const peer = new RawPeer(server);
-      for (const id of [1, 3]) peer.request(id, requestFields("/"), true);
-      peer.request(5, requestFields("/"));
-      peer.data(5, new Uint8Array(16_384));
-      if (how === "completes") peer.data(5, new Uint8Array(1), true);
-      let pingCount = 0;
-      for (let ping; (ping = peer.read().find(({ type }) => type === FrameType.PING)); pingCount++) {
-        peer.send(frame(FrameType.PING, 1, 0, ping.payload));
-      }
-      expect(pingCount).toBe(count);
-    },
-  );
+  const HTTPX = requestFields("/", [["user-agent", "python-httpx/0.28.1"]]);
+
+  test("does not narrow the windows of httpx", () => {
+    const { server, exchanges } = makePlain();
+    const peer = new RawPeer(server);
+    peer.read();
+    for (let id = 1; id < 200; id += 2) {
+      peer.request(id, HTTPX);
+      exchanges.at(-1)!.pause();
+      peer.data(id, new Uint8Array(16_000));
+    }
+    expect(peer.read().filter(({ type }) => type === FrameType.SETTINGS)).toEqual([]);
+  });
+
+  test.each([
+    ["of httpx that pauses", 3, HTTPX, false],
+    ["of httpx that completes", 1, HTTPX, true],
+    ["of another client", 0, requestFields("/"), false],
+  ])("after a window update, an upload %s gets %d pings", (_, count, fields, completes) => {
+    const { server } = makePlain();
+    const peer = new RawPeer(server);
+    for (const id of [1, 3]) peer.request(id, fields, true);
+    peer.request(5, fields);
+    peer.data(5, new Uint8Array(16_384));
+    if (completes) peer.data(5, new Uint8Array(1), true);
+    let pingCount = 0;
+    for (let ping; (ping = peer.read().find(({ type }) => type === FrameType.PING)); pingCount++) {
+      peer.send(frame(FrameType.PING, 1, 0, ping.payload));
+    }
+    expect(pingCount).toBe(count);
+  });
+
+  test.each([
+    [undefined, [[], [2 ** 31 - 1], [2 ** 31 - 1]]],
+    [50, [[50], [50], [50]]],
+  ])("announces a stream limit of %p once, and at the latest beside a watch", (concurrentStreamsMax, expected) => {
+    const { server, exchanges } = makePlain({ concurrentStreamsMax });
+    const peer = new RawPeer(server);
+    const announced = (): number[] =>
+      peer.frames.flatMap(({ type, payload }) => {
+        const last = type === FrameType.SETTINGS ? Buffer.from(payload).subarray(-6) : Buffer.alloc(0);
+        return last[1] === Setting.MAX_CONCURRENT_STREAMS ? [last.readUInt32BE(2)] : [];
+      });
+    const afterWatch = (id: number): number[] => {
+      peer.request(id, HTTPX, true);
+      exchanges.at(-1)!.beginStream();
+      peer.send(windowUpdate(0, 1));
+      peer.read();
+      return announced();
+    };
+    expect([announced(), afterWatch(1), afterWatch(3)]).toEqual(expected);
+  });
 
   test("does not narrow the window of a single large upload that waits", () => {
     const { server, exchanges } = makePlain();
