@@ -18,6 +18,16 @@ const SEED_MS_MAX = 300_000;
 /** A process grows by megabytes with each deployment, so it is replaced after so many. */
 const DEPLOYMENTS_MAX = 250;
 
+/** A seed has exceeded its CPU time, or its process has ended without a result. */
+export class LostSeed extends Error {
+  readonly seed: number;
+
+  constructor(seed: number, exit: string | number | null) {
+    super(`seed ${seed} hung, or ended its process (${exit})`);
+    this.seed = seed;
+  }
+}
+
 /** Results in the order in which they are finished. The processes end when the caller stops reading. */
 export async function* runInProcesses(
   world: ChangedWorld,
@@ -56,7 +66,7 @@ export async function* runInProcesses(
     });
     child.on("exit", (code, signal) => {
       const seed = running.get(child)?.seed;
-      if (seed !== undefined) failure ??= new Error(`seed ${seed} hung, or ended its process (${signal ?? code})`);
+      if (seed !== undefined) failure ??= new LostSeed(seed, signal ?? code);
       wake();
     });
     next(child);

@@ -1,7 +1,7 @@
 /** Tests the simulation with changed sources. A change is found if it fails a seed that is clean without it. */
 
 import type { SeedResult } from "../seed_result.ts";
-import { runInProcesses } from "../workers.ts";
+import { LostSeed, runInProcesses } from "../workers.ts";
 import { Random } from "../world/random.ts";
 import type { WorldChoice } from "../worlds.ts";
 import { drawMutants, type Mutant, mutantText, probeOf } from "./draw.ts";
@@ -54,11 +54,17 @@ export async function runSeededBugs(
   return foundCount > 0 && foundCount === expectedCount;
 }
 
+/** A seed that hangs only with the bug has found it too. */
 async function firstFailure({ world, changes }: SeededBug, seeds: readonly number[]): Promise<string | undefined> {
-  for await (const result of runInProcesses({ ...world, changes }, seeds, 1)) {
-    if (result.violations.length === 0) continue;
-    const [original] = await Array.fromAsync(runInProcesses(world, [result.seed], 1));
-    if (original.violations.length === 0) return failureText(result);
+  const isCleanWithoutBug = async (seed: number): Promise<boolean> =>
+    (await Array.fromAsync(runInProcesses(world, [seed], 1)))[0].violations.length === 0;
+  try {
+    for await (const result of runInProcesses({ ...world, changes }, seeds, 1)) {
+      if (result.violations.length > 0 && await isCleanWithoutBug(result.seed)) return failureText(result);
+    }
+  } catch (error) {
+    if (error instanceof LostSeed && await isCleanWithoutBug(error.seed)) return error.message;
+    throw error;
   }
   return undefined;
 }
