@@ -47,12 +47,12 @@ export const kubernetesTenants: Case = {
     const rollback = ["rollback", "--prefix", "/acme/", "--to-time", time.toISOString()];
     await root.keelson(...rollback, "--yes");
     const expected = contents(before.items!);
-    deepStrictEqual(contents((await list(acme)).items!), expected);
+    // The watch cache serves even a consistent list, as soon as it has the first event of the rollback's revision.
     await until(
       async () =>
-        [(await list(acme, "?resourceVersion=0")).items!, [...cache.objects.values()]]
+        [(await list(acme)).items!, (await list(acme, "?resourceVersion=0")).items!, [...cache.objects.values()]]
           .every((items) => contents(items).join() === expected.join()),
-      "the API server's watch cache, and a watcher, have the old objects",
+      "the API server's lists, and a watcher, have the old objects",
       SLOW,
     );
     await cache.stop();
