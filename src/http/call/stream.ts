@@ -137,7 +137,7 @@ export class HttpStream implements StreamReceiver, OutletListener {
   /** Admits and starts the stream. `StreamResponse` calls it. */
   async run(start: Start): Promise<void> {
     streamsOf(this.#stopSignal).add(this);
-    const cost = this.#outlet.beginStream();
+    const cost = this.#outlet.beginStream(WATCH_PATHS.has(this.#path));
     this.#outlet.listen(this);
     try {
       this.#stopSignal.throwIfAborted();

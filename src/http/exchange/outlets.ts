@@ -115,10 +115,10 @@ class Http2Outlet extends ExchangeOutlet<Http2Exchange> implements Outlet {
     this.#budget = budget;
   }
 
-  beginStream(): number {
+  beginStream(isWatch: boolean): number {
     const { exchange } = this;
     this.#isStream = true;
-    return exchange.beginStream() + HTTP2_STREAM_COST + (exchange.isAlone ? HTTP2_CONNECTION_COST : 0);
+    return exchange.beginStream(isWatch) + HTTP2_STREAM_COST + (exchange.isAlone ? HTTP2_CONNECTION_COST : 0);
   }
 
   write(bytes: Uint8Array): boolean {

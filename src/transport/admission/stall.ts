@@ -5,7 +5,7 @@
  * - after STALL_MS, if it holds memory for which other calls have waited that long (`Budget.pollStuck`);
  * - otherwise after UNREAD_MS, if the client does not read a response that has an end, since that may pin rows or a file.
  *
- * Nothing else times out. As in etcd, a client may pause in a watch, or in the middle of its request.
+ * As in etcd, a client may otherwise pause for as long as it likes in a watch, or in the body of its request.
  */
 
 export const STALL_PROGRESS_MIN = 16 * 1024;

@@ -79,7 +79,6 @@ export class Http2Exchange implements HttpExchange {
     for (const field of headers.fields) {
       if (field.isPseudo) continue;
       if (field.name === "host") host = field.value;
-      else if (field.name === "user-agent") stream.isOfHttpx = field.value.startsWith("python-httpx");
       fields.push([field.name, field.value]);
     }
     this.headers = fields;
@@ -118,13 +117,13 @@ export class Http2Exchange implements HttpExchange {
    * as an open call. If the request is complete, its headers are dropped. Otherwise they stay in memory, and this
    * returns the released bytes, which the caller must charge to the budget itself.
    */
-  beginStream(): number {
+  beginStream(isWatch: boolean): number {
     const stream = this.#stream, { cost } = stream;
     this.headers = [];
     stream.awaitsRequestEnd = false;
     stream.mayPause = true;
     if (stream.isClosed) return 0;
-    stream.allowParallelStreams();
+    if (isWatch) stream.allowParallelStreams();
     stream.cost = 0;
     stream.budget.release(cost);
     if (!stream.isRemoteEnded) return cost;

@@ -24,6 +24,11 @@ import { Http2Stream, type StreamTable } from "./stream.ts";
 export const HTTP2_STREAM_COST = 1024;
 /** The memory counted for each header field that was allocated for one stream alone. Five short fields take 1 KB. */
 export const HTTP2_FIELD_COST = 224;
+/**
+ * httpx enlarges the connection's window by this before its first request, whereas other clients round the sum. Its
+ * User-Agent would not identify it, because proxies forward that header and programs replace it.
+ */
+const HTTPX_FIRST_INCREMENT = 2 ** 24;
 
 /**
  * Handles each frame of a client (RFC 9113, section 6): checks it and passes it on to its stream, the windows or the
@@ -257,6 +262,7 @@ export class FrameHandler {
     const { turns } = this.#streams;
     if (id === 0) {
       if (increment === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "WINDOW_UPDATE by 0");
+      if (this.#streams.lastId === 0) this.#streams.isHttpx = increment === HTTPX_FIRST_INCREMENT;
       turns.window += increment;
       if (turns.window > MAX_WINDOW_SIZE) {
         throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "connection window too large");

@@ -115,8 +115,6 @@ export class Http2Stream extends SendQueue {
    * before they look at the response, and do not notice a reset while they wait for window.
    */
   awaitsRequestEnd = false;
-  /** The client is httpx, whose flow control has two faults: see `StreamTable.countHeld` and `Pings.wake`. */
-  isOfHttpx = false;
   /** The response is complete, and the stream only waits for the rest of the request. */
   isResponseSent = false;
 
@@ -349,7 +347,7 @@ export class Http2Stream extends SendQueue {
     if (missing < HTTP2_STREAM_WINDOW_SIZE / 4) return;
     this.#table.writer.windowUpdate(this.id, missing);
     this.receiveWindow += missing;
-    if (this.isOfHttpx && !this.isAlone) this.#table.pings.wake(this.#table.size);
+    if (this.#table.isHttpx && !this.isAlone) this.#table.pings.wake(this.#table.size);
   }
 
   /** Ends the stream for lack of memory. */
@@ -401,7 +399,7 @@ export class Http2Stream extends SendQueue {
 
   #countHeld(size: number): void {
     this.#heldSize += size;
-    this.#table.countHeld(size, !this.isAlone && !this.isOfHttpx);
+    this.#table.countHeld(size);
   }
 
   #deliverHeld(): void {
@@ -472,6 +470,8 @@ export class StreamTable {
    */
   windowSlack = 0;
   isStreamsMaxAnnounced = false;
+  /** The client is httpx, whose faults `countHeld`, `allowParallelStreams` and `Pings.wake` avoid. */
+  isHttpx = false;
   #heldSize = 0;
   readonly #open = new IdMap<Http2Stream>();
   /** The IDs of recently closed streams. An ID is negated if the client may still send on that stream. */
@@ -511,7 +511,8 @@ export class StreamTable {
    * watch. It is not sent earlier, because httpx fails the parallel requests of threads that share a connection.
    */
   allowParallelStreams(): void {
-    if (!this.isStreamsMaxAnnounced) this.writer.settings([[Setting.MAX_CONCURRENT_STREAMS, MAX_STREAM_ID]]);
+    if (!this.isHttpx || this.isStreamsMaxAnnounced) return;
+    this.writer.settings([[Setting.MAX_CONCURRENT_STREAMS, MAX_STREAM_ID]]);
     this.isStreamsMaxAnnounced = true;
   }
 
@@ -539,13 +540,11 @@ export class StreamTable {
    * Counts buffered input, and narrows the streams' windows if there is too much. Thousands of requests may wait on one
    * connection, and with the usual window their first bytes alone would fill the budget. Withholding updates cannot
    * prevent that, because each new stream begins with a full window.
-   *
-   * `mayNarrow` is false for a sole stream, whose window already limits its input. It is also false for httpx, which
-   * fails an upload whose window becomes negative.
    */
-  countHeld(size: number, mayNarrow: boolean): void {
+  countHeld(size: number): void {
     this.#heldSize += size;
-    if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.isNarrow || !mayNarrow) return;
+    // A sole stream's window already limits its input. httpx fails an upload whose window becomes negative.
+    if (this.#heldSize <= HTTP2_HELD_SIZE_MAX || this.isNarrow || this.size === 1 || this.isHttpx) return;
     this.windowSlack = HTTP2_STREAM_WINDOW_SIZE - HTTP2_NARROW_WINDOW_SIZE;
     this.#setInitialWindow(HTTP2_NARROW_WINDOW_SIZE);
   }

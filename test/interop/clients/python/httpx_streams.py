@@ -21,6 +21,7 @@ async def put(client, count):
 def put_from_threads():
     """httpx fails some of these if the member lets it send them in parallel."""
     with httpx.Client(base_url=URL, http1=False, http2=True, timeout=20, trust_env=False) as client:
+        client.post("/v3/lease/keepalive", json={"ID": 1})
         with ThreadPoolExecutor(8) as threads:
             responses = threads.map(lambda _: client.post("/v3/kv/put", json={"key": "YQ=="}), range(600))
             assert all(response.is_success for response in responses)

@@ -110,7 +110,7 @@ describe("a request", () => {
     const { server, exchanges, clock } = makePlain();
     const peer = new RawPeer(server);
     for (const id of [1, 3]) peer.request(id, requestFields("/"));
-    (exchanges[1] as Http2Exchange).beginStream();
+    (exchanges[1] as Http2Exchange).beginStream(true);
     for (const exchange of exchanges) {
       exchange.respond(413, []);
       exchange.end();
@@ -277,29 +277,34 @@ describe("flow control", () => {
     expect(resetCode(peer.read(), 1)).toBe(ErrorCode.FLOW_CONTROL_ERROR);
   });
 
-  const HTTPX = requestFields("/", [["user-agent", "python-httpx/0.28.1"]]);
+  const HTTPX = 2 ** 24, GO = 2 ** 30;
 
-  test("does not narrow the windows of httpx", () => {
-    const { server, exchanges } = makePlain();
+  /** Connects as the client whose first window update has this increment. */
+  function connectAs(increment: number, concurrentStreamsMax?: number) {
+    const { server, exchanges } = makePlain({ concurrentStreamsMax });
     const peer = new RawPeer(server);
+    peer.send(windowUpdate(0, increment));
     peer.read();
+    return { peer, exchanges };
+  }
+
+  test.each([["httpx", 0, HTTPX], ["a proxy", 1, GO]])("narrows the windows of %s %d times", (_, count, client) => {
+    const { peer, exchanges } = connectAs(client);
     for (let id = 1; id < 200; id += 2) {
-      peer.request(id, HTTPX);
+      peer.request(id, requestFields("/", [["user-agent", "python-httpx/0.28.1"]]));
       exchanges.at(-1)!.pause();
       peer.data(id, new Uint8Array(16_000));
     }
-    expect(peer.read().filter(({ type }) => type === FrameType.SETTINGS)).toEqual([]);
+    expect(peer.read().filter(({ type }) => type === FrameType.SETTINGS).length).toBe(count);
   });
 
   test.each([
     ["of httpx that pauses", 3, HTTPX, false],
     ["of httpx that completes", 1, HTTPX, true],
-    ["of another client", 0, requestFields("/"), false],
-  ])("after a window update, an upload %s gets %d pings", (_, count, fields, completes) => {
-    const { server } = makePlain();
-    const peer = new RawPeer(server);
-    for (const id of [1, 3]) peer.request(id, fields, true);
-    peer.request(5, fields);
+    ["of another client", 0, GO, false],
+  ])("after a window update, an upload %s gets %d pings", (_, count, client, completes) => {
+    const { peer } = connectAs(client);
+    for (const id of [1, 3, 5]) peer.request(id, requestFields("/"), id < 5);
     peer.data(5, new Uint8Array(16_384));
     if (completes) peer.data(5, new Uint8Array(1), true);
     let pingCount = 0;
@@ -310,24 +315,18 @@ describe("flow control", () => {
   });
 
   test.each([
-    [undefined, [[], [2 ** 31 - 1], [2 ** 31 - 1]]],
-    [50, [[50], [50], [50]]],
-  ])("announces a stream limit of %p once, and at the latest beside a watch", (concurrentStreamsMax, expected) => {
-    const { server, exchanges } = makePlain({ concurrentStreamsMax });
-    const peer = new RawPeer(server);
-    const announced = (): number[] =>
-      peer.frames.flatMap(({ type, payload }) => {
-        const last = type === FrameType.SETTINGS ? Buffer.from(payload).subarray(-6) : Buffer.alloc(0);
-        return last[1] === Setting.MAX_CONCURRENT_STREAMS ? [last.readUInt32BE(2)] : [];
-      });
-    const afterWatch = (id: number): number[] => {
-      peer.request(id, HTTPX, true);
-      exchanges.at(-1)!.beginStream();
+    ["httpx, with its first watch", HTTPX, undefined, [0, 1, 0]],
+    ["no other client", GO, undefined, [0, 0, 0]],
+    ["no client that knows the limit", HTTPX, 50, [0, 0, 0]],
+  ])("allows parallel streams to %s", (_, client, concurrentStreamsMax, expected) => {
+    const { peer, exchanges } = connectAs(client, concurrentStreamsMax);
+    const settingsCounts = [false, true, true].map((isWatch, index) => {
+      peer.request(2 * index + 1, requestFields("/"), true);
+      exchanges[index].beginStream(isWatch);
       peer.send(windowUpdate(0, 1));
-      peer.read();
-      return announced();
-    };
-    expect([announced(), afterWatch(1), afterWatch(3)]).toEqual(expected);
+      return peer.read().filter(({ type }) => type === FrameType.SETTINGS).length;
+    });
+    expect(settingsCounts).toEqual(expected);
   });
 
   test("does not narrow the window of a single large upload that waits", () => {
@@ -360,7 +359,7 @@ describe("flow control", () => {
     peer.send(setting(Setting.INITIAL_WINDOW_SIZE, 0));
     for (const id of [1, 3, 5, 7]) {
       peer.request(id, requestFields("/"), true);
-      if (id === 1 || id === 7) exchanges.at(-1)!.beginStream();
+      if (id === 1 || id === 7) exchanges.at(-1)!.beginStream(true);
       exchanges.at(-1)!.respond(200, id === 3 ? [["content-length", "2000"]] : []);
       exchanges.at(-1)!.write(new Uint8Array(1000));
     }
