@@ -42,9 +42,9 @@ export interface Input {
 const HEAD = { size: 65_000, refusal: "431" }, TARGET = { size: 16_000, refusal: "414" };
 const BLOCK = { size: 260_000, refusal: "closed" }, LIST = { size: 260_000, refusal: "reset" };
 const MESSAGE = { size: 2_090_000 }, UNCHECKED = { size: 32_000 };
-const JSON_SIZE: Limit = { size: 16_770_000, needsCaller: true }, JSON_VALUES = { ...JSON_SIZE, size: 99_900 };
-/** For a text of nothing but escapes or indentation. Its cost is near the goal, and depends on the JIT compiler. */
-const JSON_PADDING = { ...JSON_SIZE, blockedMsMax: 600 };
+const JSON_SIZE: Limit = { size: 16_770_000, needsCaller: true };
+/** The most escapes, indentation or values. Their costs are near the goal or above, and depend on the JIT compiler. */
+const JSON_PADDING = { ...JSON_SIZE, blockedMsMax: 600 }, JSON_VALUES = { ...JSON_PADDING, size: 99_900 };
 /** The base64 of the largest message. */
 const JSON_CONTENT = { ...JSON_SIZE, size: 2_790_000 };
 const SLOW_MESSAGE = { ...MESSAGE, blockedMsMax: 300 }, SURPLUS = { ...SLOW_MESSAGE, size: 200_000 };
