@@ -7,6 +7,7 @@ export interface Outlet {
   /**
    * Declares the response a stream, whose client may pause. It must precede `respond`. Returns the memory that the
    * transport holds for the stream, which the caller must charge to the client's budget from then on.
+   * `isWatch` says that the stream will not end by itself.
    */
   beginStream(isWatch: boolean): number;
   /** Makes the connection that carries this response accept no further requests. */

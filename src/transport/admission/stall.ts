@@ -3,7 +3,7 @@
  * the client has moved fewer than STALL_PROGRESS_MIN bytes. It is ended:
  *
  * - after STALL_MS, if it holds memory for which other calls have waited that long (`Budget.pollStuck`);
- * - otherwise after UNREAD_MS, if the client does not read a response that has an end, since that may pin rows or a file.
+ * - otherwise after UNREAD_MS, if the client does not read a response that has an end, which may pin rows or a file.
  *
  * As in etcd, a client may otherwise pause for as long as it likes in a watch, or in the body of its request.
  */

@@ -15,8 +15,8 @@
  *
  * The ports differ only in their `Http1Rules`.
  *
- * Read: head_reader, head (line_cache), body, watchdog, output, input; rules, exchange (status_text), server_connection,
- * server.
+ * Read: head_reader, head (line_cache), body, watchdog, output, input; rules, exchange (status_text),
+ * server_connection, server.
  */
 
 export { BodyReader } from "./body.ts";

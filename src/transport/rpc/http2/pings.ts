@@ -114,8 +114,8 @@ export class Pings {
   }
 
   /**
-   * Sends up to `count` pings, each after the previous one is acknowledged. The requests of httpx take turns to read the
-   * socket, and an upload notices its new window only after a read of its own. If another request has read the
+   * Sends up to `count` pings, each after the previous one is acknowledged. The requests of httpx take turns to read
+   * the socket, and an upload notices its new window only after a read of its own. If another request has read the
    * WINDOW_UPDATE, the upload hangs until a further frame arrives for it and for each request that is ahead in turn.
    */
   wake(count: number): void {

@@ -19,7 +19,7 @@ export interface Http2ServerOptions extends Partial<PingOptions> {
   readonly clock: Clock;
   /** The memory budget, which other protocols may share. Default: a new one of RPC_BUFFERED_BYTES_MAX. */
   readonly budget?: Budget;
-  /** SETTINGS_MAX_CONCURRENT_STREAMS. Default: no limit. */
+  /** SETTINGS_MAX_CONCURRENT_STREAMS. Default: no limit, which is not announced. */
   readonly concurrentStreamsMax?: number;
   readonly headerListSizeMax?: number;
 }
