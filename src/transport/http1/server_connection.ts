@@ -3,15 +3,8 @@
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { ByteStream, ByteStreamListener } from "../../io/net.ts";
-import {
-  type BudgetShare,
-  type ClientJob,
-  type Scheduler,
-  type Stall,
-  stallLimitMs,
-  type UnreadInput,
-  updateStall,
-} from "../admission/mod.ts";
+import type { BudgetShare, ClientJob, Scheduler, Stall, UnreadInput } from "../admission/mod.ts";
+import { stallLimitMs, updateStall } from "../admission/mod.ts";
 import { BodyReader } from "./body.ts";
 import { type ExchangeConnection, Http1Exchange } from "./exchange.ts";
 import { checkRequestLine, type Framing, parseRequestHead, type RequestHead } from "./head.ts";
