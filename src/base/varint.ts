@@ -32,8 +32,6 @@ const GROUP_DEPTH_MAX = 100;
 
 const TWO_32 = 4294967296;
 
-const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-
 /** Scratch space to split a bigint into 32-bit halves, which is ten times as fast as BigInt arithmetic. */
 const halves = new DataView(new ArrayBuffer(8));
 
@@ -249,16 +247,6 @@ export class WireReader {
     return this.bytes.slice(start, start + length);
   }
 
-  /** A string field. Invalid UTF-8 is refused, as in Go; `what` names the field in that error. */
-  string(what: string = "a string"): string {
-    const bytes = this.view();
-    try {
-      return strictDecoder.decode(bytes);
-    } catch {
-      throw new WireError(`${what} is not UTF-8`);
-    }
-  }
-
   /** Returns a reader for a nested message, and advances past it. */
   message(): WireReader {
     const length = this.length();
@@ -355,13 +343,6 @@ export class WireWriter {
 
   /** Forgets what was written and keeps the buffer. */
   reset(): void {
-    this.position = 0;
-  }
-
-  /** Discards what was written, and releases the buffer's memory. */
-  dropBuffer(): void {
-    this.bytes = new Uint8Array(0);
-    this.#view = undefined;
     this.position = 0;
   }
 

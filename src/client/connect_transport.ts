@@ -273,9 +273,8 @@ function errorOf(body: string, httpStatus: number, endpoint: string, path = ""):
     ? "use https://"
     : "for etcd, use keelson/grpc";
   // A release that lacks one of Keelson's own RPCs responds exactly as etcd does.
-  const text = httpStatus === 404 && path.startsWith("/keelson.")
-    ? `${endpoint}: the endpoint lacks ${path.slice(1)} (HTTP status 404); upgrade it if it is Keelson, or ${advice}`
-    : `${endpoint}: the endpoint is not Keelson (HTTP status ${httpStatus}); ${advice}`;
+  const problem = httpStatus === 404 && path.startsWith("/keelson.") ? `is too old for ${path}, or is` : "is";
+  const text = `${endpoint}: the endpoint ${problem} not Keelson (HTTP status ${httpStatus}); ${advice}`;
   return proxyError(httpStatus, (cause) => failureText(cause, endpoint, true)) ??
     new EtcdError("UNIMPLEMENTED", text, { isUnsent: httpStatus === 404, applied: appliedAfter(httpStatus) });
 }

@@ -118,6 +118,6 @@ test("a logout at a release without that RPC says what is missing", async () => 
   await expect(old.get("a")).rejects.toThrow("the endpoint is not Keelson");
   await expect(old.logout()).rejects.toMatchObject({
     status: "UNIMPLEMENTED",
-    message: expect.stringContaining("lacks keelson.v1.Auth/Logout (HTTP status 404); upgrade it"),
+    message: expect.stringContaining("is too old for /keelson.v1.Auth/Logout, or is not Keelson"),
   });
 });

@@ -1,4 +1,4 @@
-import type { WireWriter } from "../../base/varint.ts";
+import { WireWriter } from "../../base/varint.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { BackgroundCompression } from "../../io/compression.ts";
 import type { HttpField } from "../../io/net.ts";
@@ -26,15 +26,15 @@ export interface PeerContext {
   readonly fields: readonly HttpField[];
   readonly statistics: PeerStatistics;
   /** The shared buffer in which outgoing messages are encoded. `emptyWriter` resets it for the next message. */
-  readonly writer: WireWriter;
+  writer: WireWriter;
   readonly connectTimeoutMs: number;
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
 }
 
 /** Empties the shared writer for the next message. */
-export function emptyWriter({ writer }: PeerContext): WireWriter {
-  if (writer.bytes.length > PEER_WRITER_SIZE_MAX) writer.dropBuffer();
-  writer.reset();
-  return writer;
+export function emptyWriter(context: PeerContext): WireWriter {
+  if (context.writer.bytes.length > PEER_WRITER_SIZE_MAX) context.writer = new WireWriter();
+  context.writer.reset();
+  return context.writer;
 }
