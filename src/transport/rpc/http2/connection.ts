@@ -282,7 +282,7 @@ export class Http2Connection implements ByteStreamListener {
     let requestMovedMs = -Infinity;
     for (const stream of this.#streams.values()) {
       const isUnread = stream.hasQueue && !stream.isAwaitingBody && !(stream.isInTurn && isSending);
-      const isIncomplete = canSend && stream.awaitsData;
+      const isIncomplete = canSend && stream.isUploading && !stream.isPaused;
       if (!isUnread && !isIncomplete && !stream.isResponseSent) {
         stream.stall = undefined;
         continue;

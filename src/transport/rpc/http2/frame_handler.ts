@@ -337,7 +337,7 @@ export class FrameHandler {
     if (length !== 8) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "PING of wrong size");
     if ((flags & Flag.ACK) === 0) this.#pings.respond(bytes, start);
     else if (this.#pings.isDrainResponse(bytes, start)) this.#onDrainResponse();
-    else this.#pings.continueWake(bytes, start, () => this.#streams.values().some(({ awaitsData }) => awaitsData));
+    else this.#pings.continueWake(bytes, start, () => this.#streams.values().some(({ isUploading }) => isUploading));
   }
 
   /** Priorities are not used (deprecated by RFC 9113), only checked. */

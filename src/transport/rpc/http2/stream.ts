@@ -297,9 +297,9 @@ export class Http2Stream extends SendQueue {
 
   // Receiving.
 
-  /** Whether the request is incomplete, and the handler would take more of it now. */
-  get awaitsData(): boolean {
-    return this.isReceiving && !this.isRemoteEnded && !this.#isPaused;
+  /** Whether the handler needs more of the request than the client has sent. */
+  get isUploading(): boolean {
+    return this.isReceiving && !this.isRemoteEnded;
   }
 
   get isPaused(): boolean {
@@ -347,7 +347,8 @@ export class Http2Stream extends SendQueue {
     if (missing < HTTP2_STREAM_WINDOW_SIZE / 4) return;
     this.#table.writer.windowUpdate(this.id, missing);
     this.receiveWindow += missing;
-    if (this.#table.isHttpx && !this.isAlone) this.#table.pings.wake(this.#table.size);
+    // Each other stream may take a ping. Two more are lost if one is in flight, and the next is read with this update.
+    if (this.#table.isHttpx && !this.isAlone) this.#table.pings.wake(this.#table.size + 1);
   }
 
   /** Ends the stream for lack of memory. */

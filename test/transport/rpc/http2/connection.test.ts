@@ -299,14 +299,16 @@ describe("flow control", () => {
   });
 
   test.each([
-    ["of httpx that pauses", 3, HTTPX, false],
+    ["of httpx that pauses", 4, HTTPX, false],
     ["of httpx that completes", 1, HTTPX, true],
     ["of another client", 0, GO, false],
   ])("after a window update, an upload %s gets %d pings", (_, count, client, completes) => {
-    const { peer } = connectAs(client);
+    const { peer, exchanges } = connectAs(client);
     for (const id of [1, 3, 5]) peer.request(id, requestFields("/"), id < 5);
     peer.data(5, new Uint8Array(16_384));
     if (completes) peer.data(5, new Uint8Array(1), true);
+    // A handler that pauses for a moment must not end the pings, since its resumption may send no update.
+    exchanges[2].pause();
     let pingCount = 0;
     for (let ping; (ping = peer.read().find(({ type }) => type === FrameType.PING)); pingCount++) {
       peer.send(frame(FrameType.PING, 1, 0, ping.payload));
