@@ -15,7 +15,7 @@ import { type JsonLimits, JsonValues, measureJson, STREAMED_JSON_SIZE_MAX } from
 import { isMalformedJson, tooLarge } from "./errors.ts";
 import { messageFromJson } from "./json_reader.ts";
 
-/** A stream is scanned in slices of this size, since one chunk of a WebSocket may have 16 MiB. */
+/** A stream is scanned in slices of this size, so that no large value is parsed before its caller is checked. */
 const SLICE_SIZE = 8 * 1024;
 
 /** The request message of a method, and its limits. */

@@ -4,7 +4,7 @@ import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { parseJson } from "../../../base/text/json_text.ts";
 import { ownError } from "../../../transport/rpc/call/mod.ts";
 
-/** A JSON request may always have this many values. Parsing them blocks the thread for 30 ms. */
+/** A JSON request may always have this many values. Converting them blocks the thread for about 300 ms. */
 const JSON_VALUES_MIN = 100_000;
 /** The JSON values allowed per unit of `--max-txn-ops`: a comparison and two operations with all their fields. */
 const JSON_VALUES_PER_OPERATION = 40;
