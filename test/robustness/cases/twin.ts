@@ -25,13 +25,23 @@ export const twin: Case = {
   needs: [MEMORY_CGROUP, goProgram("server")],
   async run(context) {
     requireNamespaces();
-    const results: string[] = [];
-    for (let round = 0; round < (context.settings.rounds ?? 3); round++) results.push(await compare(context, round));
-    return results.join("; ");
+    const count = context.settings.rounds ?? 3, outcomes: Outcome[] = [];
+    const story = (): string => outcomes.map(({ text }) => text).join("; ");
+    while (outcomes.filter(({ isCompared }) => isCompared).length < count) {
+      check(outcomes.length < 2 * count, `most plans are too large for etcd: ${story()}`);
+      outcomes.push(await compare(context, outcomes.length));
+    }
+    return story();
   },
 };
 
-async function compare(context: Context, round: number): Promise<string> {
+interface Outcome {
+  /** False if etcd has failed, usually at the memory limit. Such a plan says nothing about Keelson. */
+  readonly isCompared: boolean;
+  readonly text: string;
+}
+
+async function compare(context: Context, round: number): Promise<Outcome> {
   const { random } = context;
   const plan = choosePlan(random);
   // etcd's file may grow to the quota, and a defragmentation copies it.
@@ -59,12 +69,15 @@ async function compare(context: Context, round: number): Promise<string> {
   await theirs.start();
   for (const name of names) {
     const seen = await within(STEP_MS_MAX, theirs.run(name)).catch((error: Error) => error);
-    check(typeof seen === "string", `${what}: the plan is too large for etcd, which fails at "${name}": ${seen}`);
+    if (typeof seen !== "string") break;
     expected.push(seen);
   }
   theirs.close();
   await etcd.stop("SIGKILL");
   await disk.run(["rm", "-r", etcd.dataDirectory]);
+  if (expected.length < names.length) {
+    return { isCompared: false, text: `${what}: etcd fails at "${names[expected.length]}"` };
+  }
   await disk.resize(Math.ceil(DISK_SIZE_FACTOR * plan.peakSize));
 
   const subject = serverOf("subject", "subject");
@@ -88,7 +101,7 @@ async function compare(context: Context, round: number): Promise<string> {
   await client.call(KV.method.put, { key: bytes("taken over") }).finally(() => client.close());
   await successor.stop("SIGKILL");
   await disk.run(["rm", "-r", successor.dataDirectory]);
-  return `${what}: ${expected.length} steps`;
+  return { isCompared: true, text: `${what}: ${expected.length} steps` };
 }
 
 function flagsOf({ quotaSize, requestSizeMax, txnOperationsMax }: Plan): string[] {
