@@ -223,7 +223,7 @@ function countsOf(page: Page): string[] {
   for (const name of EQUAL_FAMILIES) {
     for (const [series, value] of page.get(name)!.values) {
       // etcd has no such checks.
-      if (value !== 0 && !/name="(capacity|disk|quarantine)"/.test(series)) lines.push(`${series} ${value}`);
+      if (value !== 0 && !/name="(capacity|disk|disk_speed|quarantine)"/.test(series)) lines.push(`${series} ${value}`);
     }
   }
   for (const name of ["etcd_server_request_duration_seconds", "etcd_server_apply_duration_seconds"]) {
