@@ -203,3 +203,23 @@ test("a rewrite that is due but has no space is reported, and made as soon as th
   expect([story.rewriteCount, server.fatal]).toEqual([1, []]);
   await story.expectAllAfter(server.disk.crash({ seed: 1 }));
 }, 120_000);
+
+test("a compaction during a rewrite does not let checkpoints take the space that the rewrite still needs", async () => {
+  const story = await Story.begin(0, 0);
+  const { server, server: { member, disk }, clock } = story;
+  for (let i = 0; i < 40; i++) await story.put("key", 200_000);
+  await clock.advance(2000);
+  // The rewrite copies all 8 MB of history. The later puts add 1.6 MB to the database, but hardly anything to the WAL.
+  disk.capacity = [...disk.contents().values()].reduce((size, content) => size + content.length, 0) + 9_000_000;
+  await clock.advance(2000);
+  story.delayMs = 700;
+  let outcome;
+  member.defragment().then(() => outcome = "rewritten", (error) => outcome = error.message);
+  await clock.advance(100);
+  await server.call(KV.method.compact, { revision: BigInt(member.keyspace.store.revision) });
+  await clock.advance(300);
+  for (let i = 0; i < 8; i++) server.startCall(KV.method.put, { key: utf8("key"), ignoreValue: true });
+  await clock.advance(30_000);
+  expect(outcome).toBe("rewritten");
+  await story.expectAll(server);
+}, 120_000);

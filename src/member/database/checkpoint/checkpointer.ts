@@ -109,6 +109,8 @@ export class Checkpointer {
   #passing: Promise<void> | undefined;
   /** The earliest time at which another checkpoint may pass the running one; Infinity if none may. */
   #passAtMs = Infinity;
+  /** The estimated size of the running rewrite's capture. A later compaction does not reduce what it has to write. */
+  #rewriteSize = 0;
   /**
    * The end of the pause after a failure. If a rewrite did not fit on the disk then, the pause ends as soon as one
    * does, because a member with a full disk needs the rewrite to free space.
@@ -322,7 +324,8 @@ export class Checkpointer {
    */
   get #mayPass(): boolean {
     const { file, space: { sizes } } = this.#parts;
-    return file.canAppend && fitsBesideRewrite(sizes) && (!exceedsQuota(sizes) || this.#schedule.hasManyValues);
+    const fits = fitsBesideRewrite({ ...sizes, freshSize: Math.max(sizes.freshSize, this.#rewriteSize) });
+    return file.canAppend && fits && (!exceedsQuota(sizes) || this.#schedule.hasManyValues);
   }
 
   #request<Result>(cause: Cause, index: number, finish: () => Result): Promise<Result> {
@@ -371,19 +374,20 @@ export class Checkpointer {
 
   async #checkpoint(cause: Cause, number: number): Promise<void> {
     this.#schedule.isHurried = false;
-    const isRewrite = await this.#writer.prepare(cause === "defragmentation");
-    // While the capture waited, a compaction may have removed rows that the file lacks. That rules out an append.
-    const write = (capture: Capture): Promise<Saved> =>
-      isRewrite || !this.#parts.file.canAppend ? this.#rewrite(capture) : this.#writer.append(capture);
+    const mustRewrite = cause === "defragmentation";
+    await this.#writer.prepare(mustRewrite);
+    const write = async (capture: Capture): Promise<Saved> =>
+      await this.#writer.choose(mustRewrite) ? this.#rewrite(capture) : this.#writer.append(capture);
     const saved = await this.#save(cause, write);
     this.#doneNumber = number;
     if (saved.isRewrite) this.#rewritten = { number, index: saved.capture.state.index, atMs: this.#nowMs };
   }
 
   #rewrite(first: Capture): Promise<Saved> {
-    const { replica } = this.#parts;
+    const { replica, file } = this.#parts;
     const startMs = this.#nowMs;
     let round = 0;
+    this.#rewriteSize = file.freshSize;
     this.#passAtMs = startMs + REWRITE_STRETCH_MS;
     return this.#writer.rewrite(first, {
       priority: (): Priority => {

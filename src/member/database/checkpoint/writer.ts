@@ -75,8 +75,8 @@ export class CheckpointWriter {
     return size + replacedSize + (mustRewrite || this.wantsRewrite() ? freshSize : pendingSize) > capacity;
   }
 
-  /** Measures the disk and seals the file if needed, before the capture. Returns true if the file must be rewritten. */
-  async prepare(mustRewrite: boolean): Promise<boolean> {
+  /** Measures the disk and seals the file if needed, before the capture. */
+  async prepare(mustRewrite: boolean): Promise<void> {
     const { replica, file, space } = this.#parts;
     const pace = this.pace(undefined);
     await space.measure();
@@ -87,6 +87,14 @@ export class CheckpointWriter {
     }
     const isPutOff = this.#parts.options.clock.monotonicMs() < this.#putOff.untilMs;
     if (!mustRewrite && file.canSeal && (file.isLarge || isPutOff)) await this.#seal(pace);
+  }
+
+  /**
+   * Returns true if the file is to be rewritten, and makes space for the write. Call it after the capture, which may
+   * have waited for a large transaction, or for a compaction that removed rows that the file lacks.
+   */
+  async choose(mustRewrite: boolean): Promise<boolean> {
+    const { file, space } = this.#parts;
     const isRewrite = mustRewrite || !file.canAppend || this.wantsRewrite();
     await space.makeSpace(isRewrite ? file.freshSize : file.pendingSize);
     return isRewrite;
