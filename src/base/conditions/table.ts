@@ -191,7 +191,7 @@ export const MEMBER_ROWS = {
   USERS_FILE_DOUBTFUL: [
     "warning",
     "has a doubtful prefix in its --auth-users-file[: {doubts}][, and {moreCount} more in its log]",
-    'correct the prefix, which its log names. If it is meant, write it with key and range-end; for all keys, set both to "\\0"',
+    'correct the prefix, which its log names. If it is meant, write it with key and range-end; for all keys, set both to "\\0", which 0.7.0 cannot read',
   ],
   GRANTS_UNDECLARED: [
     "warning",

@@ -5,7 +5,8 @@
  * - after STALL_MS, if it holds memory for which other calls have waited that long (`Budget.pollStuck`);
  * - otherwise after UNREAD_MS, if the client does not read a response that has an end, which may pin rows or a file.
  *
- * As in etcd, a client may otherwise pause for as long as it likes in a watch, or in the body of its request.
+ * As in etcd, a client may otherwise pause for as long as it likes in a watch, or in the body of its request. The HTTP
+ * routes treat every streamed response like a watch, so Snapshot applies UNREAD_MS itself.
  */
 
 export const STALL_PROGRESS_MIN = 16 * 1024;
