@@ -1,6 +1,7 @@
 /** All that a caller has seen of one call, as lines that can be compared. */
-import { type DescField, type DescMessage, type Message, ScalarType, toBinary } from "@bufbuild/protobuf";
+import { type DescField, type DescMessage, isMessage, type Message, ScalarType, toBinary } from "@bufbuild/protobuf";
 import { isReflectMessage, reflect, type ReflectMessage } from "@bufbuild/protobuf/reflect";
+import { WatchResponseSchema } from "../../../src/gen/keelson/v1/watch_pb.ts";
 import { text } from "../../processes/client.ts";
 import { MARKER } from "./data.ts";
 import { EXEMPT_HEADERS, NOISY_FIELDS, TOTALS } from "./exemptions.ts";
@@ -54,6 +55,7 @@ export class View {
 
   addMessage(schema: DescMessage, message: Message): void {
     this.#search(text(toBinary(schema, message)));
+    if (isHeartbeat(message)) return void this.messageCount++;
     if ("isDone" in message && !message.isDone) this.hasProgressReport = true;
     this.addJson(comparable(reflect(schema, message)));
   }
@@ -78,6 +80,11 @@ export class View {
     const at = content.indexOf(MARKER);
     if (at >= 0) this.disclosure ??= JSON.stringify(content.slice(Math.max(0, at - 80), at + 80));
   }
+}
+
+/** A heartbeat is sent by the clock, so only a slow call gets one. */
+function isHeartbeat(message: Message): boolean {
+  return isMessage(message, WatchResponseSchema) && message.message.case === "heartbeat";
 }
 
 /** A total in a sentence hides only the sizes in it. */
