@@ -17,8 +17,8 @@ export const WAL_SIZE = 7 * 64_000_000;
 /** What an archiver needs (backup/archiver/space.ts): its reserve, and a margin above it. */
 const ARCHIVER_SIZE = 256_000_000;
 const ROOMY_SIZE = 1024 * MIB;
-/** The smallest limit that members are tested with. */
-const SMALL_MEMORY_SIZE = 384 * MIB;
+/** The smallest limits that docs/sizing.md allows. */
+const SMALL_MEMORY_SIZE = 384 * MIB, SMALL_MEMORY_SIZE_WITH_BACKUP = 512 * MIB;
 /** The settings of a package that say where its member is. */
 const PLACE = /^(name|data-dir|initial-cluster)$|-urls$/;
 
@@ -75,6 +75,6 @@ export function dataVolumeSizeOf({ features, quotaSize }: Setup): number {
 
 /** The formula of docs/sizing.md, for a full quota. The workload's watchers stall, so the buffers count. */
 export function memorySizeOf({ features, quotaSize }: Setup): number {
-  if (features.has("small memory")) return SMALL_MEMORY_SIZE;
+  if (features.has("small memory")) return features.has("backup") ? SMALL_MEMORY_SIZE_WITH_BACKUP : SMALL_MEMORY_SIZE;
   return 300_000_000 + 2 * 2 * quotaSize + (features.has("small buffers") ? SMALL_BUFFERS_SIZE : DEFAULT_BUFFERS_SIZE);
 }
