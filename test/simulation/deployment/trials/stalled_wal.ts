@@ -24,6 +24,8 @@ export async function stalledWal(rig: Rig): Promise<void> {
     const flags = [`--to=${URL}`, `--data-dir=${DATA_DIRECTORY}`, `--endpoints=${computer.address}:2379`];
     if (hasSidecar) startCommand(computer, ["backup", "run", ...flags, "--backup-interval=1s"]);
   };
+  // If the leader changed during the first base, two archivers would each begin a timeline.
+  if (!hasSidecar) await archive.syncTimeline();
   await makeLeader(rig, random.pick(rig.members));
   startSidecar();
   await archive.syncTimeline();
