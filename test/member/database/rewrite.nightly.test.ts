@@ -213,7 +213,7 @@ test("a compaction during a rewrite does not let checkpoints take the space that
   disk.capacity = [...disk.contents().values()].reduce((size, content) => size + content.length, 0) + 9_000_000;
   await clock.advance(2000);
   story.delayMs = 700;
-  let outcome;
+  let outcome = "unfinished";
   member.defragment().then(() => outcome = "rewritten", (error) => outcome = error.message);
   await clock.advance(100);
   await server.call(KV.method.compact, { revision: BigInt(member.keyspace.store.revision) });
