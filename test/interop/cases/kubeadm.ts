@@ -40,8 +40,12 @@ export const kubeadm: Case = {
         await writer.advance();
       }
 
-      copyFileSync(join(PROJECT_DIRECTORY, "deploy/kubeadm-etcd.yaml"), join(context.directory, "kubeadm-etcd.yaml"));
-      const hardened = block("kubeadm-etcd.yaml").replace("control-1", third.name).replace("10.0.0.1", third.address);
+      const manifest = join(PROJECT_DIRECTORY, "deploy/kubeadm-etcd.yaml");
+      copyFileSync(manifest, join(context.directory, "kubeadm-etcd.yaml"));
+      // The manifest's header has the command that fills it in.
+      const [, filling] = /^# +(sed .*\n)/m.exec(readFileSync(manifest, "utf8"))!;
+      const hardened = filling.replace("VERSION", VERSION).replace("control-1", third.name)
+        .replace("10.0.0.1", third.address);
       await shell(third, `${hardened}mv etcd.yaml /etc/kubernetes/manifests`);
       await until(
         () => shell(third, "keelson endpoint health --cluster").then(() => true),
