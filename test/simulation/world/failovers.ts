@@ -213,9 +213,11 @@ class Failovers {
     const lacksEpochs = this.#meets("etcd", write, endMs) || this.#meets("0.7.0", write, endMs);
     const excuse = this.#excusesDuring(write, endMs).find(({ reason }) => reason !== LOST_LINK || lacksEpochs);
     if (excuse !== undefined) return excuse.reason;
+    if (endMs - beganMs <= 5000) return undefined;
     const campaigns = raft.filter(({ role, ms }) => role.endsWith("candidate") && ms <= endMs);
-    const isOverdue = endMs - beganMs > 5000 && campaigns.at(-1)!.ms > endMs - RECOVERY_MS;
-    return isOverdue ? "elections took all its time" : undefined;
+    if (campaigns.at(-1)!.ms > endMs - RECOVERY_MS) return "elections took all its time";
+    // A write outlasts one loss of its member's links, but two in a row can take longer than its timeout.
+    return this.#excusesDuring(write, endMs).length > 1 ? "its member lost its links twice" : undefined;
   }
 
   #excusesDuring({ process, beganMs }: Write, endMs: number): Excuse[] {
