@@ -14,7 +14,7 @@ import type { ProcessLogger } from "../observability/log/mod.ts";
 import { tellReady } from "./ready.ts";
 import { startFields } from "./start_fields.ts";
 import { startServer } from "./server.ts";
-import { type RunningServer, runUntilEnd, tellRemoved } from "./signals.ts";
+import { nextStopSignal, type RunningServer, runUntilEnd, type StopSignal, tellRemoved } from "./signals.ts";
 
 /**
  * From this database size on, the JIT compiler is enabled while the database loads. With 20,000 revisions in 2 MB, a
@@ -26,6 +26,7 @@ const JIT_DATABASE_SIZE_MIN = 1 << 20;
 /** Runs a member; returns the exit code of the process. */
 export async function serve(config: Config, log: ProcessLogger, live: LiveConfig): Promise<number> {
   let server: RunningServer;
+  let signal: Promise<StopSignal> | undefined;
   try {
     await requireExecutableMemory();
     const found = await identifyDataDirectory(config.dataDir, log, config.walDir);
@@ -38,7 +39,8 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
     // Errors are ignored here, because the member reports an unreadable file when it opens it.
     const database = await systemDisk.stat(`${config.dataDir}/member/snap/db`).catch(() => undefined);
     if (database !== undefined && database.size >= JIT_DATABASE_SIZE_MIN) resumeJit();
-    const start = () => startServer(config, log, live);
+    // A signal ends a start at once. But a caller that has had a response may rely on an orderly stop.
+    const start = () => startServer(config, log, live, () => signal ??= nextStopSignal());
     server = await (config.autopilot === undefined ? start() : startRejoining(config, log, start));
   } catch (error) {
     if (error instanceof MemberRemovedError) {
@@ -49,8 +51,7 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
     return 1;
   }
   resumeJit();
-  // Install the signal handlers first, because a supervisor may stop the member as soon as it is told that it is ready.
-  const end = runUntilEnd(server, log);
+  const end = runUntilEnd(server, log, signal);
   // SIGHUP reloads the settings only without a terminal, so that closing a terminal still ends a member started in it.
   if (!isTerminal(0) && !isTerminal(2)) process.on("SIGHUP", () => void live.reload());
   await tellReady(log);

@@ -82,8 +82,16 @@ const DRAIN_MS = 700;
 /** The time allowed for the whole stop. The final database checkpoint gets what remains of it, but always a little. */
 const STOP_MS = 1400;
 
-/** Resolves once the server serves clients. If the start fails, it closes everything and rejects. */
-export async function startServer(config: Config, log: ProcessLogger, live: LiveConfig): Promise<RunningServer> {
+/**
+ * Resolves once the server serves clients. If the start fails, it closes everything and rejects. Clients that have
+ * waited get their responses before it resolves, but after the call of `beforeServing`.
+ */
+export async function startServer(
+  config: Config,
+  log: ProcessLogger,
+  live: LiveConfig,
+  beforeServing: () => void,
+): Promise<RunningServer> {
   const { promise: failure, resolve: onFailure } = Promise.withResolvers<Error>();
   const tasks = new TaskGroup(systemClock);
   const authentication = await AuthenticationSetup.open({ tasks, log, config, environment: process.env });
@@ -208,6 +216,7 @@ export async function startServer(config: Config, log: ProcessLogger, live: Live
     });
     isReady = true;
     if (pilot === undefined) void warnIfMoved(config, member, { clock: systemClock, log, network: systemNetwork });
+    beforeServing();
     serve(served, handlers);
     watchOutages(tasks, member, config.electionTimeoutMs, (outage) => served.front.setOutage(outage));
     log.info("now serving peer/client/metrics", { "local-member-id": idText(member.id), ...urlFields(config) });

@@ -16,7 +16,7 @@ export interface RunningServer {
   readonly failure: Promise<Error>;
 }
 
-type StopSignal = "SIGTERM" | "SIGINT";
+export type StopSignal = "SIGTERM" | "SIGINT";
 
 /** The signals' names in Go. */
 const SIGNAL_NAMES: Record<StopSignal, string> = { SIGTERM: "terminated", SIGINT: "interrupt" };
@@ -26,8 +26,11 @@ const SIGNAL_NAMES: Record<StopSignal, string> = { SIGTERM: "terminated", SIGINT
  * sent again, this time to its default action, so that the parent sees what ended the process. PID 1 exits with 0
  * instead, because the kernel applies no default action to it. A second signal meanwhile ends the process at once.
  */
-export async function runUntilEnd(server: RunningServer, log: ProcessLogger): Promise<number> {
-  const signal = nextStopSignal();
+export async function runUntilEnd(
+  server: RunningServer,
+  log: ProcessLogger,
+  signal: Promise<StopSignal> = nextStopSignal(),
+): Promise<number> {
   const end = await Promise.race([signal, server.failure]);
   if (end instanceof MemberRemovedError) {
     await server.stop();
@@ -53,7 +56,7 @@ export function tellRemoved(log: ProcessLogger, error: MemberRemovedError): void
 }
 
 /** Resolves with the first signal; from then on signals have their default action again. */
-function nextStopSignal(): Promise<StopSignal> {
+export function nextStopSignal(): Promise<StopSignal> {
   return new Promise((resolve) => {
     const listener = (signal: StopSignal) => {
       process.off("SIGTERM", listener);

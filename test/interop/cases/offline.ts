@@ -59,6 +59,7 @@ async function forceNewCluster(context: Context): Promise<void> {
   const [survivor] = cluster.members;
   await cluster.stop();
   cluster.launch(survivor!, "new", ["--force-new-cluster"]);
+  // This read waits at the port during the start, so the signal follows the member's very first response.
   await survivor!.ready();
   await survivor!.stop("SIGTERM");
   const database = databaseOf(survivor!.dataDirectory);
@@ -72,7 +73,7 @@ function databaseOf(dataDirectory: string): string {
 
 async function keysOf(database: string, bucket: string): Promise<string[]> {
   const { stdout } = await executeOrThrow(programPath("bbolt"), ["keys", database, bucket]);
-  return stdout.trim().split("\n");
+  return stdout.split("\n").filter((key) => key !== "");
 }
 
 async function valueOf(database: string, bucket: string, key: string): Promise<string> {
