@@ -1,8 +1,9 @@
 /** What may differ between the responses of the twins. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { DescField, DescMessage } from "@bufbuild/protobuf";
+import { type DescField, type DescMessage, isMessage, type Message } from "@bufbuild/protobuf";
 import { serviceDescriptors } from "../../../src/api/catalog.ts";
+import { WatchResponseSchema } from "../../../src/gen/keelson/v1/watch_pb.ts";
 import { PROJECT_DIRECTORY } from "../tools.ts";
 
 /** Clocks, measurements and random values, which also differ between members with equal data. */
@@ -24,6 +25,11 @@ const NOISE = [
 
 /** The length follows from the body, which is compared without its exempt fields. */
 export const EXEMPT_HEADERS: ReadonlySet<string> = new Set(["date", "content-length"]);
+
+/** A heartbeat is sent by the clock, so only a slow call gets one. */
+export function isHeartbeat(message: Message): boolean {
+  return isMessage(message, WatchResponseSchema) && message.message.case === "heartbeat";
+}
 
 const RESPONSES = new Set<DescMessage>(
   serviceDescriptors.flatMap(({ methods }) => methods.map(({ output }) => output)),

@@ -1,10 +1,9 @@
 /** All that a caller has seen of one call, as lines that can be compared. */
-import { type DescField, type DescMessage, isMessage, type Message, ScalarType, toBinary } from "@bufbuild/protobuf";
+import { type DescField, type DescMessage, type Message, ScalarType, toBinary } from "@bufbuild/protobuf";
 import { isReflectMessage, reflect, type ReflectMessage } from "@bufbuild/protobuf/reflect";
-import { WatchResponseSchema } from "../../../src/gen/keelson/v1/watch_pb.ts";
 import { text } from "../../processes/client.ts";
 import { MARKER } from "./data.ts";
-import { EXEMPT_HEADERS, NOISY_FIELDS, TOTALS } from "./exemptions.ts";
+import { EXEMPT_HEADERS, isHeartbeat, NOISY_FIELDS, TOTALS } from "./exemptions.ts";
 
 /**
  * A unary response is compared exactly. Timing decides how a stream batches and interleaves its items, and at which
@@ -80,11 +79,6 @@ export class View {
     const at = content.indexOf(MARKER);
     if (at >= 0) this.disclosure ??= JSON.stringify(content.slice(Math.max(0, at - 80), at + 80));
   }
-}
-
-/** A heartbeat is sent by the clock, so only a slow call gets one. */
-function isHeartbeat(message: Message): boolean {
-  return isMessage(message, WatchResponseSchema) && message.message.case === "heartbeat";
 }
 
 /** A total in a sentence hides only the sizes in it. */

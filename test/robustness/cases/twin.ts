@@ -67,17 +67,19 @@ async function compare(context: Context, round: number): Promise<Outcome> {
   const expected: string[] = [];
   context.onEnd(() => theirs.close());
   await theirs.start();
+  let failure: string | undefined;
   for (const name of names) {
     const seen = await within(STEP_MS_MAX, theirs.run(name)).catch((error: Error) => error);
-    if (typeof seen !== "string") break;
+    if (typeof seen !== "string") {
+      failure = `etcd fails at "${name}": ${seen.message}`;
+      break;
+    }
     expected.push(seen);
   }
   theirs.close();
   await etcd.stop("SIGKILL");
   await disk.run(["rm", "-r", etcd.dataDirectory]);
-  if (expected.length < names.length) {
-    return { isCompared: false, text: `${what}: etcd fails at "${names[expected.length]}"` };
-  }
+  if (failure !== undefined) return { isCompared: false, text: `${what}: ${failure}` };
   await disk.resize(Math.ceil(DISK_SIZE_FACTOR * plan.peakSize));
 
   const subject = serverOf("subject", "subject");
