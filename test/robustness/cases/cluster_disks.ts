@@ -10,10 +10,11 @@ const VICTIM = 2, OTHERS = [0, 1];
 const DISK_SIZE = 400 << 20;
 /** An envelope that creates a watcher of the key "a". */
 const WATCH_REQUEST = "\0\0\0\0\x05\n\x03\n\x01a";
+const VALUE = "put during the stall";
 
 export const clusterDisks: Case = {
   name: "cluster_disks",
-  about: "the leader's file system is frozen: it says so, another member leads, and it catches up afterwards",
+  about: "the leader's file system is frozen: it hands over, serves while it can, says so, and catches up",
   nightly: "needs a loop device",
   needs: [ROOT_USER, onPath("mkfs.ext4"), onPath("fsfreeze")],
   async run(context) {
@@ -22,7 +23,7 @@ export const clusterDisks: Case = {
       plans: { [VICTIM]: { dataDirectory: `${disk.path}/data`, wrapper: disk.wrapper } },
     });
     await cluster.start();
-    const victim = cluster.members[VICTIM]!;
+    const victim = cluster.members[VICTIM]!, other = cluster.members[OTHERS[0]]!;
     await cluster.moveLeader(victim);
 
     const watch = await fetch(`${victim.url}/keelson.v1.Watch/Watch`, {
@@ -38,8 +39,12 @@ export const clusterDisks: Case = {
       await until(() => cluster.status(victim, 1000), "the member on the frozen disk responds", {
         retriesErrors: true,
       });
-      const end = await within(60_000, watch.text());
-      check(end.includes("disk is stalled"), `a Connect watch ended with ${end}`);
+      await other.put("a", VALUE);
+      // A change of membership is applied only from the disk, so the member now falls behind.
+      await other.call("cluster/member/update", { ID: await cluster.idOf(other), peerURLs: [other.peerUrl] });
+      const seen = await within(60_000, watch.text());
+      check(seen.includes(VALUE), "the member on the frozen disk has not delivered a later put");
+      check(seen.includes("disk is stalled"), `a Connect watch ended with ${seen}`);
       return tookMs;
     });
     await works(cluster);
