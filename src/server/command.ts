@@ -1,4 +1,5 @@
 import { readFile } from "node:fs/promises";
+import process from "node:process";
 import { retentionCondition } from "../base/conditions/condition.ts";
 import { formatDuration } from "../base/text/duration.ts";
 import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
@@ -27,7 +28,7 @@ import {
   withoutSecrets,
 } from "../config/mod.ts";
 import { flagAdvice, NOT_UTF8 } from "../terminal/command_line/mod.ts";
-import { faultText, print, stackOf } from "../terminal/mod.ts";
+import { faultText, isTerminal, print, stackOf } from "../terminal/mod.ts";
 import { JOURNAL, openLog, type ProcessLogger } from "../observability/log/mod.ts";
 import { awaitPlacement } from "./autopilot/mod.ts";
 import { defaultToDataVolume, withoutOverriddenDefaults } from "./container.ts";
@@ -56,6 +57,11 @@ export async function run(argv: readonly string[], environment: Environment): Pr
     print(2, `${parsed.message}\n${advice}Run "keelson help flags" for the flags.\n`);
     return 2;
   }
+
+  let live: LiveConfig | undefined = undefined;
+  // A start can last indefinitely, on a spare or without a quorum, so SIGHUP is handled from here on. On a terminal it
+  // keeps its default action, so that closing the terminal ends the member.
+  if (!isTerminal(0) && !isTerminal(2)) process.on("SIGHUP", () => void live?.reload());
 
   let start: Configured;
   let log: ProcessLogger;
@@ -100,7 +106,8 @@ export async function run(argv: readonly string[], environment: Environment): Pr
     parseArguments(args, settings);
     return await configure(await readSettings(settings, environment), environment);
   };
-  const code = await serve(config, log, new LiveConfig({ start, log, readAgain }));
+  live = new LiveConfig({ start, log, readAgain });
+  const code = await serve(config, log, live);
   await log.close();
   return code;
 }

@@ -52,8 +52,6 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
   }
   resumeJit();
   const end = runUntilEnd(server, log, signal);
-  // SIGHUP reloads the settings only without a terminal, so that closing a terminal still ends a member started in it.
-  if (!isTerminal(0) && !isTerminal(2)) process.on("SIGHUP", () => void live.reload());
   await tellReady(log);
   log.endQuietStart();
   if (!config.memoryMlock) await dropStartupCode();

@@ -59,3 +59,11 @@ ${line}
   }
   expect(eventCount).toBe(putCount);
 }, 120_000);
+
+test("a member that waits for its quorum reloads too", async () => {
+  const [member] = new Cluster(host, ["subject", "subject"]).members;
+  member.spawn();
+  await member.logs("became pre-candidate");
+  member.signal("SIGHUP");
+  await member.logs("reloaded the configuration");
+}, 60_000);
