@@ -82,7 +82,18 @@ export const SHARE_END_RATIO = 0.97;
 export const Level = { OK: 0, LOW: 1, FULL: 2, EXHAUSTED: 3 } as const;
 export type Level = typeof Level[keyof typeof Level];
 
+export interface RunningRewrite {
+  /**
+   * The estimated size of the new file if it catches up with the current state. It has the rows of its first capture
+   * and all that were written since, even those that a compaction has meanwhile declared dead.
+   */
+  readonly size: number;
+  /** Whether a checkpoint has appended to the old file meanwhile, so that the new file must catch up. */
+  readonly isPassed: boolean;
+}
+
 export interface FileSizes {
+  readonly rewrite?: RunningRewrite;
   readonly size: number;
   /** The estimated bytes that an append would add to the database file. */
   readonly pendingSize: number;
@@ -311,16 +322,20 @@ export function exceedsQuota(sizes: FileSizes): boolean {
 
 /** Whether an append leaves the space that a running rewrite needs. */
 export function fitsBesideRewrite(sizes: FileSizes): boolean {
-  return sizes.size + withMargin(sizes.pendingSize + sizes.freshSize) <= rewriteCapacity(sizes);
+  return sizes.size + withMargin(sizes.pendingSize + (sizes.rewrite?.size ?? sizes.freshSize)) <=
+    rewriteCapacity(sizes);
 }
 
 /**
- * Returns a limit on the backlog, so that the WAL does not take the disk space that a due rewrite needs. The WAL grows
- * by whole segments, so the limit is only half of the space that the rewrite would leave free.
+ * Returns a limit on the backlog, so that it does not take the disk space that a due or running rewrite needs. It takes
+ * space in a WAL on the same disk, and in a new file that must catch up. The WAL grows by whole segments, so the limit is
+ * only half of the space that the rewrite would leave free.
  */
 export function rewriteBacklogSize(sizes: FileSizes): number {
-  const spareSize = sizes.capacity - sizes.size - sizes.freshSize;
-  return sizes.walGrowthSize > 0 && spareSize > 0 && isRewriteDue(sizes) ? spareSize / 2 : Infinity;
+  const { rewrite } = sizes, spareSize = sizes.capacity - sizes.size - (rewrite?.size ?? sizes.freshSize);
+  if (sizes.walGrowthSize === 0 && !rewrite?.isPassed) return Infinity;
+  if (rewrite !== undefined) return Math.max(0, spareSize / 2);
+  return spareSize > 0 && isRewriteDue(sizes) ? spareSize / 2 : Infinity;
 }
 
 // --- tenants

@@ -91,6 +91,13 @@ describe("a file", () => {
     expect(limits).toEqual([50, Infinity, Infinity, Infinity]);
   });
 
+  test("lets writes wait for a running rewrite, unless they take none of its space", () => {
+    const limit = (size: number, isPassed: boolean, wal: number) =>
+      rewriteBacklogSize({ ...sizes(300, 50, { capacity: 500, wal }), rewrite: { size: size * MIB, isPassed } }) / MIB;
+    expect([limit(160, true, 0), limit(160, false, 64), limit(220, true, 0)]).toEqual([20, 20, 0]);
+    expect(limit(160, false, 0)).toBe(Infinity);
+  });
+
   test("is compacted for what is sure to fit, and else for what may", () => {
     const limits = (used: number) =>
       diskUse(sizes(used, used, { capacity: 840, wal: 210 })).limits.map((size) => Math.round(size / MIB));

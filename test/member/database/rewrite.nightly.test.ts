@@ -223,3 +223,28 @@ test("a compaction during a rewrite does not let checkpoints take the space that
   expect(outcome).toBe("rewritten");
   await story.expectAll(server);
 }, 120_000);
+
+test("a rewrite keeps the space for all that is written while it runs, even if compactions follow", async () => {
+  const story = await Story.begin(0, 0);
+  const { server, server: { member, disk }, clock } = story;
+  for (let i = 0; i < 40; i++) await story.put("key", 200_000);
+  await clock.advance(2000);
+  disk.capacity = [...disk.contents().values()].reduce((size, content) => size + content.length, 0) + 16_000_000;
+  await clock.advance(2000);
+  story.delayMs = 2000;
+  let outcome;
+  member.defragment().then(() => outcome = "rewritten", (error) => outcome = error.message);
+  // Each put adds 200 kB to the old file and to the new one, although the retained data does not grow.
+  for (let i = 0; i < 1000 && outcome === undefined; i++) {
+    await clock.advance(100);
+    server.startCall(KV.method.put, { key: utf8("key"), ignoreValue: true }).response.catch(() => {});
+    server.startCall(KV.method.compact, { revision: BigInt(member.keyspace.store.revision) }).response.catch(() => {});
+  }
+  expect(outcome).toBe("rewritten");
+  story.delayMs = 0;
+  await clock.advance(30_000);
+  await story.put("later", 1000);
+  await clock.advance(1000);
+  expect(story.acknowledged.has("later")).toBe(true);
+  await story.expectAll(server);
+}, 120_000);

@@ -109,8 +109,6 @@ export class Checkpointer {
   #passing: Promise<void> | undefined;
   /** The earliest time at which another checkpoint may pass the running one; Infinity if none may. */
   #passAtMs = Infinity;
-  /** The estimated size of the running rewrite's capture. A later compaction does not reduce what it has to write. */
-  #rewriteSize = 0;
   /**
    * The end of the pause after a failure. If a rewrite did not fit on the disk then, the pause ends as soon as one
    * does, because a member with a full disk needs the rewrite to free space.
@@ -324,8 +322,7 @@ export class Checkpointer {
    */
   get #mayPass(): boolean {
     const { file, space: { sizes } } = this.#parts;
-    const fits = fitsBesideRewrite({ ...sizes, freshSize: Math.max(sizes.freshSize, this.#rewriteSize) });
-    return file.canAppend && fits && (!exceedsQuota(sizes) || this.#schedule.hasManyValues);
+    return file.canAppend && fitsBesideRewrite(sizes) && (!exceedsQuota(sizes) || this.#schedule.hasManyValues);
   }
 
   #request<Result>(cause: Cause, index: number, finish: () => Result): Promise<Result> {
@@ -384,10 +381,9 @@ export class Checkpointer {
   }
 
   #rewrite(first: Capture): Promise<Saved> {
-    const { replica, file } = this.#parts;
+    const { replica } = this.#parts;
     const startMs = this.#nowMs;
     let round = 0;
-    this.#rewriteSize = file.freshSize;
     this.#passAtMs = startMs + REWRITE_STRETCH_MS;
     return this.#writer.rewrite(first, {
       priority: (): Priority => {

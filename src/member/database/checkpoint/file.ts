@@ -13,7 +13,7 @@ import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
 import type { Pin, ValueLocations } from "../../../state/mvcc/mod.ts";
 import { areaSizeOf, type BoltDatabase } from "../../../storage/bolt/mod.ts";
 import type { Appendix, Database, WritePace, Written } from "../../../storage/database.ts";
-import type { MemberOptions, Replica } from "../../core/mod.ts";
+import type { MemberOptions, Replica, RunningRewrite } from "../../core/mod.ts";
 import { type CapturedState, KeyBucket, otherBuckets } from "../buckets.ts";
 import { addedSizeOf, type CheckpointState } from "./state.ts";
 import { LeaseRows } from "../lease_rows.ts";
@@ -63,6 +63,8 @@ export class CheckpointFile {
   #retained: Pin | undefined;
   /** Whether this process has rewritten the file. In any other file, free pages may be counted as live. */
   #isPacked = false;
+  /** The first capture of the running rewrite, and its estimated size in the new file. */
+  #rewriting: { readonly first: Capture; readonly size: number } | undefined;
 
   constructor(parts: CheckpointFileParts) {
     this.#parts = parts;
@@ -110,6 +112,13 @@ export class CheckpointFile {
     const scaled = retainedSize < storedSize ? overhead * retainedSize / storedSize : overhead;
     // The overhead has a minimum, because leases and the small buckets keep their size when keys are removed.
     return retainedSize + Math.max(scaled, this.#leasesSize, Math.min(overhead, SMALL_BUCKETS_SIZE));
+  }
+
+  get runningRewrite(): RunningRewrite | undefined {
+    if (this.#rewriting === undefined) return undefined;
+    const { first, size } = this.#rewriting;
+    const addedSize = addedSizeOf(this.#parts.replica.keyspace.store) - first.addedSize;
+    return { size: size + PAGE_OVERHEAD_MAX * addedSize, isPassed: this.#state.index > first.state.index };
   }
 
   /** Whether a compaction is waiting until the file has the revisions that the compaction will remove. */
@@ -170,6 +179,7 @@ export class CheckpointFile {
   ): Promise<Written & { readonly capture: Capture }> {
     const { options, database, replica: { keyspace: { store } }, eviction } = this.#parts;
     const finished = first.state.compactRevision;
+    const freshSize = this.freshSize;
     const leases = await prepareLeases(first.state, pace);
     const parts = [KeyBucket.whole(store, first.state)];
     let capture = first;
@@ -194,6 +204,7 @@ export class CheckpointFile {
       parts.push(growing);
       return { growing, others: otherBuckets(capture.state, await prepareLeases(capture.state, pace), finished) };
     };
+    this.#rewriting = { first, size: freshSize };
     try {
       const written = await database.rewrite([parts[0], ...otherBuckets(first.state, leases, finished)], pace, next);
       this.#onWritten(capture, finished, storedSize);
@@ -201,6 +212,7 @@ export class CheckpointFile {
       eviction.onWritten(parts[0].locations, true, finished);
       return { ...written, capture };
     } finally {
+      this.#rewriting = undefined;
       parts.at(-1)!.release();
     }
   }

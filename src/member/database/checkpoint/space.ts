@@ -33,8 +33,9 @@ export class DatabaseSpace {
 
   get sizes(): FileSizes {
     const { replica: { keyspace: { quota } }, directory: { database: { size } }, file } = this.#parts;
-    const { pendingSize, freshSize } = file;
-    return { size, pendingSize, freshSize, usedSize: quota.grossSize, quotaSize: quota.limit, ...this.#measured };
+    const { pendingSize, freshSize, runningRewrite: rewrite } = file;
+    const { grossSize: usedSize, limit: quotaSize } = quota;
+    return { size, pendingSize, freshSize, rewrite, usedSize, quotaSize, ...this.#measured };
   }
 
   /**
