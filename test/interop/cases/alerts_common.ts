@@ -56,8 +56,9 @@ export const alertsCommon: Case = {
     await delay(PENDING_MS);
     deepStrictEqual(await fired(), [], "a healthy cluster under load");
 
-    // The follower hears the leader, but can apply nothing.
+    // The follower hears the leader, but can apply nothing after a change of membership, which needs its disk.
     let tracer = await delayCalls(context, slow, WRITES, "60s");
+    await leader.call("cluster/member/update", { ID: await cluster.idOf(leader), peerURLs: [leader.peerUrl] });
     await put(1500, 100);
     await fires(`Lag ${targetOf(slow)}`);
     await fires(slowAtLeader);
