@@ -3,7 +3,7 @@
  * writes all rows. A failure is a warning, because the file is only a cache.
  *
  * A rewrite gets its index before the new file takes the old one's place, so a restart finds a matching index at any
- * time.
+ * time. But no index may use the disk space that a running rewrite needs.
  *
  * A whole index omits the rows that the state's compaction removes, even if the database still has them. The next start
  * would remove them anyway.
@@ -48,13 +48,16 @@ const INDEX_RETRY_MS = 60_000;
 export class IndexWriter {
   readonly #options: MemberOptions;
   readonly #directory: DataDirectory;
+  readonly #spareSize: () => number;
   /** Bytes of revisions in the database when an index was last found not to be worth its cost. */
   #refusedSize = 0;
   #retryAtMs = -Infinity;
 
-  constructor(options: MemberOptions, directory: DataDirectory) {
+  /** `spareSize` returns how many more bytes the index files may take. It is negative if they take too many. */
+  constructor(options: MemberOptions, directory: DataDirectory, spareSize: () => number) {
     this.#options = options;
     this.#directory = directory;
+    this.#spareSize = spareSize;
   }
 
   /**
@@ -95,6 +98,13 @@ export class IndexWriter {
     await this.#directory.nextIndex.remove().catch((error) => this.#onFailure(error));
   }
 
+  /** Removes the index files that use the space of the running rewrite. Neither may be being written. */
+  async giveWay(): Promise<void> {
+    for (const file of [this.#directory.index, this.#directory.nextIndex]) {
+      if (this.#spareSize() < 0) await file.remove().catch((error) => this.#onFailure(error));
+    }
+  }
+
   /** Logs a disk error and delays the next attempt. Rethrows any other error. */
   #onFailure(error: unknown): void {
     if (!(error instanceof DiskError)) throw error;
@@ -124,6 +134,7 @@ export class IndexWriter {
     if (storedSize < indexedSizeMin || locations === undefined || locations.count === 0) return await index.remove();
     const before = index.state;
     if (before === undefined || !await describes(before, { database, finishedCompactRevision })) await index.remove();
+    if (this.#spareSize() < 0) return await index.remove();
     if (clock.monotonicMs() < this.#retryAtMs) return;
     const fingerprint = fingerprintOf(database)!;
     const state = { format: ROW_BATCH_FORMAT, fingerprint, revision, storedSize, finishedCompactRevision };
@@ -140,7 +151,7 @@ export class IndexWriter {
     if (storedSize >= this.#refusedSize && storedSize < INDEX_ESTIMATE_GROWTH * this.#refusedSize) return;
     const size = await estimateSize(store, store.openRevisions(0, endRow, compactRevision), pace);
     this.#refusedSize = size > INDEX_SHARE_MAX * storedSize ? storedSize : 0;
-    if (this.#refusedSize > 0) return;
+    if (this.#refusedSize > 0 || size > this.#spareSize()) return;
     await requireSpace(disk, this.#directory.path, size);
     // The name of the rewrite's file must be durable first. A start that finds this index without that file assumes
     // that the rewrite completed, and drops the old index.

@@ -232,7 +232,7 @@ test("a rewrite keeps the space for all that is written while it runs, even if c
   disk.capacity = [...disk.contents().values()].reduce((size, content) => size + content.length, 0) + 16_000_000;
   await clock.advance(2000);
   story.delayMs = 2000;
-  let outcome;
+  let outcome: unknown;
   member.defragment().then(() => outcome = "rewritten", (error) => outcome = error.message);
   // Each put adds 200 kB to the old file and to the new one, although the retained data does not grow.
   for (let i = 0; i < 1000 && outcome === undefined; i++) {
@@ -246,5 +246,25 @@ test("a rewrite keeps the space for all that is written while it runs, even if c
   await story.put("later", 1000);
   await clock.advance(1000);
   expect(story.acknowledged.has("later")).toBe(true);
+  await story.expectAll(server);
+}, 120_000);
+
+test("the index file leaves a rewrite its space, and is written again afterwards", async () => {
+  const story = await Story.begin(0, 0, {}, 1);
+  const { server, server: { member, disk }, clock } = story;
+  for (let i = 0; i < 40; i++) await story.put(`key${i}`.padEnd(40_000, "k"), 160_000);
+  await clock.advance(2000);
+  const sizeOf = (path: string) => disk.contents().get(path)!.length;
+  const [databaseSize, indexSize] = [sizeOf("data/member/snap/db"), sizeOf("data/member/index")];
+  expect(indexSize).toBeGreaterThan(0.1 * databaseSize);
+  const usedSize = [...disk.contents().values()].reduce((size, content) => size + content.length, 0);
+  disk.capacity = usedSize - indexSize + Math.round(1.1 * databaseSize);
+  await clock.advance(2000);
+  story.delayMs = 100;
+  const rewritten = member.defragment();
+  await story.writeUntil(rewritten);
+  await rewritten;
+  expect(story.log.with("cannot write the index file; no data is lost, but a restart takes longer")).toEqual([]);
+  expect(disk.contents().has("data/member/index")).toBe(true);
   await story.expectAll(server);
 }, 120_000);

@@ -75,6 +75,12 @@ export class DatabaseSpace {
     if (index.size > 0 && freeSize < Math.max(withMargin(size), reserveSize)) await index.remove().catch(() => {});
   }
 
+  /** The bytes that the index files may still take without using the space of the running rewrite, if there is one. */
+  get indexSpareSize(): number {
+    const { index, nextIndex } = this.#parts.directory, { capacity, size, rewrite } = this.sizes;
+    return rewrite === undefined ? Infinity : capacity - size - withMargin(rewrite.size) - index.size - nextIndex.size;
+  }
+
   /** Removes the WAL segments that a restart does not need. Never rejects. */
   async reclaim({ walGrowthSize }: FileSizes = this.sizes): Promise<void> {
     const { options: { walsMax }, purge } = this.#parts;

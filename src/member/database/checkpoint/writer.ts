@@ -56,7 +56,7 @@ export class CheckpointWriter {
 
   constructor(parts: CheckpointWriterParts) {
     this.#parts = parts;
-    this.#index = new IndexWriter(parts.options, parts.directory);
+    this.#index = new IndexWriter(parts.options, parts.directory, () => parts.space.indexSpareSize);
   }
 
   /** Whether a rewrite is due and is estimated to fit. The exact size is known only once its pages are planned. */
@@ -160,6 +160,7 @@ export class CheckpointWriter {
     return copies.run(pace, links.priority, (copy) => {
       copy.begin(first.logSize);
       return file.rewrite(first, copy, async () => {
+        await this.#index.giveWay();
         const capture = await links.catchUp();
         progress = new ProgressLog(options, message, { "catch-up": ++round });
         copy.begin(capture.logSize);
