@@ -97,6 +97,8 @@ export interface FileSizes {
   readonly size: number;
   /** The estimated bytes that an append would add to the database file. */
   readonly pendingSize: number;
+  /** The part of `pendingSize` that is new revisions. The rest is written again by every append. */
+  readonly pendingRowsSize: number;
   /** The estimated size of the file after a rewrite. */
   readonly freshSize: number;
   /** The size of all retained revisions and of the leases. Unlike the quota, it includes tombstones. */
@@ -320,22 +322,26 @@ export function exceedsQuota(sizes: FileSizes): boolean {
   return usedSize < QUOTA_COMPATIBLE_RATIO * quotaSize && withMargin(size + pendingSize) > fileSizeMax(sizes);
 }
 
+/** Returns the estimated size of the new file of the running rewrite, or of one that would begin now. */
+function newFileSize({ rewrite, freshSize }: FileSizes): number {
+  return rewrite?.size ?? freshSize;
+}
+
 /** Whether an append leaves the space that a running rewrite needs. */
 export function fitsBesideRewrite(sizes: FileSizes): boolean {
-  return sizes.size + withMargin(sizes.pendingSize + (sizes.rewrite?.size ?? sizes.freshSize)) <=
-    rewriteCapacity(sizes);
+  return sizes.size + withMargin(sizes.pendingSize + newFileSize(sizes)) <= rewriteCapacity(sizes);
 }
 
 /**
- * Returns a limit on the backlog, so that it does not take the disk space that a due or running rewrite needs. It takes
- * space in a WAL on the same disk, and in a new file that must catch up. The WAL grows by whole segments, so the limit is
- * only half of the space that the rewrite would leave free.
+ * Whether puts must wait, so that they do not take the disk space that a due or running rewrite needs. Revisions that
+ * the file lacks take space in a WAL on the same disk, and in a new file that must catch up. The WAL grows by whole
+ * segments, so they may take only half of the space that the rewrite would leave free.
  */
-export function rewriteBacklogSize(sizes: FileSizes): number {
-  const { rewrite } = sizes, spareSize = sizes.capacity - sizes.size - (rewrite?.size ?? sizes.freshSize);
-  if (sizes.walGrowthSize === 0 && !rewrite?.isPassed) return Infinity;
-  if (rewrite !== undefined) return Math.max(0, spareSize / 2);
-  return spareSize > 0 && isRewriteDue(sizes) ? spareSize / 2 : Infinity;
+export function mustWaitForRewrite(sizes: FileSizes): boolean {
+  const { rewrite } = sizes, spareSize = sizes.capacity - sizes.size - newFileSize(sizes);
+  if (sizes.walGrowthSize === 0 && !rewrite?.isPassed) return false;
+  if (sizes.pendingRowsSize <= Math.max(0, spareSize / 2)) return false;
+  return rewrite !== undefined || (spareSize > 0 && isRewriteDue(sizes));
 }
 
 // --- tenants

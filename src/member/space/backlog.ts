@@ -1,5 +1,5 @@
 import type { Message } from "../../cluster/raft/mod.ts";
-import { backlogSizeMax, type Core, type FileSizes, rewriteBacklogSize, walBacklogSizeMax } from "../core/mod.ts";
+import { backlogSizeMax, type Core, type FileSizes, mustWaitForRewrite, walBacklogSizeMax } from "../core/mod.ts";
 
 export interface BacklogParts extends Pick<Core, "options" | "raft" | "replica"> {
   /** The memory of the entries that are not durable in the WAL yet, in bytes. */
@@ -16,15 +16,15 @@ export class Backlog {
   readonly #parts: BacklogParts;
   #sizeMax: number;
   #walSizeMax: number;
-  /** The limit for values that wait for a checkpoint: `#sizeMax`, or less if a rewrite needs the disk space. */
-  #valuesSizeMax: number;
+  /** Whether further values would take the disk space that a rewrite needs. */
+  #awaitsRewrite = false;
   /** Whether the unapplied entries exceeded `#sizeMax` at the last tick. */
   #hasManyEntries = false;
   #isWalFull = false;
 
   constructor(parts: BacklogParts) {
     this.#parts = parts;
-    this.#sizeMax = this.#valuesSizeMax = backlogSizeMax(parts.options);
+    this.#sizeMax = backlogSizeMax(parts.options);
     this.#walSizeMax = walBacklogSizeMax(parts.options);
   }
 
@@ -35,7 +35,7 @@ export class Backlog {
   }
 
   onDiskMeasured(file: FileSizes): void {
-    this.#valuesSizeMax = Math.min(this.#sizeMax, rewriteBacklogSize(file));
+    this.#awaitsRewrite = mustWaitForRewrite(file);
   }
 
   /** Whether any of the three kinds exceeds its limit. */
@@ -56,8 +56,9 @@ export class Backlog {
     return this.#isWalFull = this.#parts.walBacklogSize() > (this.#isWalFull ? this.#walSizeMax / 2 : this.#walSizeMax);
   }
 
+  /** Whether the values that wait for a checkpoint exceed their limit in memory, or the space that a rewrite leaves. */
   get hasManyValues(): boolean {
-    return this.#valuesSize > this.#valuesSizeMax;
+    return this.#valuesSize > this.#sizeMax || (this.#awaitsRewrite && this.#limitsValues);
   }
 
   /** Whether the backlog has no space for the values of a Raft append message. */
@@ -66,13 +67,15 @@ export class Backlog {
     return this.isFull || (commit > index && this.#areEntriesOver(this.#sizeMax - this.#valuesSize));
   }
 
-  /**
-   * Bytes of values that wait for a checkpoint. It is 0 if a damaged value has stopped entries from being applied,
-   * since no further values are added then.
-   */
+  /** False during a repair, and if a damaged value has stopped entries from being applied, so that none is added. */
+  get #limitsValues(): boolean {
+    return !this.#parts.replica.isBroken && !this.#parts.isRepairing();
+  }
+
+  /** Bytes of values that can leave memory only after a checkpoint. */
   get #valuesSize(): number {
-    const { options, replica, isRepairing } = this.#parts;
-    return options.keepsOldValues || replica.isBroken || isRepairing() ? 0 : replica.keyspace.store.unwrittenSize;
+    const { options, replica } = this.#parts;
+    return !options.keepsOldValues && this.#limitsValues ? replica.keyspace.store.unwrittenSize : 0;
   }
 
   /**

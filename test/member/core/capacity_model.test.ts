@@ -6,7 +6,7 @@ import {
   INITIAL_STATE,
   isRewriteDue,
   Level,
-  rewriteBacklogSize,
+  mustWaitForRewrite,
   sizeToReclaim,
   walGrowthCount,
 } from "../../../src/member/core/capacity_model.ts";
@@ -17,6 +17,7 @@ const MIB = 1 << 20;
 const sizes = (size: number, fresh: number, { pending = 0, quota = Infinity, capacity = Infinity, wal = 0 } = {}) => ({
   size: size * MIB,
   pendingSize: pending * MIB,
+  pendingRowsSize: pending * MIB,
   freshSize: fresh * MIB,
   usedSize: fresh * MIB,
   quotaSize: quota * MIB,
@@ -85,17 +86,23 @@ describe("a file", () => {
   });
 
   test("lets writes wait before their WAL takes the space of a rewrite that is due and fits", () => {
-    const limits = [[300, 64], [100, 64], [450, 64], [300, 0]].map(([size, wal]) =>
-      rewriteBacklogSize(sizes(size, 100, { capacity: 500, wal })) / MIB
-    );
-    expect(limits).toEqual([50, Infinity, Infinity, Infinity]);
+    const waits = (size: number, pending: number, wal: number) =>
+      mustWaitForRewrite(sizes(size, 100, { capacity: 500, pending, wal }));
+    expect([waits(300, 50, 64), waits(300, 51, 64)]).toEqual([false, true]);
+    // The rewrite is not due, it does not fit, or the WAL has its own disk.
+    expect([waits(0, 90, 64), waits(450, 90, 64), waits(300, 90, 0)]).toEqual([false, false, false]);
   });
 
   test("lets writes wait for a running rewrite, unless they take none of its space", () => {
-    const limit = (size: number, isPassed: boolean, wal: number) =>
-      rewriteBacklogSize({ ...sizes(300, 50, { capacity: 500, wal }), rewrite: { size: size * MIB, isPassed } }) / MIB;
-    expect([limit(160, true, 0), limit(160, false, 64), limit(220, true, 0)]).toEqual([20, 20, 0]);
-    expect(limit(160, false, 0)).toBe(Infinity);
+    const waits = (size: number, isPassed: boolean, wal: number) =>
+      [0, 20, 21].map((pending) =>
+        mustWaitForRewrite({
+          ...sizes(300, 50, { capacity: 500, pending, wal }),
+          rewrite: { size: size * MIB, isPassed },
+        })
+      );
+    expect([waits(160, true, 0), waits(160, false, 64)]).toEqual([[false, false, true], [false, false, true]]);
+    expect([waits(220, true, 0), waits(160, false, 0)]).toEqual([[false, true, true], [false, false, false]]);
   });
 
   test("is compacted for what is sure to fit, and else for what may", () => {

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import type { MemberOptions } from "../../../src/member/core/mod.ts";
 import { VALUE_WINDOW_SIZE } from "../../../src/state/mvcc/mod.ts";
 import { READ_AHEAD_WINDOWS } from "../../../src/state/mvcc/revision_cursor.ts";
 import { TestMember } from "../../harness/member.ts";
@@ -33,7 +34,7 @@ class Story {
     keyCount: number,
     valueSize: number,
     options: Partial<SimulatedDiskOptions> = {},
-    indexedSizeMin?: number,
+    member: Partial<MemberOptions> = {},
   ): Promise<Story> {
     const story = new Story();
     const { clock, log } = story;
@@ -47,7 +48,7 @@ class Story {
       cachedSize: () => 0,
       ...options,
     });
-    story.server = await TestMember.start({ disk, clock, member: { ...OPTIONS, log, indexedSizeMin } });
+    story.server = await TestMember.start({ disk, clock, member: { ...OPTIONS, log, ...member } });
     for (let i = 0; i < keyCount; i++) await story.put(`key${i}`, valueSize);
     await clock.advance(500);
     return story;
@@ -87,6 +88,11 @@ class Story {
     const again = await TestMember.start({ disk, member: OPTIONS });
     await this.expectAll(again);
     await again.stop();
+  }
+
+  /** Bytes of all files on the disk. */
+  get usedSize(): number {
+    return [...this.server.disk.contents().values()].reduce((size, content) => size + content.length, 0);
   }
 
   get rewriteCount(): number {
@@ -156,7 +162,7 @@ test(
     let isArmed = false;
     const story = await Story.begin(6, 3000, {
       fault: ({ kind, path }) => isArmed && kind === "rename" && path === NEW_INDEX ? "crash-before" : undefined,
-    }, 1);
+    }, { indexedSizeMin: 1 });
     const { member, disk } = story.server;
     const { store } = member.keyspace;
     isArmed = true;
@@ -210,7 +216,7 @@ test("a compaction during a rewrite does not let checkpoints take the space that
   for (let i = 0; i < 40; i++) await story.put("key", 200_000);
   await clock.advance(2000);
   // The rewrite copies all 8 MB of history. The later puts add 1.6 MB to the database, but hardly anything to the WAL.
-  disk.capacity = [...disk.contents().values()].reduce((size, content) => size + content.length, 0) + 9_000_000;
+  disk.capacity = story.usedSize + 9_000_000;
   await clock.advance(2000);
   story.delayMs = 700;
   let outcome = "unfinished";
@@ -224,41 +230,46 @@ test("a compaction during a rewrite does not let checkpoints take the space that
   await story.expectAll(server);
 }, 120_000);
 
-test("a rewrite keeps the space for all that is written while it runs, even if compactions follow", async () => {
-  const story = await Story.begin(0, 0);
-  const { server, server: { member, disk }, clock } = story;
-  for (let i = 0; i < 40; i++) await story.put("key", 200_000);
-  await clock.advance(2000);
-  disk.capacity = [...disk.contents().values()].reduce((size, content) => size + content.length, 0) + 16_000_000;
-  await clock.advance(2000);
-  story.delayMs = 2000;
-  let outcome: unknown;
-  member.defragment().then(() => outcome = "rewritten", (error) => outcome = error.message);
-  // Each put adds 200 kB to the old file and to the new one, although the retained data does not grow.
-  for (let i = 0; i < 1000 && outcome === undefined; i++) {
-    await clock.advance(100);
-    server.startCall(KV.method.put, { key: utf8("key"), ignoreValue: true }).response.catch(() => {});
-    server.startCall(KV.method.compact, { revision: BigInt(member.keyspace.store.revision) }).response.catch(() => {});
-  }
-  expect(outcome).toBe("rewritten");
-  story.delayMs = 0;
-  await clock.advance(30_000);
-  await story.put("later", 1000);
-  await clock.advance(1000);
-  expect(story.acknowledged.has("later")).toBe(true);
-  await story.expectAll(server);
-}, 120_000);
+test.each([false, true])(
+  "a rewrite keeps the space for all that is written while it runs (mlock: %p)",
+  async (mlock) => {
+    const story = await Story.begin(0, 0, {}, { keepsOldValues: mlock });
+    const { server, server: { member, disk }, clock } = story;
+    for (let i = 0; i < 40; i++) await story.put("key", 200_000);
+    await clock.advance(2000);
+    disk.capacity = story.usedSize + 16_000_000;
+    await clock.advance(2000);
+    story.delayMs = 2000;
+    let outcome: unknown;
+    member.defragment().then(() => outcome = "rewritten", (error) => outcome = error.message);
+    // Each put adds 200 kB to the old file and to the new one, although the retained data does not grow.
+    for (let i = 0; i < 1000 && outcome === undefined; i++) {
+      await clock.advance(100);
+      server.startCall(KV.method.put, { key: utf8("key"), ignoreValue: true }).response.catch(() => {});
+      server.startCall(KV.method.compact, { revision: BigInt(member.keyspace.store.revision) }).response.catch(
+        () => {},
+      );
+    }
+    expect([outcome, story.log.with("ran out of disk space")]).toEqual(["rewritten", []]);
+    story.delayMs = 0;
+    await clock.advance(30_000);
+    await story.put("later", 1000);
+    await clock.advance(1000);
+    expect(story.acknowledged.has("later")).toBe(true);
+    await story.expectAll(server);
+  },
+  120_000,
+);
 
 test("the index file leaves a rewrite its space, and is written again afterwards", async () => {
-  const story = await Story.begin(0, 0, {}, 1);
+  const story = await Story.begin(0, 0, {}, { indexedSizeMin: 1 });
   const { server, server: { member, disk }, clock } = story;
   for (let i = 0; i < 40; i++) await story.put(`key${i}`.padEnd(40_000, "k"), 160_000);
   await clock.advance(2000);
   const sizeOf = (path: string) => disk.contents().get(path)!.length;
   const [databaseSize, indexSize] = [sizeOf("data/member/snap/db"), sizeOf("data/member/index")];
   expect(indexSize).toBeGreaterThan(0.1 * databaseSize);
-  const usedSize = [...disk.contents().values()].reduce((size, content) => size + content.length, 0);
-  disk.capacity = usedSize - indexSize + Math.round(1.1 * databaseSize);
+  disk.capacity = story.usedSize - indexSize + Math.round(1.1 * databaseSize);
   await clock.advance(2000);
   story.delayMs = 100;
   const rewritten = member.defragment();
@@ -267,4 +278,26 @@ test("the index file leaves a rewrite its space, and is written again afterwards
   expect(story.log.with("cannot write the index file; no data is lost, but a restart takes longer")).toEqual([]);
   expect(disk.contents().has("data/member/index")).toBe(true);
   await story.expectAll(server);
+}, 120_000);
+
+test.each([1, Infinity])("a rewrite that was passed and runs out of space %p times is retried once", async (times) => {
+  let failedCount = 0;
+  let isArmed = false;
+  // The disk reports free space throughout, as it does under a quota of the file system.
+  const story = await Story.begin(6, 3000, {
+    fault: ({ kind, path }) => {
+      if (!isArmed || kind !== "sync" || path !== NEW_FILE || failedCount >= times) return undefined;
+      failedCount++;
+      return { fail: "ENOSPC" };
+    },
+  });
+  const { server, log } = story;
+  isArmed = true;
+  story.delayMs = 700;
+  const outcome = server.member.defragment().then(() => "rewritten", (error) => error.code);
+  await story.writeUntil(outcome);
+  expect([await outcome, failedCount]).toEqual(times === 1 ? ["rewritten", 1] : ["ENOSPC", 2]);
+  expect([log.with("ran out of disk space").length, log.with("put off").length]).toEqual([1, failedCount - 1]);
+  await story.clock.advance(2000);
+  await story.expectAllAfter(server.disk.crash({ seed: 1 }));
 }, 120_000);

@@ -34,7 +34,7 @@ import {
   fitsBesideRewrite,
   fitsRewrite,
   lacksReserve,
-  rewriteBacklogSize,
+  mustWaitForRewrite,
   StateBroken,
   StateReplaced,
   type Statistics,
@@ -308,12 +308,12 @@ export class Checkpointer {
 
   /** Whether a checkpoint would free disk space. While puts wait for space, nothing else makes a checkpoint due. */
   get #wouldFreeSpace(): boolean {
-    const { space: { sizes }, replica: { appliedIndex, keyspace: { store } }, wal, file } = this.#parts;
+    const { space: { sizes }, replica: { appliedIndex }, wal, file } = this.#parts;
     const releasesWal = appliedIndex > file.state.recordedIndex && wal.releasableCount(appliedIndex) > 0;
     if (releasesWal && lacksReserve(sizes)) return true;
     if (appliedIndex <= this.#rewritten.index) return false;
     // A compaction or a fuller disk can make a rewrite due even if the database file is up to date.
-    return this.#writer.wantsRewrite({ ...sizes, pendingSize: 0 }) || store.unwrittenSize > rewriteBacklogSize(sizes);
+    return this.#writer.wantsRewrite({ ...sizes, pendingSize: 0 }) || mustWaitForRewrite(sizes);
   }
 
   /**
@@ -360,7 +360,7 @@ export class Checkpointer {
       this.#retryAtMs = 0;
     } catch (error) {
       const isPutOff = error instanceof RewritePutOff;
-      if (isPutOff ? cause === "defragmentation" : !(error instanceof StateReplaced)) {
+      if (isPutOff ? cause === "defragmentation" && !this.#writer.isRetry : !(error instanceof StateReplaced)) {
         this.#reject((request) => served.has(request), isPutOff ? error.cause : error);
       }
       if (!(error instanceof WriteGivenUp)) this.#logFailure(error as Error);
@@ -384,7 +384,7 @@ export class Checkpointer {
     const { replica } = this.#parts;
     const startMs = this.#nowMs;
     let round = 0;
-    this.#passAtMs = startMs + REWRITE_STRETCH_MS;
+    this.#passAtMs = this.#writer.isRetry ? Infinity : startMs + REWRITE_STRETCH_MS;
     return this.#writer.rewrite(first, {
       priority: (): Priority => {
         if (this.#passAtMs === Infinity || !this.#mayPass) return "blocking";

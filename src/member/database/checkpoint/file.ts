@@ -96,9 +96,13 @@ export class CheckpointFile {
 
   /** The estimated bytes that an append would add. */
   get pendingSize(): number {
+    return this.pendingRowsSize + this.#leasesSize + this.checksumsSize;
+  }
+
+  /** The estimated bytes of the revisions that the file lacks. */
+  get pendingRowsSize(): number {
     const { store } = this.#parts.replica.keyspace;
-    const rowsSize = Math.min(store.storedSize, addedSizeOf(store) - this.#state.addedSize);
-    return Math.max(0, rowsSize) + this.#leasesSize + this.checksumsSize;
+    return Math.max(0, Math.min(store.storedSize, addedSizeOf(store) - this.#state.addedSize));
   }
 
   /** The estimated file size after a rewrite. The overhead of partly filled pages is derived from the current file. */

@@ -33,9 +33,9 @@ export class DatabaseSpace {
 
   get sizes(): FileSizes {
     const { replica: { keyspace: { quota } }, directory: { database: { size } }, file } = this.#parts;
-    const { pendingSize, freshSize, runningRewrite: rewrite } = file;
+    const { pendingSize, pendingRowsSize, freshSize, runningRewrite: rewrite } = file;
     const { grossSize: usedSize, limit: quotaSize } = quota;
-    return { size, pendingSize, freshSize, rewrite, usedSize, quotaSize, ...this.#measured };
+    return { size, pendingSize, pendingRowsSize, freshSize, rewrite, usedSize, quotaSize, ...this.#measured };
   }
 
   /**

@@ -11,6 +11,7 @@ import {
   type Core,
   exceedsQuota,
   type FileSizes,
+  fitsRewrite,
   isNearLimit,
   isRewriteDue,
   ProgressLog,
@@ -29,7 +30,7 @@ const REWRITE_RETRY_SHARE = 1 / 32;
 /** The result of a write of the database file, with the captured state that the file now holds. */
 export type Saved = Written & { readonly capture: Capture };
 
-/** The disk has no space for a rewrite; the next checkpoint appends. Its cause is the DiskError. */
+/** A rewrite ran out of space; the next checkpoint appends or tries again. Its cause is the DiskError. */
 export class RewritePutOff extends WriteGivenUp {}
 
 /** Coordinates a rewrite with the checkpoints that append to the old file meanwhile. */
@@ -53,10 +54,16 @@ export class CheckpointWriter {
   readonly #parts: CheckpointWriterParts;
   readonly #index: IndexWriter;
   #putOff = { untilMs: 0, spareSize: 0 };
+  #isRetry = false;
 
   constructor(parts: CheckpointWriterParts) {
     this.#parts = parts;
     this.#index = new IndexWriter(parts.options, parts.directory, () => parts.space.indexSpareSize);
+  }
+
+  /** Whether the last rewrite ran out of space after checkpoints had passed it. None may pass the next one. */
+  get isRetry(): boolean {
+    return this.#isRetry;
   }
 
   /** Whether a rewrite is due and is estimated to fit. The exact size is known only once its pages are planned. */
@@ -124,9 +131,10 @@ export class CheckpointWriter {
       if (!isDiskFull(error)) throw error;
       // Measure again, so that the retry waits for more free space than the disk has now, not than it had at the start.
       await this.#parts.space.measure();
-      throw this.#putRewriteOff(error);
+      throw this.#putRewriteOff(error, first);
     });
     this.#putOff.untilMs = 0;
+    this.#isRetry = false;
     await this.#index.adoptPrepared();
     await this.#updateIndex(saved.capture, this.pace(first));
     return saved;
@@ -172,9 +180,16 @@ export class CheckpointWriter {
     });
   }
 
-  #putRewriteOff(error: Error): Error {
+  #putRewriteOff(error: Error, first: Capture): Error {
     const { options: { clock, log }, file, space: { sizes } } = this.#parts;
     if (!file.canAppend && !file.canSeal) return error;
+    // A rewrite that was passed also held rows that have been compacted since. A new one is smaller, and must begin
+    // before appends take its space.
+    this.#isRetry = file.state.index > first.state.index && fitsRewrite(sizes);
+    if (this.#isRetry) {
+      log.info("a rewrite of the database ran out of disk space; the next one runs without checkpoints beside it");
+      return new RewritePutOff("the rewrite is to be retried", { cause: error });
+    }
     const spareSize = Math.max(0, spareSizeOf(sizes)) + REWRITE_RETRY_SHARE * sizes.freshSize;
     this.#putOff = { untilMs: clock.monotonicMs() + REWRITE_RETRY_MS, spareSize };
     log.warn("put off rewriting the database, because disk space is low; checkpoints append to it instead", {
