@@ -88,7 +88,7 @@ export interface RunningRewrite {
    * and all that were written since, even those that a compaction has meanwhile declared dead.
    */
   readonly size: number;
-  /** Whether a checkpoint has appended to the old file meanwhile, so that the new file must catch up. */
+  /** Whether a checkpoint has begun to append to the old file meanwhile, so that the new file must catch up. */
   readonly isPassed: boolean;
 }
 

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { sleep } from "../../../src/io/clock.ts";
 import type { MemberOptions } from "../../../src/member/core/mod.ts";
 import { VALUE_WINDOW_SIZE } from "../../../src/state/mvcc/mod.ts";
 import { READ_AHEAD_WINDOWS } from "../../../src/state/mvcc/revision_cursor.ts";
@@ -10,6 +11,7 @@ import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { SimulatedDisk, type SimulatedDiskOptions } from "../../harness/simulated_disk.ts";
 
+const OLD_FILE = "data/member/snap/db";
 const NEW_FILE = "data/member/snap/tmp-db";
 const NEW_INDEX = "data/member/index.tmp";
 const OPTIONS = {
@@ -27,6 +29,8 @@ class Story {
   readonly acknowledged = new Map<string, number>();
   /** Time of each operation on the new file or its index. */
   delayMs = 0;
+  /** Time of each sync of the old file. */
+  appendDelayMs = 0;
   server!: TestMember;
   #count = 0;
 
@@ -40,10 +44,10 @@ class Story {
     const { clock, log } = story;
     const disk = new SimulatedDisk({
       seed: 1,
-      latency: async ({ path }) => {
-        if ((path === NEW_FILE || path === NEW_INDEX) && story.delayMs > 0) {
-          await new Promise<void>((resolve) => clock.after(story.delayMs, resolve));
-        }
+      latency: async ({ kind, path }) => {
+        const isNew = path === NEW_FILE || path === NEW_INDEX;
+        const delayMs = isNew ? story.delayMs : path === OLD_FILE && kind === "sync" ? story.appendDelayMs : 0;
+        if (delayMs > 0) await new Promise<void>((resolve) => clock.after(delayMs, resolve));
       },
       cachedSize: () => 0,
       ...options,
@@ -141,7 +145,7 @@ test("a power loss at any operation on the new file, or just after it, loses not
     const story = await Story.begin(6, 3000, {
       fault: ({ kind, path }) => {
         const isCounted = isArmed && (path === NEW_FILE || isRenamed);
-        isRenamed ||= isArmed && kind === "rename" && [NEW_FILE, "data/member/snap/db"].includes(path);
+        isRenamed ||= isArmed && kind === "rename" && [NEW_FILE, OLD_FILE].includes(path);
         return isCounted && seen++ === step ? "crash-after" : undefined;
       },
     });
@@ -261,18 +265,21 @@ test.each([false, true])(
   120_000,
 );
 
-test("the index file leaves a rewrite its space, and is written again afterwards", async () => {
+// With 1.25 times the database free, the index and the new file fit, but not the WAL's growth as well.
+test.each([1.1, 1.25])("the index file leaves a rewrite its space (%p), and is written again", async (factor) => {
   const story = await Story.begin(0, 0, {}, { indexedSizeMin: 1 });
   const { server, server: { member, disk }, clock } = story;
   for (let i = 0; i < 40; i++) await story.put(`key${i}`.padEnd(40_000, "k"), 160_000);
   await clock.advance(2000);
   const sizeOf = (path: string) => disk.contents().get(path)!.length;
-  const [databaseSize, indexSize] = [sizeOf("data/member/snap/db"), sizeOf("data/member/index")];
+  const [databaseSize, indexSize] = [sizeOf(OLD_FILE), sizeOf("data/member/index")];
   expect(indexSize).toBeGreaterThan(0.1 * databaseSize);
-  disk.capacity = story.usedSize - indexSize + Math.round(1.1 * databaseSize);
+  disk.capacity = story.usedSize - indexSize + Math.round(factor * databaseSize);
   await clock.advance(2000);
   story.delayMs = 100;
   const rewritten = member.defragment();
+  await clock.advance(150);
+  expect([disk.contents().has(NEW_FILE), disk.contents().has("data/member/index")]).toEqual([true, false]);
   await story.writeUntil(rewritten);
   await rewritten;
   expect(story.log.with("cannot write the index file; no data is lost, but a restart takes longer")).toEqual([]);
@@ -280,7 +287,7 @@ test("the index file leaves a rewrite its space, and is written again afterwards
   await story.expectAll(server);
 }, 120_000);
 
-test.each([1, Infinity])("a rewrite that was passed and runs out of space %p times is retried once", async (times) => {
+test.each([1, Infinity])("a rewrite that runs out of space %p times is retried once", async (times) => {
   let failedCount = 0;
   let isArmed = false;
   // The disk reports free space throughout, as it does under a quota of the file system.
@@ -300,4 +307,44 @@ test.each([1, Infinity])("a rewrite that was passed and runs out of space %p tim
   expect([log.with("ran out of disk space").length, log.with("put off").length]).toEqual([1, failedCount - 1]);
   await story.clock.advance(2000);
   await story.expectAllAfter(server.disk.crash({ seed: 1 }));
+}, 120_000);
+
+test("a rewrite counts as passed while the first append beside it is still running", async () => {
+  const story = await Story.begin(6, 3000);
+  const { server: { member }, clock } = story;
+  const savedCount = story.log.with("saved snapshot to disk").length;
+  story.delayMs = story.appendDelayMs = 2000;
+  const rewritten = member.defragment();
+  await clock.advance(200);
+  expect(member.capacity.sizes.file.rewrite?.isPassed).toBe(false);
+  await story.writeUntil(new Promise<void>((resolve) => clock.after(1000, resolve)));
+  expect(story.log.with("saved snapshot to disk").length).toBe(savedCount);
+  expect(member.capacity.sizes.file.rewrite?.isPassed).toBe(true);
+  await story.writeUntil(rewritten);
+}, 120_000);
+
+test("a rewrite waits for the space of the file that the previous one has replaced", async () => {
+  const story = await Story.begin(12, 250_000);
+  const { server, server: { member, disk }, clock, log } = story;
+  const open = disk.open.bind(disk);
+  disk.open = async (...args) => {
+    const file = await open(...args);
+    const discard = async () => {
+      disk.foreignSize = await file.size();
+      await sleep(clock, 3000);
+      disk.foreignSize = 0;
+      await file.close();
+    };
+    return args[0] === NEW_FILE ? Object.assign(file, { discard }) : file;
+  };
+  await clock.run(member.defragment());
+  disk.capacity = story.usedSize + 3_500_000;
+  await clock.run(member.defragment());
+  await server.call(KV.method.deleteRange, { key: utf8("key0"), rangeEnd: utf8("key7") });
+  await server.call(KV.method.compact, { revision: BigInt(member.keyspace.store.revision) });
+  const snapshot = member.openSnapshot();
+  await clock.advance(5000);
+  await (await snapshot).close();
+  expect([log.with("ran out of disk space"), log.with("put off")]).toEqual([[], []]);
+  expect(disk.contents().get(OLD_FILE)!.length).toBeLessThan(1_000_000);
 }, 120_000);

@@ -52,10 +52,7 @@ import { CheckpointWriter, type CheckpointWriterParts, RewritePutOff, type Saved
 
 /** The first pause after a failure, and the time between two measurements of the disk. */
 const PAUSE_MS = 1000;
-/**
- * Limits the pause after a failure and the wait for a replaced file's space to be freed. A rewrite that blocks a
- * compaction also becomes urgent after this time.
- */
+/** Limits the pause after a failure. A rewrite that blocks a compaction also becomes urgent after this time. */
 const PATIENCE_MS = 60_000;
 /** A rewrite runs at least this long, or as long as the last checkpoint took, before a checkpoint may pass it. */
 const REWRITE_STRETCH_MS = 250;
@@ -120,8 +117,8 @@ export class Checkpointer {
   #startCount = 0;
   /** The number of the last checkpoint that succeeded. */
   #doneNumber = 0;
-  /** The checkpoint number, applied index and end time of the last rewrite of the database file. */
-  #rewritten = { number: 0, index: 0, atMs: 0 };
+  /** The checkpoint number and applied index of the last rewrite of the database file. */
+  #rewritten = { number: 0, index: 0 };
 
   constructor(parts: CheckpointerParts) {
     this.#parts = parts;
@@ -287,8 +284,6 @@ export class Checkpointer {
     if (cause === "refresh" && lacksReserve(space.sizes) && !fitsRewrite(space.sizes)) cause = undefined;
     if (isMeasuring && this.#wouldFreeSpace) cause ??= "due";
     if (cause === undefined) return;
-    const mayWait = cause !== "snapshot" && nowMs < this.#rewritten.atMs + PATIENCE_MS && !this.#schedule.hasManyValues;
-    if (mayWait && this.#writer.awaitsSpace(cause === "defragmentation")) return;
     this.#running = this.#guard(cause, this.#checkpoint(cause, ++this.#startCount), () => this.#running = undefined);
   }
 
@@ -374,10 +369,10 @@ export class Checkpointer {
     const mustRewrite = cause === "defragmentation";
     await this.#writer.prepare(mustRewrite);
     const write = async (capture: Capture): Promise<Saved> =>
-      await this.#writer.choose(mustRewrite) ? this.#rewrite(capture) : this.#writer.append(capture);
+      await this.#writer.choose(capture, mustRewrite) ? this.#rewrite(capture) : this.#writer.append(capture);
     const saved = await this.#save(cause, write);
     this.#doneNumber = number;
-    if (saved.isRewrite) this.#rewritten = { number, index: saved.capture.state.index, atMs: this.#nowMs };
+    if (saved.isRewrite) this.#rewritten = { number, index: saved.capture.state.index };
   }
 
   #rewrite(first: Capture): Promise<Saved> {

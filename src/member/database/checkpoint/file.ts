@@ -63,8 +63,8 @@ export class CheckpointFile {
   #retained: Pin | undefined;
   /** Whether this process has rewritten the file. In any other file, free pages may be counted as live. */
   #isPacked = false;
-  /** The first capture of the running rewrite, and its estimated size in the new file. */
-  #rewriting: { readonly first: Capture; readonly size: number } | undefined;
+  /** The first capture of the running rewrite, its estimated size in the new file, and whether an append has begun. */
+  #rewriting: { readonly first: Capture; readonly size: number; isPassed: boolean } | undefined;
 
   constructor(parts: CheckpointFileParts) {
     this.#parts = parts;
@@ -120,9 +120,9 @@ export class CheckpointFile {
 
   get runningRewrite(): RunningRewrite | undefined {
     if (this.#rewriting === undefined) return undefined;
-    const { first, size } = this.#rewriting;
+    const { first, size, isPassed } = this.#rewriting;
     const addedSize = addedSizeOf(this.#parts.replica.keyspace.store) - first.addedSize;
-    return { size: size + PAGE_OVERHEAD_MAX * addedSize, isPassed: this.#state.index > first.state.index };
+    return { size: size + PAGE_OVERHEAD_MAX * addedSize, isPassed };
   }
 
   /** Whether a compaction is waiting until the file has the revisions that the compaction will remove. */
@@ -154,6 +154,7 @@ export class CheckpointFile {
   /** Appends the new revisions. Compacted rows stay in the file, and the next start compacts them again. */
   async append(capture: Capture, pace: WritePace): Promise<Written> {
     const { database, replica, eviction } = this.#parts;
+    if (this.#rewriting !== undefined) this.#rewriting.isPassed = true;
     const { state } = capture;
     const { revision, finishedCompactRevision: finished, storedSize } = this.#state;
     const leases = await prepareLeases(state, pace);
@@ -208,7 +209,7 @@ export class CheckpointFile {
       parts.push(growing);
       return { growing, others: otherBuckets(capture.state, await prepareLeases(capture.state, pace), finished) };
     };
-    this.#rewriting = { first, size: freshSize };
+    this.#rewriting = { first, size: freshSize, isPassed: false };
     try {
       const written = await database.rewrite([parts[0], ...otherBuckets(first.state, leases, finished)], pace, next);
       this.#onWritten(capture, finished, storedSize);

@@ -63,28 +63,38 @@ export class DatabaseSpace {
     if (count === this.#measureCount) this.#measured = measured();
   }
 
-  /**
-   * Removes the index file, which is only a cache, if free space is below `size` bytes or below the amount that the
-   * member keeps free on the disk.
-   */
-  async makeSpace(size: number): Promise<void> {
-    const { database, index } = this.#parts.directory;
-    const { capacity, reserveSize } = this.#measured;
-    const freeSize = capacity - database.size - database.replacedSize - index.size;
+  /** Whether the next write lacks space that a replaced file is about to free. */
+  awaitsFreeing(isRewrite: boolean): boolean {
+    const { database: { replacedSize }, index } = this.#parts.directory;
+    return replacedSize > 0 && replacedSize + index.size > this.#spareSize(isRewrite);
+  }
+
+  /** Removes the index file, which is only a cache, if it uses the disk's reserve or the space of the next write. */
+  async makeSpace(isRewrite: boolean): Promise<void> {
+    const { database: { size, replacedSize }, index } = this.#parts.directory,
+      { capacity, reserveSize } = this.#measured;
+    const isInWay = replacedSize + index.size > Math.min(this.#spareSize(isRewrite), capacity - size - reserveSize);
     // If the removal fails, the following write runs out of space and reports that.
-    if (index.size > 0 && freeSize < Math.max(withMargin(size), reserveSize)) await index.remove().catch(() => {});
+    if (index.size > 0 && isInWay) await index.remove().catch(() => {});
   }
 
   /** The bytes that the index files may still take without using the space of the running rewrite, if there is one. */
   get indexSpareSize(): number {
-    const { index, nextIndex } = this.#parts.directory, { capacity, size, rewrite } = this.sizes;
-    return rewrite === undefined ? Infinity : capacity - size - withMargin(rewrite.size) - index.size - nextIndex.size;
+    const { index, nextIndex } = this.#parts.directory, { sizes } = this, { size, rewrite } = sizes;
+    if (rewrite === undefined) return Infinity;
+    return rewriteCapacity(sizes) - size - withMargin(rewrite.size) - index.size - nextIndex.size;
   }
 
   /** Removes the WAL segments that a restart does not need. Never rejects. */
   async reclaim({ walGrowthSize }: FileSizes = this.sizes): Promise<void> {
     const { options: { walsMax }, purge } = this.#parts;
     if (walsMax > 0 && walGrowthSize > 0) await purge(1);
+  }
+
+  /** Returns the space that the next write would leave for the index file and for replaced files. */
+  #spareSize(isRewrite: boolean): number {
+    const { sizes } = this, { size, capacity, freshSize, pendingSize } = sizes;
+    return (isRewrite ? rewriteCapacity(sizes) - withMargin(freshSize) : capacity - withMargin(pendingSize)) - size;
   }
 
   #capacity(freeSize: number): number {

@@ -4,6 +4,7 @@
  */
 
 import { formatDuration } from "../../../base/text/duration.ts";
+import { sleep } from "../../../io/clock.ts";
 import { WriteGivenUp, type WritePace, type Written } from "../../../storage/database.ts";
 import { isDiskFull } from "../../../storage/free_space.ts";
 import { Scheduler } from "../../../transport/admission/mod.ts";
@@ -26,6 +27,9 @@ import type { Copies, Priority } from "./pace.ts";
 /** A rewrite that ran out of space is retried after this time, or once this share of its size has been freed. */
 const REWRITE_RETRY_MS = 60_000;
 const REWRITE_RETRY_SHARE = 1 / 32;
+/** For this long after a rewrite, a write that needs the replaced file's space waits until that is freed. */
+const FREEING_WAIT_MS = 60_000;
+const FREEING_POLL_MS = 20;
 
 /** The result of a write of the database file, with the captured state that the file now holds. */
 export type Saved = Written & { readonly capture: Capture };
@@ -55,13 +59,14 @@ export class CheckpointWriter {
   readonly #index: IndexWriter;
   #putOff = { untilMs: 0, spareSize: 0 };
   #isRetry = false;
+  #freeingEndMs = 0;
 
   constructor(parts: CheckpointWriterParts) {
     this.#parts = parts;
     this.#index = new IndexWriter(parts.options, parts.directory, () => parts.space.indexSpareSize);
   }
 
-  /** Whether the last rewrite ran out of space after checkpoints had passed it. None may pass the next one. */
+  /** Whether the next rewrite repeats one that ran out of space. No checkpoint may pass it. */
   get isRetry(): boolean {
     return this.#isRetry;
   }
@@ -72,14 +77,6 @@ export class CheckpointWriter {
     const { untilMs, spareSize } = this.#putOff;
     const mayFit = spareSizeOf(sizes) > (clock.monotonicMs() < untilMs ? spareSize : 0);
     return mayFit && isRewriteDue(sizes);
-  }
-
-  /** Whether the next write lacks space that a replaced file is about to free. */
-  awaitsSpace(mustRewrite: boolean): boolean {
-    const { directory: { database: { replacedSize } }, space } = this.#parts;
-    if (replacedSize === 0) return false;
-    const { size, pendingSize, freshSize, capacity } = space.sizes;
-    return size + replacedSize + (mustRewrite || this.wantsRewrite() ? freshSize : pendingSize) > capacity;
   }
 
   /** Measures the disk and seals the file if needed, before the capture. */
@@ -100,11 +97,17 @@ export class CheckpointWriter {
    * Returns true if the file is to be rewritten, and makes space for the write. Call it after the capture, which may
    * have waited for a large transaction, or for a compaction that removed rows that the file lacks.
    */
-  async choose(mustRewrite: boolean): Promise<boolean> {
-    const { file, space } = this.#parts;
-    const isRewrite = mustRewrite || !file.canAppend || this.wantsRewrite();
-    await space.makeSpace(isRewrite ? file.freshSize : file.pendingSize);
-    return isRewrite;
+  async choose(capture: Capture, mustRewrite: boolean): Promise<boolean> {
+    const { options: { clock }, file, space } = this.#parts, pace = this.pace(capture);
+    for (;;) {
+      const isRewrite = mustRewrite || !file.canAppend || this.wantsRewrite();
+      if (clock.monotonicMs() >= this.#freeingEndMs || !space.awaitsFreeing(isRewrite)) {
+        await space.makeSpace(isRewrite);
+        return isRewrite;
+      }
+      await sleep(clock, FREEING_POLL_MS);
+      pace.check();
+    }
   }
 
   append(capture: Capture): Promise<Saved> {
@@ -131,10 +134,11 @@ export class CheckpointWriter {
       if (!isDiskFull(error)) throw error;
       // Measure again, so that the retry waits for more free space than the disk has now, not than it had at the start.
       await this.#parts.space.measure();
-      throw this.#putRewriteOff(error, first);
+      throw this.#putRewriteOff(error);
     });
     this.#putOff.untilMs = 0;
     this.#isRetry = false;
+    this.#freeingEndMs = this.#parts.options.clock.monotonicMs() + FREEING_WAIT_MS;
     await this.#index.adoptPrepared();
     await this.#updateIndex(saved.capture, this.pace(first));
     return saved;
@@ -180,14 +184,14 @@ export class CheckpointWriter {
     });
   }
 
-  #putRewriteOff(error: Error, first: Capture): Error {
+  #putRewriteOff(error: Error): Error {
     const { options: { clock, log }, file, space: { sizes } } = this.#parts;
     if (!file.canAppend && !file.canSeal) return error;
-    // A rewrite that was passed also held rows that have been compacted since. A new one is smaller, and must begin
-    // before appends take its space.
-    this.#isRetry = file.state.index > first.state.index && fitsRewrite(sizes);
+    // Appends could take the last space in which a rewrite fits, so try once more first. The new file will lack the
+    // rows that have been compacted since this rewrite began.
+    this.#isRetry = !this.#isRetry && fitsRewrite(sizes);
     if (this.#isRetry) {
-      log.info("a rewrite of the database ran out of disk space; the next one runs without checkpoints beside it");
+      log.info("a rewrite of the database ran out of disk space, and is tried once more", { "error": error.message });
       return new RewritePutOff("the rewrite is to be retried", { cause: error });
     }
     const spareSize = Math.max(0, spareSizeOf(sizes)) + REWRITE_RETRY_SHARE * sizes.freshSize;
