@@ -28,6 +28,11 @@ const SHAPES = {
   "Connect uploads": http2Upload("application/proto"),
 };
 type Shape = keyof typeof SHAPES;
+/**
+ * Refused HTTP requests on HTTP/2 stay open for 10 s, and use up the open calls of their address (see "Thousands of
+ * stalled uploads from one address" in docs/reference/known-limits.md). Every other shape shares the user's address.
+ */
+const ADDRESSES: Partial<Record<Shape, string>> = { "Connect uploads": "127.0.0.2" };
 
 export const unfinishedRequests: Case = {
   name: "unfinished_requests",
@@ -43,7 +48,7 @@ export const unfinishedRequests: Case = {
 
 export const unfinishedShapes: Case = {
   name: "unfinished_shapes",
-  about: "the same for every kind of unfinished input, with and without TLS",
+  about: "the memory limit holds, and a user is served, for every kind of unfinished input, with and without TLS",
   release: "takes minutes",
   isTimed: true,
   async run(context) {
@@ -71,7 +76,8 @@ async function flood(context: Context, shape: Shape, scheme: "http" | "https"): 
   const before = server.memory().now, sockets: Bun.Socket[] = [], bytes = Buffer.from(SHAPES[shape], "latin1");
   const closeAll = () => sockets.splice(0).forEach((socket) => socket.terminate());
   context.onEnd(closeAll);
-  await together(CONNECTION_COUNT, async () => void sockets.push(await send(port, isSecure, bytes)), 100);
+  const from = ADDRESSES[shape] ?? "127.0.0.1";
+  await together(CONNECTION_COUNT, async () => void sockets.push(await send(from, port, isSecure, bytes)), 100);
   await delay(1000);
   await server.put("a", "a new connection");
   const longestMs = await bystander.longestMs(), growth = server.memory().peak - before;
@@ -91,12 +97,12 @@ async function flood(context: Context, shape: Shape, scheme: "http" | "https"): 
 }
 
 /** Writes as much as the socket takes at once, and keeps the connection open whatever the member responds. */
-function send(port: number, isSecure: boolean, bytes: Uint8Array): Promise<Bun.Socket> {
+function send(localAddress: string, port: number, isSecure: boolean, bytes: Uint8Array): Promise<Bun.Socket> {
   return new Promise((resolve, reject) => {
     const begin = (socket: Bun.Socket) => (socket.write(bytes), resolve(socket));
     const socket = { [isSecure ? "handshake" : "open"]: begin, data() {}, end() {}, error() {}, close: resolve };
     const tls = isSecure && { rejectUnauthorized: false };
-    Bun.connect({ hostname: "127.0.0.1", port, tls, allowHalfOpen: true, socket }).catch(reject);
+    Bun.connect({ hostname: "127.0.0.1", port, localAddress, tls, allowHalfOpen: true, socket }).catch(reject);
   });
 }
 
