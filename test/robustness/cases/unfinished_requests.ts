@@ -102,7 +102,9 @@ function send(localAddress: string, port: number, isSecure: boolean, bytes: Uint
     const begin = (socket: Bun.Socket) => (socket.write(bytes), resolve(socket));
     const socket = { [isSecure ? "handshake" : "open"]: begin, data() {}, end() {}, error() {}, close: resolve };
     const tls = isSecure && { rejectUnauthorized: false };
-    Bun.connect({ hostname: "127.0.0.1", port, localAddress, tls, allowHalfOpen: true, socket }).catch(reject);
+    // Bun understands `localAddress`, but its types do not list it.
+    const addresses = { hostname: "127.0.0.1", port, localAddress };
+    Bun.connect({ ...addresses, tls, allowHalfOpen: true, socket }).catch(reject);
   });
 }
 
