@@ -8,6 +8,8 @@
  *   archive-COMMIT.tar.gz   plain/  encrypted/    backup archives of one member; `key` opens the second
  *                           earlier.txt  latest.txt   the state at a revision in the middle, and at the end
  *                           plain/timelines/      from 0.7.0 on, both archives have pointers
+ *                           work/retention        from 0.8.0 on: an archiver has run for `RETENTION_RAN_MS` or longer
+ *                                                 with the second of `RETENTIONS`, after the first
  *   logins-COMMIT.tar.gz    data/                 from 0.6.0 on: a killed member, with member/tokens
  *                           tokens.json           the simple tokens of its `Logins`
  *                           outdated.tokens       from 0.7.0 on: member/tokens before the logout that the database has
@@ -17,6 +19,7 @@
  *                                                 the namespace "acme"; `secret` is its --secret-file
  *                           certs/                the CA, and a certificate issued to root
  *                           acme.export           an export of /acme/
+ *                           cluster.txt           from 0.8.0 on: the cluster ID, which acme.export then has too
  *                           acme.json  acme.yaml  from 0.3.0 on: the same as text; data/ then has member/failover
  *                           rollback.plan         from 0.2.0 on: the plan of a finished rollback of /plan/
  *                           hash.txt              the KV hash
@@ -44,6 +47,10 @@ const SINGLE_MEMBER = ["--cluster-peers", MANAGED_ADDRESS, "--cluster-size", "1"
 export const EXPORT_NAMES = ["acme.export", "acme.json", "acme.yaml"];
 /** Enough values of 1 MiB for an index file. */
 export const MANAGED_LARGE_COUNT = 80;
+
+/** The second looks like the first with a wrong unit, so the archiver waits before it applies it. */
+export const RETENTIONS = ["2160h", "90h"] as const;
+export const RETENTION_RAN_MS = 20_000;
 
 /** A century, so that the recorded tokens never expire. */
 export const LOGINS_FLAGS = ["--auth-token-ttl", String(100 * 365 * 86_400)];

@@ -5,7 +5,7 @@
  *
  * record_managed.ts writes the fixture of a self-managing member.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -22,6 +22,8 @@ import {
   type Jwts,
   type Logins,
   LOGINS_FLAGS,
+  RETENTION_RAN_MS,
+  RETENTIONS,
   revisionOf,
 } from "./fixtures.ts";
 
@@ -173,6 +175,21 @@ async function recordArchives(server: Server, output: string): Promise<void> {
   } finally {
     await Promise.all(archivers.map((archiver) => archiver.stop("SIGTERM")));
   }
+  await recordRetention(server, output);
+}
+
+async function recordRetention(server: Server, output: string): Promise<void> {
+  const [store, work] = ["store", "work"].map((name) => join(output, "..", name)), path = join(work, "retention");
+  const ranMs = () => existsSync(path) ? Number(readFileSync(path, "utf8").split(" ")[1]) : -1;
+  for (const folder of [store, join(output, "work")]) mkdirSync(folder);
+  for (const [retention, goalMs] of [[RETENTIONS[0], 0], [RETENTIONS[1], RETENTION_RAN_MS]] as const) {
+    const archiver = new Process(`${work}.log`).launch([
+      ...[executable, "backup", "run", "--to", store, "--data-dir", server.dataDirectory, "--work-dir", work],
+      ...["--backup-retention", retention, "--endpoints", server.endpoint, ...login],
+    ]);
+    await archiver.reaches(() => ranMs() >= goalMs, "saves its retention").finally(() => archiver.stop("SIGTERM"));
+  }
+  copyFileSync(path, join(output, "work", "retention"));
 }
 
 /** Resolves once the archive can restore the revision. */

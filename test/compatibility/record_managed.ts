@@ -35,6 +35,8 @@ try {
   await call(["put", "/acme/color", "blue"]);
   await call(["put", "/acme/size", "large"]);
   for (const name of EXPORT_NAMES) await call(["export", "--prefix", "/acme/", join(folder, name)]);
+  const status = await call(["endpoint", "status", "-w", "fields"]);
+  writeFileSync(join(folder, "cluster.txt"), BigInt(/"ClusterID" : (\d+)/.exec(status)![1]).toString(16));
   await call(["put", "/plan/color", "red"]);
   const { header } = JSON.parse(await call(["put", "/plan/size", "small", "-w", "json"]));
   await call(["put", "/plan/color", "green"]);

@@ -6,7 +6,7 @@ import type { Mount } from "../../robustness/pods/pod.ts";
 import { installOnce } from "../../runner/cache.ts";
 import { CACHE_ROOT, PROJECT_DIRECTORY, runSetup } from "../../runner/mod.ts";
 
-export const LAST_RELEASE = "fe076d1f";
+export const LAST_RELEASE = "d1a35f74";
 
 export type Program = "keelson" | "etcd" | "keelson-last-release";
 

@@ -1,6 +1,7 @@
-import { deepEqual, match, rejects } from "node:assert/strict";
-import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { deepEqual, match, ok, rejects } from "node:assert/strict";
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
+import { parseDuration } from "../../../src/base/text/duration.ts";
 import {
   EXPORT_NAMES,
   FIXTURE_ADVERTISED_PORT,
@@ -15,6 +16,8 @@ import {
   MANAGED_LARGE_COUNT,
   managedFlags,
   managedLargeValue,
+  RETENTION_RAN_MS,
+  RETENTIONS,
   revisionOf,
   unpackFixture,
   waitForHold,
@@ -29,6 +32,7 @@ const PEER_URL = `http://127.0.0.1:${FIXTURE_ADVERTISED_PORT + 1}`;
 const IDENTITY = [
   ...["--name", "interop", "--initial-advertise-peer-urls", PEER_URL, "--initial-cluster", `interop=${PEER_URL}`],
 ];
+const GRACE_MS = 72 * 3_600_000;
 
 export const storedData: Case = {
   name: "stored_data",
@@ -78,6 +82,22 @@ async function openArchives(context: Context, folder: string): Promise<void> {
     }
   }
   if (existsSync(join(folder, "plain", "timelines"))) await followPointers(context, join(folder, "plain"));
+  if (existsSync(join(folder, "work"))) await continueGrace(context, folder);
+}
+
+/** Only the file `retention` tells the archiver of the longer retention, and of the time that it has already waited. */
+async function continueGrace(context: Context, folder: string): Promise<void> {
+  const server = await start(context, "subject", join(folder, "source")), store = join(folder, "store");
+  mkdirSync(store);
+  const archiver = context.launch(`${basename(folder)}-archiver`, [
+    ...[...context.subject, "backup", "run", "--to", store, "--work-dir", join(folder, "work")],
+    ...["--data-dir", server.dataDirectory, "--endpoints", server.endpoint, "--backup-retention", RETENTIONS[1]],
+  ]);
+  await archiver.logs("not removing old backups yet");
+  match(archiver.log(), new RegExp(`retention of only ${RETENTIONS[1]}\\w*, down from ${RETENTIONS[0]}`));
+  const remaining = /remaining\W+(\w+)/.exec(archiver.log())![1];
+  ok(parseDuration(remaining)! <= GRACE_MS - RETENTION_RAN_MS, `the wait has begun again: ${remaining} remain`);
+  await Promise.all([archiver.stop("SIGKILL"), server.stop("SIGKILL")]);
 }
 
 /** Without its last chunk and its heartbeats, only a pointer shows that the archive was longer. */
@@ -147,8 +167,19 @@ async function openManaged(context: Context, folder: string): Promise<void> {
     await context.keelson(["rollback", "--undo", plan, "--yes", ...connection]);
     expectEqual("the plan has changed", "green\n", await values());
   }
+  if (existsSync(join(folder, "cluster.txt"))) await replaceExport(context, folder, connection);
   await member.stop("SIGKILL");
   if (existsSync(join(folder, "held"))) await openHeld(context, folder);
+}
+
+/** The export names its cluster, so only that cluster may replace it. */
+async function replaceExport(context: Context, folder: string, connection: readonly string[]): Promise<void> {
+  const other = await start(context, "subject", join(folder, "other"));
+  const command = ["export", "--prefix", "/acme/", join(folder, "acme.export")];
+  const refusal = new RegExp(`was made for cluster ${recorded(folder, "cluster")},`);
+  await rejects(context.keelson([...command, "--endpoints", other.endpoint]), refusal);
+  await other.stop("SIGKILL");
+  await context.keelson([...command, ...connection]);
 }
 
 /** The backup that caused the hold is gone, so the member can know its facts only from the disk. */

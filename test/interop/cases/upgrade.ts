@@ -63,9 +63,17 @@ export const upgradeFromSixthRelease: Case = {
 export const upgradeFromSeventhRelease: Case = {
   name: "upgrade_0_7",
   about: "the same from 0.7.0",
-  nightly: TIER_REASON,
+  release: TIER_REASON,
   needs: [RELEASES["keelson-0.7"]],
   run: (context) => upgradeFrom(context, "keelson-0.7"),
+};
+
+export const upgradeFromEighthRelease: Case = {
+  name: "upgrade_0_8",
+  about: "the same from 0.8.0",
+  nightly: TIER_REASON,
+  needs: [RELEASES["keelson-0.8"]],
+  run: (context) => upgradeFrom(context, "keelson-0.8"),
 };
 
 async function upgradeFrom(context: Context, released: keyof typeof RELEASES): Promise<string> {
