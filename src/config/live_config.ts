@@ -20,6 +20,8 @@ export interface ReloadParts {
 
 /** The reloadable settings of a running server. Do not cache their values, since a reload may change them. */
 export class LiveConfig {
+  /** Whether the last reload has failed. */
+  isFailing = false;
   readonly #parts: ReloadParts;
   #current: Configured;
 
@@ -50,7 +52,9 @@ export class LiveConfig {
     let next: Configured;
     try {
       next = await readAgain();
+      this.isFailing = false;
     } catch (error) {
+      this.isFailing = true;
       log.error("cannot reload the configuration; the current one stays in use", { error });
       return;
     }

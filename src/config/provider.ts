@@ -1,11 +1,12 @@
 /** The identity provider that the flags `--auth-oidc-*` describe. */
 
+import type { Condition } from "../base/conditions/condition.ts";
 import { reading } from "../base/errors/reading.ts";
 import { readFileSync } from "node:fs";
 import type { Logger } from "../io/log.ts";
 import { systemClock } from "../io/system/mod.ts";
 import type { ProviderTokens } from "../io/tokens.ts";
-import { systemCas, watchCaBundle } from "../transport/tls/mod.ts";
+import { brokenFileConditions, systemCas, watchCaBundle, type WatchedFiles } from "../transport/tls/mod.ts";
 import {
   discoverKeys,
   getDocument,
@@ -69,32 +70,35 @@ export function providerProblem(settings: Settings): string | undefined {
  * Creates the verifier of OIDC tokens. If the JWKS or CA file is unusable, throws an Error that names its flag. An
  * unreachable provider is not an error here: its keys are requested again later.
  */
-export function openProvider(provider: ProviderSettings, log: Logger): ProviderTokens {
-  const keys = new ProviderKeys({ clock: systemClock, log, load: keyLoader(provider, log) });
-  return new IssuedTokens(provider, keys, systemClock, log);
+export function openProvider(
+  provider: ProviderSettings,
+  log: Logger,
+): { readonly tokens: ProviderTokens; readonly conditions: () => Condition[] } {
+  const { load, cas } = keySource(provider, log);
+  const keys = new ProviderKeys({ clock: systemClock, log, load });
+  const tokens = new IssuedTokens(provider, keys, systemClock, log);
+  return { tokens, conditions: () => [...keys.conditions, ...brokenFileConditions([cas])] };
 }
 
-function keyLoader({ issuer, keys, caFile }: ProviderSettings, log: Logger): () => Promise<string> {
+/** Returns the function that reads the provider's key set, and the CA file that it trusts, if there is one. */
+function keySource(
+  { issuer, keys, caFile }: ProviderSettings,
+  log: Logger,
+): { readonly load: () => Promise<string>; readonly cas?: WatchedFiles<unknown> } {
   if (keys !== "" && !isSecure(keys)) {
     const readFile = () => readFileSync(keys, "utf8");
     reading(`--${PREFIX}jwks`, () => readKeySet(readFile()));
-    return () => Promise.resolve().then(readFile);
+    return { load: () => Promise.resolve().then(readFile) };
   }
-  const caBundle = reading(`--${PREFIX}ca-file`, () => caBundleIn(caFile, log));
-  return () => keys === "" ? discoverKeys(issuer, caBundle()) : getDocument(keys, caBundle());
-}
-
-/** Returns a getter for the current CA bundle in PEM. Without a path, it has the system's CAs. */
-function caBundleIn(path: string, log: Logger): () => string {
-  if (path !== "") {
-    const files = watchCaBundle(path, (_, error) => {
+  return reading(`--${PREFIX}ca-file`, () => {
+    const cas = caFile === "" ? undefined : watchCaBundle(caFile, ([path], error) => {
       log.warn("cannot use a changed --auth-oidc-ca-file; keeping the previous CAs", { path, error });
     });
-    return () => files.current.bundle;
-  }
-  const bundle = systemCas().join("\n");
-  if (bundle === "") throw new Error("this machine has no trusted CAs: specify a CA bundle");
-  return () => bundle;
+    const ofSystem = cas ? "" : systemCas().join("\n");
+    const bundle = (): string => cas?.current.bundle ?? ofSystem;
+    if (bundle() === "") throw new Error("this machine has no trusted CAs: specify a CA bundle");
+    return { load: () => keys === "" ? discoverKeys(issuer, bundle()) : getDocument(keys, bundle()), cas };
+  });
 }
 
 function isSecure(url: string): boolean {

@@ -213,7 +213,7 @@ export function assemble(
   });
   const { facade, appliedOperations } = serving;
 
-  const conditions = () => conditionsOf({ core, space, integrity, cluster, leading, serving, diskLag });
+  const conditions = () => conditionsOf({ core, database, space, integrity, cluster, leading, serving, diskLag });
   const metrics: MemberMetrics = new MemberMetrics({
     ...core,
     conditions,

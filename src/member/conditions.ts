@@ -1,11 +1,13 @@
 /** Collects a member's health conditions, such as a missing leader or an alarm, in one list for all health reports. */
 
 import { type Condition, condition, conditionOf } from "../base/conditions/condition.ts";
+import { REVISION_MAX } from "../base/limits.ts";
 import { formatSize } from "../base/text/size.ts";
 import { QUOTA_WARNING_RATIO } from "../base/thresholds.ts";
 import { idText } from "../cluster/membership/mod.ts";
-import type { Core } from "./core/mod.ts";
+import { type Core, Level } from "./core/mod.ts";
 import type { ClusterSubsystem } from "./cluster/mod.ts";
+import type { DatabaseSubsystem } from "./database/mod.ts";
 import { type FacadeSubsystem, guestConditions } from "./facade/mod.ts";
 import type { IntegritySubsystem } from "./integrity/mod.ts";
 import type { LeadershipSubsystem } from "./leadership/mod.ts";
@@ -18,6 +20,7 @@ const PREFIXES_NAMED_MAX = 3;
 
 export interface ConditionSources {
   readonly core: Core;
+  readonly database: DatabaseSubsystem;
   readonly space: SpaceSubsystem;
   readonly integrity: IntegritySubsystem;
   readonly cluster: ClusterSubsystem;
@@ -27,8 +30,8 @@ export interface ConditionSources {
 }
 
 export function conditionsOf(sources: ConditionSources): Condition[] {
-  const { core, space, integrity, cluster, leading, serving, diskLag } = sources;
-  const { raft, replica, memberId, options, keyspace: { quota, auth } } = core;
+  const { core, database, space, integrity, cluster, leading, serving, diskLag } = sources;
+  const { raft, replica, memberId, options, keyspace: { quota, auth, store } } = core;
   const { quarantine } = integrity, { stalledMs } = leading.diskWatch, { trouble } = serving.leaseDuties.record;
   const entryCount = raft.commitIndex - replica.appliedIndex;
   const prefixes = space.monitor.largestPrefixes.slice(0, PREFIXES_NAMED_MAX);
@@ -41,6 +44,9 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
     quarantine.isOn && condition("QUARANTINED", { detail: quarantine.advice ?? quarantine.obstacle }),
     ...integrity.forkGuard.conditions,
     ...capacityConditions(space.capacity.view),
+    store.revision >= REVISION_MAX && conditionOf("REVISIONS_EXHAUSTED"),
+    // A lack of disk space has its own conditions, with better advice.
+    database.checkpointer.isFailing && space.capacity.view.disk === Level.OK && conditionOf("CHECKPOINT_FAILING"),
     diskLag.isBehind && conditionOf("DISK_TOO_SLOW"),
     stalledMs > 0 && condition("DISK_STALLED", { stalledMs }),
     cluster.ownMembership.isLearner && condition("LEARNER", { memberId: idText(memberId) }),
@@ -52,6 +58,9 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
       prefixes: prefixes.length > 0 ? prefixes.map(({ prefix, size }) => `${prefix} (${formatSize(size)})`) : undefined,
     }),
     ...guestConditions(auth, options),
+    // With a guest role, a condition above already says that authentication is disabled.
+    options.providerTokens !== undefined && !auth.isEnabled && options.guestRole === undefined &&
+    conditionOf("OIDC_UNENFORCED"),
     ...options.processConditions?.() ?? [],
   ].filter((one) => one !== false);
 }

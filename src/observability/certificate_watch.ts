@@ -38,7 +38,11 @@ export class CertificateWatch {
 
   #remaining(): { file: string; days: number }[] {
     const nowMs = this.#parts.clock.wallMs();
-    return this.#parts.expiries().map(({ file, notAfterMs }) => ({ file, days: (notAfterMs - nowMs) / DAY_MS }));
+    // One file may serve several purposes, as kubeadm's CA does for clients and for peers.
+    return [...Map.groupBy(this.#parts.expiries(), ({ file }) => file)].map(([file, uses]) => ({
+      file,
+      days: (Math.min(...uses.map(({ notAfterMs }) => notAfterMs)) - nowMs) / DAY_MS,
+    }));
   }
 
   #warn(): void {

@@ -20,6 +20,8 @@ export interface TracingOptions {
 
 export interface Tracing {
   readonly tracer: Tracer;
+  /** Whether the last export has failed. */
+  readonly isFailing: () => boolean;
   /** Exports the remaining spans, and waits at most a second for that. */
   stop(): Promise<void>;
 }
@@ -45,12 +47,12 @@ export async function startTracing(
     ]);
   const attributes: Attributes = { "service.name": tracing.serviceName };
   if (tracing.instanceId !== "") attributes["service.instance.id"] = tracing.instanceId;
-  const exporter = new OTLPTraceExporter({ url: `http://${tracing.address}` });
+  const exporter = withFailureLog(new OTLPTraceExporter({ url: `http://${tracing.address}` }), tracing.address, log);
   const provider = new sdk.BasicTracerProvider({
     resource: resourceFromAttributes(attributes),
     // `begin` has already made the sampling decision, so the SDK keeps every span.
     sampler: new sdk.AlwaysOnSampler(),
-    spanProcessors: [new sdk.BatchSpanProcessor(withFailureLog(exporter, tracing.address, log))],
+    spanProcessors: [new sdk.BatchSpanProcessor(exporter)],
   });
   const tracer = provider.getTracer("keelson");
   const wallMs = (monotonicMs: number) => performance.timeOrigin + monotonicMs;
@@ -84,6 +86,7 @@ export async function startTracing(
 
   return {
     tracer: { begin },
+    isFailing: exporter.isFailing,
     async stop() {
       await Promise.race([provider.shutdown().catch(() => {}), sleep(STOP_MS)]);
     },
@@ -91,9 +94,14 @@ export async function startTracing(
 }
 
 /** Wraps an exporter so that it logs when exports begin to fail, and when they succeed again. */
-function withFailureLog(exporter: SpanExporter, address: string, log: Logger): SpanExporter {
+function withFailureLog(
+  exporter: SpanExporter,
+  address: string,
+  log: Logger,
+): SpanExporter & Pick<Tracing, "isFailing"> {
   let isFailing = false;
   return {
+    isFailing: () => isFailing,
     export(spans, done) {
       exporter.export(spans, (result) => {
         const { error } = result;

@@ -1,10 +1,11 @@
 /** Builds a member's authentication options from the flags `--auth-*`, `--bcrypt-cost` and `--client-cert-auth`. */
 
+import type { Condition } from "../base/conditions/condition.ts";
 import { durationProblem, parseDuration } from "../base/text/duration.ts";
 import type { Logger } from "../io/log.ts";
 import { cpuLimit, memoryLimit, passwordThreadsMax, systemClock, SystemPasswords } from "../io/system/mod.ts";
 import type { AccessOptions } from "../member/mod.ts";
-import { type Certificate, readCertificate, WatchedFiles } from "../transport/tls/mod.ts";
+import { brokenFileConditions, type Certificate, readCertificate, WatchedFiles } from "../transport/tls/mod.ts";
 import { type JwtKeys, JwtTokens, readKeys, SIGN_METHODS } from "../transport/tokens/mod.ts";
 import { type Config, openProvider } from "../config/mod.ts";
 
@@ -20,13 +21,18 @@ const JWT_OPTIONS: readonly string[] = ["sign-method", "priv-key", "pub-key", "t
  * Builds the member's authentication options from the configuration. Throws an Error that says what is wrong with a
  * flag, or with a file that it names.
  */
-export function accessOptions(config: Config, log: Logger): AccessOptions {
+export function accessOptions(
+  config: Config,
+  log: Logger,
+): AccessOptions & { readonly keyConditions: () => Condition[] } {
+  const signed = signedTokens(config.authToken, log), provider = config.provider && openProvider(config.provider, log);
   return {
+    keyConditions: () => [...brokenFileConditions([signed?.keys]), ...provider?.conditions() ?? []],
     passwords: new SystemPasswords(passwordThreadsMax(cpuLimit(), memoryLimit())),
     bcryptCost: costOf(config.bcryptCost, log),
     tokenTtlMs: config.authTokenTtl * 1000 || undefined,
-    signedTokens: signedTokens(config.authToken, log),
-    providerTokens: config.provider && openProvider(config.provider, log),
+    signedTokens: signed?.tokens,
+    providerTokens: provider?.tokens,
     keepsWatches: config.authKeepWatches,
     guestRole: config.authGuestRole || undefined,
     // With `--secret-file`, guests are limited to their role even while authentication is disabled. Without it they are
@@ -50,7 +56,7 @@ function costOf(cost: number, log: Logger): number {
 }
 
 /** Parses `--auth-token`, which is "simple" or like "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m". */
-function signedTokens(text: string, log: Logger): JwtTokens | undefined {
+function signedTokens(text: string, log: Logger): { tokens: JwtTokens; keys: WatchedFiles<JwtKeys> } | undefined {
   const [kind, ...parts] = text.split(",");
   const options = optionsOf(parts);
   if (kind === "simple") {
@@ -69,7 +75,7 @@ function signedTokens(text: string, log: Logger): JwtTokens | undefined {
   if (ttlMs === undefined) throw new Error(`--auth-token: ttl: ${durationProblem(ttl)}`);
   try {
     const keys = watchKeys(method, options, log);
-    return new JwtTokens(() => keys.current, ttlMs, systemClock);
+    return { tokens: new JwtTokens(() => keys.current, ttlMs, systemClock), keys };
   } catch (error) {
     throw new Error(`--auth-token: ${(error as Error).message}`, { cause: error });
   }

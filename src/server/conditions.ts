@@ -4,6 +4,7 @@ import {
   certificateCondition,
   type Condition,
   condition,
+  type ConditionCode,
   conditionOf,
   fill,
   find,
@@ -13,6 +14,7 @@ import {
   withoutPrivateFacts,
 } from "../base/conditions/condition.ts";
 import { SHORTFALL } from "../base/conditions/table.ts";
+import { BACKUP_LAG_WARNING_MS } from "../base/limits.ts";
 import type { Config, Doubt } from "../config/mod.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
@@ -22,6 +24,7 @@ import type { PeerStatistics } from "../cluster/peer/mod.ts";
 import { SLIPS } from "../terminal/command_line/mod.ts";
 import type { Budget, GuestLimit } from "../transport/admission/mod.ts";
 import type { Expiry } from "../transport/tls/mod.ts";
+import type { BackupSupervisor } from "./backup/mod.ts";
 
 const LOOK_MS = 500;
 /** Members that start together find each other within this time, and log nothing. */
@@ -41,12 +44,13 @@ export interface QuorumWatchParts {
 export interface ProcessState extends QuorumWatchParts {
   readonly isReady: boolean;
   readonly expiries: readonly Expiry[];
-  readonly isUsersFileFailing: boolean;
+  /** The background tasks that currently fail, by the codes of their conditions. */
+  readonly failing?: { readonly [Code in ConditionCode]?: boolean };
   readonly isShortOf?: Budget["isShortOf"];
   /** The limit that recently caused unauthenticated clients (guests) to be refused, if any. */
   readonly guestLimit?: GuestLimit;
   readonly frontStall?: Condition;
-  readonly backup?: { readonly sharedWith: readonly string[]; readonly replacedRetentionMs?: number | undefined };
+  readonly backup?: Pick<BackupSupervisor["statistics"], "lagMs" | "sharedWith" | "replacedRetentionMs">;
   readonly backupRetentionMs?: number;
 }
 
@@ -60,11 +64,13 @@ export function processConditions(state: ProcessState): Condition[] {
     lacksSpace && conditionOf("FALLING_BEHIND"),
     lostQuorum(state),
     state.frontStall,
+    backup && backup.lagMs >= BACKUP_LAG_WARNING_MS &&
+    condition("BACKUP_LATE", { lagMs: Math.round(backup.lagMs / 1000) * 1000 }),
     !!backup?.sharedWith.length &&
     condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
     retentionCondition(backupRetentionMs, backup?.replacedRetentionMs),
     ...certificateConditions(state.expiries, clock.wallMs()),
-    state.isUsersFileFailing && conditionOf("USERS_FILE_FAILING"),
+    ...Object.entries(state.failing ?? {}).map(([code, isFailing]) => isFailing && conditionOf(code as ConditionCode)),
     state.isShortOf?.bytes && conditionOf("CLIENT_MEMORY_LOW"),
     state.isShortOf?.connections && conditionOf("CONNECTIONS_LOW"),
     state.guestLimit && conditionOf("GUESTS_REFUSED", {

@@ -173,16 +173,25 @@ export async function startServer(
           peers: peers.transport.statistics,
         }),
       conditions: () => {
-        const isUsersFileFailing = authentication.isFileFailing === true;
+        const failing = {
+          USERS_FILE_FAILING: authentication.isFileFailing,
+          RELOAD_FAILING: live.isFailing,
+          AUDIT_FAILING: audit?.isBlocked,
+          LOG_FAILING: log.isDropping,
+          TRACING_FAILING: tracing?.isFailing(),
+          BACKUP_UPKEEP_FAILING: backup?.statistics.isUpkeepFailing,
+          PROMOTION_AWAITED: isReady && config.join?.isVoter && member?.isLearner,
+        };
         // Without a guest role, unauthenticated callers are refused anyway, so their limit is not worth reporting.
         const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
-        const state = { isReady, expiries: expiries(), isUsersFileFailing, isShortOf: budget.isShortOf, guestLimit };
+        const state = { isReady, expiries: expiries(), failing, isShortOf: budget.isShortOf, guestLimit };
         const frontStall = front instanceof Fronts ? front.stall : undefined;
         const { backupRetentionMs } = config;
-        const secret = security.peer.secretCondition ?? security.client?.secretCondition;
+        // Both ports may use the same files.
+        const files = [...security.peer.fileConditions, ...security.client?.fileConditions ?? []];
         return member === undefined ? [] : [
           ...processConditions({ ...watched(), ...state, frontStall, backup: backup?.statistics, backupRetentionMs }),
-          ...secret === undefined ? [] : [secret],
+          ...new Map(files.map((one) => [JSON.stringify([one.code, one.facts]), one])).values(),
           ...authentication.conditions,
           ...security.client?.publicNameConditions() ?? [],
           ...pilot?.conditions ?? [],
@@ -319,12 +328,13 @@ interface MemberStart {
 function startMember(start: MemberStart): Promise<Member> {
   const { config, live, security, log, transport, statistics, onFatal, piloted } = start;
   const valueCacheSize = chooseValueCacheSize(config, memoryLimit(), log);
+  const { keyConditions, ...access } = accessOptions(config, log);
   return Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,
     unsafeNoFsync: config.unsafeNoFsync,
     clock: systemClock,
     crypto: systemCrypto,
-    ...accessOptions(config, log),
+    ...access,
     entropy: systemEntropy,
     log,
     name: piloted?.name ?? config.name,
@@ -376,7 +386,7 @@ function startMember(start: MemberStart): Promise<Member> {
     valueCacheSize,
     memoryLimit,
     processStatistics: statistics,
-    processConditions: start.conditions,
+    processConditions: () => [...start.conditions(), ...keyConditions()],
     recoverCommand: recoverCommand(config),
     onFatal,
   });

@@ -18,6 +18,7 @@ function recorder(): { log: ProcessLogger; told: unknown[] } {
   const keep = (what: string) => (...values: unknown[]) => void told.push([what, ...values]);
   const log: ProcessLogger = {
     droppedCount: 0,
+    isDropping: false,
     isEnabled: () => true,
     debug: keep("debug"),
     info: keep("info"),
@@ -60,10 +61,11 @@ test("what can change in a running server changes, and the log names what waits 
 
 test("a file with a mistake in it changes nothing", async () => {
   const { log, told } = recorder();
+  let file = "log-level: loud\n";
   const live = new LiveConfig({
     start: configuredBy("warning-apply-duration: 5000000\n"),
     log,
-    readAgain: async () => configuredBy("log-level: loud\n"),
+    readAgain: async () => configuredBy(file),
   });
   await live.reload();
   expect(live.warningApplyMs).toBe(5);
@@ -72,6 +74,10 @@ test("a file with a mistake in it changes nothing", async () => {
     expect.stringContaining("the current one stays in use"),
     expect.anything(),
   ]]);
+  expect(live.isFailing).toBe(true);
+  file = "log-level: info\n";
+  await live.reload();
+  expect(live.isFailing).toBe(false);
 });
 
 test("a typing error in the changed file is named, once", async () => {

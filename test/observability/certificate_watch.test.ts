@@ -24,6 +24,13 @@ test("a certificate that ends soon is told of every day, and in the report, unti
   expect(log.lines.length).toBe(count);
 });
 
+test("a file that serves two purposes has one series, with its earliest expiry", () => {
+  const clock = new SimulatedClock();
+  const expiries = () => [90, 40].map((days) => ({ file: "ca.crt", notAfterMs: clock.wallMs() + days * DAY_MS }));
+  const [{ value }] = new CertificateWatch({ clock, log: new RecordingLog(), expiries }).metrics();
+  expect(value).toEqual([{ labels: { file: "ca.crt" }, value: 40 }]);
+});
+
 test("without TLS there is nothing to tell", () => {
   const watch = new CertificateWatch({ clock: new SimulatedClock(), log: new RecordingLog(), expiries: () => [] });
   expect(metricsText(watch.metrics())).toBe("");

@@ -80,6 +80,7 @@ test("a collector that is away costs its spans, which the log says once", async 
   // Two batches: more wait for no timer.
   for (let i = 0; i < 2000; i++) tracing!.tracer.begin("/etcdserverpb.KV/Put", NONE, 1)!.end(Code.UNKNOWN, 2);
   await until(() => log.lines.length > 0);
+  expect(tracing!.isFailing()).toBe(true);
   await tracing!.stop();
   expect(log.lines).toMatchObject([{
     message: expect.stringContaining("the collector takes no traces"),

@@ -45,6 +45,14 @@ test("the user that a certificate names is its common name, or its one URI or DN
   expect(options("--auth-cert-username=uri").certificateUser).toBeUndefined();
 });
 
+test("a changed key of --auth-token that cannot be loaded is a condition", () => {
+  const path = file("jwt.key", "a shared secret of at least 32 bytes");
+  const { keyConditions } = options(`--auth-token=jwt,sign-method=HS256,priv-key=${path}`);
+  expect(keyConditions()).toEqual([]);
+  rmSync(path);
+  expect(keyConditions()).toMatchObject([{ code: "KEY_FILE_FAILING", facts: { files: [path] } }]);
+});
+
 describe("an identity provider", () => {
   const key = newIssuerKey("k");
   const issuer = `--auth-oidc-issuer=${ISSUER}`;

@@ -24,7 +24,7 @@ test("a member says whom it waits for and why, now and then, and again when it l
   const capacity = { isFallingBehind: false, disk: Level.OK as Level }, raftStatus = { leader: 0n };
   const onLeaderLost = (listener: () => void) => loseLeader = listener;
   const member = { id: 1n, members, capacity, raftStatus, onLeaderLost };
-  const state = { clock, log, member, peers, isReady: false, expiries: [], isUsersFileFailing: false };
+  const state = { clock, log, member, peers, isReady: false, expiries: [] };
   const waiting = awaitQuorum(state, ready.promise, () => reason = obstacleText(processConditions(state)));
   peers.of(2n).lastFailure = "connection refused";
   await clock.advance(1000);
@@ -72,7 +72,6 @@ test("an expired CA is a problem only if its bundle has no valid one, and it hid
     member,
     peers: new PeerStatistics(),
     isReady: true,
-    isUsersFileFailing: false,
   };
   const codesWith = (lastNotAfterMs: number) => {
     const bundle = { file: "ca", notAfterMs: days(-2), lastNotAfterMs };
@@ -89,7 +88,7 @@ test.each([[60_000, true], [3_599_000, true], [3_600_000, false]])(
     const capacity = { isFallingBehind: false, disk: Level.OK as Level };
     const member = { id: 1n, members: [], capacity, raftStatus: { leader: 1n }, onLeaderLost: () => {} };
     const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
-    const state = { ...parts, isReady: true, expiries: [], isUsersFileFailing: false, backupRetentionMs };
+    const state = { ...parts, isReady: true, expiries: [], backupRetentionMs };
     expect(processConditions(state).map(({ code }) => code)).toEqual(isWarning ? ["BACKUP_RETENTION_SHORT"] : []);
   },
 );
@@ -98,18 +97,28 @@ test("a retention that is about to replace a longer one is a warning", () => {
   const capacity = { isFallingBehind: false, disk: Level.OK as Level };
   const member = { id: 1n, members: [], capacity, raftStatus: { leader: 1n }, onLeaderLost: () => {} };
   const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
-  const backup = { sharedWith: [], replacedRetentionMs: 1e10 };
+  const backup = { lagMs: 0, sharedWith: [], replacedRetentionMs: 1e10 };
   expect(
     processConditions({
       ...parts,
       isReady: true,
       expiries: [],
-      isUsersFileFailing: false,
       backup,
       backupRetentionMs: 1e8,
     }),
   )
     .toMatchObject([{ code: "BACKUP_RETENTION_SHORT", facts: { earlierMs: 1e10 } }]);
+});
+
+test("a late backup and each failing background task are conditions of the member", () => {
+  const capacity = { isFallingBehind: false, disk: Level.OK as Level };
+  const member = { id: 1n, members: [], capacity, raftStatus: { leader: 1n }, onLeaderLost: () => {} };
+  const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
+  const codesAt = (lagMs: number, failing = {}) =>
+    processConditions({ ...parts, isReady: true, expiries: [], backup: { lagMs, sharedWith: [] }, failing })
+      .map(({ code }) => code);
+  expect(codesAt(299_000, { AUDIT_FAILING: false, LOG_FAILING: undefined })).toEqual([]);
+  expect(codesAt(300_000, { AUDIT_FAILING: true })).toEqual(["BACKUP_LATE", "AUDIT_FAILING"]);
 });
 
 test("with authentication, the pages without a login name no directory, backup or grant", () => {

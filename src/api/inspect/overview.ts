@@ -252,6 +252,7 @@ function healthOf(reports: readonly MemberReport[]): ClusterHealth {
         commitIndex: state.isKeelson ? Number(state.commitIndex) : newest,
         appliedIndex: state.isKeelson ? Number(state.appliedIndex) : newest,
         version: state.version,
+        keelsonVersion: state.keelsonVersion,
         dataSize: Number(state.dataSize),
         quotaSize: Number(state.quotaSize),
         tookMs,

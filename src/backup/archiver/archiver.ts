@@ -38,6 +38,7 @@ import { Rivals } from "./rivals.ts";
 import { Scrubber } from "./scrubber.ts";
 import { Standby } from "./standby.ts";
 import { type ArchiveParts, Timeline } from "../timeline.ts";
+import { Upkeep } from "./upkeep.ts";
 import { Writer } from "./writer.ts";
 
 /** The number of `intervalMs` periods between checks of the archive. CHECK_MS caps the resulting time. */
@@ -95,8 +96,7 @@ export class Archiver {
   #scrubber: Scrubber | undefined;
   #checkedMs = -Infinity;
   #survey = { firstMs: 0, verifiedMs: 0, atMs: -Infinity };
-  /** A base upload or a removal of expired objects, which runs while the WAL is being archived. */
-  #background: Promise<void> | undefined;
+  readonly #upkeep = new Upkeep();
   #uploaded: NewBase | undefined;
   /** A base from an earlier release, whose WAL lacks pointers (pointers.ts). If it is the newest, a new one is due. */
   #unpointedBase = "";
@@ -133,6 +133,7 @@ export class Archiver {
       baseMs: end?.base.ms ?? 0,
       verifiedMs: end === undefined ? 0 : this.#survey.verifiedMs,
       sharedWith: this.#isOnDuty ? this.#rivals.clusterIds : [],
+      isUpkeepFailing: this.#isOnDuty && this.#upkeep.isFailing,
       replacedRetentionMs: this.#grace.replacedMs,
     };
   }
@@ -183,7 +184,7 @@ export class Archiver {
 
   /** Waits for background work, and closes the WAL. */
   async close(): Promise<void> {
-    await this.#background;
+    await this.#upkeep.running;
     await this.#closeWriter();
   }
 
@@ -360,7 +361,7 @@ export class Archiver {
       throw new BackupError(`${message}; waiting, because ${TIMELINES_MAX} timelines began in the last few minutes`);
     }
     // Wait for a running base upload, which uses the same local file for its copy of the database.
-    await this.#background;
+    await this.#upkeep.running;
     const before = await this.#observer.observe(DECISION_MS);
     requireCurrent(before);
     const { run } = before;
@@ -428,7 +429,7 @@ export class Archiver {
   async #considerBase(writer: Writer): Promise<void> {
     const { baseIntervalMs, baseLogSize, clock, log } = this.#options;
     const { timeline, base, position, logSize } = writer.end;
-    if (this.#background !== undefined) return;
+    if (this.#upkeep.running !== undefined) return;
     if (this.#uploaded !== undefined) {
       const { manifest, poll } = this.#uploaded;
       // Discard the uploaded base if the member has restarted, since it may have come back with a different Raft log.
@@ -447,7 +448,7 @@ export class Archiver {
     const isLogLarge = logSize > Math.max(baseLogSize, base.size);
     const poll = this.#observer.last!;
     if (!(isOld || isLogLarge) || poll.run !== writer.run || clock.monotonicMs() < this.#nextBaseMs) return;
-    this.#inBackground(async () => {
+    this.#upkeep.start("base", async () => {
       this.#uploaded = await uploadBase(this.#options, this.#observer, poll, timeline, base.origin);
     }, (error) => {
       this.#nextBaseMs = clock.monotonicMs() + BASE_PAUSE_MS;
@@ -460,14 +461,10 @@ export class Archiver {
     if (this.#grace.postponesRemoval()) return;
     // A clock that jumps forward must not make everything expire.
     const cutoffMs = Math.min(clock.wallMs(), clock.monotonicMs() + this.#clockOffsetMs) - retentionMs;
-    this.#inBackground(async () => {
+    this.#upkeep.start("removal", async () => {
       await removeExpired(this.#archive, timeline, cutoffMs);
       this.#survey.atMs = -Infinity;
     }, (error) => log.warn("failed to remove old backups", { "error": error.message }));
-  }
-
-  #inBackground(work: () => Promise<void>, onError: (error: Error) => void): void {
-    this.#background = work().catch(onError).finally(() => this.#background = undefined);
   }
 
   async #surveyTimeline(timeline: Timeline): Promise<void> {

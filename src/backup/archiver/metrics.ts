@@ -18,6 +18,8 @@ export interface ArchiverMetrics {
   readonly verifiedMs: number;
   /** The IDs of clusters in the same archive that would prevent an automatic restore of this timeline. */
   readonly sharedWith: readonly string[];
+  /** Whether the last upload of a base, or the last removal of expired objects, has failed. */
+  readonly isUpkeepFailing?: boolean;
   /** The earlier, longer retention, while the archiver waits before it applies a doubtful one instead. */
   readonly replacedRetentionMs?: number | undefined;
 }

@@ -77,6 +77,9 @@ export const STATUS_ROWS = {
 const CERTIFICATE = "has a certificate[ in {file}] that expires in {dayCount} day(s)";
 const CERTIFICATE_REMEDY = "renew the certificate file; members reload it without a restart";
 const SETTING_REMEDY = "correct or remove the setting, which its log names, and restart the member";
+const BACKUP_REMEDY = "check that the --backup-to location is reachable and writable; the server log gives the error";
+const OIDC_REMEDY =
+  "check the provider, the network, --auth-oidc-ca-file and --auth-oidc-jwks; its log gives the error, and it retries";
 
 export const MEMBER_ROWS = {
   OPENING: [
@@ -153,6 +156,28 @@ export const MEMBER_ROWS = {
     "uses {percent} % of its quota of {quotaBytes}[, most of it under {prefixes}]",
     "run `compaction`, delete keys, or raise --quota-backend-bytes",
   ],
+  REVISIONS_EXHAUSTED: [
+    "refusal",
+    "refuses writes, because the revision is too close to 2^53",
+    "restore again with a smaller --bump-revision, or move the keys to a new cluster with `export` and `import`",
+    "no revisions left",
+  ],
+  CHECKPOINT_FAILING: [
+    "warning",
+    "cannot write its database file, so its WAL grows and a restart takes longer",
+    "check the disk and the permissions of its data directory; its log gives the error, and it retries",
+  ],
+  PROMOTION_AWAITED: [
+    "warning",
+    "has joined with --join, but is not a voter yet",
+    "wait until it has caught up; if it lasts, its log gives the reason, and `member promote ID` promotes it",
+  ],
+  BACKUP_LATE: ["problem", "is {lagMs} behind in archiving writes", BACKUP_REMEDY],
+  BACKUP_UPKEEP_FAILING: [
+    "warning",
+    "cannot store a new base of its backup, or delete expired ones, so the backup grows",
+    "check the space and the permissions at --backup-to, and the member's disk; its log gives the error. It retries a base after 10 minutes, and a deletion after the next base",
+  ],
   BACKUP_SHARED: [
     "warning",
     "shares its backup with {clusterIds}, so --restore-if-empty would wait, or restore other data",
@@ -186,6 +211,38 @@ export const MEMBER_ROWS = {
     "warning",
     "ignores its changed --secret-file, which has none of the secrets in use",
     "put the previous secret back before the next restart, for example from another member. To switch to the new one, restart all members, and issue new certificates to all clients",
+  ],
+  KEY_FILE_FAILING: [
+    "warning",
+    "cannot load the changed {files}, so it keeps the previous keys and certificates, and could not start again",
+    "correct or restore the file, which it then reloads; its log names the fault",
+  ],
+  RELOAD_FAILING: [
+    "warning",
+    "could not reload its configuration, so it keeps its settings, and could not start again",
+    "correct the configuration file, and send SIGHUP again; its log names the fault",
+  ],
+  OIDC_KEYS_MISSING: ["problem", "cannot load the OIDC signing keys, so it refuses every OIDC token", OIDC_REMEDY],
+  OIDC_KEYS_STALE: ["warning", "cannot reload the OIDC signing keys, so it refuses tokens of newer keys", OIDC_REMEDY],
+  OIDC_UNENFORCED: [
+    "problem",
+    "has --auth-oidc-issuer, but authentication is disabled, so no token is checked and any text works as one",
+    "add the user root with the role root, and run `auth enable`; or remove the --auth-oidc-* flags",
+  ],
+  AUDIT_FAILING: [
+    "problem",
+    "cannot write its audit log, so it loses lines, or with --audit-strict refuses requests",
+    "check the disk and the permissions of --audit-log; it retries by itself",
+  ],
+  LOG_FAILING: [
+    "warning",
+    "drops lines of its server log",
+    "check the disk or the reader of --log-outputs; the next line that is written ends this, and SIGHUP causes one",
+  ],
+  TRACING_FAILING: [
+    "warning",
+    "could not export its last traces",
+    "check the collector at --distributed-tracing-address; the next export that succeeds ends this",
   ],
   USERS_FILE_FAILING: ["warning", "cannot apply its --auth-users-file", "correct the file; its log names the fault"],
   USERS_FILE_DOUBTFUL: [
@@ -360,7 +417,6 @@ export const AUTOPILOT_ROWS = {
 
 const FSYNC = "has a p99 WAL fsync latency of {p99Ms}";
 const SLOW_DISK_REMEDY = "use a dedicated SSD, and check for other processes that load this disk";
-const BACKUP_REMEDY = "check that the --backup-to location is reachable and writable; the server log gives the error";
 
 /** The conditions that `status`, `doctor` and the console find by measuring members, or by comparing them. */
 export const OBSERVED_ROWS = {
@@ -410,7 +466,6 @@ export const OBSERVED_ROWS = {
     "has a clock offset of {offsetMs}",
     "synchronize the clocks with NTP: certificates and tokens depend on the time",
   ],
-  BACKUP_LATE: ["problem", "is {lagMs} behind", BACKUP_REMEDY],
   BACKUP_EMPTY: ["warning", "has nothing to restore yet", BACKUP_REMEDY],
   BACKUP_UNKNOWN: [
     "warning",

@@ -14,7 +14,11 @@ export function conditionsPage(): string {
       ["code", "severity", "text and remedy"],
       Object.entries(rows).map((
         [name, [level, text, remedy]],
-      ) => [code(name), level, cell(text) + (remedy ? `<br>**Remedy:** ${cell(remedy)}` : "")]),
+      ) => [
+        `<a id="${name.toLowerCase()}"></a>${code(name)}`,
+        level,
+        cell(text) + (remedy ? `<br>**Remedy:** ${cell(remedy)}` : ""),
+      ]),
     );
   return `# Conditions
 

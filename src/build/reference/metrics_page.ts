@@ -18,6 +18,8 @@ import { cell, code, table } from "./markdown.ts";
 
 /** Descriptions of the metrics that keep etcd's name and help text, but measure something else in Keelson. */
 const DIFFERENCES: Readonly<Record<string, string>> = {
+  etcd_disk_wal_fsync_duration_seconds:
+    "also counts the wait for a thread and for the CPU, before and after the fsync.",
   etcd_disk_wal_write_duration_seconds: "equals the fsync duration, since one operation does both.",
   etcd_disk_backend_commit_duration_seconds: "a checkpoint's sync, which no request waits for.",
   etcd_mvcc_db_total_size_in_use_in_bytes: "the bytes that count against the quota.",

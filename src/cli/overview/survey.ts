@@ -32,8 +32,6 @@ export interface EndpointStatus extends NonNullable<MemberHealth["response"]> {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly revision: number;
-  /** The member's Keelson version. It is null if the member is etcd, and undefined if the request for it failed. */
-  readonly keelsonVersion?: string | null;
   readonly conditions: readonly Condition[];
   /** Whether the member reported `conditions` itself. Otherwise they are derived from its Status errors. */
   readonly hasList?: boolean;

@@ -42,7 +42,6 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
   const { text: summary, isServing, hasConflict } = summaryOf(cluster);
   // Every member lists every alarm, so duplicates are removed below.
   const alarms = members.flatMap(judged).filter(isAlarm);
-  const versions = [...new Set(members.flatMap(({ response }) => response?.version ?? []))].sort();
   const voterCount = members.filter(({ isLearner }) => !isLearner).length;
   return [
     ...about("cluster", [
@@ -60,7 +59,7 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
     ...[...new Map(alarms.map((one) => [`${one.code} ${one.facts.memberId}`, one])).values()].flatMap((one) =>
       about(members.find(({ id }) => id.toString(16) === one.facts.memberId)?.name || `${one.facts.memberId}`, [one])
     ),
-    ...about("versions", [versions.length > 1 && condition("VERSIONS_DIFFER", { versions })]),
+    ...about("versions", [ofVersions(members)]),
     ...about("cluster", [
       voterCount % 2 === 0 && voterCount > 0 && condition("EVEN_VOTERS", { voterCount, oddCount: voterCount - 1 }),
     ]),
@@ -124,7 +123,9 @@ function ofResponding(member: MemberHealth, members: readonly MemberHealth[], is
   const entryCount = Math.max(...members.map(({ response }) => response?.commitIndex ?? 0)) - appliedIndex;
   // Leave out a missing leader here. If no member has one, the cluster's summary reports that once for all.
   const own = member.conditions.filter((one) =>
-    one.severity !== "fine" && !isAlarm(one) && one.code !== "NO_LEADER" && (isServing || one.code !== "QUORUM_LOST")
+    one.severity !== "fine" && !isAlarm(one) && one.code !== "NO_LEADER" && (isServing || one.code !== "QUORUM_LOST") &&
+    // `ofBackup` reports a late backup, also for releases that have no such condition.
+    (one.code !== "BACKUP_LATE" || member.measured?.backup === undefined)
   );
   // A peer that is down has a finding of its own.
   const unreached = members.filter((peer) =>
@@ -158,6 +159,14 @@ function afterName(one: Condition): Condition {
   if (find([one], "STARTING", "QUORUM_LOST", "QUARANTINED")) return { ...one, text: `reports: ${one.text}` };
   if (one.code in STATUS_ROWS) return { ...one, text: `reports that ${one.text}` };
   return { ...one, text: `${isAutopilots(one) ? "autopilot: " : ""}${headOf(one)}` };
+}
+
+/** Different releases of Keelson may claim the same version of etcd, so their own versions are compared first. */
+function ofVersions(members: readonly MemberHealth[]): Condition | undefined {
+  const versions = (["keelsonVersion", "version"] as const)
+    .map((field) => [...new Set(members.flatMap(({ response }) => response?.[field] || []))].sort())
+    .find(({ length }) => length > 1);
+  return versions && condition("VERSIONS_DIFFER", { versions });
 }
 
 function ofBackup(members: readonly MemberHealth[]): Condition | false {

@@ -15,7 +15,10 @@ export interface MemberHealth extends LinkEnd {
     readonly leader: bigint;
     readonly commitIndex: number;
     readonly appliedIndex: number;
+    /** The version of etcd that the member is, or is compatible with. */
     readonly version: string;
+    /** Null for etcd; undefined or empty if it is not known. */
+    readonly keelsonVersion?: string | null;
     /** Both sizes are in bytes. A quota of 0 is unknown or unlimited. */
     readonly dataSize: number;
     readonly quotaSize: number;

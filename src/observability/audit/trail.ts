@@ -93,7 +93,12 @@ export class AuditTrail implements AuditLog {
   }
 
   get takesCalls(): boolean {
-    return !this.#options.isStrict || !this.isFailing && this.#blocks.length < AUDIT_BLOCKS_MAX;
+    return !this.#options.isStrict || !this.isBlocked;
+  }
+
+  /** Whether the output fails, or has stalled for so long that the queue is full. */
+  get isBlocked(): boolean {
+    return this.isFailing || this.#blocks.length >= AUDIT_BLOCKS_MAX;
   }
 
   write(fields: string, sampled?: SampledKind): void {

@@ -55,6 +55,11 @@ export class Backlog {
     this.#writeLater = writeLater;
   }
 
+  /** Whether lines were dropped, and the output has not accepted one since. */
+  get isDropping(): boolean {
+    return this.#unreportedCount > 0;
+  }
+
   /** A line that `isFinal` is kept even if the backlog is full, and a file has it before the call returns. */
   add(line: string, isFinal: boolean, droppedLine: DroppedLine): void {
     this.#droppedLine = droppedLine;

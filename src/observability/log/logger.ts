@@ -30,6 +30,8 @@ export interface LogOptions extends OutputOptions {
 export interface ProcessLogger extends Logger {
   /** The number of lines dropped since the start, because an output did not accept them. */
   readonly droppedCount: number;
+  /** Whether an output has dropped lines, and accepted none since. */
+  readonly isDropping: boolean;
   /** Logs why the process is about to exit, and waits for the disk. The caller must end the process itself. */
   fatal(message: string, fields?: LogFields): void;
   /** Changes the minimum level, also for all named loggers. */
@@ -100,6 +102,10 @@ class ChannelLogger implements ProcessLogger {
   constructor(core: LogCore, name: string) {
     this.#core = core;
     this.#name = name;
+  }
+
+  get isDropping(): boolean {
+    return this.#core.channels.some(({ output }) => output.isDropping);
   }
 
   get droppedCount(): number {

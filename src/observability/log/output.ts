@@ -12,6 +12,7 @@ export interface Output {
   readonly isTerminal: boolean;
   /** The number of lines dropped since the start, because the output did not accept them. */
   readonly droppedCount: number;
+  readonly isDropping: boolean;
   /** Writes a log line without waiting for the output. `line` includes its line break. */
   write(line: string, level: LogLevel, droppedLine: DroppedLine): void;
   /** Reopens the file's path, after another program has moved the file away. Rejects with the system's error. */
@@ -63,6 +64,10 @@ class DescriptorOutput implements Output {
     return this.#backlog.droppedCount;
   }
 
+  get isDropping(): boolean {
+    return this.#backlog.isDropping;
+  }
+
   write(line: string, level: LogLevel, droppedLine: DroppedLine): void {
     this.#backlog.add(line, level === "fatal", droppedLine);
   }
@@ -102,6 +107,10 @@ export class JournalOutput implements Output {
 
   get droppedCount(): number {
     return this.#fallback.droppedCount;
+  }
+
+  get isDropping(): boolean {
+    return this.#fallback.isDropping;
   }
 
   write(line: string, level: LogLevel, droppedLine: DroppedLine): void {

@@ -37,5 +37,5 @@ export { SecretCredentials } from "./secret_credentials.ts";
 export { systemCas } from "./system_cas.ts";
 export { commonNamesIn, watchCaBundle } from "./pem_files.ts";
 export { TrustAnchors, verifyServer } from "./verification.ts";
-export { WatchedFiles } from "./watched_files.ts";
+export { brokenFileConditions, WatchedFiles } from "./watched_files.ts";
 export { makeCertificate } from "./self_signed.ts";

@@ -22,7 +22,7 @@ import { readRevocationList } from "./revocation_list.ts";
 import { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
 import { systemCas } from "./system_cas.ts";
 import { TrustAnchors } from "./verification.ts";
-import { WatchedFiles } from "./watched_files.ts";
+import { brokenFileConditions, WatchedFiles } from "./watched_files.ts";
 
 /** An empty path means that the file is not configured. */
 export interface SecurityOptions {
@@ -226,9 +226,13 @@ export class Security {
     return this.#derived?.current.caNames ?? [];
   }
 
-  /** The reason why the secret file's contents are not in use. Undefined if they are, or without a secret. */
-  get secretCondition(): Condition | undefined {
-    return this.#derived?.condition;
+  /** The reasons why the contents of the secret file or of the TLS files are not in use. */
+  get fileConditions(): Condition[] {
+    const secret = this.#derived?.condition;
+    return [
+      ...secret ? [secret] : [],
+      ...brokenFileConditions([this.#server, this.#client, this.#caBundle, this.#revoked]),
+    ];
   }
 
   /** Stops renewing the certificate from a secret. */

@@ -1,4 +1,5 @@
 import { readFileSync, statSync } from "node:fs";
+import { type Condition, condition } from "../../base/conditions/condition.ts";
 
 /** Called when files that had loaded can no longer be loaded. It is called once for each change to the files. */
 export type OnBroken = (paths: readonly string[], reason: Error) => void;
@@ -93,6 +94,15 @@ export class WatchedFiles<T> {
       }
     }).join();
   }
+}
+
+/** Checks the files for changes, and returns a warning that names those which cannot be loaded. */
+export function brokenFileConditions(watched: readonly (WatchedFiles<unknown> | undefined)[]): Condition[] {
+  const files = [...new Set(watched)].flatMap((one) => {
+    void one?.current;
+    return one?.isBroken ? one.paths : [];
+  });
+  return files.length === 0 ? [] : [condition("KEY_FILE_FAILING", { files })];
 }
 
 function isSystemError(error: unknown): boolean {

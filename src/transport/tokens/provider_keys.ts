@@ -1,3 +1,4 @@
+import { type Condition, conditionOf } from "../../base/conditions/condition.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { readKeySet } from "./key_set.ts";
@@ -35,6 +36,15 @@ export class ProviderKeys {
   /** The last attempt to read the keys has failed. */
   get hasFailed(): boolean {
     return this.#hasFailed;
+  }
+
+  /**
+   * Reports a failure to load the keys. It also retries, because otherwise only a token would, and the condition could
+   * outlast the failure.
+   */
+  get conditions(): Condition[] {
+    if (!this.#hasFailed) return [];
+    return [conditionOf(this.current.length === 0 ? "OIDC_KEYS_MISSING" : "OIDC_KEYS_STALE")];
   }
 
   /** The current keys. It returns the same array until they change. */

@@ -190,8 +190,10 @@ test("old backups go once a newer base is sound, and stay where they may not be 
   const bases = (await world.recordings())[0].bases;
   expect(bases.length).toBeGreaterThan(7);
   expect(log.with("failed to remove old backups")).not.toEqual([]);
+  expect(world.archiver.statistics.isUpkeepFailing).toBe(true);
   objects.isLocked = false;
   await rounds(20);
+  expect(world.archiver.statistics.isUpkeepFailing).toBe(false);
   const kept = (await world.recordings())[0].bases;
   expect(kept.length).toBeLessThan(9);
   const limit = server.clock.wallMs() - 300_000;

@@ -256,8 +256,23 @@ test("a backup that is late, or has nothing to restore, is a finding", () => {
     told(cluster({ ...member("a", {}), measured: measured(lag, restorable) }, ...standby));
   expect(judged(1, 1.7e9)).toEqual([]);
   expect(judged(0, 0)).toEqual(["warning backup: has nothing to restore yet"]);
-  expect(judged(3600, 1.7e9)).toEqual(["problem backup: is 1h0m0s behind"]);
+  expect(judged(3600, 1.7e9)).toEqual(["problem backup: is 1h0m0s behind in archiving writes"]);
   expect(backupOf("")).toEqual({});
+});
+
+test("a late backup is reported once, whether or not the member's metrics can be read", () => {
+  const late = { ...member("a", {}), conditions: [conditionOf("BACKUP_LATE", { lagMs: 360_000 })] };
+  const measured = { backup: { lagMs: 360_000, isRestorable: true } };
+  expect(told(cluster(late))).toEqual(["problem a: is 6m0s behind in archiving writes"]);
+  expect(told(cluster({ ...late, measured }))).toEqual(["problem backup: is 6m0s behind in archiving writes"]);
+  expect(summaryOf(cluster(late)).state).toBe("degraded");
+});
+
+test("releases of Keelson differ although they claim the same version of etcd", () => {
+  const judged = (...versions: (string | null | undefined)[]) =>
+    told(cluster(...versions.map((keelsonVersion, n) => member("abc"[n], { keelsonVersion }))));
+  expect(judged("0.8.0", "0.7.0", "0.8.0")).toEqual(["warning versions: differ: 0.7.0, 0.8.0"]);
+  expect(judged("0.8.0", undefined, null)).toEqual([]);
 });
 
 test("a backup is not called empty while the member that stored it may be down", () => {

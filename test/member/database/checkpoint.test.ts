@@ -346,10 +346,12 @@ describe("a checkpoint", () => {
     await put(server, "more", "value");
     failing = true;
     await expect(server.clock.run(server.member.openSnapshot())).rejects.toThrow(/EIO/);
+    expect(server.member.conditions).toMatchObject([{ code: "CHECKPOINT_FAILING" }]);
     failing = false;
     await put(server, "and", "more");
     const count = disk.trace.length;
     await (await server.clock.run(server.member.openSnapshot())).close();
+    expect(server.member.conditions).toEqual([]);
     expect(disk.trace.slice(count)).toContain("rename data/member/snap/tmp-db to data/member/snap/db");
     const state = contents(server);
     const again = await server.restart();

@@ -15,5 +15,6 @@ test("writes are refused before revisions stop being exact, and reads continue",
   ];
   expect(errors).toEqual(Array(3).fill(expect.stringContaining("too close to 2^53")));
   expect((await server.call(KV.method.range, put)).kvs[0].modRevision).toBe(BigInt(REVISION_MAX));
+  expect(server.member.conditions).toMatchObject([{ code: "REVISIONS_EXHAUSTED", effect: "refusal" }]);
   await server.stop();
 });

@@ -32,9 +32,10 @@ test("lines beyond the limit are dropped, counted, and reported without waiting 
   output.room = 0;
   const line = "x".repeat(BACKLOG_SIZE_MAX / 4);
   for (let i = 0; i < 7; i++) add(line);
-  expect(backlog.droppedCount).toBe(3);
+  expect([backlog.droppedCount, backlog.isDropping]).toEqual([3, true]);
   output.room = Infinity;
   await until(() => output.text === `${`${line}\n`.repeat(4)}dropped 3\n`);
+  expect(backlog.isDropping).toBe(false);
 });
 
 test("the last line of a process is kept, and the process ends even if the reader never continues", () => {

@@ -47,6 +47,7 @@ export function openLog(): ProcessLogger {
   };
   const log: ProcessLogger = {
     droppedCount: 0,
+    isDropping: false,
     isEnabled: (level) => level !== "debug",
     debug() {},
     info: write("info"),

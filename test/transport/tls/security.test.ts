@@ -205,6 +205,16 @@ test("the end of every certificate is known", async () => {
   expect(ends.get(path("client.crt"))).toBe(validUntil.getTime());
 });
 
+test("a changed file that cannot be loaded is a condition until it is restored", () => {
+  const file = path("changing.crt");
+  writeFileSync(file, authority.certificate);
+  const security = open({ caFile: file });
+  writeFileSync(file, "half saved");
+  expect(security.fileConditions).toMatchObject([{ code: "KEY_FILE_FAILING", facts: { files: [file] } }]);
+  writeFileSync(file, authority.certificate);
+  expect(security.fileConditions).toEqual([]);
+});
+
 test("cipher suites go by Go's names", () => {
   expect(openSslCiphers(["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305"]))
     .toBe("ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-CHACHA20-POLY1305");

@@ -203,6 +203,24 @@ describe("keys", () => {
     }
   });
 
+  test("that cannot be loaded are a condition, which ends without any token", async () => {
+    let text = "<html>";
+    const keys = new ProviderKeys({ clock, log, load: () => Promise.resolve(text) });
+    const codesAfter = async (ms: number) => {
+      await clock.advance(ms);
+      void keys.conditions;
+      await clock.settle();
+      return keys.conditions.map(({ code }) => code);
+    };
+    expect(await codesAfter(1)).toEqual(["OIDC_KEYS_MISSING"]);
+    text = keySetOf(first);
+    expect(await codesAfter(PROVIDER_PAUSE_MS)).toEqual([]);
+    text = "<html>";
+    await clock.advance(PROVIDER_PAUSE_MS);
+    await keys.refresh();
+    expect(await codesAfter(1)).toEqual(["OIDC_KEYS_STALE"]);
+  });
+
   test("are not asked for again by every token that is made up", async () => {
     const tokens = open();
     const forged = await issue({}, second);

@@ -184,6 +184,11 @@ export class Checkpointer {
     return this.#request("snapshot", this.#parts.replica.appliedIndex, () => {});
   }
 
+  /** Whether the last checkpoint has failed. */
+  get isFailing(): boolean {
+    return this.#retryAtMs > 0;
+  }
+
   /** Rewrites the database file from the current state. Resolves once it is durable, and rejects if that fails. */
   rewriteNow(): Promise<void> {
     return this.#request("defragmentation", 0, () => {});
