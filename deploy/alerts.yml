@@ -5,18 +5,13 @@
 # - Targets with equal `cluster`, `namespace`, `service` and `job` labels (any may be absent) count as one cluster; other
 #   labels, such as `pod` or `node`, may differ between members. If another label separates your clusters, add it to
 #   every `by (...)` and `on (...)` below.
+# - One cause fires one critical alert. A rule for a consequence therefore ends in `unless`, with the alert or the
+#   condition of its cause.
+# - `runbook_url` is a path in Keelson's repository. Prefix it with the address of your copy.
 groups:
   - name: etcd
     rules:
       # --- Cluster
-      - alert: etcdNoLeader
-        expr: etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 0
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: "{{ $labels.instance }} has no leader"
-          description: "This member cannot serve writes. Its /readyz?verbose endpoint lists the members that it cannot reach."
-
       # A pod that is Pending is no scrape target, so `up` does not count it. The members that remain still know of it.
       - alert: etcdInsufficientMembers
         expr: |
@@ -26,11 +21,23 @@ groups:
           sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
             < (min by (cluster, namespace, service, job) (sum without (Remote) (etcd_network_known_peers{job=~".*(etcd|keelson).*"})) + 1) / 2
             and on (cluster, namespace, service, job) etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 0
-        for: 3m
+        for: 2m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }}: quorum is lost, members up: {{ $value }}"
           description: "Start the missing members. If their data is permanently lost, `keelson recover` builds a new cluster from a surviving member; add `--archive URL` if there is a backup."
+
+      - alert: etcdNoLeader
+        expr: |
+          etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 0
+            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertname="etcdInsufficientMembers"}
+            unless on (cluster, namespace, service, job) keelson_condition{job=~".*(etcd|keelson).*", code="BELOW_FLOOR"}
+            unless on (cluster, namespace, service, job, instance) (keelson_autopilot_conflict{job=~".*(etcd|keelson).*"} == 1 or keelson_forked_peers{job=~".*(etcd|keelson).*"} > 0)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no leader"
+          description: "This member cannot serve writes. Its /readyz?verbose endpoint lists the members that it cannot reach."
 
       # A member lists itself as a known peer, but not as an active one. etcd 3.5 reports only failures to send.
       - alert: etcdMembersDown
@@ -57,14 +64,14 @@ groups:
             unless on (cluster, namespace, service, job) up{job=~".*(etcd|keelson).*"}
           or
           absent(up{job=~".*(etcd|keelson).*"}) unless on () last_over_time(up{job=~".*(etcd|keelson).*"}[1h])
-        for: 5m
+        for: 3m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }}: no member is a scrape target"
           description: "On Kubernetes, all pods are Pending or deleted. Otherwise check the service discovery of Prometheus."
 
       # Per cluster, because a replaced pod starts a new series. A rolling restart may change the leader once per member, so
-      # the rule pauses while several members are newly started.
+      # the rule pauses while several members are newly started, unless one of them has restarted repeatedly.
       - alert: etcdHighNumberOfLeaderChanges
         expr: |
           (
@@ -72,12 +79,15 @@ groups:
             or
             increase(max by (cluster, namespace, service, job) (etcd_server_leader_changes_seen_total{job=~".*(etcd|keelson).*"})[15m:1m]) >= 4
           )
-          unless count by (cluster, namespace, service, job) (time() - process_start_time_seconds{job=~".*(etcd|keelson).*"} < 20 * 60) > 1
+          unless (
+            count by (cluster, namespace, service, job) (time() - process_start_time_seconds{job=~".*(etcd|keelson).*"} < 20 * 60) > 1
+              unless on (cluster, namespace, service, job) changes(process_start_time_seconds{job=~".*(etcd|keelson).*"}[20m]) > 1
+          )
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }}: {{ $value | humanize }} leader changes in 15 minutes"
-          description: "Likely causes are slow disks, CPU starvation and packet loss. Check WAL fsync latency and peer round-trip time."
+          description: "Likely causes are crashes, slow disks, CPU starvation and packet loss. Check whether members restart, for example for lack of memory, and then WAL fsync latency and peer round-trip time."
 
       # Members are scraped at different times, so their latest samples differ on any busy cluster. A member is therefore
       # compared with the commit index of three minutes ago. That holds for scrape intervals of up to two minutes.
@@ -117,7 +127,7 @@ groups:
         labels: { severity: info }
         annotations:
           summary: "{{ $labels.instance }}: p99 WAL fsync latency is {{ $value | humanizeDuration }}"
-          description: "A suitable disk stays below 10 ms. Put the WAL on a dedicated disk (--wal-dir)."
+          description: "A suitable disk stays below 10 ms. On Keelson this time includes waiting for the CPU, so first rule out a CPU limit or a busy machine. Then put the WAL on a dedicated disk (--wal-dir)."
 
       - alert: etcdHighFsyncDurations
         expr: |
@@ -126,16 +136,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: p99 WAL fsync latency is {{ $value | humanizeDuration }}"
-          description: "This latency can trigger elections. Look for other writers on the disk, and for I/O errors in the system log."
+          description: "This latency can trigger elections. On Keelson this time includes waiting for the CPU, so first rule out a CPU limit or a busy machine. Then look for other writers on the disk, and for I/O errors in the system log."
 
       - alert: etcdHighFsyncDurations
         expr: |
           histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*(etcd|keelson).*"}[5m])) > 1
+            unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"DISK_TOO_SLOW|DISK_LAGGING"}
+            unless on (cluster, namespace, service, job, instance) last_over_time(ALERTS{job=~".*(etcd|keelson).*", alertname="KeelsonDiskStalled"}[5m])
         for: 10m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }}: p99 WAL fsync latency is {{ $value | humanizeDuration }}"
-          description: "The member is too slow to take part in the cluster. Replace the disk or the member."
+          description: "The member is too slow to take part in the cluster. On Keelson this time includes waiting for the CPU, so first rule out a CPU limit or a busy machine. Then replace the disk or the member."
 
       - alert: etcdHighCommitDurations
         expr: |
@@ -154,11 +166,12 @@ groups:
             etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|keelson).*"} unless on (cluster, namespace, service, job, instance) keelson_build_info{job=~".*(etcd|keelson).*"}
             or etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"}
           ) / etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"} > 0.8
+            unless on (cluster, namespace, service, job) keelson_condition{job=~".*(etcd|keelson).*", code="ALARM_NOSPACE"}
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota"
-          description: "Writes are rejected at 100%. Compact the history (--auto-compaction-retention), delete keys, or raise --quota-backend-bytes. keelson_quota_prefix_bytes shows the largest prefixes."
+          description: "Writes are rejected at 100%. Compact the history (--auto-compaction-retention), delete keys, or raise --quota-backend-bytes. The server log's warning about the space quota names the largest prefixes."
 
       - alert: etcdDatabaseQuotaLowSpace
         expr: |
@@ -166,11 +179,12 @@ groups:
             etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|keelson).*"} unless on (cluster, namespace, service, job, instance) keelson_build_info{job=~".*(etcd|keelson).*"}
             or etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"}
           ) / etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"} > 0.95
-        for: 10m
+            unless on (cluster, namespace, service, job) keelson_condition{job=~".*(etcd|keelson).*", code="ALARM_NOSPACE"}
+        for: 3m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota"
-          description: "Writes will soon be rejected. Free space, then run `keelson alarm disarm` if the NOSPACE alarm was raised."
+          description: "Writes are rejected at 100%, and those of namespaces at 97%. Delete keys and run `keelson compaction`, or raise --quota-backend-bytes. Then run `keelson alarm disarm` if the NOSPACE alarm was raised."
 
       # With --quota-auto-compaction, the history is meant to grow. etcdDatabaseQuotaFilling then reports too many live keys.
       - alert: etcdExcessiveDatabaseGrowth
@@ -185,10 +199,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is predicted to exceed its quota within four hours"
-          description: "The prediction extrapolates the last four hours. Find the writer with keelson_quota_prefix_bytes and grpc_server_started_total."
+          description: "The prediction extrapolates the last four hours. Compact the history (--auto-compaction-retention). If live keys grow, the console shows which prefixes use the quota."
 
       - alert: KeelsonDiskSpaceLow
-        expr: keelson_disk_capacity_bytes{job=~".*(etcd|keelson).*"} < keelson_disk_needed_bytes{job=~".*(etcd|keelson).*"}
+        expr: |
+          (
+            keelson_disk_capacity_bytes{job=~".*(etcd|keelson).*"} < keelson_disk_needed_bytes{job=~".*(etcd|keelson).*"}
+            or keelson_disk_capacity_bytes{job=~".*(etcd|keelson).*"} and on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code="DISK_LOW"}
+          ) unless keelson_disk_full{job=~".*(etcd|keelson).*"} == 1
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -201,12 +219,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} rejects puts, because its disk is nearly full"
-          description: "Enlarge the volume, or delete keys and compact until the retained data fits in the free space."
+          description: "Enlarge the volume, or remove other files from it. Deleting keys and compacting helps only if `keelson status` advises it: deletes do not reach a member that has fallen behind."
 
       - alert: KeelsonPutsRefused
         expr: |
           keelson_puts_refused{job=~".*(etcd|keelson).*"} == 1
             unless keelson_disk_full{job=~".*(etcd|keelson).*"} == 1
+            unless on (cluster, namespace, service, job, instance) (keelson_condition{job=~".*(etcd|keelson).*", code="NO_QUORUM_SPACE"} and on (cluster, namespace, service, job) keelson_disk_full{job=~".*(etcd|keelson).*"} == 1)
+            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertstate="firing", alertname="etcdInsufficientMembers"}
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -214,7 +234,12 @@ groups:
           description: "`keelson status` names the members and the remedy."
 
       - alert: KeelsonMemoryFilling
-        expr: keelson_unevictable_bytes{job=~".*(etcd|keelson).*"} / keelson_unevictable_limit_bytes{job=~".*(etcd|keelson).*"} > 0.75
+        expr: |
+          (
+            keelson_unevictable_bytes{job=~".*(etcd|keelson).*"} / keelson_unevictable_limit_bytes{job=~".*(etcd|keelson).*"} > 0.75
+            or keelson_unevictable_bytes{job=~".*(etcd|keelson).*"} / keelson_unevictable_limit_bytes{job=~".*(etcd|keelson).*"}
+              and on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code="MEMORY_LOW"}
+          ) unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"MEMORY_FULL|FALLING_BEHIND"}
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -267,22 +292,29 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of {{ $labels.grpc_method }} requests fail"
-          description: "grpc_server_handled_total shows the status codes, and the server log the causes."
+          description: "grpc_server_handled_total shows the status codes. ResourceExhausted and FailedPrecondition usually mean that a client or a tenant is at its own limit, which is not logged: see keelson_client_refusals_total and `keelson namespace list`. For other codes, see `keelson status` and the server log."
 
+      # ResourceExhausted and FailedPrecondition count only for etcd, which alone has etcd_server_go_version. Keelson also
+      # refuses a tenant at its own limit with these codes, and reports its own lack of space as a condition.
       - alert: etcdHighNumberOfFailedGRPCRequests
         expr: |
-          sum without (grpc_type, grpc_code) (rate(grpc_server_handled_total{job=~".*(etcd|keelson).*", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
-            / sum without (grpc_type, grpc_code) (rate(grpc_server_handled_total{job=~".*(etcd|keelson).*"}[5m])) > 0.05
+          sum without (grpc_type, grpc_code) (
+            rate(grpc_server_handled_total{job=~".*(etcd|keelson).*", grpc_code=~"Unknown|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m])
+            or rate(grpc_server_handled_total{job=~".*(etcd|keelson).*", grpc_code=~"FailedPrecondition|ResourceExhausted"}[5m])
+              and on (cluster, namespace, service, job, instance) etcd_server_go_version{job=~".*(etcd|keelson).*"}
+          ) / sum without (grpc_type, grpc_code) (rate(grpc_server_handled_total{job=~".*(etcd|keelson).*"}[5m])) > 0.05
+            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertstate="firing", severity="critical", alertname!~"etcd.*GRPC.*|KeelsonBackup.*", code!~"GUESTS_UNRESTRICTED|LOGINS_DISABLED|OIDC_UNENFORCED"}
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of {{ $labels.grpc_method }} requests fail"
-          description: "grpc_server_handled_total shows the status codes, and the server log the causes."
+          description: "grpc_server_handled_total shows the status codes. `keelson status` and the server log give the causes."
 
       # Requires --metrics=extensive.
       - alert: etcdGRPCRequestsSlow
         expr: |
           histogram_quantile(0.99, sum without (grpc_type) (rate(grpc_server_handling_seconds_bucket{job=~".*(etcd|keelson).*", grpc_type="unary", grpc_method!="Defragment"}[5m]))) > 0.15
+            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertstate="firing", severity="critical", alertname!~"etcd.*GRPC.*|KeelsonBackup.*", code!~"GUESTS_UNRESTRICTED|LOGINS_DISABLED|OIDC_UNENFORCED"}
         for: 10m
         labels: { severity: critical }
         annotations:
@@ -307,7 +339,11 @@ groups:
           description: "A leader transfers leadership automatically. Check the disk or, for a network volume, the network."
 
       - alert: KeelsonAutopilotWaiting
-        expr: keelson_autopilot_waiting{job=~".*(etcd|keelson).*"} == 1 unless keelson_autopilot_spare{job=~".*(etcd|keelson).*"} == 1 unless keelson_autopilot_conflict{job=~".*(etcd|keelson).*"} == 1
+        expr: |
+          keelson_autopilot_waiting{job=~".*(etcd|keelson).*"} == 1
+            unless keelson_autopilot_spare{job=~".*(etcd|keelson).*"} == 1
+            unless keelson_autopilot_conflict{job=~".*(etcd|keelson).*"} == 1
+            unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"NO_LEADER|FALLING_BEHIND|QUARANTINED|WAL_MISSING"}
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -324,14 +360,17 @@ groups:
 
       - alert: KeelsonQuarantine
         expr: keelson_quarantine{job=~".*(etcd|keelson).*"} > 0
-        for: 5m
+        for: 3m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is quarantined: its data is damaged or differs from the other members'"
           description: "The member serves no clients. It rebuilds its data once all other members are up. If keelson_quarantine is 2, it waits for you: /readyz?verbose says why."
 
+      # Damage that lasts is critical, by KeelsonProblem or KeelsonQuarantine.
       - alert: KeelsonDatabaseDamaged
-        expr: increase(keelson_damaged_files_total{job=~".*(etcd|keelson).*"}[1h]) > 0 or keelson_data_damaged{job=~".*(etcd|keelson).*"} > keelson_quarantine{job=~".*(etcd|keelson).*"}
+        expr: |
+          (increase(keelson_damaged_files_total{job=~".*(etcd|keelson).*"}[1h]) > 0 or keelson_data_damaged{job=~".*(etcd|keelson).*"} > keelson_quarantine{job=~".*(etcd|keelson).*"})
+            unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code="DAMAGED"}
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} found damage in its database file"
@@ -339,7 +378,9 @@ groups:
 
       # Requires --backup-to.
       - alert: KeelsonBackupLate
-        expr: keelson_backup_lag_seconds{job=~".*(etcd|keelson).*"} > 300
+        expr: |
+          keelson_backup_lag_seconds{job=~".*(etcd|keelson).*"} > 300
+            unless on (cluster, namespace, service, job) max by (cluster, namespace, service, job) (etcd_server_has_leader{job=~".*(etcd|keelson).*"}) == 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }}: the backup is {{ $value | humanizeDuration }} behind"
@@ -348,15 +389,21 @@ groups:
       # Requires --backup-to. Only the member that stores the backup reports a time. Raise the limit if --backup-interval
       # is longer than a few minutes.
       - alert: KeelsonBackupNotRestorable
-        expr: time() - max by (cluster, namespace, service, job) (keelson_backup_restorable_timestamp_seconds{job=~".*(etcd|keelson).*"}) > 600
+        expr: |
+          time() - max by (cluster, namespace, service, job) (keelson_backup_restorable_timestamp_seconds{job=~".*(etcd|keelson).*"}) > 600
+            unless on (cluster, namespace, service, job) max by (cluster, namespace, service, job) (etcd_server_has_leader{job=~".*(etcd|keelson).*"}) == 0
+            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertname="KeelsonBackupLate"}
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }}: the backup cannot restore any moment of the last 10 minutes"
           description: "The object store is unreachable, a new base is failing or still uploading, or no archiver is running. See the leader's server log and `keelson backup list`."
 
+      # A certificate that has expired is reported by KeelsonProblem or KeelsonWarning.
       - alert: KeelsonCertificateExpires
-        expr: keelson_tls_certificate_remaining_days{job=~".*(etcd|keelson).*"} < 30
+        expr: |
+          keelson_tls_certificate_remaining_days{job=~".*(etcd|keelson).*"} < 30
+            unless (keelson_tls_certificate_remaining_days{job=~".*(etcd|keelson).*"} < 0 and on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"CERTIFICATE_EXPIRED|CA_EXPIRED"})
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.file }} expires in {{ $value | humanize }} days"
@@ -377,3 +424,58 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit for client buffers"
           description: "Requests are rejected at the limit. keelson_client_buffered_bytes shows which clients request much and read slowly."
+
+      # --- Conditions. These two rules cover every code, including future ones, except those that a rule above reports.
+      # They fire once for each cluster and code, because most causes affect all members.
+
+      # A member that sees a conflict, or whose disk is stalled, may report several problems for that one cause.
+      - alert: KeelsonProblem
+        expr: |
+          count by (cluster, namespace, service, job, code) (
+            keelson_condition{job=~".*(etcd|keelson).*", severity="problem", code!~"NO_LEADER|DISK_FULL|MEMORY_FULL|NO_QUORUM_SPACE|BACKLOG_FULL|FALLING_BEHIND|DISK_STALLED|QUARANTINED|FORKED|BACKUP_LATE"}
+              unless on (cluster, namespace, service, job, instance) keelson_autopilot_conflict{job=~".*(etcd|keelson).*"} == 1
+              unless (keelson_condition{job=~".*(etcd|keelson).*", code="DAMAGED"} and on (cluster, namespace, service, job, instance) keelson_quarantine{job=~".*(etcd|keelson).*"} > 0)
+              unless (keelson_condition{job=~".*(etcd|keelson).*", code=~"DISK_.*"} and on (cluster, namespace, service, job, instance) keelson_disk_stalled_seconds{job=~".*(etcd|keelson).*"} > 1)
+              unless (keelson_condition{job=~".*(etcd|keelson).*", code="DISK_LAGGING"} and on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code="DISK_TOO_SLOW"})
+          )
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} member(s) report {{ $labels.code }}"
+          description: "`keelson status` names the members and the remedy. So does /readyz?format=json at each member."
+          runbook_url: "docs/reference/conditions.md#{{ $labels.code | toLower }}"
+
+      # KeelsonAutopilotWaiting reports a member whose autopilot waits. A member that does not serve has a critical alert.
+      - alert: KeelsonWarning
+        expr: |
+          count by (cluster, namespace, service, job, code) (
+            keelson_condition{job=~".*(etcd|keelson).*", severity="warning", code!~"DISK_LOW|MEMORY_LOW|QUOTA_LOW|CERTIFICATE_EXPIRING"}
+              unless on (cluster, namespace, service, job, instance) keelson_autopilot_waiting{job=~".*(etcd|keelson).*"} == 1
+              unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"NO_LEADER|FALLING_BEHIND|QUARANTINED"}
+              unless (keelson_condition{job=~".*(etcd|keelson).*", code="APPLY_BACKLOG"} and on (cluster, namespace, service, job, instance) ALERTS{job=~".*(etcd|keelson).*", alertname="etcdFollowerBehind"})
+              unless (keelson_condition{job=~".*(etcd|keelson).*", code="CLIENT_MEMORY_LOW"} and on (cluster, namespace, service, job, instance) ALERTS{job=~".*(etcd|keelson).*", alertname="KeelsonClientMemory"})
+          )
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} member(s) report {{ $labels.code }}"
+          description: "`keelson status` names the members and the remedy. So does /readyz?format=json at each member."
+          runbook_url: "docs/reference/conditions.md#{{ $labels.code | toLower }}"
+
+      # Members that wait to start are up, and report no missing leader. Members that keep crashing alternate between the
+      # states of several rules, none of which then lasts long enough.
+      - alert: KeelsonNotServing
+        expr: |
+          group by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
+            unless on (cluster, namespace, service, job) (
+              up{job=~".*(etcd|keelson).*"} == 1
+                unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"OPENING|STARTING"}
+                unless on (cluster, namespace, service, job, instance) etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 0
+            )
+            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertstate="firing", alertname=~"etcdInsufficientMembers|etcdNoLeader|KeelsonHistoryConflict"}
+            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertstate="firing", code=~"WAL_MISSING|BELOW_FLOOR"}
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: no member serves clients"
+          description: "Every member is down, starting, or waiting for something. `keelson status`, /readyz?verbose and the server log say what for, and what to do."

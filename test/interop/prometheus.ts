@@ -4,12 +4,14 @@ import { dirname, join } from "node:path";
 import { until } from "../harness/until.ts";
 import { executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
-import { fromDebian, onPath } from "../runner/mod.ts";
+import { fromDebian, onPath, PROJECT_DIRECTORY } from "../runner/mod.ts";
 import { SETTLING } from "./cluster/cluster.ts";
 import type { Context } from "./context.ts";
 import { INTEROP_DIRECTORY } from "./tools.ts";
 
 export const PROMETHEUS = fromDebian("prometheus");
+export const PROMTOOL = fromDebian("prometheus", "promtool");
+export const ALERT_RULES = join(PROJECT_DIRECTORY, "deploy/alerts.yml");
 const JSONNET = fromDebian("jsonnet");
 export const MIXIN_NEEDS = [JSONNET, onPath("go")];
 /** Stands in for Grafana's library, of which only the queries matter here. */

@@ -2,15 +2,12 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { deepStrictEqual } from "node:assert/strict";
 import { executeOrThrow } from "../../processes/execute.ts";
-import { fromDebian, PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
-import { evaluateMixin, MIXIN_NEEDS } from "../prometheus.ts";
+import { ALERT_RULES, evaluateMixin, MIXIN_NEEDS, PROMTOOL } from "../prometheus.ts";
 
-const PROMTOOL = fromDebian("prometheus", "promtool");
 const MIXIN_RULES = `((import 'config.libsonnet') + (import 'alerts/alerts.libsonnet') + { _config+:: {
   etcd_selector: 'job=~".*(etcd|keelson).*"', etcd_instance_labels: 'instance, pod, node, zone',
 } }).prometheusAlerts.groups[0].rules`;
-const RULES = join(PROJECT_DIRECTORY, "deploy/alerts.yml");
 /** Longer than any rule waits. */
 const MINUTES = 26;
 
@@ -56,9 +53,9 @@ function peers(upCount: number): Values {
   return values;
 }
 
-const failing = (percent: number): Values => ({
+const failing = (percent: number, code = "Unavailable"): Values => ({
   'grpc_server_handled_total{grpc_code="OK",}': [perSecond(100 - percent)],
-  'grpc_server_handled_total{grpc_code="Unavailable",}': [perSecond(percent)],
+  [`grpc_server_handled_total{grpc_code="${code}",}`]: [perSecond(percent)],
 });
 
 const [COMMITTED, APPLIED] = ["etcd_server_proposals_committed_total", "etcd_server_proposals_applied_total"];
@@ -71,6 +68,12 @@ const KEELSON = { keelson_build_info: [1] };
 const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
 const DOWN = "etcdMembersDown warning", NO_QUORUM = "etcdInsufficientMembers critical";
 const FILLING = "etcdDatabaseQuotaFilling warning", FULL = "etcdDatabaseQuotaLowSpace critical";
+const FAILED = "etcdHighNumberOfFailedGRPCRequests", NOT_SERVING = "KeelsonNotServing critical";
+const reporting = (code: string, severity: string, members: Values[string]): Values => ({
+  [`keelson_condition{code="${code}",severity="${severity}",}`]: members,
+});
+/** A value that changes between `a` and `b` every minute. */
+const alternating = (a: number, b: number | "stale"): string => `${a} ${b} `.repeat(MINUTES / 2) + a;
 const FRAGMENTED = "etcdDatabaseHighFragmentationRatio warning";
 
 /** A healthy cluster with other values stands beside each situation. */
@@ -100,7 +103,7 @@ const SITUATIONS: readonly Situation[] = [
   { values: peers(2), firing: [DOWN], mixin: [] },
   {
     values: { ...peers(1), etcd_server_has_leader: [0] },
-    firing: [DOWN, NO_QUORUM, "etcdNoLeader critical"],
+    firing: [DOWN, NO_QUORUM],
     mixin: ["etcdNoLeader critical"],
   },
   { values: { up: ["1 1 stale"] }, firing: ["KeelsonNoTargets critical"], mixin: [] },
@@ -119,6 +122,59 @@ const SITUATIONS: readonly Situation[] = [
     values: { ...ELECTIONS, process_start_time_seconds: [-9000, perSecond(1)] },
     firing: ["etcdHighNumberOfLeaderChanges warning"],
   },
+  // Two leaders crash in turn.
+  {
+    values: { ...ELECTIONS, process_start_time_seconds: [perSecond(1), perSecond(1)] },
+    firing: ["etcdHighNumberOfLeaderChanges warning"],
+  },
+  {
+    values: { up: [1, 1, 1], ...reporting("OPENING", "warning", [1, 1, 1]), keelson_autopilot_waiting: [1, 1, 1] },
+    firing: [NOT_SERVING, "KeelsonAutopilotWaiting warning"],
+    mixin: [],
+  },
+  // All members crash again and again before they have a leader.
+  {
+    values: { up: Array(3).fill(alternating(1, 0)), etcd_server_has_leader: Array(3).fill(alternating(0, "stale")) },
+    firing: [NOT_SERVING],
+    mixin: [],
+  },
+  // One cause: the alarm fails requests, a quorum of full disks refuses puts everywhere, and no backup runs without a leader.
+  {
+    values: { ...failing(50), ...reporting("ALARM_CORRUPT", "problem", [1, 1, 1]) },
+    firing: ["KeelsonProblem critical", `${FAILED} warning`],
+    mixin: [`${FAILED} warning`, `${FAILED} critical`],
+  },
+  {
+    values: {
+      keelson_disk_full: [1, 1, 0],
+      keelson_puts_refused: [1, 1, 1],
+      ...reporting("NO_QUORUM_SPACE", "problem", [undefined, undefined, 1]),
+    },
+    firing: ["KeelsonDiskFull critical"],
+    mixin: [],
+  },
+  {
+    values: {
+      etcd_server_has_leader: [0, 0, 0],
+      keelson_backup_lag_seconds: [900],
+      keelson_backup_restorable_timestamp_seconds: [0],
+    },
+    firing: ["etcdNoLeader critical"],
+  },
+  // A problem that fails no request must not hide those that fail.
+  {
+    values: { ...failing(50), ...reporting("GUESTS_UNRESTRICTED", "problem", [1, 1, 1]) },
+    firing: ["KeelsonProblem critical", `${FAILED} warning`, `${FAILED} critical`],
+    mixin: [`${FAILED} warning`, `${FAILED} critical`],
+  },
+  // A tenant is at its limit, or is read-only. On etcd these codes stay critical.
+  ...["ResourceExhausted", "FailedPrecondition"].flatMap((code) => [
+    { values: failing(50, code), firing: [`${FAILED} warning`], mixin: [`${FAILED} warning`, `${FAILED} critical`] },
+    {
+      values: { ...failing(50, code), etcd_server_go_version: [1] },
+      firing: [`${FAILED} warning`, `${FAILED} critical`],
+    },
+  ]),
   {
     values: { [COMMITTED]: [5000, 5000, 5], [APPLIED]: [5000, 5000, 5] },
     firing: ["etcdFollowerBehind warning"],
@@ -230,7 +286,7 @@ export const alerts: Case = {
   nightly: "installs promtool",
   needs: [PROMTOOL, ...MIXIN_NEEDS],
   async run(context) {
-    await executeOrThrow(PROMTOOL.path, ["check", "rules", RULES]);
+    await executeOrThrow(PROMTOOL.path, ["check", "rules", ALERT_RULES]);
     const mixinRules: Rule[] = await evaluateMixin(context, MIXIN_RULES);
     const shared = new Set(
       SITUATIONS.flatMap(({ firing, mixin = firing }) => mixin.filter((it) => firing.includes(it))),
@@ -245,7 +301,7 @@ export const alerts: Case = {
       return join(context.directory, name);
     };
     const rules = mixinRules.map((rule) => ({ ...rule, labels: { ...rule.labels, source: "mixin" } }));
-    const files = [RULES, write("mixin.json", { groups: [{ name: "mixin", rules }] })];
+    const files = [ALERT_RULES, write("mixin.json", { groups: [{ name: "mixin", rules }] })];
     // promtool's time grows with the number of tests, so each has its situation under every way of discovery.
     const jobs = DISCOVERIES.map((labels) => /job="[^"]+"/.exec(labels("a", 0))![0]);
     const tests = SITUATIONS.map(({ values, firing, mixin = firing }) => ({
@@ -260,7 +316,7 @@ export const alerts: Case = {
     const nothing = { name: "no target", promql_expr_test: [expectFiring("", ["KeelsonNoTargets critical"], [""])] };
     const path = write("tests.json", { rule_files: files, tests: [...tests, { ...nothing, interval: "1m" }] });
     await executeOrThrow(PROMTOOL.path, ["test", "rules", path], { timeoutMs: 600_000 });
-    const count = readFileSync(RULES, "utf8").match(/- alert:/g)!.length;
+    const count = readFileSync(ALERT_RULES, "utf8").match(/- alert:/g)!.length;
     return `${count} rules, ${mixinRules.length} of the mixin, ${tests.length} situations`;
   },
 };

@@ -19,13 +19,21 @@ const MIXIN = `
   local targets = import 'dashboards/targets.libsonnet';
   [old.prometheusAlerts, old.grafanaDashboards, targets({ datasource: { name: '' } }, old._config)]`;
 
+/** Healthy members of Keelson have no such series. The case `monitoring` checks the queries that read them. */
+const ABSENT_IF_HEALTHY = /^ALERTS|keelson_condition|^etcd_server_go_version/;
+
 /** Every query in the tree. An alert has no result while all is well, so each of its selectors stands for it. */
 function queriesIn(tree: unknown): string[] {
   if (typeof tree !== "object" || tree === null) return [];
   const { expr, alert } = tree as { expr?: string; alert?: string };
   if (expr === undefined) return Object.values(tree).flatMap(queriesIn);
-  if (alert !== undefined) return expr.match(/\w+\{[^}]*\}/g)!;
-  return [expr.replaceAll("$cluster", "etcd").replaceAll("$__rate_interval", "20s")];
+  if (alert !== undefined) return expr.match(/\w+\{[^}]*\}/g)!.filter((selector) => !ABSENT_IF_HEALTHY.test(selector));
+  if (ABSENT_IF_HEALTHY.test(expr)) return [];
+  // A panel that hides zeros needs only the series behind it.
+  return [
+    expr.replace(/ > 0$/, "").replace(/\$(cluster_label|namespace|service)/g, "").replaceAll("$cluster", "etcd")
+      .replaceAll("$__rate_interval", "20s"),
+  ];
 }
 
 /** Prometheus itself scrapes a cluster under load, over TLS, and evaluates what operators ask. */
