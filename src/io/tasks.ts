@@ -63,6 +63,19 @@ export class TaskGroup implements Clock {
     return this.#adopt(this.#clock.every(intervalMs, callback));
   }
 
+  /**
+   * Runs `task` at an interval, as `run` does, but skips a run while the last one has not ended. On a stalled disk,
+   * each run would otherwise block another thread of the runtime's pool.
+   */
+  repeat(intervalMs: number, task: () => Promise<unknown>): void {
+    let isRunning = false;
+    this.every(intervalMs, () => {
+      if (isRunning) return;
+      isRunning = true;
+      this.run(() => task().finally(() => isRunning = false));
+    });
+  }
+
   defer(callback: () => void): void {
     this.#clock.defer(() => this.isStopped || callback());
   }

@@ -249,13 +249,7 @@ export class CorruptionChecks {
    */
   #everyAsLeader(intervalMs: number, check: () => Promise<void>): void {
     const { tasks, isLeader } = this.#parts;
-    let isChecking = false;
-    if (intervalMs <= 0) return;
-    tasks.every(intervalMs, () => {
-      if (isChecking || !isLeader()) return;
-      isChecking = true;
-      tasks.run(() => check().finally(() => isChecking = false));
-    });
+    if (intervalMs > 0) tasks.repeat(intervalMs, () => isLeader() ? check() : Promise.resolve());
   }
 
   #peerHashes(revision: number): Promise<PeerHash[]> {

@@ -271,8 +271,8 @@ export class Checkpointer {
     let cause = this.#requests.at(0)?.cause;
     const isMeasuring = nowMs >= this.#measureAtMs;
     if (isMeasuring) {
-      this.#measureAtMs = nowMs + PAUSE_MS;
-      void space.measure();
+      this.#measureAtMs = Infinity;
+      void space.measure().then(() => this.#measureAtMs = nowMs + PAUSE_MS);
     }
     if (file.isCompactionHeld && this.#schedule.prefersRewrite(nowMs) && fitsRewrite(space.sizes)) {
       file.stopRetaining();
