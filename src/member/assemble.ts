@@ -7,6 +7,7 @@
 
 import type { Applier } from "../state/apply/mod.ts";
 import { JOB_STEP_BUDGET } from "../base/limits.ts";
+import { AlarmType } from "../state/keyspace/mod.ts";
 import type { CompactionJob } from "../state/mvcc/mod.ts";
 import { assembleCluster, type ClusterSubsystem, PeerClient } from "./cluster/mod.ts";
 import { assembleCore, type Core, NO_PROCESS_STATISTICS, type OpenedState, OWN_SOURCE } from "./core/mod.ts";
@@ -14,7 +15,7 @@ import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";
 import { assembleFacade, type FacadeSubsystem } from "./facade/mod.ts";
 import { assembleIntegrity, type IntegritySubsystem } from "./integrity/mod.ts";
 import { assembleLeadership, type LeadershipSubsystem } from "./leadership/mod.ts";
-import { DiskLag, Loop, Requests, WalCatchUp } from "./loop/mod.ts";
+import { DiskHealth, Loop, Requests, WalCatchUp } from "./loop/mod.ts";
 import { conditionsOf } from "./conditions.ts";
 import { assembleSpace, type SpaceSubsystem } from "./space/mod.ts";
 import { AttributePublication, type Bootstrapped } from "./startup/mod.ts";
@@ -28,11 +29,6 @@ export interface Foundation extends Pick<OpenedState, "options" | "keyspace" | "
   readonly tokenTable: TokenTable;
   /** Called when the member cannot continue. */
   readonly onFatal: (reason: Error) => void;
-  /**
-   * Called each time that this member stops serving clients, because it enters quarantine or falls behind the leader
-   * for lack of space or because of a slow disk.
-   */
-  readonly onOutOfService: () => void;
 }
 
 export interface Subsystems {
@@ -49,11 +45,11 @@ export interface Subsystems {
   readonly serving: FacadeSubsystem;
   readonly metrics: MemberMetrics;
   readonly loop: Loop;
-  readonly diskLag: DiskLag;
+  readonly disk: DiskHealth;
 }
 
 export function assemble(
-  { bootstrapped, applier, tokenTable, onFatal, onOutOfService, ...state }: Foundation,
+  { bootstrapped, applier, tokenTable, onFatal, ...state }: Foundation,
 ): Subsystems {
   const { options, keyspace } = state;
   const { memberId, clusterId, raft, directory, wal, checkpoint } = bootstrapped;
@@ -104,7 +100,6 @@ export function assemble(
     walUnusedSize: () => wal.unusedSize,
     walBacklogSize: () => loop.log.unwrittenSize,
     writtenMs: () => copies.writtenMs,
-    onOutOfService,
     onAwaited: () => checkpointer.hurry(),
     isRepairing: () => integrity.rebuild.isRunning,
     isActive: (id) => peers.isActiveSince(id, Infinity),
@@ -124,7 +119,6 @@ export function assemble(
     isActive: (id) => peers.isActiveSince(id, Infinity),
     handOver: () => leading.handOverToMostCurrent(),
     onFatal,
-    onOutOfService,
     onInstalled: () => {
       onInstalled(undefined);
       // A sole voter stays the leader while its data is repaired. Its leases restart their TTLs, as under a new leader.
@@ -159,19 +153,8 @@ export function assemble(
     hasSpace: (id) => capacity.peers.hasSpace(id),
     onLeading,
     connectedIds: async (id) => (await peerClient.state(id))?.connectedIds ?? [],
-    appendCount: () => loop.log.writeCount,
-    isAppending: () => loop.log.isWriting,
   });
   const { leadership } = leading;
-
-  const diskLag = new DiskLag({
-    ...core,
-    electionTicks: options.electionTicks,
-    leaderCommitIndex: () => leadership.leaderCommitIndex,
-    awaitsDisk: () => leading.diskWatch.stalledMs > 0 || capacity.backlog.awaitsDisk || loop.awaitsDisk,
-    hasOtherLeader: () => !leadership.isLost && raft.role !== "leader",
-    onOutOfService,
-  });
 
   const requests: Requests = new Requests({
     ...core,
@@ -213,7 +196,7 @@ export function assemble(
   });
   const { facade, appliedOperations } = serving;
 
-  const conditions = () => conditionsOf({ core, database, space, integrity, cluster, leading, serving, diskLag });
+  const conditions = () => conditionsOf({ core, database, space, integrity, serving, disk });
   const metrics: MemberMetrics = new MemberMetrics({
     ...core,
     conditions,
@@ -258,10 +241,18 @@ export function assemble(
       core.appliedWaits.release(replica.appliedIndex);
       capacity.consider(nowMs);
     },
-    onStateChanged: (nowMs) => checkpointer.consider(nowMs),
+    onStateChanged: (nowMs) => {
+      noteAlarm();
+      checkpointer.consider(nowMs);
+    },
     onNoSpace: (done) => space.alarm.onExceeded(done),
     onFatal,
   });
+
+  const awaitsDisk = (): boolean => capacity.backlog.awaitsDisk || loop.awaitsDisk;
+  const disk: DiskHealth = new DiskHealth({ ...core, writer: loop.log, leadership, awaitsDisk });
+  const noteAlarm = (): void => core.impairments.set("ALARM_CORRUPT", keyspace.alarms.isRaised(AlarmType.CORRUPT));
+  noteAlarm();
 
   function onLeading(): void {
     const { lessor } = keyspace;
@@ -275,6 +266,7 @@ export function assemble(
 
   /** Updates the subsystems after a snapshot has replaced the state, and resumes that state's compaction. */
   function onInstalled(compaction: CompactionJob | undefined): void {
+    noteAlarm();
     database.eviction.onStoreReplaced();
     publication.onInstalled();
     cluster.ownMembership.update();
@@ -306,6 +298,6 @@ export function assemble(
     serving,
     metrics,
     loop,
-    diskLag,
+    disk,
   };
 }

@@ -1,38 +1,36 @@
 /** Collects a member's health conditions, such as a missing leader or an alarm, in one list for all health reports. */
 
-import { type Condition, condition, conditionOf } from "../base/conditions/condition.ts";
+import { type Condition, condition, conditionOf, TOLERATED } from "../base/conditions/condition.ts";
 import { REVISION_MAX } from "../base/limits.ts";
 import { formatSize } from "../base/text/size.ts";
 import { QUOTA_WARNING_RATIO } from "../base/thresholds.ts";
 import { idText } from "../cluster/membership/mod.ts";
 import { type Core, Level } from "./core/mod.ts";
-import type { ClusterSubsystem } from "./cluster/mod.ts";
 import type { DatabaseSubsystem } from "./database/mod.ts";
 import { type FacadeSubsystem, guestConditions } from "./facade/mod.ts";
 import type { IntegritySubsystem } from "./integrity/mod.ts";
-import type { LeadershipSubsystem } from "./leadership/mod.ts";
-import type { DiskLag } from "./loop/mod.ts";
+import type { DiskHealth } from "./loop/mod.ts";
 import { capacityConditions, type SpaceSubsystem } from "./space/mod.ts";
 
 /** A member warns if more committed entries than this wait to be applied. */
 const APPLY_BACKLOG_MAX = 1000;
 const PREFIXES_NAMED_MAX = 3;
+/** The impairments whose conditions have no facts. */
+const PLAIN_IMPAIRMENTS = ["DISK_TOO_SLOW", "DISK_LAGGING", "INSTALLING_SNAPSHOT"] as const;
 
 export interface ConditionSources {
   readonly core: Core;
   readonly database: DatabaseSubsystem;
   readonly space: SpaceSubsystem;
   readonly integrity: IntegritySubsystem;
-  readonly cluster: ClusterSubsystem;
-  readonly leading: LeadershipSubsystem;
   readonly serving: FacadeSubsystem;
-  readonly diskLag: DiskLag;
+  readonly disk: DiskHealth;
 }
 
 export function conditionsOf(sources: ConditionSources): Condition[] {
-  const { core, database, space, integrity, cluster, leading, serving, diskLag } = sources;
-  const { raft, replica, memberId, options, keyspace: { quota, auth, store } } = core;
-  const { quarantine } = integrity, { stalledMs } = leading.diskWatch, { trouble } = serving.leaseDuties.record;
+  const { core, database, space, integrity, serving, disk: { stalledMs } } = sources;
+  const { raft, replica, memberId, options, impairments, keyspace: { quota, auth, store } } = core;
+  const { quarantine } = integrity, { trouble } = serving.leaseDuties.record;
   const entryCount = raft.commitIndex - replica.appliedIndex;
   const prefixes = space.monitor.largestPrefixes.slice(0, PREFIXES_NAMED_MAX);
   return [
@@ -47,9 +45,9 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
     store.revision >= REVISION_MAX && conditionOf("REVISIONS_EXHAUSTED"),
     // A lack of disk space has its own conditions, with better advice.
     database.checkpointer.isFailing && space.capacity.view.disk === Level.OK && conditionOf("CHECKPOINT_FAILING"),
-    diskLag.isBehind && conditionOf("DISK_TOO_SLOW"),
-    stalledMs > 0 && condition("DISK_STALLED", { stalledMs }),
-    cluster.ownMembership.isLearner && condition("LEARNER", { memberId: idText(memberId) }),
+    ...PLAIN_IMPAIRMENTS.map((code) => impairments.has(code) && conditionOf(code)),
+    stalledMs > 0 && condition("DISK_STALLED", { stalledMs, ...!impairments.has("DISK_STALLED") && TOLERATED }),
+    impairments.has("LEARNER") && condition("LEARNER", { memberId: idText(memberId) }),
     entryCount > APPLY_BACKLOG_MAX && condition("APPLY_BACKLOG", { entryCount }),
     trouble !== undefined && condition("RENEWALS_FAILING", { ...trouble }),
     space.monitor.warningRatio > 0 && quota.usedRatio >= QUOTA_WARNING_RATIO && condition("QUOTA_LOW", {

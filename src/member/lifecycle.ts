@@ -27,6 +27,7 @@ export class Lifecycle {
   readonly #ready = Promise.withResolvers<void>();
   #onFailure: (reason: Error) => void = () => {};
   #hasFailed = false;
+  #wasBehind = false;
   #upkeepMs = 0;
   #stopping: Promise<void> | undefined;
 
@@ -66,11 +67,12 @@ export class Lifecycle {
   }
 
   async #start(): Promise<void> {
-    const { options, tasks } = this.#parts.core;
+    const { options, tasks, impairments } = this.#parts.core;
     const { bootstrapped } = this.#parts;
     const { ownMembership, peers } = this.#parts.cluster;
     const { checkpointer } = this.#parts.database;
     const { lineage, firstContact, quarantine } = this.#parts.integrity;
+    impairments.set("STARTING", true);
     await lineage.load();
     await quarantine.load();
     await this.#parts.tokens.load();
@@ -98,7 +100,7 @@ export class Lifecycle {
     if (options.transport === undefined) await ready;
     else ready.catch((error) => this.#ready.reject(error));
     this.#startDuties();
-    tasks.every(PURGE_INTERVAL_MS, () => void checkpointer.purge());
+    tasks.repeat(PURGE_INTERVAL_MS, () => checkpointer.purge());
     await checkpointer.purge();
     this.#onFailure = options.onFatal;
   }
@@ -173,22 +175,27 @@ export class Lifecycle {
     await this.#parts.serving.facade.namespaces.directory.loading;
     await this.#parts.tokens.start();
     defragmentAtStart(this.#database, options.bootstrapDefragThresholdSize ?? 0, options.log);
+    this.#parts.core.impairments.set("STARTING", false);
     this.#ready.resolve();
     this.#parts.integrity.onReady();
   }
 
   #tick(): void {
-    const { options: { clock }, keyspace } = this.#parts.core;
-    const { loop, requests } = this.#parts;
-    const { leadership, diskWatch } = this.#parts.leading;
+    const { options: { clock }, keyspace, impairments } = this.#parts.core;
+    const { loop, requests, disk, space } = this.#parts;
+    const { leadership, diskHandOver } = this.#parts.leading;
     const { reconfiguration } = this.#parts.cluster;
     const { appliedWaits, timeoutMs } = this.#parts.core;
     loop.tick();
     const nowMs = clock.monotonicMs();
     leadership.tick(nowMs);
-    diskWatch.tick();
+    disk.tick();
+    diskHandOver.tick(disk);
+    impairments.noteOthers(leadership.hasOtherLeader && space.capacity.peers.canQuorumServe);
     // Calls are ended only once. A later one belongs to a call that was woken by the catch-up, such as a waiting Lock.
-    const hasFallenBehind = this.#parts.diskLag.tick();
+    const isBehind = impairments.turnsAway && !impairments.has("QUARANTINED");
+    const hasFallenBehind = isBehind && !this.#wasBehind;
+    this.#wasBehind = isBehind;
     keyspace.watchHub.tick(nowMs);
     if (hasFallenBehind) requests.expireAll(nowMs);
     else requests.expire(nowMs);
@@ -199,7 +206,7 @@ export class Lifecycle {
     // The check for peers with diverged logs runs on every tick, whereas `#upkeep` slows down on an idle member. A
     // member that waits for a quorum may be idle, and an election may follow a new connection at once.
     this.#parts.integrity.forkGuard.tick();
-    if (!loop.isIdle || this.#parts.space.capacity.isLimited || nowMs - this.#upkeepMs >= IDLE_UPKEEP_MS) {
+    if (!loop.isIdle || space.capacity.isLimited || nowMs - this.#upkeepMs >= IDLE_UPKEEP_MS) {
       this.#upkeep(nowMs);
     }
   }

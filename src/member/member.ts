@@ -18,6 +18,7 @@ import { bootstrap } from "./startup/mod.ts";
 import { defragment, type MemberDatabase, type PositionedSnapshot, storageVersionOf } from "./database/mod.ts";
 import {
   type DatabaseSizes,
+  type Impairments,
   measuredDisk,
   type MemberOptions,
   newKeyspace,
@@ -56,20 +57,17 @@ export class Member implements MemberDatabase {
   readonly keyspace: Keyspace;
   readonly membership: Membership;
   readonly statistics: Statistics;
+  /** What limits this member in serving clients. */
+  readonly impairments: Impairments;
   /** Monitors the usage of the quota. */
   readonly space: SpaceMonitor;
   /** The cluster version, and downgrades. */
   readonly versions: Versions;
   readonly #parts: Subsystems;
   readonly #lifecycle: Lifecycle;
-  readonly #outOfServiceListeners: (() => void)[] = [];
 
-  private constructor(foundation: Omit<Foundation, "onFatal" | "onOutOfService">) {
-    const parts = assemble({
-      ...foundation,
-      onFatal: (reason) => this.#lifecycle.fail(reason),
-      onOutOfService: () => this.#outOfServiceListeners.forEach((listener) => listener()),
-    });
+  private constructor(foundation: Omit<Foundation, "onFatal">) {
+    const parts = assemble({ ...foundation, onFatal: (reason) => this.#lifecycle.fail(reason) });
     const { clusterId } = foundation.bootstrapped;
     this.id = parts.core.memberId;
     this.clusterId = clusterId;
@@ -79,6 +77,7 @@ export class Member implements MemberDatabase {
     this.keyspace = parts.core.keyspace;
     this.membership = parts.core.membership;
     this.statistics = parts.core.statistics;
+    this.impairments = parts.core.impairments;
     this.space = parts.space.monitor;
     this.versions = parts.cluster.versions;
     this.#parts = parts;
@@ -139,11 +138,6 @@ export class Member implements MemberDatabase {
     return this.#parts.loop.turnSeconds;
   }
 
-  /** Whether a snapshot from the leader is replacing this member's state. */
-  get isInstallingSnapshot(): boolean {
-    return this.#parts.core.replica.phase === "installing";
-  }
-
   get raftStatus(): RaftStatus {
     const { raft } = this.#parts.bootstrapped;
     return {
@@ -201,17 +195,12 @@ export class Member implements MemberDatabase {
 
   /** Calls `listener` each time that there has been no leader for three election timeouts. */
   onLeaderLost(listener: () => void): void {
-    this.#parts.leading.leadership.onLost(listener);
+    this.#parts.leading.leadership.lossListeners.push(listener);
   }
 
   /** Whether there has been no leader for three election timeouts. */
   get isLeaderLost(): boolean {
     return this.#parts.leading.leadership.isLost;
-  }
-
-  get electionTimeoutMs(): number {
-    const { electionTicks, tickMs } = this.#parts.core.options;
-    return electionTicks * tickMs;
   }
 
   /** How long there has been no leader; 0 if there is one. */
@@ -228,11 +217,6 @@ export class Member implements MemberDatabase {
     return conditionsOf(this.#parts);
   }
 
-  /** This member's data differs from that of the majority, or a value of it is lost: it serves no clients. */
-  get isInQuarantine(): boolean {
-    return this.#parts.integrity.quarantine.isOn;
-  }
-
   /** Why this member stays in quarantine until an operator acts, and what to do; undefined if it does not. */
   get quarantineAdvice(): string | undefined {
     return this.#parts.integrity.quarantine.advice;
@@ -243,16 +227,8 @@ export class Member implements MemberDatabase {
     return this.#parts.integrity.lineage.record.hasAgreed;
   }
 
-  /**
-   * Calls `listener` each time that this member stops serving clients: it enters quarantine, or falls behind the leader
-   * for lack of space or because of a slow disk.
-   */
-  onOutOfService(listener: () => void): void {
-    this.#outOfServiceListeners.push(listener);
-  }
-
   get isLearner(): boolean {
-    return this.#parts.cluster.ownMembership.isLearner;
+    return this.impairments.has("LEARNER");
   }
 
   /** All members of the cluster. */
@@ -347,12 +323,7 @@ export class Member implements MemberDatabase {
 
   /** How long the current WAL write has been stalled, in milliseconds; 0 if the disk works. */
   get diskStalledMs(): number {
-    return this.#parts.leading.diskWatch.stalledMs;
-  }
-
-  /** Whether this member has a leader, but cannot follow it because of a stalled or slow disk. It serves no clients. */
-  get isBehindDisk(): boolean {
-    return this.#parts.diskLag.isBehind;
+    return this.#parts.disk.stalledMs;
   }
 
   /** Opens a database snapshot that covers every entry applied so far. Rejects while this member is in quarantine. */

@@ -1,6 +1,6 @@
 /** Connects a running member to the metrics, health and debug endpoints. */
 
-import type { ApiMetrics } from "../api/mod.ts";
+import { ApiError, type ApiMetrics } from "../api/mod.ts";
 import { type Config, gateStage } from "../config/mod.ts";
 import type { Budget } from "../transport/admission/mod.ts";
 import { ETCD_VERSION } from "../base/version.ts";
@@ -108,8 +108,9 @@ function serverStatus(member: Member, fronts: Fronts | undefined): ServerStatus 
     linearizableRead: () =>
       checkFronts() ??
         new Promise((resolve, reject) => {
-          // The read would wait for the disk, and a probe would time out without learning the reason.
-          if (member.isBehindDisk) return reject(new Error(MEMBER_ERROR_TEXTS.timeout));
+          // The read might wait for the disk or for space, and a probe would time out without learning the reason.
+          const { outage } = member.impairments;
+          if (outage?.servesOnly) return reject(ApiError[outage.error]);
           member.linearizableRead((error) =>
             error === undefined ? resolve() : reject(new Error(MEMBER_ERROR_TEXTS[error]))
           );

@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import process from "node:process";
 import { isLoopbackEndpoint } from "../base/addresses.ts";
 import { type Condition, conditionOf } from "../base/conditions/condition.ts";
-import { ApiMetrics, ClusterEvents, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
+import { ApiError, ApiMetrics, ClusterEvents, serviceDescriptors, services, withoutChanges } from "../api/mod.ts";
 import { Budget } from "../transport/admission/mod.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../base/limits.ts";
 import {
@@ -59,7 +59,6 @@ import { clusterOrigin } from "./initial_cluster.ts";
 import { startClusterCheck, startPromotion } from "./join/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 import { debugOptions, operationsOptions, type OperationsParts } from "./operations.ts";
-import { watchOutages } from "./outage.ts";
 import { PeerPort } from "./peer_port.ts";
 import { warnIfMoved } from "./moved_member.ts";
 import { awaitQuorum, doubtCondition, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
@@ -227,7 +226,6 @@ export async function startServer(
     if (pilot === undefined) void warnIfMoved(config, member, { clock: systemClock, log, network: systemNetwork });
     beforeServing();
     serve(served, handlers);
-    watchOutages(tasks, member, config.electionTimeoutMs, (outage) => served.front.setOutage(outage));
     log.info("now serving peer/client/metrics", { "local-member-id": idText(member.id), ...urlFields(config) });
     // This also runs after a restart, because the member may have been stopped before it was promoted.
     if (config.join?.isVoter && member.isLearner) await startPromotion(config.join, { tasks, log, member });
@@ -441,11 +439,19 @@ function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authenti
 /** Starts to serve clients. */
 function serve({ config, log, member, front }: Running, { methods, operations, debug }: Handlers): void {
   log.info("ready to serve client requests", undefined, "notable");
-  member.onOutOfService(() => front.sendAway());
+  const { impairments } = member;
+  const tellOutage = (): void => {
+    const { outage, turnsAway } = impairments, error = outage && ApiError[outage.error];
+    front.setOutage(
+      error && { message: error.message, details: error.details, unableMs: member.leaderlessMs, turnsAway },
+    );
+  };
+  impairments.onOutage(tellOutage);
+  tellOutage();
+  if (front instanceof Fronts) front.onStall = (isStalled) => impairments.set("FRONT_THREAD_STALLED", isStalled);
   front.start({
     central: new OwnCentral({ ...operations, debug, methods, clock: systemClock }),
     log,
-    isServing: () => !member.isInQuarantine && !member.isBehindDisk,
     methods,
     descriptors: serviceDescriptors,
     clock: systemClock,

@@ -141,13 +141,12 @@ export function http1Of(app: HttpApp, rules: Partial<Http1Rules> = {}, clock = s
 }
 
 function relayed(options: ClientServerOptions, budget: Budget, ringSize: number): ClientServerOptions {
-  const { clock, descriptors, log, isServing, console } = options;
+  const { clock, descriptors, log, console } = options;
   const { plan, methods } = divide(options);
   const relay = relayTo(methods, { clock, budget, ringSize });
   const front = frontOptions(structuredClone(plan), relay, {
     descriptors,
     log,
-    isServing,
     files: () => console!.files(),
   });
   const adopt: ClientServerOptions["adopt"] = (stream, share) =>

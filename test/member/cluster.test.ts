@@ -183,7 +183,7 @@ async function slowLeader() {
 }
 
 describe("a leader whose disk stalls", () => {
-  test("hands over to a member whose disk works, and follows it once its own does again", async () => {
+  test("hands over after three election timeouts, and follows it once its own does again", async () => {
     const { cluster, slow, stall, endStall } = await slowLeader();
     const { running } = slow;
     const term = running.raftTerm;
@@ -194,7 +194,7 @@ describe("a leader whose disk stalls", () => {
     expect([running.isLeader, running.diskStalledMs, waiting.answer]).toEqual([true, 0, "done"]);
     const startMs = cluster.clock.nowMs;
     const next = await cluster.untilLeader((machine) => machine !== slow);
-    expect(cluster.clock.nowMs - startMs).toBeLessThan(400);
+    expect(cluster.clock.nowMs - startMs).toBeWithin(2600, 2900);
     expect(next.running.raftTerm).toBe(term + 1);
     expect(running.diskStalledMs).toBeGreaterThanOrEqual(500);
     expect(running.statistics).toMatchObject({ diskStallCount: 1, diskHandOverCount: 1 });

@@ -46,7 +46,7 @@ test("a stalled follower serves more writes than fit in flight, and reports its 
   const resume = stall();
   expect(await longestOf(cluster, slow, 700)).toBeLessThanOrEqual(10);
   expect(await read(cluster, slow, "key699")).toBe("value");
-  expect([codesOf(slow), cluster.network.snapshotCount]).toEqual([["DISK_STALLED"], 0]);
+  expect([codesOf(slow), cluster.network.snapshotCount]).toEqual([["DISK_LAGGING", "DISK_STALLED"], 0]);
   resume();
   await cluster.stopAll();
 });
@@ -72,7 +72,11 @@ test("a receipt commits nothing", async () => {
   cluster.isolate(cluster.machines[2]);
   const waiting = beginPut(slow, "key", "value");
   await cluster.clock.advance(5000);
-  expect([waiting.answer, valueAt(leader, "key"), slow.running.isBehindDisk]).toEqual([undefined, undefined, false]);
+  expect([waiting.answer, valueAt(leader, "key"), slow.running.impairments.has("DISK_TOO_SLOW")]).toEqual([
+    undefined,
+    undefined,
+    false,
+  ]);
   resume();
   await cluster.until(() => waiting.answer === "done");
   await cluster.stopAll();
@@ -90,10 +94,10 @@ test("a leader that does not ask gets no receipt, and its stalled follower falls
   receiptCount = 0;
   const resume = stall();
   await longestOf(cluster, leader, 600);
-  await cluster.until(() => slow.running.isBehindDisk, 4000);
+  await cluster.until(() => slow.running.impairments.has("DISK_TOO_SLOW"), 4000);
   expect(receiptCount).toBe(0);
   resume();
-  await cluster.until(() => !slow.running.isBehindDisk, 2000);
+  await cluster.until(() => !slow.running.impairments.has("DISK_TOO_SLOW"), 2000);
   await cluster.stopAll();
 });
 
@@ -127,15 +131,16 @@ test("a stop first writes the applied entries to the WAL, however long that take
 test("at the limit of its backlog it stops applying, sends its clients away, and recovers", async () => {
   const { cluster, slow, leader, stall } = await start("follower", { backlogSizeMax: 200_000 });
   let sentAwayCount = 0;
-  slow.running.onOutOfService(() => sentAwayCount++);
+  slow.running.impairments.onOutage(() => sentAwayCount++);
   const resume = stall(), value = "v".repeat(1000);
   await longestOf(cluster, leader, 150, value);
   expect([valueAt(slow, "key70"), valueAt(slow, "key90")]).toEqual([value, undefined]);
   await cluster.clock.advance(3500);
   expect([codesOf(slow), sentAwayCount]).toEqual([expect.arrayContaining(["DISK_TOO_SLOW", "DISK_STALLED"]), 1]);
   resume();
-  await cluster.until(() => !slow.running.isBehindDisk, 3000);
-  expect([valueAt(slow, "key149"), codesOf(slow)]).toEqual([value, []]);
+  await cluster.until(() => !slow.running.impairments.has("DISK_TOO_SLOW"), 3000);
+  expect([valueAt(slow, "key149"), codesOf(slow)]).toEqual([value, ["DISK_LAGGING"]]);
+  await cluster.until(() => codesOf(slow).length === 0, 1000);
   await cluster.stopAll();
 });
 
@@ -143,9 +148,9 @@ test("without a leader it sends no clients away, since no other member may serve
   const { cluster, slow, leader, stall } = await start("follower", { backlogSizeMax: 20_000 });
   const resume = stall();
   await longestOf(cluster, leader, 20, "v".repeat(1000));
-  await cluster.until(() => slow.running.isBehindDisk, 4000);
+  await cluster.until(() => slow.running.impairments.has("DISK_TOO_SLOW"), 4000);
   cluster.isolate(slow);
-  await cluster.until(() => !slow.running.isBehindDisk, 6000);
+  await cluster.until(() => !slow.running.impairments.has("DISK_TOO_SLOW"), 6000);
   resume();
   await cluster.stopAll();
 });
@@ -155,10 +160,10 @@ test("a membership change waits for the disk, so the member is behind until that
   const resume = stall();
   await cluster.add("learner", true, leader);
   const waiting = beginPut(slow, "key", "value"), reading = beginRead(slow, "key");
-  await cluster.until(() => slow.running.isBehindDisk, 4000);
+  await cluster.until(() => slow.running.impairments.has("DISK_TOO_SLOW"), 4000);
   expect([slow.running.members.length, waiting.answer, reading.result]).toEqual([3, "timeout", "timeout"]);
   resume();
-  await cluster.until(() => slow.running.members.length === 4 && !slow.running.isBehindDisk);
+  await cluster.until(() => slow.running.members.length === 4 && !slow.running.impairments.has("DISK_TOO_SLOW"));
   await cluster.stopAll();
 });
 
@@ -169,12 +174,12 @@ test("a member that falls behind ends a waiting removal, and lets a later read w
   await cluster.clock.advance(1000);
   let removal: string | undefined;
   slow.running.removeMember(leader.running.id, (_, error) => removal = error);
-  await cluster.until(() => slow.running.isBehindDisk, 4000);
+  await cluster.until(() => slow.running.impairments.has("DISK_TOO_SLOW"), 4000);
   expect(removal).toBe("timeout");
   const reading = beginRead(slow, "key");
   await cluster.clock.advance(500);
   resume();
-  await cluster.until(() => !slow.running.isBehindDisk);
+  await cluster.until(() => !slow.running.impairments.has("DISK_TOO_SLOW"));
   expect([reading.result, leader.running.members.length]).toEqual(["nothing", 4]);
   await cluster.stopAll();
 });
@@ -192,7 +197,7 @@ test("the only voter keeps its clients, however long an entry waits for its disk
   only.running.addMember(["http://learner:2380"], true, () => {});
   await cluster.clock.advance(5000);
   const { appliedIndex, commitIndex: committed } = only.running.raftStatus;
-  expect([committed - appliedIndex, only.running.isBehindDisk]).toEqual([1, false]);
+  expect([committed - appliedIndex, only.running.impairments.has("DISK_TOO_SLOW")]).toEqual([1, false]);
   resume();
   await cluster.stopAll();
 });

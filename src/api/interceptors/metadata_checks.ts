@@ -12,7 +12,6 @@ import {
 import { ANONYMOUS, type Caller, type Member, tokenOf } from "../../member/mod.ts";
 import { AFTER_LOGOUT, ApiError, fromApply, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
-import { whyBehind } from "../outage.ts";
 import { OpenStreams } from "./open_streams.ts";
 import { PendingCaller } from "./pending_caller.ts";
 import type { ServiceMethod } from "../service.ts";
@@ -116,17 +115,19 @@ class Streams {
 
   constructor(member: Member) {
     member.onLeaderLost(() => this.leaderless.endAll(ApiError.NO_LEADER));
-    member.onOutOfService(() => this.all.endAll(member.isInQuarantine ? ApiError.IN_QUARANTINE : whyBehind(member)!));
+    member.impairments.onOutage((isNew) => {
+      const { outage } = member.impairments;
+      if (isNew && outage?.servesOnly) this.all.endAll(ApiError[outage.error]);
+    });
   }
 }
 
+/** Refuses the call if this member is impaired. A call that timed out instead would make no client fail over. */
 function checkServing(method: ServiceMethod, request: Uint8Array, member: Member): void {
-  if (member.isInQuarantine && !method.inQuarantine) throw ApiError.IN_QUARANTINE;
-  // A member that is falling behind refuses calls. Otherwise requests would time out and watches would stay silent, and
-  // neither makes a client fail over.
-  const behind = whyBehind(member);
-  if (behind !== undefined && !method.whileBehind) throw behind;
-  if (member.isLearner && method.onLearner !== true && !method.onLearner?.(request)) throw ApiError.LEARNER_UNSUPPORTED;
+  for (const { servesOnly, error } of member.impairments.active) {
+    const serves = servesOnly === undefined || method[servesOnly];
+    if (serves !== true && !serves?.(request)) throw ApiError[error];
+  }
 }
 
 function checkMetadata(method: ServiceMethod, call: Call, member: Member, counts: VersionCounts): void {

@@ -16,12 +16,12 @@ import {
 import type { AuditedKey } from "../declaration.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
-import { outageOf } from "../outage.ts";
 import { decoderOf } from "../request.ts";
 import { BARE_HEARTBEAT, BrowserWatch, Heartbeats } from "./browser_watch_stream.ts";
 import type { DerivedHost } from "./local_services.ts";
 import { observedRange, SELF_CONTAINED_METADATA, withStandardCode } from "./observe_call.ts";
 import { ObservedChanges } from "./observe_changes.ts";
+import { ApiError } from "../errors.ts";
 import { ObservedState } from "./observe_state.ts";
 import { Positions } from "./positions.ts";
 import { WatchChanges } from "./watch_changes.ts";
@@ -35,7 +35,7 @@ const setUp = ({ local, clock, member, frequent }: DerivedHost) => ({
   local,
   member,
   frequent,
-  heartbeats: new Heartbeats(clock, () => member && outageOf(member, member.electionTimeoutMs)),
+  heartbeats: new Heartbeats(clock, () => member?.impairments.outage && ApiError[member.impairments.outage.error]),
   changes: new WatchChanges(member),
 });
 

@@ -1,7 +1,7 @@
 /**
  * The gRPC health service. As in etcd, the service name "" stands for the whole server, which is SERVING whenever it
- * responds. `Check` also accepts "linearizable", and responds once a linearizable read could be served. `Watch` also
- * accepts "heartbeats", and repeats SERVING every 2 s for as long as linearizable reads succeed.
+ * responds. `Check` also accepts "linearizable", which is SERVING when `/readyz` passes. `Watch` also accepts
+ * "heartbeats", and repeats SERVING every 2 s for as long as that holds.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
@@ -58,8 +58,9 @@ export const healthService = implement(
   },
 );
 
-/** Resolves once the member could serve a linearizable read. It implements `DerivedHost.checkCluster`. */
+/** Resolves if the member is ready, and could serve a linearizable read. It implements `DerivedHost.checkCluster`. */
 export async function checkMember(member: Member, call?: Call): Promise<void> {
-  if (member.isInQuarantine) throw ApiError.IN_QUARANTINE;
+  const unready = member.impairments.active.find(({ check }) => check !== "linearizable_read");
+  if (unready !== undefined) throw ApiError[unready.error];
   await completion(fromMember, (settle) => member.linearizableRead(settle, call));
 }

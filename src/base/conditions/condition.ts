@@ -8,6 +8,7 @@ import { formatDuration } from "../text/duration.ts";
 import { parseJson } from "../text/json_text.ts";
 import { formatSize } from "../text/size.ts";
 import { CERTIFICATE_WARNING_DAYS, daysUntil, isRetentionShort, SHORT_RETENTION_GRACE_MS } from "../thresholds.ts";
+import { type Impairment, IMPAIRMENT_CODES, IMPAIRMENTS } from "./impairments.ts";
 import { AUTOPILOT_ROWS, type Row, ROWS, SHORTFALL, STATUS_ROWS } from "./table.ts";
 
 export type ConditionCode = keyof typeof ROWS;
@@ -100,8 +101,19 @@ export function isSpare(conditions: readonly Condition[]): boolean {
   return conditions.filter(isAutopilots).map(({ code }) => code).join() === "SPARE";
 }
 
+/** The fact that marks a condition which a member reports before it has become an impairment. */
+export const TOLERATED: Facts = { tolerated: "yes" };
+
+/** Returns the impairments that a member's conditions show, each with its condition's facts. */
+export function impairmentsIn(conditions: readonly Condition[]): (Impairment & Pick<Condition, "facts">)[] {
+  return IMPAIRMENT_CODES.flatMap((code) => {
+    const facts = find(conditions, code)?.facts;
+    return facts === undefined || facts.tolerated ? [] : { ...IMPAIRMENTS[code], facts };
+  });
+}
+
 /** The conditions with which a member that has joined its cluster serves no clients. */
-export const OUT_OF_SERVICE: readonly ConditionCode[] = ["QUARANTINED", "FALLING_BEHIND", "DISK_TOO_SLOW"];
+export const OUT_OF_SERVICE: readonly ConditionCode[] = IMPAIRMENT_CODES.filter((code) => IMPAIRMENTS[code].turnsAway);
 
 /** The conditions that explain best why a member serves no clients; none if it does. */
 export function obstaclesIn(conditions: readonly Condition[]): Condition[] {

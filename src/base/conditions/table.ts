@@ -128,6 +128,12 @@ export const MEMBER_ROWS = {
     "has a WAL write that has been stalled for {stalledMs}",
     "check whether the disk of its WAL is overloaded, failing, or a network volume that hangs",
   ],
+  DISK_LAGGING: [
+    "problem",
+    "has a WAL that lags behind the leader's commit index",
+    "wait if it is catching up; otherwise check the disk of its WAL, and its link to the leader. Stop no other member meanwhile",
+  ],
+  INSTALLING_SNAPSHOT: ["warning", "is installing a snapshot from the leader", "wait; its log shows the progress"],
   DISK_TOO_SLOW: [
     "problem",
     "its disk is stalled or too slow to follow the leader",

@@ -62,7 +62,8 @@ export const REASONS = {
     status: "UNAVAILABLE",
     applied: "no",
     text: "keelson: this member's disk is stalled; use another member",
-    cause: "This member's disk has kept it from applying committed writes for three election timeouts.",
+    cause:
+      "This member's disk has kept it from applying committed writes for three election timeouts. The gRPC health service also reports a WAL that only lags.",
     remedy: "Connect again, as clients do automatically. Check the member's disk.",
   },
   MEMBER_IN_QUARANTINE: {

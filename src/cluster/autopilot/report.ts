@@ -65,7 +65,7 @@ export interface ClusterReport {
   readonly memberId: string;
   readonly isLeader: boolean;
   readonly hasLeader: boolean;
-  /** Whether the member has caught up since its start, is not quarantined, and has a working disk. */
+  /** Whether the member counts towards a quorum: it has no impairment that says otherwise. */
   readonly isReady: boolean;
   readonly appliedIndex: number;
   /** The cluster's member list. On a joining member, it is empty until that member has heard from the leader. */

@@ -46,18 +46,17 @@ function followMoves({ seats }: Roster): Decision | undefined {
 
 function followPriority(roster: Roster): Decision | undefined {
   const { voters, learners, cluster, view: { own, leadingMs } } = roster;
-  if (leadingMs < LEADER_SETTLING_MS) return undefined;
+  // A leader with a slow disk or without space decides by itself when to hand over, and to which member.
+  if (leadingMs < LEADER_SETTLING_MS || own.hasStalled) return undefined;
   // Keep the leadership while a learner catches up, because a new leader would restart the snapshot transfer.
-  if (!own.hasStalled && learners.some(({ report, isUp }) => report !== undefined && !isUp)) return undefined;
+  if (learners.some(({ report, isUp }) => report !== undefined && !isUp)) return undefined;
   const [best] = voters.filter((seat) =>
     seat.isUp && seat.connectedMs >= LEADER_SETTLING_MS && seat.report!.priority > own.priority &&
     seat.report!.cluster!.appliedIndex >= cluster.appliedIndex - SUCCESSOR_LAG_MAX &&
     !(voters.length > own.size && isDeparting(roster, seat))
   ).sort((a, b) => b.report!.priority - a.report!.priority);
   if (best === undefined) return undefined;
-  const why = own.hasStalled
-    ? `${own.name} has had a disk stall, a full disk or full memory`
-    : `its --leader-priority is ${best.report!.priority}, and that of ${own.name} is ${own.priority}`;
+  const why = `its --leader-priority is ${best.report!.priority}, and that of ${own.name} is ${own.priority}`;
   return { kind: "transfer", id: best.id, reason: `transferring leadership to ${best.label}: ${why}` };
 }
 

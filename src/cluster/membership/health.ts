@@ -1,5 +1,13 @@
 /** Summarizes a cluster's health in one sentence, from its members' conditions. `findings.ts` has the details. */
-import { type Condition, fill, find, isConflict, isSpare, OUT_OF_SERVICE } from "../../base/conditions/condition.ts";
+import {
+  type Condition,
+  fill,
+  find,
+  impairmentsIn,
+  isConflict,
+  isSpare,
+  OUT_OF_SERVICE,
+} from "../../base/conditions/condition.ts";
 import { type Row, ROWS, SHORTFALL } from "../../base/conditions/table.ts";
 import { type Link, linkBetween, type LinkEnd, toleranceOf } from "./links.ts";
 import { quorumOf } from "./strict_check.ts";
@@ -108,6 +116,8 @@ export function judged({ response, conditions }: MemberHealth): readonly Conditi
   return response ? conditions : conditions.filter((one) => isConflict(one) || one.code === "FALLING_BEHIND");
 }
 
+const isCounted = ({ conditions }: MemberHealth): boolean => !impairmentsIn(conditions).some((one) => one.isUncounted);
+
 export function summaryOf(cluster: ClusterHealth): Summary {
   const { members, strays = [], tenantConditions = [] } = cluster;
   const all = [
@@ -141,8 +151,9 @@ function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth)
     ...members.filter(({ name, response }) => name !== "" && response === undefined).map(nameOf),
     ...strays.filter(({ conditions }) => !isSpare(conditions)).map(({ endpoint }) => endpoint),
   ];
-  const ill = members.filter(({ response, conditions }) =>
-    response !== undefined && conditions.some(({ code, severity }) => severity === "problem" && code !== "NO_LEADER")
+  const isProblem = ({ code, severity }: Condition): boolean => severity === "problem" && code !== "NO_LEADER";
+  const ill = members.filter((one) =>
+    one.response !== undefined && (one.conditions.some(isProblem) || !isCounted(one))
   );
   return [
     ...idle.length > 0 ? [`${idle.join(", ")} does not serve`] : [],
@@ -184,9 +195,7 @@ function countMembers(members: readonly MemberHealth[]): Verdict {
     );
   if (causes.length > 0) return ["unhealthy", `${causes.join(", ")}, ${counts}`];
   if (voterCount === 1) return ["healthy", "single member, no fault tolerance"];
-  // A voter whose disk is stalled still serves, but it can neither acknowledge an entry nor vote.
-  const able = following.filter(({ conditions }) => !find(conditions, "DISK_STALLED"));
-  const { provenCount, possibleCount } = toleranceOf(able, voterCount);
+  const { provenCount, possibleCount } = toleranceOf(following.filter(isCounted), voterCount);
   const tolerance = possibleCount === 0
     ? "no fault tolerance"
     : `tolerates ${possibleCount} failure${possibleCount === 1 ? "" : "s"}`;

@@ -31,6 +31,12 @@ const KEPT_MS_MIN = 500, KEPT_MS_MAX = 10_000;
 export interface Outage extends Pick<RpcError, "message" | "details"> {
   /** How long the member had already been unable to serve when the outage was declared. */
   readonly unableMs: number;
+  /**
+   * Native gRPC calls get REFUSED_STREAM, since clients would not retry a write after an error status. HTTP/2
+   * connections get GOAWAY. New ones are closed if they are cleartext or bring no request, which is how gRPC clients
+   * connect. Those clients then use other members, as if this process had exited. Default: false.
+   */
+  readonly turnsAway?: boolean;
 }
 
 /**

@@ -59,12 +59,6 @@ export interface ClientSettings extends ClientAppSettings {
 export interface ClientServerOptions extends ClientAppParts {
   readonly settings: ClientSettings;
   readonly clock: Clock;
-  /**
-   * While it returns false, native gRPC calls get REFUSED_STREAM, since clients would not retry a write after an error
-   * status. New HTTP/2 connections are closed if they are cleartext or bring no request, which is how gRPC clients
-   * connect. Those clients then use other members, as if this process had exited. Default: always true.
-   */
-  readonly isServing?: () => boolean;
   /** Wraps each connection before it is served. Default: the stream is served as it is. */
   readonly adopt?: (stream: ByteStream, share: BudgetShare) => ByteStream;
   /**
@@ -103,6 +97,7 @@ export class ClientServer {
   readonly #stop = new AbortController();
   readonly #certificates: UnusedCertificates;
   #listeners: readonly Listener[] = [];
+  #outage: Outage | undefined;
   #availability: Availability | undefined;
   #http1: Http1Server | undefined;
   #http2: Http2Server | undefined;
@@ -145,7 +140,8 @@ export class ClientServer {
   }
 
   start(options: ClientServerOptions): void {
-    const { budget } = this, { settings, clock, isServing = () => true, adopt = (stream) => stream } = options;
+    const { budget } = this, { settings, clock, adopt = (stream) => stream } = options;
+    const isServing = (): boolean => !this.#outage?.turnsAway;
     logProblems(budget, options.log);
     const stopSignal = this.#stop.signal, access = new AccessControl(settings);
     for (const origin of access.unusablePatterns) {
@@ -154,6 +150,7 @@ export class ClientServer {
       });
     }
     const availability = this.#availability = new Availability(stopSignal, clock);
+    availability.setOutage(this.#outage);
     const certificates = this.#certificates;
     const methods = options.methods.map((method) => certificates.explaining(method));
     const app = createClientApp({ ...settings, ...options, methods, stopSignal, access, availability });
@@ -194,13 +191,10 @@ export class ClientServer {
     this.#early.report({ conditions, metrics });
   }
 
-  /** Sends GOAWAY to connected HTTP/2 clients, so that they reconnect elsewhere once their calls have finished. */
-  sendAway(): void {
-    this.#http2?.sendAway();
-  }
-
-  /** Begins an outage or, with undefined, ends it. See `Availability`. */
+  /** Begins an outage or, with undefined, ends it. See `Availability`. It may be called before `start`. */
   setOutage(outage: Outage | undefined): void {
+    this.#outage = outage;
+    if (outage?.turnsAway) this.#http2?.sendAway();
     // Retire connections before ending watches, so that a client does not open its next watch on the same connection.
     if (outage !== undefined) {
       const isRetired = (share: BudgetShare): boolean => this.#availability!.isRetiredBy(outage, share);

@@ -34,7 +34,7 @@ export interface FrontPlan {
 }
 
 /** The options that each front thread provides itself. */
-export type FrontParts = Pick<ClientServerOptions, "descriptors" | "log" | "isServing"> & Pick<ConsoleOptions, "files">;
+export type FrontParts = Pick<ClientServerOptions, "descriptors" | "log"> & Pick<ConsoleOptions, "files">;
 
 export function divide(options: ClientServerOptions): { plan: FrontPlan; methods: Method[] } {
   const { settings, console } = options;

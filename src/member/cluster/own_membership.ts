@@ -5,7 +5,7 @@ import type { Core } from "../core/mod.ts";
 import type { Peers } from "./peers.ts";
 import type { Reconfiguration } from "./reconfiguration.ts";
 
-export interface OwnMembershipParts extends Pick<Core, "tasks" | "log" | "raft" | "membership"> {
+export interface OwnMembershipParts extends Pick<Core, "tasks" | "log" | "raft" | "membership" | "impairments"> {
   readonly peers: Peers;
   readonly reconfiguration: Reconfiguration;
   /** Called after a membership change has taken effect. */
@@ -30,16 +30,11 @@ const REMOVAL_DELAYS_MAX = 60;
 /** Applies membership changes, and stops this member when it is removed. */
 export class OwnMembership {
   readonly #parts: OwnMembershipParts;
-  #isLearner = false;
   #isLeaving = false;
   #isToldOfRemoval = false;
 
   constructor(parts: OwnMembershipParts) {
     this.#parts = parts;
-  }
-
-  get isLearner(): boolean {
-    return this.#isLearner;
   }
 
   /** Applies a committed membership change. */
@@ -55,9 +50,9 @@ export class OwnMembership {
 
   /** Updates the peers and this member's own status after the membership has changed. */
   update(): void {
-    const { raft, membership, peers } = this.#parts;
+    const { raft, membership, peers, impairments } = this.#parts;
     peers.update();
-    this.#isLearner = membership.get(raft.id)?.isLearner ?? false;
+    impairments.set("LEARNER", membership.get(raft.id)?.isLearner ?? false);
     if (!membership.isRemoved(raft.id)) return;
     raft.reportRemoved();
     this.#leave();

@@ -9,6 +9,7 @@ import type { Raft } from "../../cluster/raft/mod.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
 import { AppliedWaits } from "./applied_waits.ts";
 import type { Patience } from "./caller.ts";
+import { Impairments } from "./impairments.ts";
 import { Inbox } from "./inbox.ts";
 import type { TimeAccount } from "../../transport/admission/mod.ts";
 import type { Job } from "../../base/steps.ts";
@@ -55,6 +56,9 @@ export interface Core extends OpenedState, LoopUpcalls {
   readonly nowMs: () => number;
   /** The timeout of proposals and reads. */
   readonly timeoutMs: number;
+  /** Three election timeouts: for how long a slow disk is given the chance to recover before a member acts. */
+  readonly diskPatienceTicks: number;
+  readonly impairments: Impairments;
   readonly replica: Replica;
   readonly ids: RequestIds;
   readonly proposals: PendingProposals;
@@ -82,6 +86,8 @@ export function assembleCore(opened: OpenedState, upcalls: LoopUpcalls): Core {
     log,
     nowMs,
     timeoutMs,
+    diskPatienceTicks: 3 * options.electionTicks,
+    impairments: new Impairments(),
     replica,
     ids,
     proposals: new PendingProposals({ ...upcalls, ids, keyspace, statistics, options, timeoutMs, nowMs }),

@@ -7,7 +7,7 @@
  * Installing a snapshot cancels everything that copies the state (`Replica`). Otherwise the snapshot would wait for a
  * checkpoint, the checkpoint for the end of an entry, and that entry for the snapshot.
  *
- * Read: options, capacity_model, replica, request_ids, member_error, proposals/ (proposal, pending_proposals, attempts,
+ * Read: options, capacity_model, impairments, replica, request_ids, member_error, proposals/ (proposal, pending_proposals, attempts,
  * barrier, caller_waits, access_change_pause), pending_reads, applied_waits, inbox, jobs (shared_work), turn_clock,
  * entry_timeline, caller, lease_time, limits, replayed_state (passed_over, conf_state), statistics (measured_disk,
  * database_sizes, process_statistics), progress_log; assemble.
@@ -35,6 +35,7 @@ export {
 export * from "./capacity_model.ts";
 export { confStateOf } from "./conf_state.ts";
 export { type DatabaseSizes, databaseSizes, sizeFields } from "./database_sizes.ts";
+export type { Impairments } from "./impairments.ts";
 export { Inbox, INBOX_SIZE_MAX } from "./inbox.ts";
 export { Jobs } from "./jobs.ts";
 export { measuredDisk } from "./measured_disk.ts";

@@ -58,8 +58,6 @@ export interface IntegrityLinks {
   readonly handOver: () => Promise<void>;
   /** Called after a rebuild has replaced the state. */
   readonly onInstalled: () => void;
-  /** Called when this member enters quarantine. */
-  readonly onOutOfService: () => void;
   readonly onFatal: (reason: Error) => void;
 }
 

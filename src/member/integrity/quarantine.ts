@@ -135,7 +135,7 @@ export class Quarantine {
   #begin(state: rules.QuarantineState): void {
     this.#state = rules.transition(this.#state, state);
     this.#parts.raft.isReluctant = true;
-    this.#parts.onOutOfService();
+    this.#parts.impairments.set("QUARANTINED", true);
     this.#parts.tasks.run(() => this.#repair());
   }
 
@@ -242,6 +242,7 @@ export class Quarantine {
     this.#state = rules.transition(this.#state, "serving");
     this.obstacle = undefined;
     raft.isReluctant = false;
+    this.#parts.impairments.set("QUARANTINED", false);
     log.info(`this member's data ${lost ? "can be read again" : "matches that of the majority"}; it serves again`);
   }
 

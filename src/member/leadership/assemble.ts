@@ -2,13 +2,11 @@
 
 import type { Peers } from "../cluster/mod.ts";
 import type { Core } from "../core/mod.ts";
-import { DiskWatch, type DiskWatchParts } from "./disk_watch.ts";
+import { DiskHandOver, type DiskHandOverParts } from "./disk_hand_over.ts";
 import { LeaderTransfer } from "./leader_transfer.ts";
 import { Leadership, type LeadershipParts } from "./leadership.ts";
-import { successorOf } from "./successor.ts";
 
-export interface LeadershipLinks
-  extends Pick<LeadershipParts, "onLeading">, Pick<DiskWatchParts, "appendCount" | "isAppending" | "connectedIds"> {
+export interface LeadershipLinks extends Pick<LeadershipParts, "onLeading">, Pick<DiskHandOverParts, "connectedIds"> {
   readonly peers: Peers;
   /** Whether a peer has space on its disk and in its memory; undefined if it has not said. */
   readonly hasSpace: (id: bigint) => boolean | undefined;
@@ -17,7 +15,7 @@ export interface LeadershipLinks
 export interface LeadershipSubsystem {
   readonly leadership: Leadership;
   readonly transfer: LeaderTransfer;
-  readonly diskWatch: DiskWatch;
+  readonly diskHandOver: DiskHandOver;
   /** Transfers leadership to the voter that has been reachable longest. A failure is only logged. */
   readonly handOver: () => Promise<void>;
   /**
@@ -34,6 +32,12 @@ export function assembleLeadership(core: Core, links: LeadershipLinks): Leadersh
   const mayLead = (id: bigint): boolean => isActive(id) && hasSpace(id) !== false;
   const preferSpace = (choose: (isFit: (id: bigint) => boolean) => bigint | undefined): bigint | undefined =>
     choose((id) => isActive(id) && hasSpace(id) === true) ?? choose(mayLead) ?? choose(isActive);
+  /** Chooses the voter with the most complete log. */
+  const successor = (): bigint | undefined =>
+    preferSpace((isFit) =>
+      raft.progress.members.filter(({ id, isLearner }) => !isLearner && id !== raft.id && isFit(id))
+        .sort((a, b) => b.match - a.match).at(0)?.id
+    );
   const transferTo = (target: bigint): void => {
     raft.transferLeader(target);
     core.wake();
@@ -59,8 +63,8 @@ export function assembleLeadership(core: Core, links: LeadershipLinks): Leadersh
   return {
     leadership,
     transfer,
-    diskWatch: new DiskWatch({ ...core, ...links, isActive: mayLead, transfer: transferTo, tickMs, electionTicks }),
+    diskHandOver: new DiskHandOver({ ...core, ...links, successor, transfer: transferTo }),
     handOver: () => handOverTo(preferSpace((isFit) => peers.longestActive(raft.confState.voters.filter(isFit)))),
-    handOverToMostCurrent: () => handOverTo(preferSpace((isFit) => successorOf(raft, isFit))),
+    handOverToMostCurrent: () => handOverTo(successor()),
   };
 }

@@ -1,11 +1,11 @@
 import { formatDuration } from "../../base/text/duration.ts";
 import { type ConfState, type Entry, NO_MEMBER, type SoftState } from "../../cluster/raft/mod.ts";
 import { ElectionLog } from "./election_log.ts";
-import { LeaderLoss } from "./leader_loss.ts";
 import type { Core, MemberError } from "../core/mod.ts";
 import type { LearnerProgress } from "../cluster/mod.ts";
 
-export interface LeadershipParts extends Pick<Core, "clock" | "log" | "raft" | "replica" | "statistics"> {
+export interface LeadershipParts
+  extends Pick<Core, "clock" | "log" | "raft" | "replica" | "statistics" | "impairments"> {
   readonly tickMs: number;
   readonly electionTicks: number;
   /** Whether a peer has been connected without interruption since before `sinceMs`. */
@@ -22,14 +22,25 @@ export interface LeadershipParts extends Pick<Core, "clock" | "log" | "raft" | "
  */
 const CONFIRMATION_FRACTION = 1 / 2;
 
+/**
+ * A member is impaired after this many election timeouts without a leader. An election with a split vote is repeated
+ * within two timeouts, so an ordinary election makes no client fail over.
+ */
+const LEADERLESS_TIMEOUTS = 2;
+/** Streams that require a leader end after this many election timeouts without one (etcd's value). */
+const LOST_TIMEOUTS = 3;
+
 /** Heartbeats that come so many ticks apart count as missed (etcd's value). */
 const LATE_HEARTBEAT_TICKS = 2;
 
 /** Knows which member leads, since when, and whether this member may act as the leader. */
 export class Leadership {
+  /** Ticks since there last was a leader. */
+  leaderlessTicks = 0;
+  /** These are called each time that `isLost` becomes true. */
+  readonly lossListeners: (() => void)[] = [];
   readonly #parts: LeadershipParts;
   readonly #log: ElectionLog;
-  readonly #loss: LeaderLoss;
   #leader = NO_MEMBER;
   /** The monotonic time at which this member learned of the latest leader; -Infinity if there has been none. */
   #sinceMs = -Infinity;
@@ -51,7 +62,6 @@ export class Leadership {
   constructor(parts: LeadershipParts) {
     this.#parts = parts;
     this.#log = new ElectionLog(parts.log, parts.raft.id);
-    this.#loss = new LeaderLoss(parts.electionTicks);
   }
 
   /** This member leads, and its state holds all that was committed before its term. */
@@ -135,21 +145,18 @@ export class Leadership {
     return progress === undefined ? "member_not_found" : progress.match / own.match;
   }
 
-  /** `listener` is called each time that there has been no leader for a while. */
-  onLost(listener: () => void): void {
-    this.#loss.listen(listener);
-  }
-
-  get leaderlessTicks(): number {
-    return this.#loss.ticks;
-  }
-
+  /** Whether there has been no leader for LOST_TIMEOUTS election timeouts. */
   get isLost(): boolean {
-    return this.#loss.isLost;
+    return this.leaderlessTicks >= LOST_TIMEOUTS * this.#parts.electionTicks;
+  }
+
+  /** Whether another member leads, or an election has only just begun. */
+  get hasOtherLeader(): boolean {
+    return !this.isLost && this.#parts.raft.role !== "leader";
   }
 
   tick(nowMs: number): void {
-    const { log, raft, statistics, tickMs } = this.#parts;
+    const { log, raft, statistics, impairments, tickMs, electionTicks } = this.#parts;
     const others = raft.progress.members.length - 1;
     const lateMs = nowMs - this.#lastTickMs - LATE_HEARTBEAT_TICKS * tickMs;
     if (raft.role === "leader" && others > 0 && lateMs > 0) {
@@ -164,7 +171,9 @@ export class Leadership {
       );
     }
     this.#lastTickMs = nowMs;
-    this.#loss.tick(this.#leader !== NO_MEMBER);
+    this.leaderlessTicks = this.#leader === NO_MEMBER ? this.leaderlessTicks + 1 : 0;
+    impairments.set("NO_LEADER", this.leaderlessTicks > LEADERLESS_TIMEOUTS * electionTicks);
+    if (this.leaderlessTicks === LOST_TIMEOUTS * electionTicks) this.lossListeners.forEach((listener) => listener());
   }
 
   /** Handles a change of this member's role or leader. */

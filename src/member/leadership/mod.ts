@@ -8,9 +8,9 @@
  *   timeout of a confirmation by a quorum (`Leadership.isConfirmed`).
  * - When the leader's address refuses connections, followers shorten the election timeout (`Raft.reportGone`).
  * - When this member chooses a successor, it prefers a voter with enough free disk space and memory.
- * - A stalled disk does not stop heartbeats, so `DiskWatch` transfers the leadership after half an election timeout.
+ * - A stalled disk does not stop heartbeats, so `DiskHandOver` transfers the leadership.
  *
- * Read: leadership (election_log, leader_loss), leader_transfer, successor, disk_watch; assemble.
+ * Read: leadership (election_log), leader_transfer, disk_hand_over; assemble.
  */
 
 export type { TransferError, TransferSettle } from "./leader_transfer.ts";

@@ -3,7 +3,7 @@ import type { Histogram } from "../../base/histogram.ts";
 import { type ConfState, type Message, NO_MEMBER, type Snapshot } from "../../cluster/raft/mod.ts";
 import type { WalSnapshot } from "../../storage/wal/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply_queue.ts";
-import { EntryTimeline, Jobs, type PendingReads, TurnClock } from "../core/mod.ts";
+import { EntryTimeline, type Impairments, Jobs, type PendingReads, TurnClock } from "../core/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import { LogMemory, type LogMemoryParts } from "./log_memory.ts";
 import { LogWriter, type LogWriterParts } from "./log_writer.ts";
@@ -19,6 +19,7 @@ export interface LoopParts
     Pick<RaftMessagesParts, "inbox" | "send" | "capacity" | "directory" | "statistics">,
     Pick<ProposerParts, "copies" | "honorsFences">,
     Omit<ApplyQueueParts, "isCommitDurable" | "onEmptyEntry" | "onLoaded" | "timeline"> {
+  readonly impairments: Impairments;
   readonly leadership: Leadership;
   readonly reconfiguration: Reconfiguration;
   readonly reads: PendingReads;
@@ -247,10 +248,12 @@ export class Loop {
     this.#queue.clear();
     this.#parts.proposals.onSkipped();
     this.#parts.replica.beginInstalling();
+    this.#parts.impairments.set("INSTALLING_SNAPSHOT", true);
   }
 
   #install(snapshot: Snapshot): void {
     this.#parts.installSnapshot(snapshot).then(() => {
+      this.#parts.impairments.set("INSTALLING_SNAPSHOT", false);
       this.#parts.proposals.onTermApplied(snapshot.term);
       this.#memory.offerSnapshot();
       this.wake();

@@ -16,10 +16,10 @@
  * use snapshots.
  *
  * Read: requests, proposer (leaderless_queue), log_writer (append_queue), log_memory, wal_catch_up (log_spans,
- * wal_feed), apply_queue (value_prefetch), raft_messages, loop, disk_lag.
+ * wal_feed), apply_queue (value_prefetch), raft_messages, loop, disk_health.
  */
 
-export { DiskLag } from "./disk_lag.ts";
+export { DiskHealth } from "./disk_health.ts";
 export { Loop } from "./loop.ts";
 export { Requests } from "./requests.ts";
 export { WalCatchUp } from "./wal_catch_up.ts";

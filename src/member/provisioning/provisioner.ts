@@ -22,7 +22,7 @@ import { prefixDoubts } from "./prefix_doubts.ts";
 export interface ProvisionedMember {
   readonly keyspace: Keyspace;
   readonly facade: StateFacade;
-  readonly isInQuarantine: boolean;
+  readonly impairments: { has(code: "QUARANTINED"): boolean };
   linearizableRead(read: Read): void;
 }
 
@@ -116,7 +116,7 @@ export class Provisioner {
   }
 
   async #catchUp(): Promise<void> {
-    if (this.#member.isInQuarantine) throw new Error("this member is in quarantine");
+    if (this.#member.impairments.has("QUARANTINED")) throw new Error("this member is in quarantine");
     const error = await new Promise((resolve) => this.#member.linearizableRead(resolve));
     if (error !== undefined) throw new Error(String(error));
   }

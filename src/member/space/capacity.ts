@@ -92,8 +92,6 @@ export interface CapacityLinks
   /** The estimated quota cost of the tenants' writes in flight; undefined without namespaces. */
   readonly tenantsCost: () => number | undefined;
   readonly handOver: () => void;
-  /** Called when this member begins to fall behind for lack of space. */
-  readonly onOutOfService: () => void;
 }
 
 interface Call {
@@ -299,7 +297,7 @@ export class Capacity {
     this.#view = { ...this.#view, refusal: shortage ?? (isStalled ? "too_many_requests" : undefined) };
     assert(!isFallingBehind || shortage !== undefined, "a member that drops appends says so");
     logChanges(log, before, this.#view);
-    if (isFallingBehind && !before.isFallingBehind) this.#parts.onOutOfService();
+    this.#parts.impairments.set("FALLING_BEHIND", isFallingBehind);
     const sizeMin = Math.min(quota.limit, sizes.memory.limit, sizes.file.capacity);
     this.#assessed = { size: this.#parts.keyspace.store.storedSize, change: ASSESS_SHARE * sizeMin };
     this.#finishCompaction();
@@ -416,9 +414,11 @@ export class Capacity {
   }
 
   #considerHandingOver(nowMs: number): void {
-    const { raft, memberId, isLeader, isActive, handOver } = this.#parts;
+    const { raft, memberId, impairments, options, diskPatienceTicks, isLeader, isActive, handOver } = this.#parts;
     this.#slowSinceMs = this.backlog.awaitsDisk ? Math.min(this.#slowSinceMs, nowMs) : Infinity;
-    const isSlow = nowMs - this.#slowSinceMs >= BACKLOG_PATIENCE_MS;
+    // A lagging WAL may have caused the backlog, and `DiskHandOver` has more patience with that.
+    const patienceMs = impairments.has("DISK_LAGGING") ? diskPatienceTicks * options.tickMs : BACKLOG_PATIENCE_MS;
+    const isSlow = nowMs - this.#slowSinceMs >= patienceMs;
     // A member with a lasting backlog keeps its backoff between leadership transfers even after it has stepped down,
     // since its successor may be just as slow.
     if (!isSlow && !(isShort(this.#view) && isLeader())) return this.#backoff.reset();

@@ -82,7 +82,7 @@ export function memberMetrics(member: Member): Metric[] {
     gauge(
       "etcd_server_snapshot_apply_in_progress_total",
       "1 if the server is applying the incoming snapshot. 0 if none.",
-      member.isInstallingSnapshot ? 1 : 0,
+      member.impairments.has("INSTALLING_SNAPSHOT") ? 1 : 0,
     ),
     counter(
       "etcd_server_learner_promote_successes",

@@ -100,7 +100,7 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
     gauge(
       "keelson_quarantine",
       "1 while this member is in quarantine because its data differs from its peers' or is damaged; 2 if it will not repair itself.",
-      member.quarantineAdvice !== undefined ? 2 : member.isInQuarantine ? 1 : 0,
+      member.quarantineAdvice !== undefined ? 2 : member.impairments.has("QUARANTINED") ? 1 : 0,
     ),
     counter(
       "keelson_quarantines_total",

@@ -23,7 +23,6 @@ export class MemberControls {
   #seenMs = new Map<string, number>();
   /** The recorded and the actual peer URLs, joined in one string, of each member for which they differ. */
   #urlOverrides = new Map<string, string>();
-  #isPublished = false;
   #leadership = { term: 0, sinceMs: 0 };
   #unfitMs = -Infinity;
   #failedTransfer = { untilMs: 0, error: "" };
@@ -33,17 +32,15 @@ export class MemberControls {
     this.#member = member;
     this.#transport = transport;
     this.#clock = clock;
-    // Ignore a rejection here. The server's startup code reports a member that never becomes ready.
-    member.whenReady.then(() => this.#isPublished = true, () => {});
   }
 
-  /**
-   * False for a while after a disk stall, a full disk or full memory. As leader, the member would step down at once.
-   */
+  /** False for a while after a slow disk, a full disk or full memory. As leader, the member would step down again. */
   get canLead(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    const { diskStalledMs, isBehindDisk, capacity: { disk, memory } } = this.#member;
-    if (diskStalledMs > 0 || isBehindDisk || Math.max(disk, memory) >= Level.FULL) this.#unfitMs = nowMs;
+    const { diskStalledMs, impairments, isLeader, capacity: { disk, memory } } = this.#member;
+    // A follower also lags while it catches up, which says nothing about its disk.
+    const isSlow = impairments.has("DISK_TOO_SLOW") || (isLeader && impairments.has("DISK_LAGGING"));
+    if (diskStalledMs > 0 || isSlow || Math.max(disk, memory) >= Level.FULL) this.#unfitMs = nowMs;
     return nowMs - this.#unfitMs >= DISTRUST_MS;
   }
 
@@ -56,8 +53,7 @@ export class MemberControls {
       memberId: idText(member.id),
       isLeader: member.isLeader,
       hasLeader: leader !== 0n,
-      isReady: this.#isPublished && !member.isInQuarantine && !member.isInstallingSnapshot &&
-        member.diskStalledMs === 0 && !member.isBehindDisk,
+      isReady: !member.impairments.active.some(({ isUncounted }) => isUncounted),
       appliedIndex,
       members: member.members.map(({ id, name, peerUrls, isLearner }) => ({
         id: idText(id),

@@ -47,17 +47,14 @@ async function obey(order: Order): Promise<void> {
       return report(await listen(order, security));
     case "waiting":
       return server!.reportWaiting(order.conditions, order.metrics);
-    case "start": {
-      const isServing = () => setup.isRefusing[0] === 0;
-      const parts = { descriptors: serviceDescriptors, log, files: consoleFiles, isServing };
-      return server!.start(frontOptions(order.plan, relay, parts));
-    }
+    case "start":
+      return server!.start(
+        frontOptions(order.plan, relay, { descriptors: serviceDescriptors, log, files: consoleFiles }),
+      );
     case "look at files":
       return void security?.lookAtFiles();
     case "outage":
       return server!.setOutage(order.outage);
-    case "send away":
-      return server!.sendAway();
     case "stop":
       await server?.stop(order.deadlineMs);
       return report({ kind: "stopped" });

@@ -17,8 +17,6 @@ import { frontMetrics } from "./metrics.ts";
 import { urlsAfterFirst } from "./ports.ts";
 import { FrontSupervisor } from "./supervisor.ts";
 
-/** While the member refuses clients, the core (main) thread checks at this interval whether it serves them again. */
-const SERVING_LOOK_MS = 10;
 /** How long after the deadline of a stop a thread may report that it has drained. */
 const DRAIN_GRACE_MS = 300;
 /** How long a stopping member waits for its front threads to end. */
@@ -43,21 +41,21 @@ export interface FrontsOptions extends FrontUrls {
 export class Fronts {
   readonly budget: Budget;
   addresses: readonly ClientAddress[] = [];
+  /** Called once a second with whether a thread is stalled. */
+  onStall: (isStalled: boolean) => void = () => {};
   readonly #options: FrontsOptions;
   readonly #fronts: readonly Front[];
   readonly #tasks = new TaskGroup(systemClock);
   readonly #supervisor: FrontSupervisor;
-  readonly #isRefusing = sharedCell();
-  #isServing = () => true;
 
   private constructor(options: FrontsOptions) {
     const { count, budget, security } = options;
     const tally = newTally(new Int32Array(systemEntropy.fill(new Uint8Array(4)).buffer)[0]);
-    const setup = { tally, budget, security: security?.options, isRefusing: this.#isRefusing };
+    const setup = { tally, budget, security: security?.options };
     this.#options = options;
     this.budget = new Budget(budget.bytesMax, budget.limits, tally);
     this.#fronts = Array.from({ length: count }, (_, number) => new Front(number, setup, this.#onReport));
-    this.#supervisor = new FrontSupervisor(this.#fronts, this.#tasks, options.log);
+    this.#supervisor = new FrontSupervisor(this.#fronts, this.#tasks, options.log, (is) => this.onStall(is));
   }
 
   /** Starts the threads and opens the client port on each, like `ClientServer.open`. */
@@ -80,11 +78,8 @@ export class Fronts {
   }
 
   start(options: ClientServerOptions): void {
-    const { clock, isServing = () => true } = options;
-    const { plan, methods } = divide(options);
+    const { clock } = options, { plan, methods } = divide(options);
     logProblems(this.budget, options.log);
-    this.#isServing = isServing;
-    this.#tellServing();
     for (const front of this.#fronts) {
       front.relay = new CoreRelay({ end: front.end, waker: systemWaker, clock, methods, budget: this.budget });
       front.tell({ kind: "start", plan });
@@ -97,11 +92,6 @@ export class Fronts {
 
   setOutage(outage: Outage | undefined): void {
     for (const front of this.#fronts) front.tell({ kind: "outage", outage });
-  }
-
-  sendAway(): void {
-    this.#tellServing();
-    for (const front of this.#fronts) front.tell({ kind: "send away" });
   }
 
   /**
@@ -128,12 +118,6 @@ export class Fronts {
 
   metrics(): Metric[] {
     return frontMetrics(this.#fronts);
-  }
-
-  #tellServing(): void {
-    const isServing = this.#isServing();
-    Atomics.store(this.#isRefusing, 0, isServing ? 0 : 1);
-    if (!isServing) this.#tasks.after(SERVING_LOOK_MS, () => this.#tellServing());
   }
 
   readonly #onReport = (front: Front, report: Report): void => {
@@ -174,7 +158,7 @@ class Front {
     onReport: (front: Front, report: Report) => void,
   ) {
     const [coreEnd, end] = linkEnds();
-    const setup: FrontSetup = { ...shared, end, unreadCount: sharedCell() };
+    const setup: FrontSetup = { ...shared, end, unreadCount: new Int32Array(new SharedArrayBuffer(4)) };
     this.end = coreEnd;
     this.#worker = new Worker(threadUrl("server/fronts/front_thread"), { name: `front ${number}`, workerData: setup });
     this.#worker.on("message", (report: Report) => {
@@ -245,8 +229,4 @@ function terminateWithin(delayMs: number, fronts: readonly Front[]): Promise<boo
 
 async function resolvesWithin(delayMs: number, promise: Promise<unknown>): Promise<boolean> {
   return await within(systemClock, delayMs, promise.then(() => true)) ?? false;
-}
-
-function sharedCell(): Int32Array {
-  return new Int32Array(new SharedArrayBuffer(4));
 }

@@ -16,11 +16,7 @@ export interface FrontSetup {
   readonly tally: Tally;
   readonly budget: BudgetSettings;
   readonly security: SecurityOptions | undefined;
-  /**
-   * Two integers in shared memory. `isRefusing` is 1 while the member serves no clients. `unreadCount` counts this
-   * thread's reports that the core thread has not read.
-   */
-  readonly isRefusing: Int32Array;
+  /** An integer in shared memory, which counts this thread's reports that the core thread has not read. */
   readonly unreadCount: Int32Array;
 }
 
@@ -38,7 +34,6 @@ export type Order =
   | { readonly kind: "start"; readonly plan: FrontPlan }
   | { readonly kind: "look at files" }
   | { readonly kind: "outage"; readonly outage: Outage | undefined }
-  | { readonly kind: "send away" }
   | { readonly kind: "stop"; readonly deadlineMs: number };
 
 export type Report =

@@ -26,10 +26,13 @@ export class FrontSupervisor {
   readonly #log: Logger;
   readonly #states: { progress: number; missedCount: number }[];
 
-  constructor(fronts: readonly Supervised[], clock: Clock, log: Logger) {
+  constructor(fronts: readonly Supervised[], clock: Clock, log: Logger, onChecked?: (isStalled: boolean) => void) {
     this.#log = log;
     this.#states = fronts.map(({ progress }) => ({ progress, missedCount: 0 }));
-    clock.every(CHECK_INTERVAL_MS, () => fronts.forEach(({ progress }, number) => this.#check(number, progress)));
+    clock.every(CHECK_INTERVAL_MS, () => {
+      fronts.forEach(({ progress }, number) => this.#check(number, progress));
+      onChecked?.(this.stall !== undefined);
+    });
   }
 
   /** The FRONT_THREAD_STALLED condition, or undefined if no front thread is stalled. */

@@ -50,7 +50,7 @@ test("a learner, and a member whose disk cannot follow, are unavailable for Obse
   expect(await observe(learner)()).toBe("14 etcdserver: rpc not supported for learner");
   const next = observe(follower);
   expect([await next(), await next()]).toMatchObject([{ reset: true }, { synced: true }]);
-  Object.defineProperty(follower.running, "isBehindDisk", { value: true });
+  follower.running.impairments.set("DISK_TOO_SLOW", true);
   expect(await next()).toStartWith("14 keelson: this member's disk is stalled");
 });
 

@@ -74,16 +74,12 @@ test("status and doctor give the codes of a member that does not serve, also if 
   }
 });
 
-test.each(
-  [
-    ["QUARANTINED", "in quarantine"],
-    ["FALLING_BEHIND", "falling behind for lack of space"],
-  ] as const,
-)("status names why a member closes its connections, and does not blame TLS: %s", async (condition, state) => {
+test("status names why a member closes its connections, and does not blame TLS", async () => {
+  const state = "in quarantine";
   const closing = await startServer({
-    isServing: () => false,
-    status: { ...HEALTHY, conditions: () => [conditionOf(condition)] },
+    status: { ...HEALTHY, conditions: () => [conditionOf("QUARANTINED")] },
   });
+  closing.server.setOutage({ message: "out of service", details: undefined, unableMs: 0, turnsAway: true });
   try {
     const { out } = await at(`127.0.0.1:${server.port},127.0.0.1:${closing.port}`, "status");
     expect(out).toContain(`is ${state}`);

@@ -7,27 +7,26 @@ import { loopbackSecurity, startDoors, tcpUrl, type TestServer } from "../suppor
 
 let server: TestServer | undefined;
 
+const AWAY = { message: "out of service", details: undefined, unableMs: 0, turnsAway: true };
+
 afterEach(() => server?.stop());
 
 test("a member that serves nobody sends its gRPC clients away, and answers about its health", async () => {
-  let isServing = true;
-  server = await startDoors([], { isServing: () => isServing });
+  server = await startDoors([]);
   const { url } = server;
   const before = connect(url);
   await once(before, "remoteSettings");
-  isServing = false;
   const headers = { ":method": "POST", ":path": "/etcdserverpb.KV/Put", "content-type": "application/grpc" };
-  const call = before.request(headers, { endStream: true });
+  const call = before.request(headers, { endStream: true }), goaway = once(before, "goaway");
+  server.server.setOutage(AWAY);
   await new Promise((resolve) => call.once("error", resolve));
   expect(call.rstCode).toBe(constants.NGHTTP2_REFUSED_STREAM);
-  const goaway = once(before, "goaway");
-  server.server.sendAway();
   expect((await goaway)[0]).toBe(0);
   const during = connect(url);
   during.on("error", () => {});
   await once(during, "close");
   expect((await fetch(`${url}/livez`)).status).toBe(200);
-  isServing = true;
+  server.server.setOutage(undefined);
   const after = connect(url);
   await once(after, "remoteSettings");
   after.close();
@@ -37,7 +36,8 @@ test("over TLS, it sends no SETTINGS to a client that waits for them, and serves
   const { ca, security } = await loopbackSecurity();
   const urls = [{ ...tcpUrl(0), scheme: "https" as const }];
   const opened = await ClientServer.open({ network: systemNetwork, urls, httpUrls: [], security });
-  server = await startDoors([], { isServing: () => false }, urls, [], opened);
+  opened.setOutage(AWAY);
+  server = await startDoors([], {}, urls, [], opened);
   const url = `https://127.0.0.1:${server.port}`, waiting = connect(url, { ca }), probe = connect(url, { ca });
   let hasSettings = false;
   waiting.on("error", () => {}).on("remoteSettings", () => hasSettings = true);

@@ -30,7 +30,7 @@ test.each([["keep", "follower"], ["compare", "follower"], ["compare", "leader"]]
     expect([...bad.disk.contents().keys()].filter((path) => path.includes("diverged"))).toHaveLength(1);
     cluster.crash(bad);
     await cluster.restart(bad);
-    expect(bad.running.isInQuarantine).toBe(false);
+    expect(bad.running.impairments.has("QUARANTINED")).toBe(false);
     await expectRepaired(cluster, bad);
     await cluster.stopAll();
   },
@@ -48,7 +48,7 @@ test("while the third member is down it keeps the quorum, also after a restart, 
     await untilEqual(cluster);
     const read = beginRead(bad, "life");
     await cluster.clock.advance(12_000);
-    expect([read.result, bad.running.isInQuarantine, bad.fatal]).toEqual(["timeout", true, []]);
+    expect([read.result, bad.running.impairments.has("QUARANTINED"), bad.fatal]).toEqual(["timeout", true, []]);
     await cluster.stop(bad);
     await cluster.restart(bad);
   }

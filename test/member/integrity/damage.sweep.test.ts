@@ -33,7 +33,7 @@ test("a single member never serves after a restart, until the value can be read 
     if (life === 2) break;
     // The failure ends the start, or comes just after it.
     await cluster.restart(machine).catch((error) => machine.fatal.push(error));
-    expect(machine.member?.isInQuarantine).not.toBe(false);
+    expect(machine.member?.impairments.has("QUARANTINED")).not.toBe(false);
   }
   await flipBit(machine, position);
   await cluster.restart(machine);

@@ -32,7 +32,7 @@ test("a member names a damaged value, serves nothing, and repairs itself from on
   const position = positionOf(bad, 2);
   await flipBit(bad, position);
   expect(String(await loadValue(cluster, bad, 2))).toContain('key "key2" at revision 4 is damaged');
-  expect(bad.running.isInQuarantine).toBe(true);
+  expect(bad.running.impairments.has("QUARANTINED")).toBe(true);
   expect(errors[0]).toMatchObject({ key: "key2", revision: 4, path: DATABASE });
   expect(position - (errors[0] as { position: number }).position).toBeWithin(100, 140);
   await expect(bad.running.openSnapshot()).rejects.toThrow("quarantine");

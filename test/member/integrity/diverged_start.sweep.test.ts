@@ -73,7 +73,7 @@ describe("at first contact", () => {
       const { cluster, log } = await startWith(counts);
       const [odd, other] = cluster.machines;
       expect(haveLeader(cluster)).toEqual([false, true, true]);
-      expect(odd.running.isInQuarantine).toBe(false);
+      expect(odd.running.impairments.has("QUARANTINED")).toBe(false);
       expect(alarms(other)).toEqual([odd.running.id]);
       expect(await put(cluster, other, "key", "value")).toBe("corrupt" as never);
       expect(keyCounts(cluster)).toEqual(counts);
@@ -148,7 +148,11 @@ describe("where another program has joined members with different data", () => {
     async (counts) => {
       const { cluster } = await startWith(counts, true);
       const [odd, other] = cluster.machines;
-      expect(cluster.machines.map(({ running }) => running.isInQuarantine)).toEqual([true, false, false]);
+      expect(cluster.machines.map(({ running }) => running.impairments.has("QUARANTINED"))).toEqual([
+        true,
+        false,
+        false,
+      ]);
       expect(alarms(other)).toEqual([odd.running.id]);
       await cluster.stop(odd);
       await cluster.restart(odd);

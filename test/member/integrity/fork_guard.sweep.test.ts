@@ -81,7 +81,7 @@ test.each([2, 30])("an intact disk and a reverted quorum with %d new writes stay
   await cluster.clock.advance(10_000);
   expect(cluster.leader()).toBeUndefined();
   expect([valueAt(intact, "order9"), valueAt(intact, "other0")]).toEqual(["paid", undefined]);
-  expect(intact.running.isInQuarantine).toBe(false);
+  expect(intact.running.impairments.has("QUARANTINED")).toBe(false);
   expect(cluster.machines.flatMap(({ fatal }) => fatal)).toEqual([]);
   expect(JSON.stringify(log)).toContain("have committed different entries");
 

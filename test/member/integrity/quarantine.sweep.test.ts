@@ -35,7 +35,7 @@ function alarms({ machines }: SimulatedCluster): bigint[] {
 }
 
 function isSound(machine: ClusterMember): boolean {
-  return !machine.running.isInQuarantine && valueAt(machine, "key2") === "value";
+  return !machine.running.impairments.has("QUARANTINED") && valueAt(machine, "key2") === "value";
 }
 
 /** What a client of the member gets: an error's text, or "ok". */
@@ -55,11 +55,11 @@ test("a follower whose data differs serves nobody until it is rebuilt, and the o
   const end = startStream(watch, undefined).receive().catch(({ message }) => message);
   damage(bad);
   await compact(cluster);
-  await cluster.until(() => bad.running.isInQuarantine);
+  await cluster.until(() => bad.running.impairments.has("QUARANTINED"));
   expect(await get(cluster, methods)).toContain("keelson: this member's data differs");
   expect(await cluster.wait(end)).toContain("keelson: this member's data differs");
   expect(await put(cluster, good, "meanwhile", "yes")).toBe("done");
-  await cluster.until(() => !bad.running.isInQuarantine);
+  await cluster.until(() => !bad.running.impairments.has("QUARANTINED"));
   expect(await get(cluster, methods)).toBe("ok");
   await untilEqual(cluster);
   expect([valueAt(bad, "key2"), valueAt(bad, "meanwhile")]).toEqual(["value", "yes"]);
@@ -73,8 +73,8 @@ test("a leader whose data differs hands over first, and leads no more until it i
   const bad = await cluster.untilLeader();
   damage(bad);
   await compact(cluster);
-  await cluster.until(() => bad.running.isInQuarantine);
-  await cluster.until(() => !bad.running.isInQuarantine);
+  await cluster.until(() => bad.running.impairments.has("QUARANTINED"));
+  await cluster.until(() => !bad.running.impairments.has("QUARANTINED"));
   expect(bad.running.isLeader).toBe(false);
   expect(isSound(bad)).toBe(true);
   await cluster.stopAll();
@@ -86,7 +86,7 @@ test("with a check at the start a sound member still starts, and the one that di
   await cluster.stop(good);
   damage(bad);
   await cluster.restart(good);
-  expect(good.running.isInQuarantine).toBe(false);
+  expect(good.running.impairments.has("QUARANTINED")).toBe(false);
   await cluster.ready();
   await compact(cluster);
   await cluster.until(() => bad.running.statistics.rebuildCount === 1 && isSound(bad));
@@ -174,7 +174,7 @@ test("while one of three is away nobody can tell who of the others is right", as
   await cluster.stop(other);
   damage(bad);
   const { status } = await cluster.ask(bad, { method: "POST", path: "/keelson/v1/repair" });
-  expect([status, bad.running.isInQuarantine]).toEqual([503, false]);
+  expect([status, bad.running.impairments.has("QUARANTINED")]).toEqual([503, false]);
   await cluster.stopAll();
 });
 
@@ -222,7 +222,7 @@ async function startWithHeldMember(): Promise<{ cluster: SimulatedCluster; bad: 
   damage(bad);
   await cluster.wait(bad.running.defragment());
   await compact(cluster);
-  await cluster.until(() => bad.running.isInQuarantine);
+  await cluster.until(() => bad.running.impairments.has("QUARANTINED"));
   return { cluster, bad };
 }
 
@@ -245,7 +245,7 @@ test("--force-new-cluster is refused in quarantine, and leaves the member as it 
   );
   expect(failure).toContain("--force-new-cluster is refused: this member is in quarantine");
   await cluster.restart(bad);
-  expect([bad.running.members.length, bad.running.isInQuarantine]).toEqual([3, true]);
+  expect([bad.running.members.length, bad.running.impairments.has("QUARANTINED")]).toEqual([3, true]);
   await cluster.stopAll();
 });
 
@@ -264,7 +264,7 @@ test("each repair keeps its own copy of the database, and none begins without a 
   damage(bad);
   await compact(cluster);
   await cluster.clock.advance(15_000);
-  expect([bad.running.isInQuarantine, bad.running.statistics.rebuildCount]).toEqual([true, 0]);
+  expect([bad.running.impairments.has("QUARANTINED"), bad.running.statistics.rebuildCount]).toEqual([true, 0]);
   await cluster.wait(bad.disk.remove(`${directory}/db.diverged.3`));
   await cluster.until(() => isSound(bad));
   expect(await copies()).toEqual(earlier);
@@ -293,7 +293,7 @@ test.each([0, 5, 10, 15, 20, 25, 30, 35])(
     cluster.crash(bad, { seed: count });
     await cluster.restart(bad);
     // It may not have come to writing down that it was in quarantine.
-    if (!bad.running.isInQuarantine && !isSound(bad)) await compact(cluster);
+    if (!bad.running.impairments.has("QUARANTINED") && !isSound(bad)) await compact(cluster);
     // A question to the process that is gone is waited for.
     await cluster.until(() => isSound(bad), 200_000);
     await cluster.stop(bad);

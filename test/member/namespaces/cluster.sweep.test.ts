@@ -72,7 +72,7 @@ test("usage equals a recount after a member has repaired itself", async () => {
   damage(bad);
   await put(cluster, leader, "key0", "longer value");
   await client.call(KV.method.compact, { revision: BigInt(leader.running.keyspace.store.revision) });
-  await cluster.until(() => bad.running.statistics.rebuildCount === 1 && !bad.running.isInQuarantine);
+  await cluster.until(() => bad.running.statistics.rebuildCount === 1 && !bad.running.impairments.has("QUARANTINED"));
   await put(cluster, leader, "key1", "v");
   await expectRecount(cluster, 1);
   await cluster.stopAll();

@@ -120,10 +120,10 @@ class DivergedStart {
     if (keyCount !== state) return `was overwritten and has ${keyCount}`;
     const hasJoined = member.raftStatus.appliedIndex > MEMBER_COUNT;
     if (state !== this.#common) {
-      if (this.#hasRun) return member.isInQuarantine ? undefined : "serves other data than its peers";
+      if (this.#hasRun) return member.impairments.has("QUARANTINED") ? undefined : "serves other data than its peers";
       return hasJoined ? "has joined members with other data" : undefined;
     }
-    if (!hasJoined || member.isInQuarantine) return "does not serve although a quorum has its data";
+    if (!hasJoined || member.impairments.has("QUARANTINED")) return "does not serve although a quorum has its data";
     if ((alarms.list().length > 0) === isAlarmDue) return undefined;
     return isAlarmDue ? "knows of no alarm" : "has an alarm although no data is missing";
   }

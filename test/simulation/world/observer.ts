@@ -348,7 +348,9 @@ function wrapDoors(): void {
     const process = current?.entered;
     if (process?.machine.isSpoiled) {
       // Before it knows, it would spoil others: nobody could tell who is right then. Afterwards it must know better.
-      if (process.member?.isInQuarantine) current!.violation(`${process.machine.name} sends its data from quarantine`);
+      if (process.member?.impairments.has("QUARANTINED")) {
+        current!.violation(`${process.machine.name} sends its data from quarantine`);
+      }
       return Promise.resolve(false);
     }
     process?.observer.onSendSnapshot(message);

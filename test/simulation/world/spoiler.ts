@@ -7,7 +7,6 @@
  */
 
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
-import { successorOf } from "../../../src/member/leadership/successor.ts";
 import { RecordView } from "../../../src/state/mvcc/mod.ts";
 import { urlAsker } from "../../../src/cluster/peer/mod.ts";
 import { MachineTime, ProcessTime } from "./clock.ts";
@@ -104,14 +103,14 @@ export class Spoiler {
   #compare(machine: Machine, process: Process): void {
     const world = this.#world;
     const member = process.member!;
-    if (member.isInQuarantine || member.statistics.quarantineCount > 0) {
+    if (member.impairments.has("QUARANTINED") || member.statistics.quarantineCount > 0) {
       if (this.#quarantined !== process) world.coverage.count("members in quarantine");
       this.#quarantined = process;
     }
     // A quarantine across a crash may have lasted less than a look. A second one would be for good.
     if (world.coverage.counts.has(SERVES_AGAIN)) this.#quarantined ??= process;
     // Before, what was spoiled may just have been overwritten, and it goes on.
-    if (this.#quarantined === undefined || member.isInQuarantine) return;
+    if (this.#quarantined === undefined || member.impairments.has("QUARANTINED")) return;
     const { appliedIndex } = member.raftStatus;
     // Raft is seen from its first turn on.
     if (process.observer.raft === undefined) return;
@@ -146,7 +145,8 @@ export class Spoiler {
     // Members that are far behind get a leader's data, and this one's would spoil them: the observer holds it back. Without
     // them the leader may have no quorum, and so never finish its start.
     const raft = process?.observer.raft;
-    const successor = raft?.role === "leader" ? successorOf(raft, () => true) : undefined;
+    const successor = raft?.role !== "leader" ? undefined : raft.progress.members
+      .filter(({ id, isLearner }) => !isLearner && id !== raft.id).sort((a, b) => b.match - a.match).at(0)?.id;
     if (successor !== undefined) process!.time.run(0, () => raft!.transferLeader(successor));
     const question = { method: "POST", path: "/keelson/v1/repair", contentType: "", body: EMPTY_BYTES } as const;
     void this.#ask(peerUrlOf(machine.name), question, RESPONSE_MS_MAX);

@@ -1,6 +1,14 @@
 /** /health, /livez, /readyz and /version, as etcd serves them. */
 
-import { type Condition, type ConditionCode, fill, find, headOf } from "../../../base/conditions/condition.ts";
+import {
+  type Condition,
+  type ConditionCode,
+  fill,
+  find,
+  headOf,
+  impairmentsIn,
+} from "../../../base/conditions/condition.ts";
+import { IMPAIRMENTS } from "../../../base/conditions/impairments.ts";
 import type { Logger } from "../../../io/log.ts";
 import type { OperationsMetrics } from "./metrics.ts";
 import { methodNotAllowed, notFound, TEXT_TYPE, textError, textResponse } from "../../exchange/mod.ts";
@@ -27,20 +35,8 @@ export interface HealthOptions {
   readonly log: Logger;
 }
 
-const QUARANTINED = "this member's data differs from that of the majority";
-
-/** By check name: the condition that makes the check fail, and its failure text. */
-const CHECKS: Readonly<Record<string, readonly [ConditionCode, string]>> = {
-  data_corruption: ["ALARM_CORRUPT", "alarm activated: CORRUPT"],
-  non_learner: ["LEARNER", "not supported for learner"],
-  disk: ["DISK_STALLED", "a WAL write has been stalled for {stalledMs}"],
-  disk_speed: ["DISK_TOO_SLOW", "this member's disk is stalled or too slow to follow the leader"],
-  capacity: ["FALLING_BEHIND", "this member has no space for the leader's puts"],
-  quarantine: ["QUARANTINED", QUARANTINED],
-};
-
-/** Checks that etcd does not have: they show in a report only when they fail. */
-const OWN_CHECKS: ReadonlySet<string> = new Set(["disk", "disk_speed", "capacity", "quarantine"]);
+/** etcd's checks of /readyz, in its order. Other checks show in a report only when they fail. */
+const ETCD_CHECKS: readonly string[] = ["data_corruption", "serializable_read", "linearizable_read", "non_learner"];
 
 /** The texts that /health gives as its `reason`, by condition. */
 const ALARMS: Partial<Record<ConditionCode, string>> = { ALARM_NOSPACE: "NOSPACE", ALARM_CORRUPT: "CORRUPT" };
@@ -53,7 +49,7 @@ const SHORTAGES: Partial<Record<ConditionCode, string>> = {
 
 const CHECKS_OF_PATH: Readonly<Record<string, readonly string[]>> = {
   "/livez": ["serializable_read"],
-  "/readyz": ["data_corruption", "serializable_read", "linearizable_read", "non_learner", ...OWN_CHECKS],
+  "/readyz": [...new Set([...ETCD_CHECKS, ...Object.values(IMPAIRMENTS).map(({ check }) => check)])],
 };
 
 export const CHECK_ROOTS: readonly string[] = Object.keys(CHECKS_OF_PATH);
@@ -100,7 +96,7 @@ async function healthProblem(query: URLSearchParams, status: ServerStatus, log: 
   // begin the repair again, and cost the cluster a voter.
   if (!isSerializable && find(conditions, "QUARANTINED")) {
     log.warn("serving /health false; this member is in quarantine");
-    return `QUARANTINE: ${QUARANTINED}`;
+    return `QUARANTINE: ${IMPAIRMENTS.QUARANTINED.failure}`;
   }
   const [shortage] = conditions.flatMap(({ code, facts }) => SHORTAGES[facts.shortage as ConditionCode ?? code] ?? []);
   if (shortage !== undefined && !isSerializable && !excluded.includes("NOSPACE")) {
@@ -159,14 +155,14 @@ async function runChecks(
   // Run the checks that perform a read first, since they may wait. All other checks then share one list of the member's
   // health conditions.
   const readProblems: Record<string, string | undefined> = {};
-  for (const name of names) if (!(name in CHECKS)) readProblems[name] = await readProblemOf(name, status);
-  const known = names.some((name) => name in CHECKS) ? status.conditions() : undefined;
+  for (const name of names) if (name.endsWith("_read")) readProblems[name] = await readProblemOf(name, status);
+  const known = names.some((name) => !(name in readProblems)) ? status.conditions() : undefined;
   for (const name of names) {
-    const problem = name in CHECKS ? problemOf(name, known!) : readProblems[name];
+    const problem = name in readProblems ? readProblems[name] : problemOf(name, known!);
     statistics.checked(type, name, problem === undefined);
     isHealthy &&= problem === undefined;
     if (problem !== undefined) report += `[-]${name} failed: ${problem}\n`;
-    else if (!OWN_CHECKS.has(name)) report += `[+]${name} ok\n`;
+    else if (ETCD_CHECKS.includes(name)) report += `[+]${name} ok\n`;
   }
   const isJson = query.get("format") === "json";
   const conditions = !isHealthy || isJson || (path === "/readyz" && query.has("verbose"))
@@ -188,8 +184,8 @@ function lineOf(one: Condition): string {
 }
 
 function problemOf(check: string, conditions: readonly Condition[]): string | undefined {
-  const [code, text] = CHECKS[check], failure = find(conditions, code);
-  return failure && fill(text, failure.facts);
+  const impairment = impairmentsIn(conditions).find((one) => one.check === check);
+  return impairment && fill(impairment.failure!, impairment.facts);
 }
 
 function readProblemOf(check: string, status: ServerStatus): Promise<string | undefined> {
