@@ -326,6 +326,11 @@ export class Member implements MemberDatabase {
     return this.#parts.disk.stalledMs;
   }
 
+  /** Resolves once `impairments` says whether the WAL has caught up with the entries that are applied now. */
+  whenDiskJudged(): Promise<void> {
+    return this.#parts.disk.whenJudged();
+  }
+
   /** Opens a database snapshot that covers every entry applied so far. Rejects while this member is in quarantine. */
   openSnapshot(): Promise<PositionedSnapshot> {
     return this.#parts.integrity.openSnapshot();

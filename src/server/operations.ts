@@ -112,7 +112,7 @@ function serverStatus(member: Member, fronts: Fronts | undefined): ServerStatus 
           const { outage } = member.impairments;
           if (outage?.servesOnly) return reject(ApiError[outage.error]);
           member.linearizableRead((error) =>
-            error === undefined ? resolve() : reject(new Error(MEMBER_ERROR_TEXTS[error]))
+            error === undefined ? resolve(member.whenDiskJudged()) : reject(new Error(MEMBER_ERROR_TEXTS[error]))
           );
         }),
     versions: () => ({

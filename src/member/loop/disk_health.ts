@@ -1,6 +1,7 @@
 import { formatDuration } from "../../base/text/duration.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
+import { within } from "../../io/clock.ts";
 import type { Core } from "../core/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
@@ -71,6 +72,17 @@ export class DiskHealth {
   /** Whether no entry has lately stayed uncommitted for half an election timeout. */
   get isCommitting(): boolean {
     return Math.max(this.#commit.ticks, this.#commit.lastTicks) < this.#slowTicks;
+  }
+
+  /**
+   * Resolves once the WAL has the entries that are applied now, or has been found to lag. A readiness probe waits for
+   * this, since a burst of writes can leave the WAL far behind before any time has passed.
+   */
+  async whenJudged(): Promise<void> {
+    const { clock, options: { tickMs, electionTicks }, impairments, replica, writer } = this.#parts;
+    const isOpen = (): boolean => this.isCommitting && !impairments.has("DISK_LAGGING");
+    const written = isOpen() && writer.whenDurable(replica.appliedIndex).then(() => true, () => true);
+    for (let i = 0; written && i <= electionTicks && isOpen(); i++) if (await within(clock, tickMs, written)) return;
   }
 
   tick(): void {

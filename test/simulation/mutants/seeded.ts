@@ -12,6 +12,7 @@ export interface SeededBug {
 }
 
 const MEMBERSHIP: readonly Feature[] = ["processes", "network", "membership"];
+const DISKS: readonly Feature[] = ["processes"];
 const BACKUP: readonly Feature[] = ["network", "membership", "backup"];
 const OLD_DISKS: readonly Feature[] = ["network", "membership", "old-disks", "restores", "backup"];
 /** Fewer features for the rows that seeds with all of them seldom need. */
@@ -272,6 +273,40 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
   ],
   ["end-a-restore-at-a-gap", ["backup"], "backup/replay", '["whole", goal.tolerates].includes(ending.kind)', "true"],
   ["take-a-stalled-wal-for-a-gap", ["backup"], "archiver/lateness", "= mayArrive ?", "= false ?"],
+  ["turn-away-without-a-quorum-with-space", ["memory"], "core/impairments", " && doServe)", ")"],
+  [
+    "accept-connections-without-space",
+    ["memory"],
+    "conditions/impairments",
+    '"BEHIND",\n',
+    '"BEHIND", turnsAway: undefined,',
+  ],
+  ["be-ready-with-a-lagging-wal", DISKS, "disk_health", "tick < this.#lagging.untilTick", "false"],
+  ["be-ready-before-the-wal-is-judged", DISKS, "server/operations", "member.whenDiskJudged()", "Promise.resolve()"],
+  [
+    "be-unready-on-equally-slow-disks",
+    DISKS,
+    "disk_health",
+    "lags ? this.#slowTicks : diskPatienceTicks",
+    "this.#slowTicks",
+  ],
+  ["hand-over-while-committing", DISKS, "disk_hand_over", "laggingTicks >= diskPatienceTicks", "laggingTicks > 0"],
+  [
+    "hand-over-to-an-equally-slow-disk",
+    DISKS,
+    "disk_hand_over",
+    "Math.max(raft.commitIndex, raft.durableIndex)",
+    "raft.durableIndex",
+  ],
+  ["hand-over-to-an-equally-slow-disk", DISKS, "disk_hand_over", "commitIndex <= index && ", ""],
+  ["let-the-autopilot-hand-over-sooner", DISKS, "steering", " || own.hasStalled", ""],
+  [
+    "be-unready-for-an-outside-fault",
+    ["backup"],
+    "conditions/impairments",
+    "  INSTALLING_SNAPSHOT:",
+    "  BACKUP_LATE: { ...SLOW, failure: 'late' }, INSTALLING_SNAPSHOT:",
+  ],
   ["continue-a-diverged-wal", ["backup"], "backup/archiver/resume", 'if (verdict === "different")', "if (false)"],
 ];
 
@@ -301,9 +336,13 @@ export function seededBugs(): SeededBug[] {
   const inMembers = [...Map.groupBy(IN_MEMBERS, ([name]) => name)].map(([name, rows]): SeededBug => (
     { name, world: { kind: "members" }, changes: rows.map(([, ...replacement]) => changeOf(name, replacement)) }
   ));
-  const inDeployments = [...IN_DEPLOYMENTS, ...verdictRows()].map(([name, features, ...replacement]): SeededBug => (
-    { name, world: { kind: "deployments", features }, changes: [changeOf(name, replacement)] }
-  ));
+  const inDeployments = [...Map.groupBy([...IN_DEPLOYMENTS, ...verdictRows()], ([name]) => name)].map((
+    [name, rows],
+  ): SeededBug => ({
+    name,
+    world: { kind: "deployments", features: rows[0][1] },
+    changes: rows.map(([, , ...replacement]) => changeOf(name, replacement)),
+  }));
   const inPrograms = IN_PROGRAMS.map(([name, ...replacement]): SeededBug => (
     { name, world: { kind: "programs" }, changes: [changeOf(name, replacement)] }
   ));

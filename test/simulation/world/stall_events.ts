@@ -50,7 +50,7 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
   "the leader stalls"(scene) {
     const { world, leader } = scene;
     whileStalled(scene, leader, () => {
-      callFor(scene, leader, HAND_OVER_MS, HAND_OVER_MS);
+      callFor(scene, leader, 3 * ELECTION_MS + HAND_OVER_MS, HAND_OVER_MS);
       if (world.leaderMachine() === leader) world.violation(`${leader.name} still leads with a stalled disk`);
     });
   },

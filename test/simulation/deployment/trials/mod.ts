@@ -23,6 +23,7 @@ import { namespaceLimits } from "./namespace_limits.ts";
 import { replacedVolume, revertedFollower, revertedFounder, revertedQuorum } from "./old_volumes.ts";
 import { drawResource, type Resource } from "./resources.ts";
 import { Rig } from "./rig.ts";
+import { lostObjectStore, slowDisks } from "./slow_disks.ts";
 import { smallMembers } from "./small_members.ts";
 import { stalledWal } from "./stalled_wal.ts";
 import { mistakenDelete, steadyUpdates } from "./steady_updates.ts";
@@ -79,6 +80,8 @@ const TRIALS: readonly Trial[] = [
   { name: "faulty listings", needs: "backup", share: 0.3, run: faultyListings },
   { name: "busy sidecar", needs: "backup", share: 0.2, run: busySidecar },
   { name: "backup beside a stalled WAL", needs: "backup", share: 0.3, run: stalledWal },
+  { name: "slow disks", needs: "processes", share: 0.6, run: slowDisks },
+  { name: "lost object store", needs: "backup", share: 0.15, run: lostObjectStore },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {

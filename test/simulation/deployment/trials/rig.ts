@@ -154,14 +154,20 @@ export class Rig {
     return this.served("a status request", member.admin.call(Maintenance.status, {}));
   }
 
-  /** Resolves to a function from a metric's name, without `keelson_`, to the sum of its samples. */
-  async metrics({ computer } = this.members[0]): Promise<(name: string) => number> {
+  /** Resolves to a member's whole HTTP response, with its header. */
+  async page({ computer }: Member, path: string): Promise<string> {
     const stream = await this.site.lab.network.connect({ host: computer.address, port: 2379 }, Infinity);
     let text = "";
     await new Promise((onClose) => {
       stream.listen({ onData: (bytes) => text += latin1(bytes), onEnd: () => stream.destroy(), onDrain() {}, onClose });
-      stream.write(utf8("GET /metrics HTTP/1.0\r\nHost: trial\r\n\r\n"));
+      stream.write(utf8(`GET ${path} HTTP/1.0\r\nHost: trial\r\n\r\n`));
     });
+    return text;
+  }
+
+  /** Resolves to a function from a metric's name, without `keelson_`, to the sum of its samples. */
+  async metrics(member = this.members[0]): Promise<(name: string) => number> {
+    const text = await this.page(member, "/metrics");
     this.check(text.includes("\nkeelson_"), `/metrics responds with "${text.slice(0, 80)}"`);
     const own = text.slice(text.indexOf("\nkeelson_"));
     return (name) =>

@@ -44,8 +44,11 @@ export async function isLeader(rig: Rig, member: Member): Promise<boolean> {
 
 async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unknown>): Promise<void> {
   const { site, random, members: [, small, other] } = rig, { raftTerm, header } = await rig.status();
+  const smallId = (await rig.status(small)).header!.member_id;
   const level = (): number => resource.levels(small).full;
-  const isBehind = async () => (await rig.status(small)).errors.some((one) => one.includes("falling behind"));
+  const isBehind = async () => (await rig.page(small, "/readyz/capacity")).includes("capacity failed");
+  const isReachable = async () =>
+    !(await rig.connect("client", small).call(Maintenance.status, {}) instanceof EtcdError);
   const isFull = async () => resource.name === "memory" ? level() > 1.01 : (await rig.metrics(small))("disk_full") > 0;
   const writeUntil = async (what: string, isDone: () => Promise<boolean>): Promise<void> => {
     for (let count = 0; level() < 0.9 || !await isDone(); count++) {
@@ -59,7 +62,7 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
   await rig.eventually(
     "a full leader's transfer",
     NOTICE_MS,
-    async () => !await isLeader(rig, small) || !await isFull(),
+    async () => (await rig.status()).leader !== smallId || !await isFull(),
   );
   await site.sleep(random.pick([0, 2 * WAIT_MS]));
   if (level() < 1.08 && resource.name === "memory") {
@@ -73,7 +76,7 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
     resource.name === "memory" ? 1.02 : 0.97,
     1.2,
   );
-  await rig.refused("a read of it", rig.connect("client", small).call(KV.range, { key: utf8("key") }), /behind/);
+  rig.check(!await isReachable(), "a member that is behind accepts gRPC connections, although the others serve");
   const first = rig.admin.call(KV.range, { key: utf8("key"), revision: header!.revision });
   await rig.served("a read of the history that only a minority lacks the space for", first);
   rig.checkRange("leadership changes", Number((await rig.status()).raftTerm - raftTerm), 0, 1);
@@ -84,6 +87,8 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
     await rig.eventually("the refusal of puts without a quorum that has space", 2 * WAIT_MS, async () => {
       return (await rig.status()).errors.some((one) => one.includes("no quorum of members has space"));
     });
+    await rig.eventually("a connection to it while no quorum has space", 2 * WAIT_MS, isReachable);
+    await rig.refused("a read of it", rig.connect("client", small).call(KV.range, { key: utf8("key") }), /behind/);
   }
   resource.enlarge(small, 4);
   await awaitPuts(rig, [rig.members[0], small]);
