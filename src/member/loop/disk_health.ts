@@ -13,18 +13,17 @@ export interface DiskHealthParts extends Core {
   readonly awaitsDisk: () => boolean;
 }
 
+/** The highest commit latency is remembered, and shrinks to this share with each tick: to half in 35 ticks. */
+const LATENCY_DECAY = 0.98;
+
 /** Measures for how many ticks one index has trailed another, by timing one value of the other index at a time. */
 class Lag {
   ticks = 0;
-  /** The ticks that the trailing index needed for the last value that it had to advance to. */
-  lastTicks = 0;
-  #index = 0;
   #target = 0;
 
   tick(index: number, ahead: number): void {
-    if (index < Math.min(this.#target, ahead)) return void this.ticks++;
-    if (index > this.#index) this.lastTicks = this.ticks;
-    [this.ticks, this.#index, this.#target] = [0, index, ahead];
+    if (index < Math.min(this.#target, ahead)) this.ticks++;
+    else [this.ticks, this.#target] = [0, ahead];
   }
 }
 
@@ -50,6 +49,8 @@ export class DiskHealth {
   readonly #commit = new Lag();
   readonly #wal = new Lag();
   readonly #apply = new Lag();
+  /** The ticks that the quorum has lately needed to commit an entry, at most `diskPatienceTicks`. */
+  #latencyTicks = 0;
   #writeCount = 0;
   #writeTicks = 0;
   #tickCount = 0;
@@ -71,7 +72,7 @@ export class DiskHealth {
 
   /** Whether no entry has lately stayed uncommitted for half an election timeout. */
   get isCommitting(): boolean {
-    return Math.max(this.#commit.ticks, this.#commit.lastTicks) < this.#slowTicks;
+    return this.#latencyTicks < this.#slowTicks;
   }
 
   /**
@@ -80,9 +81,11 @@ export class DiskHealth {
    */
   async whenJudged(): Promise<void> {
     const { clock, options: { tickMs, electionTicks }, impairments, replica, writer } = this.#parts;
-    const isOpen = (): boolean => this.isCommitting && !impairments.has("DISK_LAGGING");
-    const written = isOpen() && writer.whenDurable(replica.appliedIndex).then(() => true, () => true);
-    for (let i = 0; written && i <= electionTicks && isOpen(); i++) if (await within(clock, tickMs, written)) return;
+    let written: Promise<boolean> | undefined;
+    for (let i = 0; i <= electionTicks && !impairments.has("DISK_LAGGING"); i++) {
+      written ??= writer.whenDurable(replica.appliedIndex).then(() => true, () => true);
+      if (await within(clock, tickMs, written)) return;
+    }
   }
 
   tick(): void {
@@ -112,9 +115,10 @@ export class DiskHealth {
     // Entries that this member lacks for want of a leader or of space are reported by those impairments.
     const isReceiving = raft.leader !== NO_MEMBER && !impairments.has("FALLING_BEHIND");
     this.#commit.tick(leaderCommitIndex, lastIndex);
+    this.#latencyTicks = Math.min(Math.max(this.#commit.ticks, this.#latencyTicks * LATENCY_DECAY), diskPatienceTicks);
     this.#wal.tick(raft.durableIndex, Math.min(leaderCommitIndex, isReceiving ? Infinity : lastIndex));
     // Equally slow disks finish their writes in turn, so each trails the quorum by up to the quorum's own latency.
-    const lags = this.#wal.ticks >= this.#slowTicks + this.#commit.lastTicks;
+    const lags = this.#wal.ticks >= this.#slowTicks + Math.floor(this.#latencyTicks);
     if (lags && tick > this.#lagging.untilTick) this.#lagging.fromTick = tick - this.#wal.ticks;
     if (lags) this.#lagging.untilTick = tick + options.electionTicks;
     this.laggingTicks = lags ? tick - this.#lagging.fromTick : 0;
