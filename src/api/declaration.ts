@@ -75,8 +75,8 @@ export interface Declaration<Request, Response> {
   /** A member in quarantine serves the method, which must not disclose that member's data. */
   readonly inQuarantine?: true;
   /**
-   * A member that cannot follow its leader, for lack of space or because of a slow disk, still serves the method over
-   * HTTP. The method helps to diagnose or fix the cause.
+   * A member that cannot follow its leader, for lack of space or because of a slow disk, still serves the method to the
+   * clients that reach it. The method helps to diagnose or fix the cause.
    */
   readonly whileBehind?: true;
   /**

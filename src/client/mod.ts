@@ -100,8 +100,6 @@ export {
 export { probe } from "./failover/mod.ts";
 /** @internal This export exists for the gRPC proxy. */
 export { Endpoints } from "./failover/mod.ts";
-/** @internal This export exists for the command line. */
-export { ConnectTransport };
 export { Entry, type EntryContents } from "./entry.ts";
 export {
   abortError,

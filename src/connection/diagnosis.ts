@@ -5,6 +5,7 @@ import { parseObject } from "../base/text/json_text.ts";
 import { EtcdError } from "../client/mod.ts";
 import { Maintenance } from "../client/messages/mod.ts";
 import {
+  asConditions,
   type Condition,
   conditionOf,
   find,
@@ -14,14 +15,20 @@ import {
   OUT_OF_SERVICE,
   sentenceOf,
 } from "../base/conditions/condition.ts";
+import { fromReadiness } from "../base/conditions/older_texts.ts";
 import { RECOVER } from "../base/conditions/table.ts";
 import { about, connectionProblem, type Problem, USE_CLIENT_PORT } from "./connection_problem.ts";
-import { readConditions, readPage } from "./member_page.ts";
+import { readPage } from "./member_page.ts";
 import { openCaller } from "./open_caller.ts";
 import type { ClientSettings } from "./settings.ts";
 
 /** Milliseconds in which an endpoint has to respond: enough for a TLS handshake across an ocean. */
 const DIAGNOSIS_MS_MAX = 1500;
+/**
+ * The path of the readiness report, without the check that would wait for a quorum. etcd and earlier Keelson releases
+ * ignore `format=json`.
+ */
+const QUICK_REPORT = "/readyz?verbose&exclude=linearizable_read&format=json";
 
 interface EndpointState extends Problem {
   readonly state: "unreachable" | "leaderless" | "serving";
@@ -113,6 +120,19 @@ function leaderlessState(endpoint: string, conditions: readonly Condition[]): En
     remedy: conflict ? undefined : `Restart or reconnect the missing members. ${RECOVERY_ADVICE}`,
     conditions: find(conditions, "NO_LEADER") ? conditions : [conditionOf("NO_LEADER"), ...conditions],
   };
+}
+
+/**
+ * Reads a member's conditions from /readyz, which needs no login and works before the member serves. Only a serving
+ * member that is newer than 0.3.0 also reports its ID.
+ */
+export async function readConditions(
+  endpoint: string,
+  settings: ClientSettings,
+): Promise<{ memberId?: unknown; conditions: Condition[] }> {
+  const page = await readPage(settings, endpoint, QUICK_REPORT);
+  const body = "problem" in page ? page.body ?? "" : page.text, report = parseObject(body);
+  return { memberId: report?.memberId, conditions: asConditions(report?.conditions) ?? fromReadiness(body) };
 }
 
 /** Describes an endpoint whose `conditions` keep it from serving clients. Returns undefined if none of them does. */

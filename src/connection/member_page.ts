@@ -2,11 +2,6 @@
  * Fetches a member's HTTP pages. /metrics has data that no RPC returns, and the Date header shows the member's clock.
  */
 
-import type { IncomingMessage, RequestOptions } from "node:http";
-import { asConditions, type Condition } from "../base/conditions/condition.ts";
-import { fromReadiness } from "../base/conditions/older_texts.ts";
-import { parseObject } from "../base/text/json_text.ts";
-import { EtcdError } from "../client/mod.ts";
 import { targetOf } from "../client/grpc/mod.ts";
 import type { ClientSettings } from "./settings.ts";
 
@@ -14,11 +9,6 @@ import type { ClientSettings } from "./settings.ts";
 const MEMBER_PAGE_MS_MAX = 3000;
 /** The maximum length of a page, in characters. */
 const MEMBER_PAGE_SIZE_MAX = 16 * 1024 * 1024;
-/**
- * The path of the readiness report, without the check that would wait for a quorum. etcd and earlier Keelson releases
- * ignore `format=json`.
- */
-const QUICK_REPORT = "/readyz?verbose&exclude=linearizable_read&format=json";
 
 export interface Page {
   readonly text: string;
@@ -43,44 +33,11 @@ export async function readMetric(settings: ClientSettings, name: string): Promis
 }
 
 export async function readPage(settings: ClientSettings, endpoint: string, path: string): Promise<Page | Unread> {
-  try {
-    const response = await send(settings, endpoint, { path, timeout: MEMBER_PAGE_MS_MAX });
-    let text = "";
-    for await (const piece of response.setEncoding("utf8")) {
-      if ((text += piece).length > MEMBER_PAGE_SIZE_MAX) throw new Error("the page is too long");
-    }
-    const { statusCode, headers: { date } } = response;
-    if (statusCode !== 200) return { problem: `fetch error: HTTP status ${statusCode}`, body: text };
-    return { text, dateMs: date === undefined ? undefined : Date.parse(date) };
-  } catch (error) {
-    if (error instanceof EtcdError) throw error;
-    return { problem: `fetch error: ${(error as Error).message}` };
-  }
-}
-
-/**
- * Reads a member's conditions from /readyz, which needs no login and works before the member serves. Only a serving
- * member that is newer than 0.3.0 also reports its ID.
- */
-export async function readConditions(
-  endpoint: string,
-  settings: ClientSettings,
-): Promise<{ memberId?: unknown; conditions: Condition[] }> {
-  const page = await readPage(settings, endpoint, QUICK_REPORT);
-  const body = "problem" in page ? page.body ?? "" : page.text, report = parseObject(body);
-  return { memberId: report?.memberId, conditions: asConditions(report?.conditions) ?? fromReadiness(body) };
-}
-
-/** Sends an HTTP/1.1 request with the command's TLS settings. Rejects if no response begins. */
-export async function send(
-  { tls, skipsVerification }: ClientSettings,
-  endpoint: string,
-  { path, body, ...options }: RequestOptions & { readonly body?: unknown },
-): Promise<IncomingMessage> {
+  const { tls, skipsVerification } = settings;
   const target = targetOf(endpoint, tls ?? (skipsVerification ? {} : undefined));
   const isSecure = target.tls !== undefined;
-  const { request } = isSecure ? await import("node:https") : await import("node:http");
-  const connection = {
+  const { get } = isSecure ? await import("node:https") : await import("node:http");
+  const options = {
     ...tls,
     allowPartialTrustChain: true,
     servername: tls?.serverName,
@@ -89,14 +46,25 @@ export async function send(
     ...tls?.secret && { ALPNProtocols: [] },
     socketPath: target.path,
     rejectUnauthorized: !skipsVerification,
+    timeout: MEMBER_PAGE_MS_MAX,
   };
-  return await new Promise((resolve, reject) => {
+  return await new Promise<Page | Unread>((resolve, reject) => {
     // This throws if the client's certificate or key is unusable.
-    const sent = request(
-      `http${isSecure ? "s" : ""}://${target.authority}${path}`,
-      { ...connection, ...options },
-      resolve,
-    );
-    sent.on("timeout", () => sent.destroy(new Error("no response"))).on("error", reject).end(body);
-  });
+    const request = get(`${isSecure ? "https" : "http"}://${target.authority}${path}`, options, (response) => {
+      let text = "";
+      response.setEncoding("utf8");
+      response.on("data", (piece: string) => {
+        text += piece;
+        if (text.length > MEMBER_PAGE_SIZE_MAX) request.destroy(new Error("the page is too long"));
+      });
+      response.on("end", () => {
+        const { date } = response.headers;
+        if (response.statusCode !== 200) {
+          resolve({ problem: `fetch error: HTTP status ${response.statusCode}`, body: text });
+        } else resolve({ text, dateMs: date === undefined ? undefined : Date.parse(date) });
+      });
+    });
+    request.on("timeout", () => request.destroy(new Error("no response")));
+    request.on("error", reject);
+  }).catch((error: Error) => ({ problem: `fetch error: ${error.message}` }));
 }

@@ -7,18 +7,17 @@
  * Invariants
  * 1. The first line of an error is etcdctl's; which layer failed, and the next step, stand below it.
  *
- * Read in this order: client_flags, environment, endpoint, tls_settings, settings, member_page, http_fallback,
- * open_caller, session, member_list, peer_metrics; for failures explain, error_text, remedies/, connection_problem,
- * tls_advice, diagnosis.
+ * Read in this order: client_flags, environment, endpoint, tls_settings, settings, open_caller, session, member_list,
+ * member_page, peer_metrics; for failures explain, error_text, remedies/, connection_problem, tls_advice, diagnosis.
  */
 
 export { speaksTls } from "./endpoint.ts";
 export { variableName } from "./environment.ts";
-export { diagnose } from "./diagnosis.ts";
+export { diagnose, readConditions } from "./diagnosis.ts";
 export { explain, headline, problemsOf, withFirstLine } from "./explain.ts";
 export { openCaller } from "./open_caller.ts";
 export { listsMembers, type MemberList, requireMembers } from "./member_list.ts";
-export { type Page, readConditions, readMetric, readPage } from "./member_page.ts";
+export { type Page, readMetric, readPage } from "./member_page.ts";
 export { type PeerView, peerViewOf } from "./peer_metrics.ts";
 export { checkKeyPair, secretTls, tlsOf } from "./tls_settings.ts";
 export { openSession, Session } from "./session.ts";

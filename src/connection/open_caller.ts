@@ -1,10 +1,8 @@
 /** Creates a command's RPC client from its `ClientSettings`. */
 
-import { CLIENT_CONNECT_MS } from "../base/limits.ts";
 import { Caller, EtcdError } from "../client/mod.ts";
-import { GrpcTransport } from "../client/grpc/mod.ts";
+import { openTransports } from "../client/grpc/mod.ts";
 import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
-import { WithHttpFallback } from "./http_fallback.ts";
 import type { ClientSettings } from "./settings.ts";
 
 /** The default size limit of a request. It is etcdctl's, and a little above the default limit of servers. */
@@ -20,14 +18,13 @@ export function openCaller(settings: ClientSettings): Caller {
       ? Object.create(tls ?? null, { skipsVerification: { value: true, enumerable: true } })
       : tls,
     // As in etcdctl, a short --dial-timeout does not cut off a handshake that is in progress.
-    connectTimeoutMs: Math.max(settings.dialTimeoutMs, settings.commandTimeoutMs) || CLIENT_CONNECT_MS,
+    connectTimeoutMs: Math.max(settings.dialTimeoutMs, settings.commandTimeoutMs),
+    isSoleEndpoint: endpoints.length === 1,
     pings: { intervalMs: settings.keepaliveMs, timeoutMs: settings.keepaliveTimeoutMs },
     ...settings.responseSizeMax > 0 ? { responseSizeMax: settings.responseSizeMax } : {},
   };
   try {
-    const open = (endpoint: string) =>
-      endpoints.length > 1 ? new GrpcTransport(endpoint, options) : new WithHttpFallback(settings, options);
-    return new Caller(endpoints.map(open), {
+    return new Caller(openTransports(endpoints, options), {
       ...login?.kind === "token" ? { token: login.token } : {},
       ...login?.kind === "password" ? { user: login.name, password: login.password } : {},
       connectTimeoutMs: settings.dialTimeoutMs,

@@ -1,6 +1,6 @@
 /** Collects a member's health conditions, such as a missing leader or an alarm, in one list for all health reports. */
 
-import { type Condition, condition, conditionOf, TOLERATED } from "../base/conditions/condition.ts";
+import { type Condition, condition, conditionOf, find, TOLERATED } from "../base/conditions/condition.ts";
 import { REVISION_MAX } from "../base/limits.ts";
 import { formatSize } from "../base/text/size.ts";
 import { QUOTA_WARNING_RATIO } from "../base/thresholds.ts";
@@ -15,8 +15,6 @@ import { capacityConditions, type SpaceSubsystem } from "./space/mod.ts";
 /** A member warns if more committed entries than this wait to be applied. */
 const APPLY_BACKLOG_MAX = 1000;
 const PREFIXES_NAMED_MAX = 3;
-/** The impairments whose conditions have no facts. */
-const PLAIN_IMPAIRMENTS = ["DISK_TOO_SLOW", "DISK_LAGGING", "INSTALLING_SNAPSHOT"] as const;
 
 export interface ConditionSources {
   readonly core: Core;
@@ -33,7 +31,7 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
   const { quarantine } = integrity, { trouble } = serving.leaseDuties.record;
   const entryCount = raft.commitIndex - replica.appliedIndex;
   const prefixes = space.monitor.largestPrefixes.slice(0, PREFIXES_NAMED_MAX);
-  return [
+  const detailed = [
     raft.leader === 0n && conditionOf("NO_LEADER"),
     ...serving.facade.alarms.map(({ memberId, name }) =>
       conditionOf(name === "NOSPACE" ? "ALARM_NOSPACE" : "ALARM_CORRUPT", { memberId: idText(memberId) })
@@ -45,7 +43,6 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
     store.revision >= REVISION_MAX && conditionOf("REVISIONS_EXHAUSTED"),
     // A lack of disk space has its own conditions, with better advice.
     database.checkpointer.isFailing && space.capacity.view.disk === Level.OK && conditionOf("CHECKPOINT_FAILING"),
-    ...PLAIN_IMPAIRMENTS.map((code) => impairments.has(code) && conditionOf(code)),
     stalledMs > 0 && condition("DISK_STALLED", { stalledMs, ...!impairments.has("DISK_STALLED") && TOLERATED }),
     impairments.has("LEARNER") && condition("LEARNER", { memberId: idText(memberId) }),
     entryCount > APPLY_BACKLOG_MAX && condition("APPLY_BACKLOG", { entryCount }),
@@ -61,4 +58,6 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
     conditionOf("OIDC_UNENFORCED"),
     ...options.processConditions?.() ?? [],
   ].filter((one) => one !== false);
+  // Every impairment is a condition, since other processes derive its effects from this list.
+  return [...detailed, ...[...impairments.codes].flatMap((code) => find(detailed, code) ? [] : conditionOf(code))];
 }

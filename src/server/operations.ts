@@ -3,11 +3,12 @@
 import { ApiError, type ApiMetrics } from "../api/mod.ts";
 import { type Config, gateStage } from "../config/mod.ts";
 import type { Budget } from "../transport/admission/mod.ts";
+import { find } from "../base/conditions/condition.ts";
 import { ETCD_VERSION } from "../base/version.ts";
 import { type DebugOptions, OperationsMetrics, type OperationsOptions, type ServerStatus } from "../http/mod.ts";
 import type { Method } from "../transport/rpc/call/mod.ts";
 import { systemClock } from "../io/system/mod.ts";
-import { type Member, MEMBER_ERROR_TEXTS } from "../member/mod.ts";
+import { type Member, MEMBER_ERROR_TEXTS, type MemberError } from "../member/mod.ts";
 import { idText } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
 import {
@@ -83,7 +84,7 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
     statistics,
     metrics: () => page.read(),
     operatorMetrics: () => operatorPage.read(),
-    status: serverStatus(member, fronts),
+    status: serverStatus(member),
   };
 }
 
@@ -95,26 +96,25 @@ export function debugOptions({ config, log, member }: OperationsParts): DebugOpt
   };
 }
 
-function serverStatus(member: Member, fronts: Fronts | undefined): ServerStatus {
+function serverStatus(member: Member): ServerStatus {
+  const { impairments } = member;
   // Clients' reads pass through front threads, so a health check's read must fail while one of those has stalled.
-  const checkFronts = (): Promise<never> | undefined => {
-    const stall = fronts?.stall;
-    return stall && Promise.reject(new Error(stall.text));
+  const serializableRead = (): Promise<void> => {
+    const stall = impairments.has("FRONT_THREAD_STALLED") && find(member.conditions, "FRONT_THREAD_STALLED");
+    return stall ? Promise.reject(new Error(stall.text)) : Promise.resolve();
   };
   return {
     memberId: idText(member.id),
     conditions: () => publicConditions(member),
-    serializableRead: () => checkFronts() ?? Promise.resolve(),
-    linearizableRead: () =>
-      checkFronts() ??
-        new Promise((resolve, reject) => {
-          // The read might wait for the disk or for space, and a probe would time out without learning the reason.
-          const { outage } = member.impairments;
-          if (outage?.servesOnly) return reject(ApiError[outage.error]);
-          member.linearizableRead((error) =>
-            error === undefined ? resolve(member.whenDiskJudged()) : reject(new Error(MEMBER_ERROR_TEXTS[error]))
-          );
-        }),
+    serializableRead,
+    async linearizableRead() {
+      await serializableRead();
+      // The read might wait for the disk or for space, and a probe would time out without learning the reason.
+      if (impairments.outage?.servesOnly) throw ApiError[impairments.outage.error];
+      const error = await new Promise<MemberError | undefined>((resolve) => member.linearizableRead(resolve));
+      if (error !== undefined) throw new Error(MEMBER_ERROR_TEXTS[error]);
+      await member.whenDiskJudged();
+    },
     versions: () => ({
       server: ETCD_VERSION,
       cluster: member.versions.clusterVersion || undefined,

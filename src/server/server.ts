@@ -204,6 +204,7 @@ export async function startServer(
       onFatal: onFailure,
       checkFounding: () => authentication.checkFounding(),
     });
+    if (front instanceof Fronts) front.onStall = (is) => member!.impairments.set("FRONT_THREAD_STALLED", is);
     await pilot?.steer(member, onFailure);
     const joined = config.join && await startClusterCheck(config.join, { tasks, log, member, onFailure });
     const events = new ClusterEvents(member, tasks, (id) => peers.transport.statistics.of(id).isActive);
@@ -441,14 +442,12 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
   log.info("ready to serve client requests", undefined, "notable");
   const { impairments } = member;
   const tellOutage = (): void => {
-    const { outage, turnsAway } = impairments, error = outage && ApiError[outage.error];
-    front.setOutage(
-      error && { message: error.message, details: error.details, unableMs: member.leaderlessMs, turnsAway },
-    );
+    const { outage, turnsAway } = impairments, { message = "", details } = outage ? ApiError[outage.error] : {};
+    const admitsCommands = outage?.admitsCommands;
+    front.setOutage(outage && { message, details, unableMs: member.leaderlessMs, turnsAway, admitsCommands });
   };
   impairments.onOutage(tellOutage);
   tellOutage();
-  if (front instanceof Fronts) front.onStall = (isStalled) => impairments.set("FRONT_THREAD_STALLED", isStalled);
   front.start({
     central: new OwnCentral({ ...operations, debug, methods, clock: systemClock }),
     log,

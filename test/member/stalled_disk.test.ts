@@ -46,7 +46,7 @@ test("a stalled follower serves more writes than fit in flight, and reports its 
   const resume = stall();
   expect(await longestOf(cluster, slow, 700)).toBeLessThanOrEqual(10);
   expect(await read(cluster, slow, "key699")).toBe("value");
-  expect([codesOf(slow), cluster.network.snapshotCount]).toEqual([["DISK_LAGGING", "DISK_STALLED"], 0]);
+  expect([codesOf(slow), cluster.network.snapshotCount]).toEqual([["DISK_STALLED", "DISK_LAGGING"], 0]);
   resume();
   await cluster.stopAll();
 });
@@ -221,4 +221,20 @@ test("it stays, and serves reads, if no successor could be elected without its v
   expect([cluster.leader(), await read(cluster, slow, "key")]).toEqual([slow, "nothing"]);
   resume();
   await cluster.stopAll();
+});
+
+test("however long its volume hangs, no periodic task begins a second operation on it", async () => {
+  const cluster = await SimulatedCluster.start(3), leader = await cluster.untilLeader();
+  const [slow] = cluster.others(leader), disk = slow.disk as unknown as Record<string, () => unknown>;
+  const begun: string[] = [];
+  for (const name of ["open", "stat", "list", "remove", "rename", "space", "syncDirectory"]) {
+    expect(disk[name]).toBeFunction();
+    disk[name] = () => new Promise(() => void begun.push(name));
+  }
+  await put(cluster, leader, "key", "value");
+  await cluster.clock.advance(65_000);
+  const first = [...begun];
+  await put(cluster, leader, "key", "value");
+  await cluster.clock.advance(95_000);
+  expect([first.length > 0, begun]).toEqual([true, first]);
 });

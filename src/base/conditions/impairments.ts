@@ -24,6 +24,8 @@ export interface Impairment {
   readonly isOutage?: true;
   /** When the member also turns gRPC connections away, so that clients use other members. */
   readonly turnsAway?: "always" | "while others serve";
+  /** Keelson's commands may still connect if they name no other member, so that they can diagnose this one. */
+  readonly admitsCommands?: true;
   /** The check of `/readyz` that fails. */
   readonly check: string;
   /** The text of that failure, with the condition's facts. It is missing if the check is a read, which fails itself. */
@@ -34,7 +36,7 @@ export interface Impairment {
 
 const AWAY = { servesOnly: "whileBehind", isOutage: true, turnsAway: "while others serve", isUncounted: true } as const;
 const SLOW = { error: "DISK_STALLED", check: "disk", isUncounted: true } as const;
-const WAITING = { error: "NO_LEADER", check: "linearizable_read", isUncounted: true } as const;
+const WAITING = { error: "NO_LEADER", isUncounted: true } as const;
 
 const TABLE = {
   QUARANTINED: {
@@ -48,6 +50,7 @@ const TABLE = {
   FALLING_BEHIND: {
     ...AWAY,
     error: "BEHIND",
+    admitsCommands: true,
     check: "capacity",
     failure: "this member has no space for the leader's puts",
   },
@@ -69,8 +72,9 @@ const TABLE = {
   ALARM_CORRUPT: { error: "CORRUPT", check: "data_corruption", failure: "alarm activated: CORRUPT" },
   FRONT_THREAD_STALLED: { error: "TIMEOUT", check: "serializable_read" },
   STARTING: { ...WAITING, check: "startup", failure: "waiting for a leader, or catching up" },
-  INSTALLING_SNAPSHOT: WAITING,
-  NO_LEADER: { ...WAITING, isOutage: true },
+  INSTALLING_SNAPSHOT: { ...WAITING, error: "TIMEOUT", check: "snapshot", failure: "installing a snapshot" },
+  // As in etcd, a probe waits for a leader.
+  NO_LEADER: { ...WAITING, check: "linearizable_read", isOutage: true },
 } as const satisfies Partial<Record<keyof typeof ROWS, Impairment>>;
 
 export type ImpairmentCode = keyof typeof TABLE;

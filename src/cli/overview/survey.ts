@@ -167,8 +167,8 @@ function strayFor(endpoint: string, conflict: Condition): Stray {
   return { endpoint, problem: sentenceOf(conflict), conditions: [conflict] };
 }
 
-async function ask(settings: ClientSettings, dialTimeoutMs = 0): Promise<EndpointStatus | Failure> {
-  const [endpoint] = settings.endpoints, caller = openCaller({ ...settings, dialTimeoutMs });
+async function ask(settings: ClientSettings): Promise<EndpointStatus | Failure> {
+  const [endpoint] = settings.endpoints, caller = openCaller({ ...settings, dialTimeoutMs: 0 });
   const timeout = AbortSignal.timeout(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);
   const explained = new AbortController(), signal = AbortSignal.any([timeout, explained.signal]);
   let conditions: Condition[] = [];
@@ -204,10 +204,6 @@ async function ask(settings: ClientSettings, dialTimeoutMs = 0): Promise<Endpoin
     // The RPC can fail before the conditions arrive: a lagging member refuses a login at once, and a quarantined member
     // closes the connection.
     if (error.status === "UNAVAILABLE" && !timeout.aborted) await reported;
-    // A member without space responds over HTTP, which the caller uses from its second attempt on.
-    if (dialTimeoutMs === 0 && find(conditions, "FALLING_BEHIND") && !timeout.aborted) {
-      return await ask(settings, SURVEY_MS_MAX);
-    }
     const waitsFor = obstacleText(conditions);
     if (waitsFor !== "") return { endpoint, problem: `does not serve: ${waitsFor}`, conditions };
     // A member without a leader cannot validate a new token, so the RPC times out. Its conditions give the cause.

@@ -43,6 +43,8 @@ const BACKGROUND_STREAMS_MIN = 100;
 const STREAM_ID_MAX = 2 ** 31 - 1;
 
 export interface ConnectionOptions {
+  /** @internal Whether to send `Setting.SOLE_ENDPOINT`. Default: false. */
+  readonly isSoleEndpoint?: boolean;
   /** HTTP/2 keepalive pings, sent while a request waits or always. Default: every 10 s, with a timeout of 6 s. */
   readonly pings?: { readonly intervalMs?: number; readonly timeoutMs?: number; readonly isAlways?: boolean };
   /** Milliseconds that connecting may take, including the handshake. */
@@ -117,15 +119,15 @@ export class Http2ClientConnection {
     );
     this.#onClosed = onClosed;
     this.#socket = openSocket(target, {
-      onOpen: () => this.#greet(),
+      onOpen: () => this.#greet(options.isSoleEndpoint),
       onData: (bytes) => this.#read(bytes),
       onClose: (error) => this.#close(error),
     }, options.isCancelable);
   }
 
   /** Sends the preface. A repeatable first call goes with it, which saves `keelson get` one round trip. */
-  #greet(): void {
-    this.#write(greetingBytes(this.firstWindowSize));
+  #greet(isSoleEndpoint?: boolean): void {
+    this.#write(greetingBytes(this.firstWindowSize, isSoleEndpoint));
     const [first] = this.#queued;
     if (first?.isRepeatable !== true) return;
     this.#queued.delete(first);

@@ -22,12 +22,13 @@ export function frameBytes(type: number, flags: number, id: number, body: Uint8A
 }
 
 /** Returns the client's preface, its SETTINGS, and a WINDOW_UPDATE that enlarges the connection's window. */
-export function greetingBytes(streamWindowSize: number): Uint8Array {
+export function greetingBytes(streamWindowSize: number, isSoleEndpoint = false): Uint8Array {
   const settings = [
+    ...isSoleEndpoint ? [[Setting.SOLE_ENDPOINT, 1]] : [],
     [Setting.ENABLE_PUSH, 0],
     [Setting.INITIAL_WINDOW_SIZE, streamWindowSize],
   ];
-  const body = concatBytes(settings.flatMap(([setting, value]) => [new Uint8Array([0, setting]), uint32(value)]));
+  const body = concatBytes(settings.flatMap(([setting, value]) => [uint32(setting).subarray(2), uint32(value)]));
   return concatBytes([
     CLIENT_PREFACE,
     frameBytes(FrameType.SETTINGS, 0, 0, body),

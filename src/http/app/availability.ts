@@ -37,6 +37,8 @@ export interface Outage extends Pick<RpcError, "message" | "details"> {
    * connect. Those clients then use other members, as if this process had exited. Default: false.
    */
   readonly turnsAway?: boolean;
+  /** A connection that begins with `Setting.SOLE_ENDPOINT` is not turned away. Default: false. */
+  readonly admitsCommands?: boolean;
 }
 
 /**

@@ -22,7 +22,7 @@ import {
 import type { HttpApp } from "../exchange/mod.ts";
 import { EarlyConnections } from "./early_connections.ts";
 import { type AppOf, createHttp1Server, http2Handler } from "./engines.ts";
-import type { Acceptor, Listener, ListenerSecurity, ListenUrl } from "./listener.ts";
+import { type Acceptor, isFromCommand, type Listener, type ListenerSecurity, type ListenUrl } from "./listener.ts";
 import { openListeners } from "./listeners.ts";
 import { UnusedCertificates } from "./unused_certificates.ts";
 
@@ -141,7 +141,9 @@ export class ClientServer {
 
   start(options: ClientServerOptions): void {
     const { budget } = this, { settings, clock, adopt = (stream) => stream } = options;
-    const isServing = (): boolean => !this.#outage?.turnsAway;
+    const admitted = new WeakSet<BudgetShare>();
+    const turnsAway = (head: Uint8Array): boolean =>
+      this.#outage?.turnsAway === true && !(this.#outage.admitsCommands && isFromCommand(head));
     logProblems(budget, options.log);
     const stopSignal = this.#stop.signal, access = new AccessControl(settings);
     for (const origin of access.unusablePatterns) {
@@ -160,7 +162,7 @@ export class ClientServer {
     const application = new GrpcRouter(options.methods, {
       clock,
       receiveMessageSizeMax: settings.maxRequestSize,
-      isServing,
+      isServing: ({ budget }) => !this.#outage?.turnsAway || admitted.has(budget),
       onRequest: http2Handler(appOf, clock),
     });
     const engines = {
@@ -170,11 +172,12 @@ export class ClientServer {
     const arrivals = new ArrivalQueue(clock);
     const acceptor: Acceptor = {
       arrivals,
-      isServing,
+      turnsAway,
       refuse: connectionRefuser(access, clock),
-      serve(version, stream, head) {
-        if (version === "http2" && stream.security === undefined && !isServing()) return stream.destroy();
+      serve: (version, stream, head) => {
+        if (version === "http2" && stream.security === undefined && turnsAway(head)) return stream.destroy();
         const share = budget.share(stream.remoteAddress);
+        if (this.#outage?.turnsAway && !turnsAway(head)) admitted.add(share);
         certificates.note(share, stream.security?.certificates[0]);
         engines[version].serve(adopt(stream, share), head, share);
         arrivals.noteBegun(share.time, options.afterCoreTurn?.bind(undefined, share));

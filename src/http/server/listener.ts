@@ -16,7 +16,7 @@ import {
   type StreamServer,
   type TlsServer,
 } from "../../io/net.ts";
-import { CLIENT_PREFACE, FRAME_HEADER_SIZE, FrameType } from "../../transport/rpc/http2/mod.ts";
+import { CLIENT_PREFACE, FRAME_HEADER_SIZE, FrameType, Setting } from "../../transport/rpc/http2/mod.ts";
 
 /** Where to listen. */
 export interface ListenUrl {
@@ -41,8 +41,8 @@ export type HttpVersion = "http1" | "http2";
 export interface Acceptor {
   /** The queue that paces new connections. Default: each is handed over at once. */
   readonly arrivals?: ArrivalQueue;
-  /** While it returns false, gRPC clients are kept from connecting (see `Sniffer.onData`). Default: always true. */
-  readonly isServing?: () => boolean;
+  /** Whether to keep a gRPC client that begins with `head` from connecting (see `Sniffer.onData`). Default: never. */
+  readonly turnsAway?: (head: Uint8Array) => boolean;
   serve(version: HttpVersion, stream: ByteStream, head: Uint8Array): void;
   /** Tells an HTTP/1.1 client that the connection limit is reached. Default: the connection is just closed. */
   refuse?(stream: ByteStream, head: Uint8Array): void;
@@ -307,8 +307,8 @@ class Sniffer implements ByteStreamListener {
       this.#head = head.slice();
       return;
     }
-    const { arrivals, isServing } = this.#acceptor();
-    if (isHttp2 && isServing?.() === false && head.length <= QUEUED_INPUT_SIZE_MAX && !hasRequest(head)) {
+    const { arrivals, turnsAway } = this.#acceptor();
+    if (isHttp2 && turnsAway?.(head) && head.length <= QUEUED_INPUT_SIZE_MAX && !hasRequest(head)) {
       // A gRPC client sends no request before it has our SETTINGS, and until then it uses other members. Browsers and
       // probes send theirs at once.
       if (this.#head.length < CLIENT_PREFACE.length) {
@@ -364,6 +364,12 @@ function hasRequest(head: Uint8Array): boolean {
     at += FRAME_HEADER_SIZE + (head[at] << 16 | head[at + 1] << 8 | head[at + 2]);
   }
   return false;
+}
+
+/** Whether the SETTINGS frame that follows HTTP/2's preface in `head` begins with `Setting.SOLE_ENDPOINT`. */
+export function isFromCommand(head: Uint8Array): boolean {
+  const at = CLIENT_PREFACE.length + FRAME_HEADER_SIZE;
+  return (head[at] << 8 | head[at + 1]) === Setting.SOLE_ENDPOINT;
 }
 
 /** Whether `head` is the beginning of HTTP/2's preface, or starts with it. */

@@ -7,23 +7,23 @@ import {
 
 /** The impairments that this member has now, and their effects. Each is set by the one part that detects it. */
 export class Impairments {
+  readonly codes = new Set<ImpairmentCode>();
   /** The rows of the current impairments, in the order of the table. It is empty on a healthy member. */
   active: readonly Impairment[] = [];
   /** The impairment for which clients should move to another member. */
   outage: Impairment | undefined;
   /** Whether gRPC connections are turned away. */
   turnsAway = false;
-  readonly #codes = new Set<ImpairmentCode>();
   readonly #listeners: ((isNew: boolean) => void)[] = [];
   #doOthersServe = false;
 
   has(code: ImpairmentCode): boolean {
-    return this.#codes.has(code);
+    return this.codes.has(code);
   }
 
   set(code: ImpairmentCode, isOn: boolean): void {
     if (isOn === this.has(code)) return;
-    if (!this.#codes.delete(code)) this.#codes.add(code);
+    if (!this.codes.delete(code)) this.codes.add(code);
     this.active = IMPAIRMENT_CODES.filter((each) => this.has(each)).map((each) => IMPAIRMENTS[each]);
     this.noteOthers(this.#doOthersServe);
   }

@@ -47,6 +47,11 @@ export const Setting = {
   INITIAL_WINDOW_SIZE: 4,
   MAX_FRAME_SIZE: 5,
   MAX_HEADER_LIST_SIZE: 6,
+  /**
+   * Keelson's own, which other servers ignore (frozen: on the wire). As the first setting of a connection, it says that
+   * an operator's command has named only this member, and so cannot move to another.
+   */
+  SOLE_ENDPOINT: 0xf0e7,
 } as const;
 
 export const FRAME_HEADER_SIZE = 9;

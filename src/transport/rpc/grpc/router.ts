@@ -25,7 +25,7 @@ export interface GrpcRouterOptions extends GrpcOptions {
   /**
    * While it returns false, calls get REFUSED_STREAM, so clients can retry even writes elsewhere. Default: always true.
    */
-  readonly isServing?: () => boolean;
+  readonly isServing?: (stream: Http2Stream) => boolean;
 }
 
 /** Finds the method of each gRPC call and starts it; the application of an Http2Server. */
@@ -35,7 +35,7 @@ export class GrpcRouter implements Application {
   readonly #methods = new Map<string, Method>();
   readonly #services = new Set<string>();
   readonly #others: Application | undefined;
-  readonly #isServing: () => boolean;
+  readonly #isServing: (stream: Http2Stream) => boolean;
 
   constructor(methods: Iterable<Method>, options: GrpcRouterOptions) {
     for (const method of methods) {
@@ -59,7 +59,7 @@ export class GrpcRouter implements Application {
       // refer to.
       if (request.rejection === undefined) headers.attachment = request;
     }
-    if (!this.#isServing()) {
+    if (!this.#isServing(stream)) {
       stream.handler = RESPONDED;
       return stream.reset(ErrorCode.REFUSED_STREAM);
     }

@@ -30,7 +30,7 @@ export {
   RESPONDED,
 } from "./exchange.ts";
 export { fieldKind, type HeaderField, type HeaderList } from "./field.ts";
-export { CLIENT_PREFACE, ErrorCode, FRAME_HEADER_SIZE, FrameType } from "../common/mod.ts";
+export { CLIENT_PREFACE, ErrorCode, FRAME_HEADER_SIZE, FrameType, Setting } from "../common/mod.ts";
 export { HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
 export { Http2Server } from "./server.ts";
 export type { Http2ServerOptions } from "./shared.ts";

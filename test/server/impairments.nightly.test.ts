@@ -1,0 +1,139 @@
+/** Every row of the table of impairments, as clients, probes, the autopilot and `status` see it on a follower of three. */
+
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { ApiError } from "../../src/api/mod.ts";
+import { IMPAIRMENT_CODES, IMPAIRMENTS } from "../../src/base/conditions/impairments.ts";
+import { GrpcTransport } from "../../src/client/grpc/mod.ts";
+import { until } from "../harness/until.ts";
+import { Cluster, STEADY } from "../interop/cluster/cluster.ts";
+import { TemporaryHost } from "../interop/cluster/host.ts";
+import type { Member } from "../interop/cluster/member.ts";
+import { builtExecutable } from "../runner/mod.ts";
+
+const SCRIPT = fileURLToPath(new URL("impaired_server.ts", import.meta.url));
+const WAITING = { timeoutMs: 30_000, pollMs: 50 };
+
+describe.each([0, 2])("with %d front threads", (frontCount) => {
+  let host: TemporaryHost, cluster: Cluster, subject: Member, tls: { ca: string }, token = "";
+
+  beforeAll(async () => {
+    host = await TemporaryHost.create([builtExecutable()]);
+    const command = ["env", `IMPAIRMENT_FILE=${host.directory}/impairment`, process.execPath, SCRIPT];
+    const impaired = { name: "c", command, flags: [`--front-threads=${frontCount}`, "--leader-priority=0"] };
+    cluster = new Cluster(host, [{ name: "a" }, { name: "b" }, impaired], {
+      tls: "secret",
+      bootstrap: "self-managed",
+      flags: STEADY,
+      users: { "app:word": ["readwrite a"] },
+    });
+    subject = cluster.members[2];
+    impair("");
+    await cluster.start();
+    await cluster.issue("root", "root");
+    tls = { ca: readFileSync(cluster.path("root", "ca.crt"), "utf8") };
+    const login = await post("etcdserverpb.Auth/Authenticate", { name: "app", password: "word" });
+    token = (await login.json() as { token: string }).token;
+    await until(
+      async () => {
+        const { state, members } = await status();
+        return state === "healthy" && !members[2].isLeader;
+      },
+      "a healthy cluster that another member leads",
+      WAITING,
+    );
+  }, 120_000);
+  afterAll(() => host.close());
+
+  function impair(code: string): void {
+    writeFileSync(cluster.path("next"), code);
+    renameSync(cluster.path("next"), cluster.path("impairment"));
+  }
+
+  const at = (member: Member, ...args: string[]) =>
+    cluster.attempt(...args, "--endpoints", member.secureEndpoint, "--secret-file", cluster.secretFile);
+  const status = async () => JSON.parse((await at(cluster.members[0], "status", "-w", "json")).stdout);
+  const get = (path: string) => fetch(subject.secureUrl + path, { tls });
+
+  function post(method: string, request: object): Promise<Response> {
+    const headers = { "content-type": "application/json", ...token && { authorization: token } };
+    return fetch(`${subject.secureUrl}/${method}`, { method: "POST", headers, body: JSON.stringify(request), tls });
+  }
+
+  /** Resolves to the message of a Connect call's error, or to "served". */
+  async function call(method: string, request: object): Promise<string> {
+    const response = await post(method, request);
+    return response.ok ? "served" : (await response.json() as { message: string }).message;
+  }
+
+  function acceptsGrpc(): Promise<boolean> {
+    const transport = new GrpcTransport(subject.secureUrl, { tls });
+    return transport.connect().then(() => true, () => false).finally(() => transport.close());
+  }
+
+  /** Forces an impairment or none, and returns what all observers say once the leader's autopilot has heard of it. */
+  async function observeWith(code: string, isCounted: boolean) {
+    impair(code);
+    await until(
+      async () => {
+        const { conditions } = await (await get("/readyz?format=json")).json() as { conditions: { code: string }[] };
+        return conditions.filter((one) => one.code in IMPAIRMENTS).map((one) => one.code).join() === code;
+      },
+      "the member's condition",
+      WAITING,
+    );
+    const autopilotCounts = async () => !JSON.stringify(await status()).includes("VOTERS_UNREADY");
+    await until(async () => await autopilotCounts() === isCounted, "the autopilot's verdict", WAITING);
+    return {
+      put: await call("etcdserverpb.KV/Put", { key: "YQ==" }),
+      acceptsGrpc: await acceptsGrpc(),
+      readyz: await (await get("/readyz")).text(),
+      health: await call("grpc.health.v1.Health/Check", { service: "linearizable" }),
+      serverHealth: await call("grpc.health.v1.Health/Check", {}),
+      summary: (await status()).summary as string,
+      autopilotCounts: await autopilotCounts(),
+    };
+  }
+
+  test.each([...IMPAIRMENT_CODES])("%s has the effects of its row", async (code) => {
+    const { error, servesOnly, turnsAway, check, isUncounted = false } = IMPAIRMENTS[code],
+      { message } = ApiError[error];
+    // A probe makes this read for real, and the forced impairment does not keep it from succeeding.
+    const isReady = check === "linearizable_read";
+    expect(await observeWith(code, !isUncounted)).toEqual({
+      put: servesOnly ? message : "served",
+      acceptsGrpc: turnsAway === undefined,
+      readyz: isReady ? "ok\n" : expect.stringContaining(`[-]${check} failed: `),
+      health: isReady ? "served" : message,
+      // As in etcd, a learner refuses health checks too.
+      serverHealth: servesOnly === "onLearner" ? message : "served",
+      summary: expect.stringMatching(
+        isUncounted ? /^Unhealthy|^Degraded.*no fault tolerance/ : /^Unhealthy|tolerates 1/,
+      ),
+      autopilotCounts: !isUncounted,
+    });
+    if (IMPAIRMENTS[code].admitsCommands) await expectCommandsReachIt();
+    expect(await observeWith("", true)).toMatchObject({
+      ...{ put: "served", acceptsGrpc: true, readyz: "ok\n", health: "served" },
+      summary: "Healthy: 3 of 3 members up, tolerates 1 failure",
+    });
+  }, 90_000);
+
+  /** The commands that diagnose a member without space still reach it. */
+  async function expectCommandsReachIt(): Promise<void> {
+    const file = cluster.path("snapshot.db");
+    const commands = [["endpoint", "status"], ["endpoint", "hashkv"], ["member", "list"], ["defrag"], [
+      "snapshot",
+      "save",
+      file,
+    ]];
+    for (const words of commands) expect([words, await at(subject, ...words)]).toMatchObject([words, { code: 0 }]);
+    expect(statSync(file).size).toBeGreaterThan(0);
+    const { summary, members } = JSON.parse((await at(subject, "status", "-w", "json")).stdout);
+    expect([summary, members[2].isUp]).toEqual(["Unhealthy: no space on c, 3 of 3 members up", true]);
+    expect((await at(subject, "put", "a", "b", "--command-timeout=1s")).stderr).toContain(
+      "falling behind for lack of space",
+    );
+  }
+});
