@@ -35,6 +35,7 @@ const OPTIONAL_PROGRAMS = [
   "bulk",
   "bystanders",
   "fleet",
+  "leaseholder",
   "nethttp",
   "protocols",
   "workload",
