@@ -68,7 +68,7 @@ async function slowQuorum(rig: Rig, slow: readonly Member[]): Promise<void> {
   for (; site.nowMs < endMs; await site.sleep(250)) counts.push(await readyCount(rig));
   await Promise.all(writers);
   rig.checkRange("the fewest ready members on slow disks", Math.min(...counts), 1, 3);
-  rig.checkRange("their mean", counts.reduce((sum, count) => sum + count) / counts.length, 2.5, 3);
+  rig.checkRange("their mean", counts.reduce((sum, count) => sum + count) / counts.length, 2.7, 3);
   rig.checkRange("the elections on slow disks", Number((await rig.status()).raftTerm - raftTerm), 0, 0);
 }
 
