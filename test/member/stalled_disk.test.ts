@@ -1,7 +1,10 @@
 import { expect, test } from "bun:test";
+import { utf8 } from "../../src/base/bytes.ts";
+import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { MessageType } from "../../src/cluster/raft/mod.ts";
 import { type MemberOptions, newestRevisionTime } from "../../src/member/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
+import { ClusterClient } from "../harness/cluster_client.ts";
 import { beginPut, beginRead, put, read, untilEqual, valueAt } from "./cluster_support.ts";
 
 /** Three members. `stall` stops the writes to the first one's WAL, and returns the function that resumes them. */
@@ -237,4 +240,17 @@ test("however long its volume hangs, no periodic task begins a second operation 
   await put(cluster, leader, "key", "value");
   await cluster.clock.advance(95_000);
   expect([first.length > 0, begun]).toEqual([true, first]);
+});
+
+test("a put that waits for the backlog is refused as soon as the member turns its clients away", async () => {
+  const { cluster, slow, leader, stall } = await start("follower", { backlogSizeMax: 20_000 });
+  const resume = stall(), client = new ClusterClient(cluster, slow);
+  await longestOf(cluster, leader, 20, "v".repeat(1000));
+  const startMs = cluster.clock.nowMs;
+  expect(await client.errorOf(KV.method.put, { key: utf8("key") })).toStartWith(
+    "14 keelson: this member's disk is stalled",
+  );
+  expect(cluster.clock.nowMs - startMs).toBeLessThan(3500);
+  resume();
+  await cluster.stopAll();
 });

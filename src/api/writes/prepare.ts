@@ -69,7 +69,8 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
     if (
       !demand.skipsSpaceWait && facade.capacity.mustWait(call, cost) && facade.access.checkUser(caller) === undefined
     ) {
-      facade.capacity.wait(call, cost, this.#suspend(demand.bytes));
+      const resume = this.#suspend(demand.bytes);
+      facade.capacity.wait(call, cost, (outage) => outage ? this.#refuse(ApiError[outage.error], undefined) : resume());
       return granted?.end();
     }
 

@@ -15,12 +15,13 @@
  *     this member is exhausted               waits, then is refused   waits             is dropped
  *     the backlog in memory is full          waits, then is refused   waits             is dropped
  *
- * Once an exhausted member has dropped an append or a snapshot, it falls behind. Its clients then get UNAVAILABLE, for
- * reads too.
+ * An exhausted follower falls behind as soon as the others could take puts without it, or once it has dropped an append
+ * or a snapshot. That is an impairment, with which it refuses reads too.
  */
 
 import { assert } from "../../base/assert.ts";
 import { Backoff } from "../../base/backoff.ts";
+import type { Impairment } from "../../base/conditions/impairments.ts";
 import type { Entry, Message } from "../../cluster/raft/mod.ts";
 import { AlarmType } from "../../state/keyspace/mod.ts";
 import {
@@ -128,7 +129,7 @@ export class Capacity {
    * member that has just started assumes that it has missed some.
    */
   #catchUpSize: number;
-  #waiters: { readonly call: Call; readonly cost: number; readonly resume: () => void }[] = [];
+  #waiters: { readonly call: Call; readonly cost: number; readonly resume: (outage?: Impairment) => void }[] = [];
   /** Calls for which no compaction can make space in the quota. */
   readonly #futile = new WeakSet<Call>();
 
@@ -181,8 +182,11 @@ export class Capacity {
     return this.#parts.nowMs() - this.#progressMs < WAIT_MS;
   }
 
-  /** Calls `resume` when the write need not wait any more, unless the call has ended by then. */
-  wait(call: Call, cost: number, resume: () => void): void {
+  /**
+   * Calls `resume` when the write need not wait any more, unless the call has ended by then. If this member has begun
+   * to turn its clients away, `resume` gets the reason, and must refuse the write.
+   */
+  wait(call: Call, cost: number, resume: (outage?: Impairment) => void): void {
     assert(cost > 0, "a write that only frees space never waits");
     this.#waiters.push({ call, cost, resume });
     this.#parts.wake();
@@ -288,13 +292,15 @@ export class Capacity {
     const isExact = quota.measure();
     const state = assess(sizes.file, sizes.memory, before, { isInflated: !isExact, lacksSnapshot });
     if (!isExhausted(state)) [this.#droppedAtIndex, this.#catchUpSize] = [-1, Infinity];
-    const isFallingBehind = this.#droppedAtIndex === raft.log.lastIndex;
-    this.#view = { ...before, ...state, sizes, isFallingBehind };
+    this.#view = { ...before, ...state, sizes };
     this.peers.tick(nowMs);
+    // If only this member's clients write, it refuses their puts, and so is never sent one that it would have to drop.
+    const isFallingBehind = this.#droppedAtIndex === raft.log.lastIndex ||
+      (isExhausted(state) && raft.role !== "leader" && this.peers.canQuorumServe);
     const shortage = this.#shortage();
     this.#noteProgress(nowMs, shortage !== undefined);
     const isStalled = this.backlog.isFull && nowMs - this.#progressMs >= WAIT_MS;
-    this.#view = { ...this.#view, refusal: shortage ?? (isStalled ? "too_many_requests" : undefined) };
+    this.#view = { ...this.#view, isFallingBehind, refusal: shortage ?? (isStalled ? "too_many_requests" : undefined) };
     assert(!isFallingBehind || shortage !== undefined, "a member that drops appends says so");
     logChanges(log, before, this.#view);
     this.#parts.impairments.set("FALLING_BEHIND", isFallingBehind);
@@ -364,10 +370,11 @@ export class Capacity {
   }
 
   #resume(): void {
+    const { turnsAway, outage } = this.#parts.impairments;
     for (const waiter of this.#waiters.splice(0)) {
       if (waiter.call.isClosed) continue;
-      if (this.mustWait(waiter.call, waiter.cost)) this.#waiters.push(waiter);
-      else waiter.resume();
+      if (!turnsAway && this.mustWait(waiter.call, waiter.cost)) this.#waiters.push(waiter);
+      else waiter.resume(turnsAway ? outage : undefined);
     }
   }
 

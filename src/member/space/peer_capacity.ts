@@ -84,9 +84,9 @@ export class PeerCapacity {
     return this.#isQuorum((id) => this.hasSpace(id) ?? (!isShort && isActive(id)));
   }
 
-  /** Whether a quorum can take puts. A reachable peer without a report counts, since etcd exits when it is full. */
+  /** Whether a quorum can take puts. A peer that was asked and gave no report counts: etcd exits when it is full. */
   get canQuorumServe(): boolean {
-    return this.#isQuorum((id) => this.hasSpace(id) ?? this.#parts.isActive(id));
+    return this.#isQuorum((id) => this.hasSpace(id) ?? (!this.#isAsking && this.#parts.isActive(id)));
   }
 
   /** Whether a quorum of members is known to need no compaction to free disk space or memory. */

@@ -229,7 +229,8 @@ test("a member that is behind ends its watches and sends clients elsewhere, unti
   const watch = client.stream(Watch.method.watch, { requestUnion: { case: "createRequest", value: { key } } });
   const end = client.endOf(watch);
   await leaveFree(cluster, EXHAUSTED, follower);
-  expect(await client.errorOf(KV.method.range, { key })).toBe("none");
+  // It does not wait for another member's put, which may never come.
+  expect(follower.running.impairments.turnsAway).toBe(true);
   expect(await put(cluster, leader, "key", "1")).toBe("done");
   const refusal = expect.stringMatching(/^14 keelson: this member is falling behind/);
   expect(await cluster.wait(end)).toEqual(refusal);
