@@ -104,7 +104,7 @@ export function assemble(
     isRepairing: () => integrity.rebuild.isRunning,
     isActive: (id) => peers.isActiveSince(id, Infinity),
     ask: (to, report) => peerClient.capacity(to, report),
-    handOver: () => void leading.handOverToMostCurrent(),
+    handOver: () => void leading.handOver(),
     tenantsCost: () => facade.namespaces.pendingCost,
     revisionBefore: (ageMs) => serving.revisionTimes.revisionBefore(ageMs),
   });
@@ -117,7 +117,7 @@ export function assemble(
     ask: peerClient,
     data: bootstrapped.data,
     isActive: (id) => peers.isActiveSince(id, Infinity),
-    handOver: () => leading.handOverToMostCurrent(),
+    handOver: () => leading.handOver(),
     onFatal,
     onInstalled: () => {
       onInstalled(undefined);

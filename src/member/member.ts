@@ -365,7 +365,7 @@ export class Member implements MemberDatabase {
   }
 
   /**
-   * If this member leads, transfers leadership to the voter that has been reachable longest. It waits at most for the
+   * If this member leads, transfers leadership to the voter with the most complete log. It waits at most for the
    * request timeout, and only logs a failure.
    */
   handOver(): Promise<void> {

@@ -18,7 +18,7 @@ import { BACKUP_LAG_WARNING_MS } from "../base/limits.ts";
 import type { Config, Doubt } from "../config/mod.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
-import { Level, type Member } from "../member/mod.ts";
+import type { Member } from "../member/mod.ts";
 import { idText, quorumOf } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
 import { SLIPS } from "../terminal/command_line/mod.ts";
@@ -34,10 +34,7 @@ const WARNING_INTERVAL_MS = 30_000;
 export interface QuorumWatchParts {
   readonly clock: Clock;
   readonly log: Logger;
-  readonly member: Pick<Member, "id" | "members" | "onLeaderLost"> & {
-    readonly capacity: Pick<Member["capacity"], "isFallingBehind" | "disk">;
-    readonly raftStatus: Pick<Member["raftStatus"], "leader">;
-  };
+  readonly member: Pick<Member, "id" | "members" | "onLeaderLost">;
   readonly peers: PeerStatistics;
 }
 
@@ -55,13 +52,9 @@ export interface ProcessState extends QuorumWatchParts {
 }
 
 export function processConditions(state: ProcessState): Condition[] {
-  const { clock, member: { capacity, raftStatus }, isReady, backup, backupRetentionMs = Infinity } = state;
-  // `isFallingBehind` is set when a member drops the leader's log entries. A member that needs a snapshot is sent no
-  // entries, so the flag stays false. With a full disk it cannot store the snapshot, and falls behind all the same.
-  const lacksSpace = !isReady && !capacity.isFallingBehind && capacity.disk >= Level.FULL && raftStatus.leader !== 0n;
+  const { clock, isReady, backup, backupRetentionMs = Infinity } = state;
   return [
     !isReady && conditionOf("STARTING"),
-    lacksSpace && conditionOf("FALLING_BEHIND"),
     lostQuorum(state),
     state.frontStall,
     backup && backup.lagMs >= BACKUP_LAG_WARNING_MS &&

@@ -21,9 +21,8 @@ test("a member says whom it waits for and why, now and then, and again when it l
   const [clock, log, peers] = [new SimulatedClock(), new RecordingLog(), new PeerStatistics()];
   const ready = Promise.withResolvers<void>();
   let [reason, loseLeader] = ["", (): void => {}];
-  const capacity = { isFallingBehind: false, disk: Level.OK as Level }, raftStatus = { leader: 0n };
   const onLeaderLost = (listener: () => void) => loseLeader = listener;
-  const member = { id: 1n, members, capacity, raftStatus, onLeaderLost };
+  const member = { id: 1n, members, onLeaderLost };
   const state = { clock, log, member, peers, isReady: false, expiries: [] };
   const waiting = awaitQuorum(state, ready.promise, () => reason = obstacleText(processConditions(state)));
   peers.of(2n).lastFailure = "connection refused";
@@ -37,17 +36,8 @@ test("a member says whom it waits for and why, now and then, and again when it l
   expect(log.lines.map(({ message }) => message)).toEqual(Array(2).fill("waiting for a quorum before serving clients"));
 
   peers.of(3n).isActive = true;
-  for (
-    const [isFallingBehind, disk, leader, wanted] of [
-      [false, Level.LOW, 3n, "waiting for a leader, or catching up"],
-      [false, Level.FULL, 0n, "waiting for a leader, or catching up"],
-      [false, Level.FULL, 3n, "keelson: puts are refused, and this member is falling behind for lack of space"],
-    ] as const
-  ) {
-    [capacity.isFallingBehind, capacity.disk, raftStatus.leader] = [isFallingBehind, disk, leader];
-    await clock.advance(1000);
-    expect(reason).toBe(wanted);
-  }
+  await clock.advance(1000);
+  expect(reason).toBe("waiting for a leader, or catching up");
   ready.resolve();
   await waiting;
   loseLeader();
@@ -62,8 +52,6 @@ test("an expired CA is a problem only if its bundle has no valid one, and it hid
   const member = {
     id: 1n,
     members: [],
-    capacity: { isFallingBehind: false, disk: Level.OK },
-    raftStatus: { leader: 1n },
     onLeaderLost() {},
   };
   const state = {
@@ -85,8 +73,7 @@ test("an expired CA is a problem only if its bundle has no valid one, and it hid
 test.each([[60_000, true], [3_599_000, true], [3_600_000, false]])(
   "a backup retention of %d ms is a warning: %j",
   (backupRetentionMs, isWarning) => {
-    const capacity = { isFallingBehind: false, disk: Level.OK as Level };
-    const member = { id: 1n, members: [], capacity, raftStatus: { leader: 1n }, onLeaderLost: () => {} };
+    const member = { id: 1n, members: [], onLeaderLost: () => {} };
     const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
     const state = { ...parts, isReady: true, expiries: [], backupRetentionMs };
     expect(processConditions(state).map(({ code }) => code)).toEqual(isWarning ? ["BACKUP_RETENTION_SHORT"] : []);
@@ -94,8 +81,7 @@ test.each([[60_000, true], [3_599_000, true], [3_600_000, false]])(
 );
 
 test("a retention that is about to replace a longer one is a warning", () => {
-  const capacity = { isFallingBehind: false, disk: Level.OK as Level };
-  const member = { id: 1n, members: [], capacity, raftStatus: { leader: 1n }, onLeaderLost: () => {} };
+  const member = { id: 1n, members: [], onLeaderLost: () => {} };
   const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
   const backup = { lagMs: 0, sharedWith: [], replacedRetentionMs: 1e10 };
   expect(
@@ -111,8 +97,7 @@ test("a retention that is about to replace a longer one is a warning", () => {
 });
 
 test("a late backup and each failing background task are conditions of the member", () => {
-  const capacity = { isFallingBehind: false, disk: Level.OK as Level };
-  const member = { id: 1n, members: [], capacity, raftStatus: { leader: 1n }, onLeaderLost: () => {} };
+  const member = { id: 1n, members: [], onLeaderLost: () => {} };
   const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
   const codesAt = (lagMs: number, failing = {}) =>
     processConditions({ ...parts, isReady: true, expiries: [], backup: { lagMs, sharedWith: [] }, failing })

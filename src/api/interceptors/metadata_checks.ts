@@ -21,7 +21,12 @@ import type { ServiceMethod } from "../service.ts";
  * present state, or whose metadata is invalid. They then identify the caller.
  */
 export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, metrics: ApiMetrics): Method[] {
-  const streams = new Streams(member), { logins } = member.facade;
+  const { facade: { logins }, impairments } = member, streams = new OpenStreams(), needingLeader = new OpenStreams();
+  // Only open streams have to be ended. Later ones are refused.
+  member.onLeaderLost(() => needingLeader.endAll(ApiError.NO_LEADER));
+  impairments.onOutage((isNew) =>
+    isNew && impairments.outage?.servesOnly && streams.endAll(ApiError[impairments.outage.error])
+  );
   return methods.map((method): Method => {
     const { path, mayBlock } = method, checkCaller = checkIdentified.bind(undefined, method, member);
     if (method.kind === "unary") {
@@ -42,10 +47,10 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
     const handle = (call: StreamCall, request: Uint8Array = EMPTY_BYTES) => {
       checkServing(method, request, member);
       checkMetadata(method, call, member, metrics.streamCalls);
-      streams.all.add(call);
+      streams.add(call);
       logins.addUse(call, { token: tokenOf(call), end: (certainty) => call.abort(AFTER_LOGOUT[certainty]) });
       if ((method.needsLeader || optionsOf(call.metadata).wantsLeader) && method.withoutLeader !== "stream_continues") {
-        streams.leaderless.add(call);
+        needingLeader.add(call);
       }
       const caller = callerOf(method, call, member);
       if (!(caller instanceof Promise)) return method.handle(call, request, caller);
@@ -104,22 +109,6 @@ function handleLater<Own extends Call>(
   verified: Promise<Caller>,
 ): Promise<void> {
   return verified.then((caller) => method.handle(call, request, caller));
-}
-
-/**
- * Ends open streams when this member loses its leader or goes out of service. Streams opened later are refused anyway.
- */
-class Streams {
-  readonly leaderless = new OpenStreams();
-  readonly all = new OpenStreams();
-
-  constructor(member: Member) {
-    member.onLeaderLost(() => this.leaderless.endAll(ApiError.NO_LEADER));
-    member.impairments.onOutage((isNew) => {
-      const { outage } = member.impairments;
-      if (isNew && outage?.servesOnly) this.all.endAll(ApiError[outage.error]);
-    });
-  }
 }
 
 /** Refuses the call if this member is impaired. A call that timed out instead would make no client fail over. */

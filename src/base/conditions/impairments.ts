@@ -8,16 +8,11 @@
 
 import type { ROWS } from "./table.ts";
 
+type Refusal = "IN_QUARANTINE" | "BEHIND" | "DISK_STALLED" | "LEARNER_UNSUPPORTED";
+
 export interface Impairment {
   /** The `ApiError` that calls, streams and the gRPC health service get. */
-  readonly error:
-    | "IN_QUARANTINE"
-    | "BEHIND"
-    | "DISK_STALLED"
-    | "LEARNER_UNSUPPORTED"
-    | "CORRUPT"
-    | "NO_LEADER"
-    | "TIMEOUT";
+  readonly error: Refusal | "CORRUPT" | "NO_LEADER" | "TIMEOUT";
   /** The member refuses all methods except those whose declaration has this field. */
   readonly servesOnly?: "inQuarantine" | "whileBehind" | "onLearner";
   /** The member moves its HTTP clients away. If it also refuses methods, it ends all open streams. */

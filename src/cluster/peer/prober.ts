@@ -26,7 +26,6 @@ export class Prober {
   readonly #metrics: PeerMetrics;
   readonly #picker: UrlPicker;
   readonly #tasks: TaskGroup;
-  #isProbing = false;
   /** The smoothed round-trip time to the peer. Undefined before the first response. */
   #roundTripMs: number | undefined;
   #isHealthy = true;
@@ -43,9 +42,7 @@ export class Prober {
   start(): void {
     const { readTimeoutMs } = this.#context;
     const intervalMs = Math.max(readTimeoutMs - PROBE_MARGIN_MS, readTimeoutMs / 2);
-    this.#tasks.every(intervalMs, () => {
-      if (!this.#isProbing) void this.#probe();
-    });
+    this.#tasks.repeat(intervalMs, () => this.#probe());
   }
 
   stop(): void {
@@ -55,7 +52,6 @@ export class Prober {
   async #probe(): Promise<void> {
     const { clock } = this.#context;
     const startMs = clock.monotonicMs();
-    this.#isProbing = true;
     let remoteMs: number | undefined;
     let reason = "it has no peer URL";
     try {
@@ -63,7 +59,6 @@ export class Prober {
     } catch (error) {
       reason = (error as Error).message;
     }
-    this.#isProbing = false;
     if (this.#tasks.isStopped) return;
     if (remoteMs === undefined) return this.#fail(reason);
     this.#isHealthy = true;

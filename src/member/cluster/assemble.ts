@@ -100,7 +100,6 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     repair: () => integrity.quarantine.onReport(),
     sendDatabase: (to) => peers.sendDatabase(to),
     changeWatch: (request) => peerClient.watchRelay.respond(request),
-    isInQuarantine: () => integrity.quarantine.isOn,
     storageVersion: () => storageVersionOf(membership.clusterVersion),
   });
   const ownMembership = new OwnMembership({ ...core, ...links, peers, reconfiguration });

@@ -69,7 +69,7 @@ export const LEASE_KEYS_PER_STEP = 2048;
 type BatchKind = keyof typeof LEASE_BATCH_PATHS;
 
 export interface PeerServiceParts
-  extends Pick<Core, "linearizableRead" | "runJob" | "membership" | "keyspace" | "nowMs"> {
+  extends Pick<Core, "linearizableRead" | "runJob" | "membership" | "keyspace" | "nowMs" | "impairments"> {
   /**
    * Renews a lease for a peer. Returns its TTL, 0 if it does not exist, or undefined if this member is not the leader.
    */
@@ -100,8 +100,6 @@ export interface PeerServiceParts
    * undefined if the transfer failed.
    */
   readonly sendDatabase: (to: bigint) => Promise<number | undefined>;
-  /** Whether this member's data is known to be wrong. Requests about the data are then refused. */
-  readonly isInQuarantine: () => boolean;
   /** Returns the schema version, or "" while it is unknown. */
   readonly storageVersion: () => string;
   /** Returns this member's state for status reports. */
@@ -182,7 +180,7 @@ export class PeerService {
    * because the tokens were validated against user records that may be wrong too.
    */
   #tokens({ body }: PeerRequest): PeerResponse {
-    if (this.#parts.isInQuarantine()) return IN_QUARANTINE;
+    if (this.#parts.impairments.has("QUARANTINED")) return IN_QUARANTINE;
     return { status: 200, contentType: BYTES_TYPE, body: this.#parts.tokens(body) };
   }
 
@@ -313,7 +311,7 @@ export class PeerService {
    * otherwise rely on the wrong data, or raise an alarm.
    */
   #serveData(respond: () => Promise<PeerResponse>): Promise<PeerResponse> {
-    if (this.#parts.isInQuarantine()) return Promise.resolve(IN_QUARANTINE);
+    if (this.#parts.impairments.has("QUARANTINED")) return Promise.resolve(IN_QUARANTINE);
     return this.#limitLong(respond);
   }
 

@@ -157,19 +157,6 @@ export class Peers implements TransportHandler {
     return active.length >= quorumOf(members.length);
   }
 
-  /** Returns the member of `ids` that has been connected longest without interruption, or undefined if none is. */
-  longestActive(ids: readonly bigint[]): bigint | undefined {
-    let longest: bigint | undefined;
-    let longestSinceMs = Infinity;
-    for (const id of ids) {
-      const sinceMs = id === this.#parts.memberId ? undefined : this.#parts.transport?.activeSinceMs(id);
-      if (sinceMs === undefined || sinceMs >= longestSinceMs) continue;
-      longest = id;
-      longestSinceMs = sinceMs;
-    }
-    return longest;
-  }
-
   // --- TransportHandler
 
   receive(message: Message): void {

@@ -48,7 +48,6 @@ export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegrityS
   const rebuild = new StateRebuild(parts, majority);
   const damage: Damage = new Damage({
     ...parts,
-    isInQuarantine: () => quarantine.isOn,
     onLost: (value) => quarantine.onLost(value),
   });
   const quarantine = new Quarantine({ ...parts, majority, rebuild, damage });

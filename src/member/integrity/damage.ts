@@ -13,7 +13,6 @@ const HEAL_RETRY_MS_MAX = 600_000;
 const LOGGED_FINDINGS_MAX = 100;
 
 export interface DamageParts extends IntegrityParts {
-  readonly isInQuarantine: () => boolean;
   /** Called when a value that the state needs is neither in memory nor in the file. */
   readonly onLost: (value: LostValue) => void;
 }
@@ -123,13 +122,13 @@ export class Damage {
   }
 
   async #rewriteUntilHealed(): Promise<void> {
-    const { tasks, log, directory, checkpointer, isInQuarantine, whenStarted } = this.#parts;
+    const { tasks, log, directory, checkpointer, impairments, whenStarted } = this.#parts;
     await whenStarted;
     const backoff = new Backoff(HEAL_RETRY_MS, HEAL_RETRY_MS_MAX);
     for (let pauseMs = 0; this.isKnown;) {
       await tasks.sleep(pauseMs);
       pauseMs = HEAL_RETRY_MS;
-      if (!this.isKnown || isInQuarantine()) continue;
+      if (!this.isKnown || impairments.has("QUARANTINED")) continue;
       try {
         await checkpointer.rewriteNow();
         log.info("healed the database file by rewriting it; check the disk", { "path": directory.database.path });

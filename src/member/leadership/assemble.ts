@@ -16,28 +16,23 @@ export interface LeadershipSubsystem {
   readonly leadership: Leadership;
   readonly transfer: LeaderTransfer;
   readonly diskHandOver: DiskHandOver;
-  /** Transfers leadership to the voter that has been reachable longest. A failure is only logged. */
+  /** Transfers leadership, if this member has it, to the fittest voter. A failure is only logged. */
   readonly handOver: () => Promise<void>;
-  /**
-   * Transfers leadership to the voter with the most complete log, since any other might first need a snapshot of this
-   * member's database.
-   */
-  readonly handOverToMostCurrent: () => Promise<void>;
 }
 
 export function assembleLeadership(core: Core, links: LeadershipLinks): LeadershipSubsystem {
   const { raft, log, options: { tickMs, electionTicks } } = core;
   const { peers, hasSpace } = links;
-  const isActive = (id: bigint): boolean => peers.isActiveSince(id, Infinity);
-  const mayLead = (id: bigint): boolean => isActive(id) && hasSpace(id) !== false;
-  const preferSpace = (choose: (isFit: (id: bigint) => boolean) => bigint | undefined): bigint | undefined =>
-    choose((id) => isActive(id) && hasSpace(id) === true) ?? choose(mayLead) ?? choose(isActive);
-  /** Chooses the voter with the most complete log. */
+  const spaceRank = (id: bigint): number => [false, undefined, true].indexOf(hasSpace(id));
+  /**
+   * Chooses the reachable voter that has space and the most complete log. Any other may have a slow disk, or first
+   * need a snapshot of this member's database.
+   */
   const successor = (): bigint | undefined =>
-    preferSpace((isFit) =>
-      raft.progress.members.filter(({ id, isLearner }) => !isLearner && id !== raft.id && isFit(id))
-        .sort((a, b) => b.match - a.match).at(0)?.id
-    );
+    raft.progress.members.filter(({ id, isLearner }) =>
+      !isLearner && id !== raft.id && peers.isActiveSince(id, Infinity)
+    )
+      .sort((a, b) => spaceRank(b.id) - spaceRank(a.id) || b.match - a.match).at(0)?.id;
   const transferTo = (target: bigint): void => {
     raft.transferLeader(target);
     core.wake();
@@ -51,7 +46,8 @@ export function assembleLeadership(core: Core, links: LeadershipLinks): Leadersh
     onLeading: links.onLeading,
   });
   const transfer = new LeaderTransfer({ ...core, leader: () => raft.leader, transfer: transferTo, tickMs });
-  const handOverTo = (target: bigint | undefined): Promise<void> => {
+  const handOver = (): Promise<void> => {
+    const target = successor();
     if (target === undefined || !leadership.isLeading) return Promise.resolve();
     return new Promise((resolve) =>
       transfer.begin(target, (error) => {
@@ -60,11 +56,6 @@ export function assembleLeadership(core: Core, links: LeadershipLinks): Leadersh
       })
     );
   };
-  return {
-    leadership,
-    transfer,
-    diskHandOver: new DiskHandOver({ ...core, ...links, successor, transfer: transferTo }),
-    handOver: () => handOverTo(preferSpace((isFit) => peers.longestActive(raft.confState.voters.filter(isFit)))),
-    handOverToMostCurrent: () => handOverTo(successor()),
-  };
+  const diskHandOver = new DiskHandOver({ ...core, ...links, successor, transfer: transferTo });
+  return { leadership, transfer, diskHandOver, handOver };
 }
