@@ -3,7 +3,7 @@ import { condition, conditionOf, obstacleText } from "../../src/base/conditions/
 import { type ClusterMember, parseUrls } from "../../src/cluster/membership/mod.ts";
 import { PeerStatistics } from "../../src/cluster/peer/mod.ts";
 import type { Config } from "../../src/config/mod.ts";
-import { Level, type Member } from "../../src/member/mod.ts";
+import type { Member } from "../../src/member/mod.ts";
 import { warnIfMoved } from "../../src/server/moved_member.ts";
 import { awaitQuorum, processConditions, publicConditions, recoverCommand } from "../../src/server/conditions.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
