@@ -376,11 +376,12 @@ groups:
           summary: "{{ $labels.instance }} found damage in its database file"
           description: "The server log names it. The member repairs the file by itself, but the disk may be failing."
 
-      # Requires --backup-to.
+      # Requires --backup-to. A backup stands still without a leader, and needs a moment to catch up afterwards.
       - alert: KeelsonBackupLate
         expr: |
           keelson_backup_lag_seconds{job=~".*(etcd|keelson).*"} > 300
-            unless on (cluster, namespace, service, job) max by (cluster, namespace, service, job) (etcd_server_has_leader{job=~".*(etcd|keelson).*"}) == 0
+            unless on (cluster, namespace, service, job)
+              min_over_time(max by (cluster, namespace, service, job) (etcd_server_has_leader{job=~".*(etcd|keelson).*"})[3m:30s]) == 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }}: the backup is {{ $value | humanizeDuration }} behind"
@@ -428,7 +429,8 @@ groups:
       # --- Conditions. These two rules cover every code, including future ones, except those that a rule above reports.
       # They fire once for each cluster and code, because most causes affect all members.
 
-      # A member that sees a conflict, or whose disk is stalled, may report several problems for that one cause.
+      # A member that sees a conflict, or whose disk is stalled, may report several problems for that one cause. A
+      # learner, or a member that installs a snapshot, is expected to lag.
       - alert: KeelsonProblem
         expr: |
           count by (cluster, namespace, service, job, code) (
@@ -436,7 +438,7 @@ groups:
               unless on (cluster, namespace, service, job, instance) keelson_autopilot_conflict{job=~".*(etcd|keelson).*"} == 1
               unless (keelson_condition{job=~".*(etcd|keelson).*", code="DAMAGED"} and on (cluster, namespace, service, job, instance) keelson_quarantine{job=~".*(etcd|keelson).*"} > 0)
               unless (keelson_condition{job=~".*(etcd|keelson).*", code=~"DISK_.*"} and on (cluster, namespace, service, job, instance) keelson_disk_stalled_seconds{job=~".*(etcd|keelson).*"} > 1)
-              unless (keelson_condition{job=~".*(etcd|keelson).*", code="DISK_LAGGING"} and on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code="DISK_TOO_SLOW"})
+              unless (keelson_condition{job=~".*(etcd|keelson).*", code="DISK_LAGGING"} and on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"DISK_TOO_SLOW|INSTALLING_SNAPSHOT|LEARNER"})
           )
         for: 2m
         labels: { severity: critical }
@@ -449,7 +451,7 @@ groups:
       - alert: KeelsonWarning
         expr: |
           count by (cluster, namespace, service, job, code) (
-            keelson_condition{job=~".*(etcd|keelson).*", severity="warning", code!~"DISK_LOW|MEMORY_LOW|QUOTA_LOW|CERTIFICATE_EXPIRING"}
+            keelson_condition{job=~".*(etcd|keelson).*", severity="warning", code!~"DISK_LOW|MEMORY_LOW|QUOTA_LOW|CERTIFICATE_EXPIRING|INSTALLING_SNAPSHOT"}
               unless on (cluster, namespace, service, job, instance) keelson_autopilot_waiting{job=~".*(etcd|keelson).*"} == 1
               unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"NO_LEADER|FALLING_BEHIND|QUARANTINED"}
               unless (keelson_condition{job=~".*(etcd|keelson).*", code="APPLY_BACKLOG"} and on (cluster, namespace, service, job, instance) ALERTS{job=~".*(etcd|keelson).*", alertname="etcdFollowerBehind"})

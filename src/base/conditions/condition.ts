@@ -81,9 +81,11 @@ export function find(conditions: readonly Condition[], ...codes: ConditionCode[]
 export const isConflict = ({ effect }: Condition): boolean => effect === "conflict";
 export const isAutopilots = ({ code }: Condition): boolean => code in AUTOPILOT_ROWS;
 
-/** Returns whether only root may see a condition's facts, because they name users, roles, keys or settings. */
+/** Returns whether only root may see a condition's facts, because they name users, roles, keys, files or settings. */
 export function hasPrivateFacts({ code }: { readonly code: string }): boolean {
-  return ["USERS_FILE_DOUBTFUL", "GRANTS_UNDECLARED", "SETTING_DOUBTFUL", "SETTING_NOTED"].includes(code);
+  return ["USERS_FILE_DOUBTFUL", "GRANTS_UNDECLARED", "SETTING_DOUBTFUL", "SETTING_NOTED", "KEY_FILE_FAILING"].includes(
+    code,
+  );
 }
 
 export function withoutPrivateFacts(one: Condition): Condition {

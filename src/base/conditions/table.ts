@@ -220,7 +220,7 @@ export const MEMBER_ROWS = {
   ],
   KEY_FILE_FAILING: [
     "warning",
-    "cannot load the changed {files}, so it keeps the previous keys and certificates, and could not start again",
+    "cannot load a changed key or certificate file[ ({files})], so it keeps the previous contents, and could not start again",
     "correct or restore the file, which it then reloads; its log names the fault",
   ],
   RELOAD_FAILING: [

@@ -161,6 +161,7 @@ const SITUATIONS: readonly Situation[] = [
     },
     firing: ["etcdNoLeader critical"],
   },
+  { values: { ...reporting("DISK_LAGGING", "problem", [1]), ...reporting("LEARNER", "fine", [1]) }, firing: [] },
   // A problem that fails no request must not hide those that fail.
   {
     values: { ...failing(50), ...reporting("GUESTS_UNRESTRICTED", "problem", [1, 1, 1]) },

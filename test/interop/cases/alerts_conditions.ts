@@ -67,6 +67,11 @@ const STATES: { readonly [Code in ConditionCode]?: readonly State[] } = {
   BACKLOG_FULL: [{ series: REFUSED }],
   DISK_STALLED: [{ series: { keelson_disk_stalled_seconds: 30 } }],
   DISK_TOO_SLOW: [{}, { beside: ["DISK_STALLED"], series: { keelson_disk_stalled_seconds: 30 } }],
+  DISK_LAGGING: [{}, { beside: ["DISK_TOO_SLOW"] }, {
+    beside: ["DISK_STALLED"],
+    series: { keelson_disk_stalled_seconds: 30 },
+  }],
+  INSTALLING_SNAPSHOT: [{ series: { etcd_server_snapshot_apply_in_progress_total: 1 } }],
   QUOTA_LOW: [{ series: quota(0.85) }],
   ALARM_NOSPACE: [{}, { beside: ["QUOTA_LOW"], series: quota(0.99) }],
   BACKUP_LATE: [{ series: { keelson_backup_lag_seconds: 301, keelson_backup_restorable_timestamp_seconds: 1 } }],
