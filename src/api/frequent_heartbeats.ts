@@ -1,5 +1,5 @@
 /**
- * Sends heartbeats to idle streams while this server can serve, so that clients detect a failure by silence alone. Each
+ * Sends heartbeats to idle streams while this server is ready, so that clients detect a failure by silence alone. Each
  * round of heartbeats requires one successful linearizable read. Without that read, a member that still hears from its
  * leader but cannot keep up would look healthy.
  */

@@ -98,8 +98,8 @@ export {
   SKIP_LEASED,
 } from "./conditional_write.ts";
 export { probe } from "./failover/mod.ts";
-/** @internal This export exists for the gRPC proxy. */
-export { Endpoints } from "./failover/mod.ts";
+/** @internal These exports exist for the command line and the gRPC proxy. */
+export { checkReadiness, Endpoints } from "./failover/mod.ts";
 export { Entry, type EntryContents } from "./entry.ts";
 export {
   abortError,

@@ -191,9 +191,9 @@ export class Lifecycle {
     leadership.tick(nowMs);
     disk.tick();
     diskHandOver.tick(disk);
-    impairments.noteOthers(leadership.hasOtherLeader && space.capacity.peers.canQuorumServe);
+    impairments.noteOthers(leadership.expectsOtherLeader && space.capacity.peers.canQuorumServe);
     // Calls are ended only once. A later one belongs to a call that was woken by the catch-up, such as a waiting Lock.
-    const isBehind = impairments.turnsAway && !impairments.has("QUARANTINED");
+    const isBehind = impairments.turnsAway && impairments.outage?.servesOnly === "whileBehind";
     const hasFallenBehind = isBehind && !this.#wasBehind;
     this.#wasBehind = isBehind;
     keyspace.watchHub.tick(nowMs);

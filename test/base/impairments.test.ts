@@ -11,6 +11,7 @@ test("each impairment has the effects that the manual describes", () => {
     "QUARANTINED, refuses, turns away always, quarantine, uncounted",
     "FALLING_BEHIND, refuses, turns away while others serve, capacity, uncounted",
     "DISK_TOO_SLOW, refuses, turns away while others serve, disk_speed, uncounted",
+    "MEMBER_FULL, capacity, uncounted",
     "DISK_STALLED, disk, uncounted",
     "DISK_LAGGING, disk, uncounted",
     "LEARNER, refuses, non_learner",

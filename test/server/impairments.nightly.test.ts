@@ -92,6 +92,7 @@ describe.each([0, 2])("with %d front threads", (frontCount) => {
       health: await call("grpc.health.v1.Health/Check", { service: "linearizable" }),
       serverHealth: await call("grpc.health.v1.Health/Check", {}),
       summary: (await status()).summary as string,
+      isEndpointHealthy: (await at(subject, "endpoint", "health", "--command-timeout=3s")).code === 0,
       autopilotCounts: await autopilotCounts(),
     };
   }
@@ -112,6 +113,8 @@ describe.each([0, 2])("with %d front threads", (frontCount) => {
         isUncounted ? /^Unhealthy|^Degraded.*no fault tolerance/ : /^Unhealthy|tolerates 1/,
       ),
       autopilotCounts: !isUncounted,
+      // A real alarm is found by the list of alarms instead.
+      isEndpointHealthy: isReady || code === "ALARM_CORRUPT",
     });
     if (IMPAIRMENTS[code].admitsCommands) await expectCommandsReachIt();
     expect(await observeWith("", true)).toMatchObject({

@@ -58,9 +58,13 @@ export const healthService = implement(
   },
 );
 
-/** Resolves if the member is ready, and could serve a linearizable read. It implements `DerivedHost.checkCluster`. */
+/**
+ * Resolves if the member is ready. An impairment whose check is the linearizable read is left to that read, which may
+ * wait. It implements `DerivedHost.checkCluster`.
+ */
 export async function checkMember(member: Member, call?: Call): Promise<void> {
-  const unready = member.impairments.active.find(({ check }) => check !== "linearizable_read");
-  if (unready !== undefined) throw ApiError[unready.error];
-  await completion(fromMember, (settle) => member.linearizableRead(settle, call));
+  const unready = () => member.impairments.active.find(({ check }) => check !== "linearizable_read");
+  if (!unready()) await completion(fromMember, (settle) => member.linearizableRead(settle, call));
+  if (!unready()) await member.whenDiskJudged();
+  if (unready()) throw ApiError[unready()!.error];
 }

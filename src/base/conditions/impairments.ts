@@ -9,6 +9,9 @@
 import type { ROWS } from "./table.ts";
 
 type Refusal = "IN_QUARANTINE" | "BEHIND" | "DISK_STALLED" | "LEARNER_UNSUPPORTED";
+/** The checks that perform a read. */
+export const READ_CHECKS = ["serializable_read", "linearizable_read"] as const;
+type Read = typeof READ_CHECKS[number];
 
 export interface Impairment {
   /** The `ApiError` that calls, streams and the gRPC health service get. */
@@ -55,6 +58,12 @@ const TABLE = {
     check: "disk_speed",
     failure: "this member's disk is stalled or too slow to follow the leader",
   },
+  MEMBER_FULL: {
+    error: "BEHIND",
+    check: "capacity",
+    failure: "this member's disk or memory is full",
+    isUncounted: true,
+  },
   DISK_STALLED: { ...SLOW, failure: "a WAL write has been stalled for {stalledMs}" },
   DISK_LAGGING: { ...SLOW, failure: "this member's WAL lags behind the leader's commit index" },
   // The autopilot must count a learner to promote it, and the alarm must not stop the replacement of a member.
@@ -70,7 +79,7 @@ const TABLE = {
   INSTALLING_SNAPSHOT: { ...WAITING, error: "TIMEOUT", check: "snapshot", failure: "installing a snapshot" },
   // As in etcd, a probe waits for a leader.
   NO_LEADER: { ...WAITING, check: "linearizable_read", isOutage: true },
-} as const satisfies Partial<Record<keyof typeof ROWS, Impairment>>;
+} as const satisfies Partial<Record<keyof typeof ROWS, Impairment & ({ failure: string } | { check: Read })>>;
 
 export type ImpairmentCode = keyof typeof TABLE;
 export const IMPAIRMENTS: Readonly<Record<ImpairmentCode, Impairment>> = TABLE;

@@ -128,6 +128,11 @@ export const MEMBER_ROWS = {
     "has a WAL write that has been stalled for {stalledMs}",
     "check whether the disk of its WAL is overloaded, failing, or a network volume that hangs",
   ],
+  MEMBER_FULL: [
+    "problem",
+    "has a full disk or full memory, so puts depend on the other members",
+    "enlarge its volume or raise its memory limit, or delete keys and compact. Stop no other member meanwhile",
+  ],
   DISK_LAGGING: [
     "problem",
     "has a WAL that lags behind the leader's commit index",

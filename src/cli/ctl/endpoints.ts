@@ -1,7 +1,7 @@
 /** Implements `endpoint` and `move-leader`, which query each endpoint separately. */
 
 import { formatDuration } from "../../base/text/duration.ts";
-import { EtcdError } from "../../client/mod.ts";
+import { checkReadiness, EtcdError } from "../../client/mod.ts";
 import { Cluster, type Init, KV, Maintenance, type Method } from "../../client/messages/mod.ts";
 import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import type { AtEndpoint, Health } from "../../terminal/output/mod.ts";
@@ -49,7 +49,10 @@ interface HealthCheck {
   readonly findCause: () => Promise<string[]>;
 }
 
-/** A member is healthy if it has no alarm and serves a linearizable read. "Permission denied" counts as served. */
+/**
+ * A member is healthy if it serves a linearizable read, has no alarm, and is ready. "Permission denied" counts as
+ * served. Rolling restarts wait for this command, and a member whose WAL lags would pass the read.
+ */
 async function healthOf(endpoint: string, session: Session): Promise<HealthCheck> {
   const beganMs = performance.now();
   const { caller } = session;
@@ -70,6 +73,10 @@ async function healthOf(endpoint: string, session: Session): Promise<HealthCheck
     } catch {
       error = "Unable to fetch the alarm list";
     }
+  }
+  if (error === "") {
+    const unready = await checkReadiness(caller.transport, deadline.signal).then(() => {}, (why: EtcdError) => why);
+    if (unready?.status === "UNAVAILABLE" || unready?.status === "DEADLINE_EXCEEDED") error = unready.message;
   }
   caller.close();
   return {

@@ -19,5 +19,5 @@
 export { ABANDONED } from "./connection.ts";
 export { Endpoints } from "./endpoints.ts";
 export { type Need, SUSPICION_MS } from "./facts.ts";
-export { probe } from "./probe.ts";
+export { checkReadiness, probe } from "./probe.ts";
 export { type Turn, WriteOrder } from "./write_order.ts";

@@ -1,4 +1,4 @@
-/** Probes whether a member can serve a linearizable read. A plain health check would pass even with a stalled disk. */
+/** Probes whether a member is ready and can serve a linearizable read. A plain health check would always pass. */
 
 import { utf8 } from "../../base/bytes.ts";
 import { EtcdError, type StatusName } from "../error.ts";
@@ -49,6 +49,11 @@ export async function ask(transport: Transport, owner = { role: "", aheadCount: 
     clearTimeout(timer);
   }
   return { outcome: "serving" };
+}
+
+/** Rejects with the reason why a member is not ready, or with NOT_FOUND if it is etcd. It needs no login. */
+export function checkReadiness(transport: Transport, signal: AbortSignal | undefined): Promise<unknown> {
+  return callUnary(transport, GRPC_HEALTH_V1_HEALTH_CHECK, PROBE, [], signal);
 }
 
 export function silenceOf({ endpoint }: Transport, cause: Error, isUnsent?: boolean): EtcdError {

@@ -38,7 +38,7 @@ export class Impairments {
     for (const listener of this.#listeners) listener(isNew);
   }
 
-  /** Calls `listener` as soon as `outage` or `turnsAway` changes. `isNew` is false if only the latter has. */
+  /** Calls `listener` as soon as `outage` or `turnsAway` changes. `isNew` says whether `outage` has. */
   onOutage(listener: (isNew: boolean) => void): void {
     this.#listeners.push(listener);
   }

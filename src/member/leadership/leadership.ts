@@ -151,7 +151,7 @@ export class Leadership {
   }
 
   /** Whether another member leads, or an election has only just begun. */
-  get hasOtherLeader(): boolean {
+  get expectsOtherLeader(): boolean {
     return !this.isLost && this.#parts.raft.role !== "leader";
   }
 

@@ -134,7 +134,7 @@ export class DiskHealth {
     if (this.#apply.ticks === 0) [this.#waitTicks, this.#cannotFollow] = [0, this.#cannotFollow && !wasPrompt];
     else if ((this.stalledMs > 0 || awaitsDisk()) && ++this.#waitTicks >= diskPatienceTicks) this.#cannotFollow = true;
     // Without another leader, no member may serve better.
-    const isTooSlow = this.#cannotFollow && leadership.hasOtherLeader;
+    const isTooSlow = this.#cannotFollow && leadership.expectsOtherLeader;
     if (isTooSlow === impairments.has("DISK_TOO_SLOW")) return;
     const fields = {
       "local-member-id": idText(memberId),

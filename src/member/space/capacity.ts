@@ -280,7 +280,7 @@ export class Capacity {
   // --- measuring and acting
 
   #assess(nowMs: number): void {
-    const { log, raft, keyspace: { quota }, fileSizes } = this.#parts, before = this.#view;
+    const { log, raft, impairments, keyspace: { quota }, fileSizes } = this.#parts, before = this.#view;
     const file = fileSizes(), { untilMs, neededSize } = this.#refusedSnapshot;
     this.backlog.onDiskMeasured(file);
     const lacksSnapshot = nowMs < untilMs && this.#droppedAtIndex === raft.log.lastIndex;
@@ -295,15 +295,17 @@ export class Capacity {
     this.#view = { ...before, ...state, sizes };
     this.peers.tick(nowMs);
     // If only this member's clients write, it refuses their puts, and so is never sent one that it would have to drop.
+    const isSpared = isShort(state) && this.peers.canQuorumServe;
     const isFallingBehind = this.#droppedAtIndex === raft.log.lastIndex ||
-      (isExhausted(state) && raft.role !== "leader" && this.peers.canQuorumServe);
+      (isSpared && isExhausted(state) && raft.role !== "leader");
     const shortage = this.#shortage();
     this.#noteProgress(nowMs, shortage !== undefined);
     const isStalled = this.backlog.isFull && nowMs - this.#progressMs >= WAIT_MS;
     this.#view = { ...this.#view, isFallingBehind, refusal: shortage ?? (isStalled ? "too_many_requests" : undefined) };
     assert(!isFallingBehind || shortage !== undefined, "a member that drops appends says so");
     logChanges(log, before, this.#view);
-    this.#parts.impairments.set("FALLING_BEHIND", isFallingBehind);
+    impairments.set("FALLING_BEHIND", isFallingBehind);
+    impairments.set("MEMBER_FULL", isSpared && !isFallingBehind);
     const sizeMin = Math.min(quota.limit, sizes.memory.limit, sizes.file.capacity);
     this.#assessed = { size: this.#parts.keyspace.store.storedSize, change: ASSESS_SHARE * sizeMin };
     this.#finishCompaction();

@@ -39,7 +39,7 @@ export class MemberControls {
     const nowMs = this.#clock.monotonicMs();
     const { diskStalledMs, impairments, isLeader, capacity: { disk, memory } } = this.#member;
     // A follower also lags while it catches up, which says nothing about its disk.
-    const isSlow = impairments.has("DISK_TOO_SLOW") || (isLeader && impairments.has("DISK_LAGGING"));
+    const isSlow = impairments.turnsAway || (isLeader && impairments.has("DISK_LAGGING"));
     if (diskStalledMs > 0 || isSlow || Math.max(disk, memory) >= Level.FULL) this.#unfitMs = nowMs;
     return nowMs - this.#unfitMs >= DISTRUST_MS;
   }

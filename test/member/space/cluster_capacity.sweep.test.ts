@@ -109,6 +109,16 @@ test.each(
   await cluster.stopAll();
 });
 
+test("a full member is impaired only while the others have space, since deletes must reach a full quorum", async () => {
+  const { cluster, followers: [first, second] } = await start();
+  const codes = () => [first, second].map(({ running }) => [...running.impairments.codes]);
+  await leaveFree(cluster, FULL, first);
+  expect(codes()).toEqual([["MEMBER_FULL"], []]);
+  await leaveFree(cluster, FULL, second);
+  expect(codes()).toEqual([[], []]);
+  await cluster.stopAll();
+});
+
 test("a full member does not count on a peer that is down, and neither does the third", async () => {
   const { cluster, leader, followers: [full, down] } = await start();
   await leaveFree(cluster, FULL, full);

@@ -8,7 +8,7 @@ import {
   headOf,
   impairmentsIn,
 } from "../../../base/conditions/condition.ts";
-import { IMPAIRMENTS } from "../../../base/conditions/impairments.ts";
+import { IMPAIRMENTS, READ_CHECKS } from "../../../base/conditions/impairments.ts";
 import type { Logger } from "../../../io/log.ts";
 import type { OperationsMetrics } from "./metrics.ts";
 import { methodNotAllowed, notFound, TEXT_TYPE, textError, textResponse } from "../../exchange/mod.ts";
@@ -36,7 +36,7 @@ export interface HealthOptions {
 }
 
 /** etcd's checks of /readyz, in its order. Other checks show in a report only when they fail. */
-const ETCD_CHECKS: readonly string[] = ["data_corruption", "serializable_read", "linearizable_read", "non_learner"];
+const ETCD_CHECKS: readonly string[] = ["data_corruption", ...READ_CHECKS, "non_learner"];
 
 /** The texts that /health gives as its `reason`, by condition. */
 const ALARMS: Partial<Record<ConditionCode, string>> = { ALARM_NOSPACE: "NOSPACE", ALARM_CORRUPT: "CORRUPT" };
@@ -155,7 +155,7 @@ async function runChecks(
   // Run the checks that perform a read first, since they may wait. All other checks then share one list of the member's
   // health conditions.
   const readProblems: Record<string, string | undefined> = {};
-  for (const name of names) if (name.endsWith("_read")) readProblems[name] = await readProblemOf(name, status);
+  for (const name of READ_CHECKS) if (names.includes(name)) readProblems[name] = await readProblemOf(name, status);
   const known = names.some((name) => !(name in readProblems)) ? status.conditions() : undefined;
   for (const name of names) {
     const problem = name in readProblems ? readProblems[name] : problemOf(name, known!);
