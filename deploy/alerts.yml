@@ -239,7 +239,7 @@ groups:
             keelson_unevictable_bytes{job=~".*(etcd|keelson).*"} / keelson_unevictable_limit_bytes{job=~".*(etcd|keelson).*"} > 0.75
             or keelson_unevictable_bytes{job=~".*(etcd|keelson).*"} / keelson_unevictable_limit_bytes{job=~".*(etcd|keelson).*"}
               and on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code="MEMORY_LOW"}
-          ) unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"MEMORY_FULL|FALLING_BEHIND"}
+          ) unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"MEMORY_FULL|MEMBER_FULL|FALLING_BEHIND"}
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -437,6 +437,7 @@ groups:
             keelson_condition{job=~".*(etcd|keelson).*", severity="problem", code!~"NO_LEADER|DISK_FULL|MEMORY_FULL|NO_QUORUM_SPACE|BACKLOG_FULL|FALLING_BEHIND|DISK_STALLED|QUARANTINED|FORKED|BACKUP_LATE"}
               unless on (cluster, namespace, service, job, instance) keelson_autopilot_conflict{job=~".*(etcd|keelson).*"} == 1
               unless (keelson_condition{job=~".*(etcd|keelson).*", code="DAMAGED"} and on (cluster, namespace, service, job, instance) keelson_quarantine{job=~".*(etcd|keelson).*"} > 0)
+              unless (keelson_condition{job=~".*(etcd|keelson).*", code="MEMBER_FULL"} and on (cluster, namespace, service, job, instance) keelson_disk_full{job=~".*(etcd|keelson).*"} == 1)
               unless (keelson_condition{job=~".*(etcd|keelson).*", code=~"DISK_.*"} and on (cluster, namespace, service, job, instance) keelson_disk_stalled_seconds{job=~".*(etcd|keelson).*"} > 1)
               unless (keelson_condition{job=~".*(etcd|keelson).*", code="DISK_LAGGING"} and on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"DISK_TOO_SLOW|INSTALLING_SNAPSHOT|LEARNER"})
           )

@@ -63,6 +63,10 @@ const STATES: { readonly [Code in ConditionCode]?: readonly State[] } = {
     beside: ["STARTING"],
     series: DISK_FULL,
   }],
+  MEMBER_FULL: [
+    { beside: ["DISK_LOW"], series: { ...DISK_LOW, keelson_disk_full: 1 } },
+    { beside: ["MEMORY_LOW"], series: memory(1) },
+  ],
   NO_QUORUM_SPACE: [{ series: REFUSED }],
   BACKLOG_FULL: [{ series: REFUSED }],
   DISK_STALLED: [{ series: { keelson_disk_stalled_seconds: 30 } }],
