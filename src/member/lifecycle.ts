@@ -12,8 +12,6 @@ const PURGE_INTERVAL_MS = 30_000;
 const IDLE_UPKEEP_MS = 450;
 
 export interface StopOptions {
-  /** Whether a leader transfers leadership first, so that no client waits for an election. Default: false. */
-  readonly transfersLeadership?: boolean;
   /** Monotonic time until which the database may be written. Default: a second from now. */
   readonly endMs?: number;
 }
@@ -246,10 +244,9 @@ export class Lifecycle {
     this.#parts.core.tasks.stop(new WriteGivenUp("the member is stopped"));
   }
 
-  async #stop({ transfersLeadership = false, endMs }: StopOptions): Promise<void> {
+  async #stop({ endMs }: StopOptions): Promise<void> {
     const parts = this.#parts;
     const saveEndMs = endMs ?? parts.core.options.clock.monotonicMs() + SAVE_MS;
-    if (transfersLeadership) await parts.leading.handOver();
     this.#stopDuties();
     parts.core.replica.stop();
     parts.loop.log.dropWaits();

@@ -59,6 +59,7 @@ export class Member implements MemberDatabase {
   readonly statistics: Statistics;
   /** What limits this member in serving clients. */
   readonly impairments: Impairments;
+  readonly disk: Pick<Subsystems["disk"], "stalledMs" | "whenJudged">;
   /** Monitors the usage of the quota. */
   readonly space: SpaceMonitor;
   /** The cluster version, and downgrades. */
@@ -73,6 +74,7 @@ export class Member implements MemberDatabase {
     this.clusterId = clusterId;
     this.name = foundation.options.name;
     this.valueCacheSize = foundation.options.valueCacheSize ?? Infinity;
+    this.disk = parts.disk;
     this.facade = parts.serving.facade;
     this.keyspace = parts.core.keyspace;
     this.membership = parts.core.membership;
@@ -208,11 +210,6 @@ export class Member implements MemberDatabase {
     return this.#parts.leading.leadership.leaderlessTicks * this.#parts.core.options.tickMs;
   }
 
-  /** This member is in quarantine, or its database file is damaged and has not been rewritten yet. */
-  get hasKnownDamage(): boolean {
-    return this.#parts.integrity.hasKnownDamage();
-  }
-
   get conditions(): Condition[] {
     return conditionsOf(this.#parts);
   }
@@ -321,16 +318,6 @@ export class Member implements MemberDatabase {
     return storageVersionOf(this.membership.clusterVersion);
   }
 
-  /** How long the current WAL write has been stalled, in milliseconds; 0 if the disk works. */
-  get diskStalledMs(): number {
-    return this.#parts.disk.stalledMs;
-  }
-
-  /** Resolves once `impairments` says whether the WAL has caught up with the entries that are applied now. */
-  whenDiskJudged(): Promise<void> {
-    return this.#parts.disk.whenJudged();
-  }
-
   /** Opens a database snapshot that covers every entry applied so far. Rejects while this member is in quarantine. */
   openSnapshot(): Promise<PositionedSnapshot> {
     return this.#parts.integrity.openSnapshot();
@@ -358,7 +345,7 @@ export class Member implements MemberDatabase {
 
   /**
    * Fails pending requests, finishes the append in flight and closes the files. Further calls return the same promise.
-   * A leader may transfer its leadership first (`handOver`).
+   * On a leader, call `handOver` first.
    */
   stop(options: StopOptions = {}): Promise<void> {
     return this.#lifecycle.stop(options);

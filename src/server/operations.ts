@@ -113,7 +113,7 @@ function serverStatus(member: Member): ServerStatus {
       if (impairments.outage?.servesOnly) throw ApiError[impairments.outage.error];
       const error = await new Promise<MemberError | undefined>((resolve) => member.linearizableRead(resolve));
       if (error !== undefined) throw new Error(MEMBER_ERROR_TEXTS[error]);
-      await member.whenDiskJudged();
+      await member.disk.whenJudged();
     },
     versions: () => ({
       server: ETCD_VERSION,

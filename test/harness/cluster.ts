@@ -277,7 +277,8 @@ export class SimulatedCluster {
   }
 
   async stop(machine: ClusterMember, transfersLeadership = false): Promise<void> {
-    await this.wait(machine.running.stop({ transfersLeadership }));
+    if (transfersLeadership) await this.wait(machine.running.handOver());
+    await this.wait(machine.running.stop());
     machine.member = undefined;
     machine.disk = machine.disk.kill({ seed: 1 });
   }

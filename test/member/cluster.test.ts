@@ -191,12 +191,12 @@ describe("a leader whose disk stalls", () => {
     // The two others are a quorum: what they have is committed, and is applied here too.
     const waiting = beginPut(slow, "key", "value");
     await cluster.clock.advance(400);
-    expect([running.isLeader, running.diskStalledMs, waiting.answer]).toEqual([true, 0, "done"]);
+    expect([running.isLeader, running.disk.stalledMs, waiting.answer]).toEqual([true, 0, "done"]);
     const startMs = cluster.clock.nowMs;
     const next = await cluster.untilLeader((machine) => machine !== slow);
     expect(cluster.clock.nowMs - startMs).toBeWithin(2600, 2900);
     expect(next.running.raftTerm).toBe(term + 1);
-    expect(running.diskStalledMs).toBeGreaterThanOrEqual(500);
+    expect(running.disk.stalledMs).toBeGreaterThanOrEqual(500);
     expect(running.statistics).toMatchObject({ diskStallCount: 1, diskHandOverCount: 1 });
     for (const machine of cluster.others(slow)) expect(valueAt(machine, "key")).toBe("value");
     expect(await put(cluster, next, "other", "value")).toBe("done");
@@ -204,7 +204,7 @@ describe("a leader whose disk stalls", () => {
     endStall();
     await untilEqual(cluster);
     await cluster.clock.advance(200);
-    expect([running.diskStalledMs, running.raftTerm]).toEqual([0, term + 1]);
+    expect([running.disk.stalledMs, running.raftTerm]).toEqual([0, term + 1]);
     await cluster.stopAll();
   });
 
@@ -216,11 +216,11 @@ describe("a leader whose disk stalls", () => {
     beginPut(slow, "key", "value");
     await cluster.clock.advance(800);
     cluster.network.heal();
-    expect(slow.running.diskStalledMs).toBeGreaterThan(0);
+    expect(slow.running.disk.stalledMs).toBeGreaterThan(0);
     expect([slow.running.isLeader, slow.running.statistics.diskHandOverCount]).toEqual([true, 0]);
     endStall();
     await cluster.clock.advance(1000);
-    expect(slow.running.diskStalledMs).toBe(0);
+    expect(slow.running.disk.stalledMs).toBe(0);
     await cluster.stopAll();
   });
 
@@ -537,7 +537,7 @@ describe("leadership", () => {
     const cluster = await SimulatedCluster.start(3);
     const leader = await cluster.untilLeader();
     const { running } = leader;
-    await cluster.wait(Promise.all([running.stop({ transfersLeadership: true }), running.stop(), running.handOver()]));
+    await cluster.wait(Promise.all([running.handOver().then(() => running.stop()), running.handOver()]));
     leader.member = undefined;
     await cluster.untilLeader();
     expect(leader.fatal).toEqual([]);

@@ -65,6 +65,6 @@ export const healthService = implement(
 export async function checkMember(member: Member, call?: Call): Promise<void> {
   const unready = () => member.impairments.active.find(({ check }) => check !== "linearizable_read");
   if (!unready()) await completion(fromMember, (settle) => member.linearizableRead(settle, call));
-  if (!unready()) await member.whenDiskJudged();
+  if (!unready()) await member.disk.whenJudged();
   if (unready()) throw ApiError[unready()!.error];
 }

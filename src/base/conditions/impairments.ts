@@ -9,13 +9,17 @@
 import type { ROWS } from "./table.ts";
 
 type Refusal = "IN_QUARANTINE" | "BEHIND" | "DISK_STALLED" | "LEARNER_UNSUPPORTED";
-/** The checks that perform a read. */
-export const READ_CHECKS = ["serializable_read", "linearizable_read"] as const;
-type Read = typeof READ_CHECKS[number];
 
-export interface Impairment {
+export interface Impairment extends Effects {
   /** The `ApiError` that calls, streams and the gRPC health service get. */
   readonly error: Refusal | "CORRUPT" | "NO_LEADER" | "TIMEOUT";
+  /** The check of `/readyz` that fails. */
+  readonly check: string;
+  /** The text of that failure, with the condition's facts. It is empty if the check is a read, which fails itself. */
+  readonly failure: string;
+}
+
+interface Effects {
   /** The member refuses all methods except those whose declaration has this field. */
   readonly servesOnly?: "inQuarantine" | "whileBehind" | "onLearner";
   /** The member moves its HTTP clients away. If it also refuses methods, it ends all open streams. */
@@ -24,63 +28,40 @@ export interface Impairment {
   readonly turnsAway?: "always" | "while others serve";
   /** Keelson's commands may still connect if they name no other member, so that they can diagnose this one. */
   readonly admitsCommands?: true;
-  /** The check of `/readyz` that fails. */
-  readonly check: string;
-  /** The text of that failure, with the condition's facts. It is missing if the check is a read, which fails itself. */
-  readonly failure?: string;
   /** Neither the autopilot nor the fault tolerance in `status` counts the member. */
   readonly isUncounted?: true;
 }
 
-const AWAY = { servesOnly: "whileBehind", isOutage: true, turnsAway: "while others serve", isUncounted: true } as const;
-const SLOW = { error: "DISK_STALLED", check: "disk", isUncounted: true } as const;
-const WAITING = { error: "NO_LEADER", isUncounted: true } as const;
+function row(error: Impairment["error"], check: string, failure: string, effects: Effects = {}): Impairment {
+  return { error, check, failure, ...effects };
+}
 
-const TABLE = {
-  QUARANTINED: {
-    ...AWAY,
-    error: "IN_QUARANTINE",
-    servesOnly: "inQuarantine",
-    turnsAway: "always",
-    check: "quarantine",
-    failure: "this member's data differs from that of the majority",
-  },
-  FALLING_BEHIND: {
-    ...AWAY,
-    error: "BEHIND",
-    admitsCommands: true,
-    check: "capacity",
-    failure: "this member has no space for the leader's puts",
-  },
-  DISK_TOO_SLOW: {
-    ...AWAY,
-    error: "DISK_STALLED",
-    check: "disk_speed",
-    failure: "this member's disk is stalled or too slow to follow the leader",
-  },
-  MEMBER_FULL: {
-    error: "BEHIND",
-    check: "capacity",
-    failure: "this member's disk or memory is full",
-    isUncounted: true,
-  },
-  DISK_STALLED: { ...SLOW, failure: "a WAL write has been stalled for {stalledMs}" },
-  DISK_LAGGING: { ...SLOW, failure: "this member's WAL lags behind the leader's commit index" },
+const UNCOUNTED: Effects = { isUncounted: true };
+const AWAY: Effects = { ...UNCOUNTED, servesOnly: "whileBehind", isOutage: true, turnsAway: "while others serve" };
+const DIAGNOSABLE: Effects = { ...AWAY, admitsCommands: true };
+const ISOLATED: Effects = { ...AWAY, servesOnly: "inQuarantine", turnsAway: "always" };
+
+export const IMPAIRMENTS = {
+  QUARANTINED: row("IN_QUARANTINE", "quarantine", "this member's data differs from that of the majority", ISOLATED),
+  FALLING_BEHIND: row("BEHIND", "capacity", "this member has no space for the leader's puts", DIAGNOSABLE),
+  DISK_TOO_SLOW: row(
+    "DISK_STALLED",
+    "disk_speed",
+    "this member's disk is stalled or too slow to follow the leader",
+    AWAY,
+  ),
+  MEMBER_FULL: row("BEHIND", "capacity", "this member's disk or memory is full", UNCOUNTED),
+  DISK_STALLED: row("DISK_STALLED", "disk", "a WAL write has been stalled for {stalledMs}", UNCOUNTED),
+  DISK_LAGGING: row("DISK_STALLED", "disk", "this member's WAL lags behind the leader's commit index", UNCOUNTED),
   // The autopilot must count a learner to promote it, and the alarm must not stop the replacement of a member.
-  LEARNER: {
-    error: "LEARNER_UNSUPPORTED",
-    servesOnly: "onLearner",
-    check: "non_learner",
-    failure: "not supported for learner",
-  },
-  ALARM_CORRUPT: { error: "CORRUPT", check: "data_corruption", failure: "alarm activated: CORRUPT" },
-  FRONT_THREAD_STALLED: { error: "TIMEOUT", check: "serializable_read" },
-  STARTING: { ...WAITING, check: "startup", failure: "waiting for a leader, or catching up" },
-  INSTALLING_SNAPSHOT: { ...WAITING, error: "TIMEOUT", check: "snapshot", failure: "installing a snapshot" },
+  LEARNER: row("LEARNER_UNSUPPORTED", "non_learner", "not supported for learner", { servesOnly: "onLearner" }),
+  ALARM_CORRUPT: row("CORRUPT", "data_corruption", "alarm activated: CORRUPT"),
+  FRONT_THREAD_STALLED: row("TIMEOUT", "serializable_read", ""),
+  STARTING: row("NO_LEADER", "startup", "waiting for a leader, or catching up", UNCOUNTED),
+  INSTALLING_SNAPSHOT: row("TIMEOUT", "snapshot", "installing a snapshot", UNCOUNTED),
   // As in etcd, a probe waits for a leader.
-  NO_LEADER: { ...WAITING, check: "linearizable_read", isOutage: true },
-} as const satisfies Partial<Record<keyof typeof ROWS, Impairment & ({ failure: string } | { check: Read })>>;
+  NO_LEADER: row("NO_LEADER", "linearizable_read", "", { ...UNCOUNTED, isOutage: true }),
+} as const satisfies Partial<Record<keyof typeof ROWS, Impairment>>;
 
-export type ImpairmentCode = keyof typeof TABLE;
-export const IMPAIRMENTS: Readonly<Record<ImpairmentCode, Impairment>> = TABLE;
-export const IMPAIRMENT_CODES = Object.keys(TABLE) as readonly ImpairmentCode[];
+export type ImpairmentCode = keyof typeof IMPAIRMENTS;
+export const IMPAIRMENT_CODES = Object.keys(IMPAIRMENTS) as readonly ImpairmentCode[];

@@ -9,7 +9,7 @@ import { counter, gauge, histogram, type Metric } from "../prometheus/mod.ts";
 
 export function ownMetrics(member: Member, budget: Budget): Metric[] {
   const { statistics, space, facade: { usage } } = member;
-  const { disk, sizes: { file }, refusal } = member.capacity;
+  const { disk, sizes: { file }, refusal } = member.capacity, codes = member.conditions.map(({ code }) => code);
   return [
     gauge("keelson_build_info", "Always 1. The labels give the versions of Keelson and its runtime.", [{
       labels: { runtime: runtimeName(), version: KEELSON_VERSION },
@@ -75,7 +75,7 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
     gauge(
       "keelson_disk_stalled_seconds",
       "Time for which the current WAL write has been stalled; 0 if it is not.",
-      member.diskStalledMs / 1000,
+      member.disk.stalledMs / 1000,
     ),
     counter(
       "keelson_disk_stalls_total",
@@ -95,7 +95,7 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
     gauge(
       "keelson_forked_peers",
       "Number of reachable peers whose logs have forked from this member's.",
-      member.conditions.filter(({ code }) => code === "FORKED").length,
+      codes.filter((code) => code === "FORKED").length,
     ),
     gauge(
       "keelson_quarantine",
@@ -115,7 +115,7 @@ export function ownMetrics(member: Member, budget: Budget): Metric[] {
     gauge(
       "keelson_data_damaged",
       "1 while this member knows of damage in its database file, or is in quarantine.",
-      member.hasKnownDamage ? 1 : 0,
+      codes.includes("DAMAGED") ? 1 : 0,
     ),
     counter(
       "keelson_damaged_files_total",

@@ -37,10 +37,10 @@ export class MemberControls {
   /** False for a while after a slow disk, a full disk or full memory. As leader, the member would step down again. */
   get canLead(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    const { diskStalledMs, impairments, isLeader, capacity: { disk, memory } } = this.#member;
+    const { disk: { stalledMs }, impairments, isLeader, capacity: { disk, memory } } = this.#member;
     // A follower also lags while it catches up, which says nothing about its disk.
     const isSlow = impairments.turnsAway || (isLeader && impairments.has("DISK_LAGGING"));
-    if (diskStalledMs > 0 || isSlow || Math.max(disk, memory) >= Level.FULL) this.#unfitMs = nowMs;
+    if (stalledMs > 0 || isSlow || Math.max(disk, memory) >= Level.FULL) this.#unfitMs = nowMs;
     return nowMs - this.#unfitMs >= DISTRUST_MS;
   }
 

@@ -65,7 +65,7 @@ export async function loadValue(
 }
 
 export function isWell({ running }: ClusterMember): boolean {
-  return !running.hasKnownDamage;
+  return !running.conditions.some(({ code }) => code === "DAMAGED");
 }
 
 export function expectAllValues(machine: ClusterMember): void {

@@ -278,11 +278,11 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
     "accept-connections-without-space",
     ["memory"],
     "conditions/impairments",
-    '"BEHIND",\n',
-    '"BEHIND", turnsAway: undefined,',
+    "admitsCommands: true }",
+    "turnsAway: undefined }",
   ],
   ["be-ready-with-a-lagging-wal", DISKS, "disk_health", "tick < this.#lagging.untilTick", "false"],
-  ["be-ready-before-the-wal-is-judged", DISKS, "server/operations", "member.whenDiskJudged()", "Promise.resolve()"],
+  ["be-ready-before-the-wal-is-judged", DISKS, "server/operations", "member.disk.whenJudged()", "Promise.resolve()"],
   [
     "be-unready-on-equally-slow-disks",
     DISKS,
@@ -305,7 +305,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
     ["backup"],
     "conditions/impairments",
     "  INSTALLING_SNAPSHOT:",
-    "  BACKUP_LATE: { ...SLOW, failure: 'late' }, INSTALLING_SNAPSHOT:",
+    "  BACKUP_LATE: row('TIMEOUT', 'backup', 'late'), INSTALLING_SNAPSHOT:",
   ],
   ["continue-a-diverged-wal", ["backup"], "backup/archiver/resume", 'if (verdict === "different")', "if (false)"],
 ];

@@ -8,7 +8,7 @@ import {
   headOf,
   impairmentsIn,
 } from "../../../base/conditions/condition.ts";
-import { IMPAIRMENTS, READ_CHECKS } from "../../../base/conditions/impairments.ts";
+import { IMPAIRMENTS } from "../../../base/conditions/impairments.ts";
 import type { Logger } from "../../../io/log.ts";
 import type { OperationsMetrics } from "./metrics.ts";
 import { methodNotAllowed, notFound, TEXT_TYPE, textError, textResponse } from "../../exchange/mod.ts";
@@ -35,6 +35,7 @@ export interface HealthOptions {
   readonly log: Logger;
 }
 
+const READ_CHECKS: readonly string[] = ["serializable_read", "linearizable_read"];
 /** etcd's checks of /readyz, in its order. Other checks show in a report only when they fail. */
 const ETCD_CHECKS: readonly string[] = ["data_corruption", ...READ_CHECKS, "non_learner"];
 
@@ -185,7 +186,7 @@ function lineOf(one: Condition): string {
 
 function problemOf(check: string, conditions: readonly Condition[]): string | undefined {
   const impairment = impairmentsIn(conditions).find((one) => one.check === check);
-  return impairment && fill(impairment.failure!, impairment.facts);
+  return impairment && fill(impairment.failure, impairment.facts);
 }
 
 function readProblemOf(check: string, status: ServerStatus): Promise<string | undefined> {
