@@ -141,8 +141,6 @@ groups:
       - alert: etcdHighFsyncDurations
         expr: |
           histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*(etcd|keelson).*"}[5m])) > 1
-            unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"DISK_TOO_SLOW|DISK_LAGGING"}
-            unless on (cluster, namespace, service, job, instance) last_over_time(ALERTS{job=~".*(etcd|keelson).*", alertname="KeelsonDiskStalled"}[5m])
         for: 10m
         labels: { severity: critical }
         annotations:
@@ -179,12 +177,11 @@ groups:
             etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|keelson).*"} unless on (cluster, namespace, service, job, instance) keelson_build_info{job=~".*(etcd|keelson).*"}
             or etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"}
           ) / etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"} > 0.95
-            unless on (cluster, namespace, service, job) keelson_condition{job=~".*(etcd|keelson).*", code="ALARM_NOSPACE"}
         for: 3m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota"
-          description: "Writes are rejected at 100%, and those of namespaces at 97%. Delete keys and run `keelson compaction`, or raise --quota-backend-bytes. Then run `keelson alarm disarm` if the NOSPACE alarm was raised."
+          description: "Writes are rejected at 100%, and those of namespaces sooner. Delete keys and run `keelson compaction`, or raise --quota-backend-bytes. Then run `keelson alarm disarm` if the NOSPACE alarm was raised."
 
       # With --quota-auto-compaction, the history is meant to grow. etcdDatabaseQuotaFilling then reports too many live keys.
       - alert: etcdExcessiveDatabaseGrowth
@@ -218,7 +215,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} rejects puts, because its disk is nearly full"
+          summary: "{{ $labels.instance }} has a nearly full disk, and rejects puts or soon will"
           description: "Enlarge the volume, or remove other files from it. Deleting keys and compacting helps only if `keelson status` advises it: deletes do not reach a member that has fallen behind."
 
       - alert: KeelsonPutsRefused
@@ -437,6 +434,7 @@ groups:
             keelson_condition{job=~".*(etcd|keelson).*", severity="problem", code!~"NO_LEADER|DISK_FULL|MEMORY_FULL|NO_QUORUM_SPACE|BACKLOG_FULL|FALLING_BEHIND|DISK_STALLED|QUARANTINED|FORKED|BACKUP_LATE"}
               unless on (cluster, namespace, service, job, instance) keelson_autopilot_conflict{job=~".*(etcd|keelson).*"} == 1
               unless (keelson_condition{job=~".*(etcd|keelson).*", code="DAMAGED"} and on (cluster, namespace, service, job, instance) keelson_quarantine{job=~".*(etcd|keelson).*"} > 0)
+              unless (keelson_condition{job=~".*(etcd|keelson).*", code="ALARM_NOSPACE"} and on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertname="etcdDatabaseQuotaLowSpace"})
               unless (keelson_condition{job=~".*(etcd|keelson).*", code="MEMBER_FULL"} and on (cluster, namespace, service, job, instance) keelson_disk_full{job=~".*(etcd|keelson).*"} == 1)
               unless (keelson_condition{job=~".*(etcd|keelson).*", code=~"DISK_.*"} and on (cluster, namespace, service, job, instance) keelson_disk_stalled_seconds{job=~".*(etcd|keelson).*"} > 1)
               unless (keelson_condition{job=~".*(etcd|keelson).*", code="DISK_LAGGING"} and on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"DISK_TOO_SLOW|INSTALLING_SNAPSHOT|LEARNER"})

@@ -29,7 +29,7 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
   const { core, database, space, integrity, serving, disk: { stalledMs } } = sources;
   const { raft, replica, memberId, options, impairments, keyspace: { quota, auth, store } } = core;
   const { quarantine } = integrity, { trouble } = serving.leaseDuties.record;
-  const entryCount = raft.commitIndex - replica.appliedIndex;
+  const entryCount = raft.commitIndex - replica.appliedIndex, isCurrent = !impairments.has("STARTING");
   const prefixes = space.monitor.largestPrefixes.slice(0, PREFIXES_NAMED_MAX);
   const detailed = [
     raft.leader === 0n && conditionOf("NO_LEADER"),
@@ -52,9 +52,10 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
       quotaBytes: quota.limit,
       prefixes: prefixes.length > 0 ? prefixes.map(({ prefix, size }) => `${prefix} (${formatSize(size)})`) : undefined,
     }),
-    ...guestConditions(auth, options),
+    // The state of a member that still catches up may be empty, and would show authentication as disabled.
+    ...isCurrent ? guestConditions(auth, options) : [],
     // With a guest role, a condition above already says that authentication is disabled.
-    options.providerTokens !== undefined && !auth.isEnabled && options.guestRole === undefined &&
+    isCurrent && options.providerTokens !== undefined && !auth.isEnabled && options.guestRole === undefined &&
     conditionOf("OIDC_UNENFORCED"),
     ...options.processConditions?.() ?? [],
   ].filter((one) => one !== false);

@@ -582,3 +582,18 @@ function readsAtOnce({ running }: ClusterMember): boolean {
   running.linearizableRead(() => hasRead = true);
   return hasRead;
 }
+
+test("a member that still catches up reports neither a lagging WAL nor that authentication is disabled", async () => {
+  const cluster = await SimulatedCluster.start(3, { guestRole: "guest" }), leader = await cluster.untilLeader();
+  const [late] = cluster.others(leader), codes = () => late.running.conditions.map(({ code }) => code);
+  await cluster.stop(late);
+  await put(cluster, leader, "key", "value");
+  cluster.network.filter = ({ type, from }) => type !== MessageType.APPEND || from !== leader.running.id;
+  await cluster.restart(late);
+  await cluster.clock.advance(3000);
+  expect(codes()).toEqual(["STARTING"]);
+  cluster.network.filter = () => true;
+  await cluster.until(() => !codes().includes("STARTING"), 20_000);
+  expect(codes()).toEqual(["GUESTS_UNRESTRICTED"]);
+  await cluster.stopAll();
+});
