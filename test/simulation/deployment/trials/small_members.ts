@@ -46,7 +46,7 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
   const { site, random, members: [, small, other] } = rig, { raftTerm, header } = await rig.status();
   const smallId = (await rig.status(small)).header!.member_id;
   const level = (): number => resource.levels(small).full;
-  const isBehind = async () => (await rig.page(small, "/readyz/capacity")).includes("capacity failed");
+  const isBehind = async () => (await rig.page(small, "/readyz?format=json")).includes("FALLING_BEHIND");
   const isReachable = async () =>
     !(await rig.connect("client", small).call(Maintenance.status, {}) instanceof EtcdError);
   const isFull = async () => resource.name === "memory" ? level() > 1.01 : (await rig.metrics(small))("disk_full") > 0;
@@ -81,6 +81,7 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
   await rig.served("a read of the history that only a minority lacks the space for", first);
   rig.checkRange("leadership changes", Number((await rig.status()).raftTerm - raftTerm), 0, 1);
   if (random.chance(0.3)) {
+    await rig.served("a put that the small member misses", write(), WAIT_MS);
     other.process.signal("SIGKILL");
     // It may have been the leader, and a put that is forwarded to it is lost.
     await site.sleep(WAIT_MS);
@@ -88,7 +89,10 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
       return (await rig.status()).errors.some((one) => one.includes("no quorum of members has space"));
     });
     await rig.eventually("a connection to it while no quorum has space", 2 * WAIT_MS, isReachable);
-    await rig.refused("a read of it", rig.connect("client", small).call(KV.range, { key: utf8("key") }), /behind/);
+    // A member with a full disk may have caught up within its preallocated WAL.
+    if (resource.name === "memory") {
+      await rig.refused("a read of it", rig.connect("client", small).call(KV.range, { key: utf8("key") }), /behind/);
+    }
   }
   resource.enlarge(small, 4);
   await awaitPuts(rig, [rig.members[0], small]);
