@@ -189,7 +189,7 @@ export class Lifecycle {
     leadership.tick(nowMs);
     disk.tick();
     diskHandOver.tick(disk);
-    impairments.noteOthers(leadership.expectsOtherLeader && space.capacity.peers.canQuorumServe);
+    impairments.noteOthers(leadership.expectsOtherLeader);
     // Calls are ended only once. A later one belongs to a call that was woken by the catch-up, such as a waiting Lock.
     const isBehind = impairments.turnsAway && impairments.outage?.servesOnly === "whileBehind";
     const hasFallenBehind = isBehind && !this.#wasBehind;

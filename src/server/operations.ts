@@ -110,7 +110,7 @@ function serverStatus(member: Member): ServerStatus {
     async linearizableRead() {
       await serializableRead();
       // The read might wait for the disk or for space, and a probe would time out without learning the reason.
-      if (impairments.outage?.servesOnly) throw ApiError[impairments.outage.error];
+      if (impairments.outage?.servesOnly === "whileBehind") throw ApiError[impairments.outage.error];
       const error = await new Promise<MemberError | undefined>((resolve) => member.linearizableRead(resolve));
       if (error !== undefined) throw new Error(MEMBER_ERROR_TEXTS[error]);
       await member.disk.whenJudged();

@@ -9,9 +9,9 @@ test("each impairment has the effects that the manual describes", () => {
   );
   expect(rows).toEqual([
     "QUARANTINED, refuses, turns away always, quarantine, uncounted",
-    "FALLING_BEHIND, refuses, turns away while others serve, capacity, uncounted",
-    "DISK_TOO_SLOW, refuses, turns away while others serve, disk_speed, uncounted",
-    "MEMBER_FULL, capacity, uncounted",
+    "FALLING_BEHIND, refuses, turns away while another leads, capacity, uncounted",
+    "DISK_TOO_SLOW, refuses, turns away while another leads, disk_speed, uncounted",
+    "MEMBER_FULL, uncounted",
     "DISK_STALLED, disk, uncounted",
     "DISK_LAGGING, disk, uncounted",
     "LEARNER, refuses, non_learner",

@@ -1,7 +1,7 @@
 /** Every row of the table of impairments, as clients, probes, the autopilot and `status` see it on a follower of three. */
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { ApiError } from "../../src/api/mod.ts";
 import { IMPAIRMENT_CODES, IMPAIRMENTS } from "../../src/base/conditions/impairments.ts";
@@ -101,7 +101,7 @@ describe.each([0, 2])("with %d front threads", (frontCount) => {
     const { error, servesOnly, turnsAway, check, isUncounted = false } = IMPAIRMENTS[code],
       { message } = ApiError[error];
     // A probe makes this read for real, and the forced impairment does not keep it from succeeding.
-    const isReady = check === "linearizable_read";
+    const isReady = check === "" || check === "linearizable_read";
     expect(await observeWith(code, !isUncounted)).toEqual({
       put: servesOnly ? message : "served",
       acceptsGrpc: turnsAway === undefined,
@@ -116,6 +116,8 @@ describe.each([0, 2])("with %d front threads", (frontCount) => {
       // A real alarm is found by the list of alarms instead.
       isEndpointHealthy: isReady || code === "ALARM_CORRUPT",
     });
+    // The startup probe of deploy/kubeadm-etcd.yaml must pass during a repair.
+    if (code === "QUARANTINED") expect((await get("/readyz?exclude=quarantine")).status).toBe(200);
     if (IMPAIRMENTS[code].admitsCommands) await expectCommandsReachIt();
     expect(await observeWith("", true)).toMatchObject({
       ...{ put: "served", acceptsGrpc: true, readyz: "ok\n", health: "served" },
@@ -125,14 +127,11 @@ describe.each([0, 2])("with %d front threads", (frontCount) => {
 
   /** The commands that diagnose a member without space still reach it. */
   async function expectCommandsReachIt(): Promise<void> {
-    const file = cluster.path("snapshot.db");
-    const commands = [["endpoint", "status"], ["endpoint", "hashkv"], ["member", "list"], ["defrag"], [
-      "snapshot",
-      "save",
-      file,
-    ]];
-    for (const words of commands) expect([words, await at(subject, ...words)]).toMatchObject([words, { code: 0 }]);
-    expect(statSync(file).size).toBeGreaterThan(0);
+    for (const words of [["endpoint", "status"], ["endpoint", "hashkv"], ["member", "list"], ["defrag"]]) {
+      expect([words, await at(subject, ...words)]).toMatchObject([words, { code: 0 }]);
+    }
+    const outdated = await at(subject, "snapshot", "save", cluster.path("snapshot.db"));
+    expect([outdated.code === 0, outdated.stderr]).toEqual([false, expect.stringContaining("falling behind")]);
     const { summary, members } = JSON.parse((await at(subject, "status", "-w", "json")).stdout);
     expect([summary, members[2].isUp]).toEqual(["Unhealthy: no space on c, 3 of 3 members up", true]);
     expect((await at(subject, "put", "a", "b", "--command-timeout=1s")).stderr).toContain(

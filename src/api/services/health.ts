@@ -63,7 +63,7 @@ export const healthService = implement(
  * wait. It implements `DerivedHost.checkCluster`.
  */
 export async function checkMember(member: Member, call?: Call): Promise<void> {
-  const unready = () => member.impairments.active.find(({ check }) => check !== "linearizable_read");
+  const unready = () => member.impairments.active.find(({ check }) => check && check !== "linearizable_read");
   if (!unready()) await completion(fromMember, (settle) => member.linearizableRead(settle, call));
   if (!unready()) await member.disk.whenJudged();
   if (unready()) throw ApiError[unready()!.error];

@@ -109,7 +109,11 @@ export const maintenanceService = implement(Maintenance, setUp, {
     whileBehind: true,
     // A snapshot's contents are fixed when it begins, so the stream needs no leader.
     withoutLeader: "stream_continues",
-    handle: (_, { snapshots, call }) => snapshots.send(call),
+    handle(_, { snapshots, call, member: { impairments: { turnsAway, outage } } }) {
+      // The data of a member that is behind is outdated, so it is given out only while no other member may have more.
+      if (turnsAway) throw ApiError[outage!.error];
+      return snapshots.send(call);
+    },
   }),
   // A call without a deadline times out, whereas etcd waits forever.
   moveLeader: {

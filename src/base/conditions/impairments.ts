@@ -13,7 +13,7 @@ type Refusal = "IN_QUARANTINE" | "BEHIND" | "DISK_STALLED" | "LEARNER_UNSUPPORTE
 export interface Impairment extends Effects {
   /** The `ApiError` that calls, streams and the gRPC health service get. */
   readonly error: Refusal | "CORRUPT" | "NO_LEADER" | "TIMEOUT";
-  /** The check of `/readyz` that fails. */
+  /** The check of `/readyz` that fails. It is empty if the member stays ready. */
   readonly check: string;
   /** The text of that failure, with the condition's facts. It is empty if the check is a read, which fails itself. */
   readonly failure: string;
@@ -25,7 +25,7 @@ interface Effects {
   /** The member moves its HTTP clients away. If it also refuses methods, it ends all open streams. */
   readonly isOutage?: true;
   /** When the member also turns gRPC connections away, so that clients use other members. */
-  readonly turnsAway?: "always" | "while others serve";
+  readonly turnsAway?: "always" | "while another leads";
   /** Keelson's commands may still connect if they name no other member, so that they can diagnose this one. */
   readonly admitsCommands?: true;
   /** Neither the autopilot nor the fault tolerance in `status` counts the member. */
@@ -37,7 +37,7 @@ function row(error: Impairment["error"], check: string, failure: string, effects
 }
 
 const UNCOUNTED: Effects = { isUncounted: true };
-const AWAY: Effects = { ...UNCOUNTED, servesOnly: "whileBehind", isOutage: true, turnsAway: "while others serve" };
+const AWAY: Effects = { ...UNCOUNTED, servesOnly: "whileBehind", isOutage: true, turnsAway: "while another leads" };
 const DIAGNOSABLE: Effects = { ...AWAY, admitsCommands: true };
 const ISOLATED: Effects = { ...AWAY, servesOnly: "inQuarantine", turnsAway: "always" };
 
@@ -50,7 +50,8 @@ export const IMPAIRMENTS = {
     "this member's disk is stalled or too slow to follow the leader",
     AWAY,
   ),
-  MEMBER_FULL: row("BEHIND", "capacity", "this member's disk or memory is full", UNCOUNTED),
+  // It serves, and may stay full for days. A startup probe on /readyz, as kubeadm's, would keep killing it.
+  MEMBER_FULL: row("BEHIND", "", "", UNCOUNTED),
   DISK_STALLED: row("DISK_STALLED", "disk", "a WAL write has been stalled for {stalledMs}", UNCOUNTED),
   DISK_LAGGING: row("DISK_STALLED", "disk", "this member's WAL lags behind the leader's commit index", UNCOUNTED),
   // The autopilot must count a learner to promote it, and the alarm must not stop the replacement of a member.

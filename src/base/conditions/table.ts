@@ -359,7 +359,7 @@ export const AUTOPILOT_ROWS = {
   ),
   JOINING_NAME_TAKEN: waits(`${JOINING}, whose member at {otherUrl} is also named {name}: choose another --name`),
   LEADER_AWAITED: waits("waiting for a leader"),
-  NOT_READY: waits("not ready: catching up, in quarantine, or its disk stalls"),
+  NOT_READY: waits("not ready: catching up, in quarantine, full, or its disk stalls"),
   QUORUM_UNREADY: waits("changing nothing: too few voters report that they are ready; waiting for {members}"),
   QUORUM_AWAY: waits(
     `${NO_QUORUM}; waiting for {members}[. Shrink to {size} in stages: start them again, wait until the cluster has removed them, and only then stop them][. If their data is lost, ${RECOVERY}]`,

@@ -8,6 +8,7 @@
  */
 
 import { concatBytes } from "../../base/bytes.ts";
+import { find, OUT_OF_SERVICE } from "../../base/conditions/condition.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteStream, ByteStreamListener, StreamSecurity } from "../../io/net.ts";
 import { Budget, type MemoryBudget, type UnreadInput } from "../../transport/admission/mod.ts";
@@ -47,6 +48,8 @@ export class EarlyConnections implements Acceptor {
   report(report: StartReport): void {
     this.#report = report;
     this.#engines?.starting.report(report);
+    // This start may never end, and some clients use no other member while their connection is open.
+    if (find(report.conditions, ...OUT_OF_SERVICE)) this.close();
   }
 
   serve(version: HttpVersion, stream: ByteStream, head: Uint8Array): void {

@@ -28,7 +28,7 @@ export class Impairments {
     this.noteOthers(this.#doOthersServe);
   }
 
-  /** Records whether another member leads and a quorum has space, so that clients are better served elsewhere. */
+  /** Records whether another member leads, so that clients are better served elsewhere. */
   noteOthers(doServe: boolean): void {
     const outage = this.active.find(({ isOutage }) => isOutage), isNew = outage !== this.outage;
     const turnsAway = outage?.turnsAway === "always" || (outage?.turnsAway !== undefined && doServe);

@@ -15,7 +15,7 @@
  *     this member is exhausted               waits, then is refused   waits             is dropped
  *     the backlog in memory is full          waits, then is refused   waits             is dropped
  *
- * An exhausted follower falls behind as soon as the others could take puts without it, or once it has dropped an append
+ * A follower counts as behind as soon as it refuses puts that the others could take, or once it has dropped an append
  * or a snapshot. That is an impairment, with which it refuses reads too.
  */
 
@@ -294,11 +294,10 @@ export class Capacity {
     if (!isExhausted(state)) [this.#droppedAtIndex, this.#catchUpSize] = [-1, Infinity];
     this.#view = { ...before, ...state, sizes };
     this.peers.tick(nowMs);
+    const shortage = this.#shortage(), isSpared = isShort(state) && this.peers.canQuorumServe;
     // If only this member's clients write, it refuses their puts, and so is never sent one that it would have to drop.
-    const isSpared = isShort(state) && this.peers.canQuorumServe;
     const isFallingBehind = this.#droppedAtIndex === raft.log.lastIndex ||
-      (isSpared && isExhausted(state) && raft.role !== "leader");
-    const shortage = this.#shortage();
+      (isSpared && shortage !== undefined && raft.role !== "leader");
     this.#noteProgress(nowMs, shortage !== undefined);
     const isStalled = this.backlog.isFull && nowMs - this.#progressMs >= WAIT_MS;
     this.#view = { ...this.#view, isFallingBehind, refusal: shortage ?? (isStalled ? "too_many_requests" : undefined) };

@@ -33,18 +33,28 @@ test("a follower that lags is serving, but 'linearizable' only once it has caugh
   });
   if (check.kind !== "unary") throw new Error("Check is unary");
   const ask = (service: string) => {
-    const call = { reply: () => void replies.push(service) } as unknown as UnaryCall;
+    const call = {
+      reply: () => void replies.push(service),
+      fail: (_: number, text: string) => replies.push(text),
+    } as unknown as UnaryCall;
     check.handle(call, toBinary(HealthCheckRequestSchema, create(HealthCheckRequestSchema, { service })), ANONYMOUS);
   };
   cluster.network.filter = ({ type, to }) => type !== MessageType.APPEND || to !== slow.running.id;
   expect(await put(cluster, leader, "key", "value")).toBe("done");
   ask("linearizable");
   ask("");
-  await cluster.clock.advance(1000);
+  await cluster.clock.advance(300);
   expect(replies).toEqual([""]);
   cluster.network.filter = () => true;
   await cluster.until(() => replies.length === 2);
   expect(replies).toEqual(["", "linearizable"]);
+  // From half an election timeout on, the member is not ready, and says so at once.
+  cluster.network.filter = ({ type, to }) => type !== MessageType.APPEND || to !== slow.running.id;
+  await put(cluster, leader, "key", "value");
+  await cluster.clock.advance(1000);
+  ask("linearizable");
+  await cluster.clock.advance(0);
+  expect(replies[2]).toStartWith("keelson: this member's disk is stalled");
   await cluster.stopAll();
 });
 

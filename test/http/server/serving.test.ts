@@ -1,8 +1,10 @@
 import { afterEach, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, constants } from "node:http2";
+import { conditionOf } from "../../../src/base/conditions/condition.ts";
 import { ClientServer } from "../../../src/http/mod.ts";
 import { systemNetwork } from "../../../src/io/system/mod.ts";
+import { until } from "../../harness/until.ts";
 import { loopbackSecurity, startDoors, tcpUrl, type TestServer } from "../support.ts";
 
 let server: TestServer | undefined;
@@ -46,4 +48,14 @@ test("over TLS, it sends no SETTINGS to a client that waits for them, and serves
   await closed;
   expect([hasSettings, headers[":status"]]).toEqual([false, 200]);
   probe.close();
+});
+
+test("a member that cannot finish its start closes the connections that wait for it", async () => {
+  const opened = await ClientServer.open({ network: systemNetwork, urls: [tcpUrl(0)], httpUrls: [] });
+  const waiting = connect(`http://${opened.addresses[0].address}`).on("error", () => {});
+  await until(() => {
+    opened.reportWaiting([conditionOf("STARTING"), conditionOf("FALLING_BEHIND")]);
+    return waiting.destroyed;
+  }, "the end of the connection");
+  await opened.stop(0);
 });

@@ -119,6 +119,20 @@ test("a full member is impaired only while the others have space, since deletes 
   await cluster.stopAll();
 });
 
+test("beside peers that report no space, as etcd, a full member that refuses puts also sends its clients away", async () => {
+  const { cluster, followers: [follower] } = await start();
+  for (const { handler } of cluster.network.endpoints.values()) {
+    const respond = handler.respond.bind(handler);
+    handler.respond = (request) =>
+      request.path.includes("capacity")
+        ? Promise.resolve({ status: 404, contentType: "", body: new Uint8Array() })
+        : respond(request);
+  }
+  await leaveFree(cluster, FULL, follower);
+  expect([follower.running.capacity.refusal, follower.running.impairments.turnsAway]).toEqual(["disk_full", true]);
+  await cluster.stopAll();
+});
+
 test("a full member does not count on a peer that is down, and neither does the third", async () => {
   const { cluster, leader, followers: [full, down] } = await start();
   await leaveFree(cluster, FULL, full);

@@ -50,7 +50,7 @@ const SHORTAGES: Partial<Record<ConditionCode, string>> = {
 
 const CHECKS_OF_PATH: Readonly<Record<string, readonly string[]>> = {
   "/livez": ["serializable_read"],
-  "/readyz": [...new Set([...ETCD_CHECKS, ...Object.values(IMPAIRMENTS).map(({ check }) => check)])],
+  "/readyz": [...new Set([...ETCD_CHECKS, ...Object.values(IMPAIRMENTS).flatMap(({ check }) => check || [])])],
 };
 
 export const CHECK_ROOTS: readonly string[] = Object.keys(CHECKS_OF_PATH);

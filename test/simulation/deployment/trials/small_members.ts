@@ -88,10 +88,14 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
     await rig.eventually("the refusal of puts without a quorum that has space", 2 * WAIT_MS, async () => {
       return (await rig.status()).errors.some((one) => one.includes("no quorum of members has space"));
     });
-    await rig.eventually("a connection to it while no quorum has space", 2 * WAIT_MS, isReachable);
     // A member with a full disk may have caught up within its preallocated WAL.
     if (resource.name === "memory") {
+      await rig.stop(rig.members[0], "SIGKILL");
+      await rig.eventually("a connection to it while no other member leads", 2 * WAIT_MS, isReachable);
       await rig.refused("a read of it", rig.connect("client", small).call(KV.range, { key: utf8("key") }), /behind/);
+      rig.relaunch(rig.members[0]);
+      resource.enlarge(small, 4);
+      await rig.awaitService(rig.members[0]);
     }
   }
   resource.enlarge(small, 4);
