@@ -12,9 +12,9 @@ import {
   isConflict,
   obstaclesIn,
   obstacleText,
-  OUT_OF_SERVICE,
   sentenceOf,
 } from "../base/conditions/condition.ts";
+import { OUT_OF_SERVICE } from "../base/conditions/impairments.ts";
 import { fromReadiness } from "../base/conditions/older_texts.ts";
 import { RECOVER } from "../base/conditions/table.ts";
 import { about, connectionProblem, type Problem, USE_CLIENT_PORT } from "./connection_problem.ts";

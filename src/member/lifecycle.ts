@@ -11,11 +11,6 @@ const PURGE_INTERVAL_MS = 30_000;
 /** An idle member with enough space checks checkpoints and capacity only this often, since both depend on writes. */
 const IDLE_UPKEEP_MS = 450;
 
-export interface StopOptions {
-  /** Monotonic time until which the database may be written. Default: a second from now. */
-  readonly endMs?: number;
-}
-
 /** The default time that a stop may spend writing the database. */
 const SAVE_MS = 1000;
 
@@ -60,8 +55,8 @@ export class Lifecycle {
   }
 
   /** Stops the member: fails pending requests and closes the files. Further calls return the same promise. */
-  stop(options: StopOptions = {}): Promise<void> {
-    return this.#stopping ??= this.#stop(options);
+  stop(endMs?: number): Promise<void> {
+    return this.#stopping ??= this.#stop(endMs);
   }
 
   async #start(): Promise<void> {
@@ -244,7 +239,7 @@ export class Lifecycle {
     this.#parts.core.tasks.stop(new WriteGivenUp("the member is stopped"));
   }
 
-  async #stop({ endMs }: StopOptions): Promise<void> {
+  async #stop(endMs: number | undefined): Promise<void> {
     const parts = this.#parts;
     const saveEndMs = endMs ?? parts.core.options.clock.monotonicMs() + SAVE_MS;
     this.#stopDuties();

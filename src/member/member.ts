@@ -28,8 +28,8 @@ import {
   type Read,
   Statistics,
 } from "./core/mod.ts";
-import type { TransferSettle } from "./leadership/mod.ts";
-import { Lifecycle, type StopOptions } from "./lifecycle.ts";
+import type { Leadership, TransferSettle } from "./leadership/mod.ts";
+import { Lifecycle } from "./lifecycle.ts";
 import { type CapacityView, logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { raftDetails } from "./stats/mod.ts";
 import { TokenTable } from "./tokens/mod.ts";
@@ -59,6 +59,7 @@ export class Member implements MemberDatabase {
   readonly statistics: Statistics;
   /** What limits this member in serving clients. */
   readonly impairments: Impairments;
+  readonly leadership: Pick<Leadership, "isLost" | "leaderlessTicks" | "leaderCommitIndex">;
   readonly disk: Pick<Subsystems["disk"], "stalledMs" | "whenJudged">;
   /** Monitors the usage of the quota. */
   readonly space: SpaceMonitor;
@@ -75,6 +76,7 @@ export class Member implements MemberDatabase {
     this.name = foundation.options.name;
     this.valueCacheSize = foundation.options.valueCacheSize ?? Infinity;
     this.disk = parts.disk;
+    this.leadership = parts.leading.leadership;
     this.facade = parts.serving.facade;
     this.keyspace = parts.core.keyspace;
     this.membership = parts.core.membership;
@@ -150,11 +152,6 @@ export class Member implements MemberDatabase {
     };
   }
 
-  /** The leader's commit index as far as this member has heard. It stands still while the member is cut off. */
-  get leaderCommitIndex(): number {
-    return this.#parts.leading.leadership.leaderCommitIndex;
-  }
-
   /**
    * On the leader, the last entry that each other member has acknowledged. A member that has acknowledged nothing in
    * this term is left out, since the leader does not know where its log ends.
@@ -198,16 +195,6 @@ export class Member implements MemberDatabase {
   /** Calls `listener` each time that there has been no leader for three election timeouts. */
   onLeaderLost(listener: () => void): void {
     this.#parts.leading.leadership.lossListeners.push(listener);
-  }
-
-  /** Whether there has been no leader for three election timeouts. */
-  get isLeaderLost(): boolean {
-    return this.#parts.leading.leadership.isLost;
-  }
-
-  /** How long there has been no leader; 0 if there is one. */
-  get leaderlessMs(): number {
-    return this.#parts.leading.leadership.leaderlessTicks * this.#parts.core.options.tickMs;
   }
 
   get conditions(): Condition[] {
@@ -345,10 +332,10 @@ export class Member implements MemberDatabase {
 
   /**
    * Fails pending requests, finishes the append in flight and closes the files. Further calls return the same promise.
-   * On a leader, call `handOver` first.
+   * On a leader, call `handOver` first. The database may be written until the monotonic time `endMs`; default: 1 s.
    */
-  stop(options: StopOptions = {}): Promise<void> {
-    return this.#lifecycle.stop(options);
+  stop(endMs?: number): Promise<void> {
+    return this.#lifecycle.stop(endMs);
   }
 
   /**

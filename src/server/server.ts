@@ -118,7 +118,7 @@ export async function startServer(
     const drainedMs = systemClock.monotonicMs();
     await backup?.stop();
     try {
-      await member?.stop({ endMs: endMs + systemClock.monotonicMs() - drainedMs });
+      await member?.stop(endMs + systemClock.monotonicMs() - drainedMs);
     } finally {
       await peers.close();
       await tracing?.stop();
@@ -184,7 +184,7 @@ export async function startServer(
         // Without a guest role, unauthenticated callers are refused anyway, so their limit is not worth reporting.
         const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
         const state = { isReady, expiries: expiries(), failing, isShortOf: budget.isShortOf, guestLimit };
-        const frontStall = front instanceof Fronts ? front.stall : undefined;
+        const frontStall = front instanceof Fronts ? front.supervisor.stall : undefined;
         const { backupRetentionMs } = config;
         // Both ports may use the same files.
         const files = [...security.peer.fileConditions, ...security.client?.fileConditions ?? []];
@@ -204,7 +204,7 @@ export async function startServer(
       onFatal: onFailure,
       checkFounding: () => authentication.checkFounding(),
     });
-    if (front instanceof Fronts) front.onStall = (is) => member!.impairments.set("FRONT_THREAD_STALLED", is);
+    if (front instanceof Fronts) front.supervisor.onCheck = (is) => member!.impairments.set("FRONT_THREAD_STALLED", is);
     await pilot?.steer(member, onFailure);
     const joined = config.join && await startClusterCheck(config.join, { tasks, log, member, onFailure });
     const events = new ClusterEvents(member, tasks, (id) => peers.transport.statistics.of(id).isActive);
@@ -440,11 +440,11 @@ function makeHandlers(parts: Running & Pick<OperationsParts, "pilot" | "authenti
 /** Starts to serve clients. */
 function serve({ config, log, member, front }: Running, { methods, operations, debug }: Handlers): void {
   log.info("ready to serve client requests", undefined, "notable");
-  const { impairments } = member;
+  const { impairments, leadership } = member;
   const tellOutage = (): void => {
     const { outage, turnsAway } = impairments, { message = "", details } = outage ? ApiError[outage.error] : {};
-    const admitsCommands = outage?.admitsCommands;
-    front.setOutage(outage && { message, details, unableMs: member.leaderlessMs, turnsAway, admitsCommands });
+    const admitsCommands = outage?.admitsCommands, unableMs = leadership.leaderlessTicks * config.heartbeatIntervalMs;
+    front.setOutage(outage && { message, details, unableMs, turnsAway, admitsCommands });
   };
   impairments.onOutage(tellOutage);
   tellOutage();

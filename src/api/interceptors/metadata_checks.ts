@@ -125,7 +125,7 @@ function checkMetadata(method: ServiceMethod, call: Call, member: Member, counts
   counts.add(version);
   if (!wantsLeader && !method.needsLeader) return;
   const waits = method.withoutLeader === "waits_for_election";
-  if (waits ? member.isLeaderLost : member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
+  if (waits ? member.leadership.isLost : member.raftStatus.leader === 0n) throw ApiError.NO_LEADER;
 }
 
 /** The options that etcd's clients send in the metadata of a call. */

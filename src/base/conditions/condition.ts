@@ -8,7 +8,7 @@ import { formatDuration } from "../text/duration.ts";
 import { parseJson } from "../text/json_text.ts";
 import { formatSize } from "../text/size.ts";
 import { CERTIFICATE_WARNING_DAYS, daysUntil, isRetentionShort, SHORT_RETENTION_GRACE_MS } from "../thresholds.ts";
-import { type Impairment, IMPAIRMENT_CODES, IMPAIRMENTS } from "./impairments.ts";
+import { type Impairment, IMPAIRMENT_CODES, IMPAIRMENTS, OUT_OF_SERVICE } from "./impairments.ts";
 import { AUTOPILOT_ROWS, type Row, ROWS, SHORTFALL, STATUS_ROWS } from "./table.ts";
 
 export type ConditionCode = keyof typeof ROWS;
@@ -113,9 +113,6 @@ export function impairmentsIn(conditions: readonly Condition[]): (Impairment & P
     return facts === undefined || facts.tolerated ? [] : { ...IMPAIRMENTS[code], facts };
   });
 }
-
-/** The conditions with which a member that has joined its cluster serves no clients. */
-export const OUT_OF_SERVICE: readonly ConditionCode[] = IMPAIRMENT_CODES.filter((code) => IMPAIRMENTS[code].turnsAway);
 
 /** The conditions that explain best why a member serves no clients; none if it does. */
 export function obstaclesIn(conditions: readonly Condition[]): Condition[] {

@@ -66,3 +66,5 @@ export const IMPAIRMENTS = {
 
 export type ImpairmentCode = keyof typeof IMPAIRMENTS;
 export const IMPAIRMENT_CODES = Object.keys(IMPAIRMENTS) as readonly ImpairmentCode[];
+/** The impairments with which a member serves no clients. */
+export const OUT_OF_SERVICE: readonly ImpairmentCode[] = IMPAIRMENT_CODES.filter((code) => IMPAIRMENTS[code].turnsAway);

@@ -10,8 +10,8 @@ import {
   isConflict,
   isSpare,
   obstaclesIn,
-  OUT_OF_SERVICE,
 } from "../../base/conditions/condition.ts";
+import { OUT_OF_SERVICE } from "../../base/conditions/impairments.ts";
 import { STATUS_ROWS } from "../../base/conditions/table.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { FSYNC_WARNING_MS, QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";

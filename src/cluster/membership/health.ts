@@ -1,13 +1,6 @@
 /** Summarizes a cluster's health in one sentence, from its members' conditions. `findings.ts` has the details. */
-import {
-  type Condition,
-  fill,
-  find,
-  impairmentsIn,
-  isConflict,
-  isSpare,
-  OUT_OF_SERVICE,
-} from "../../base/conditions/condition.ts";
+import { type Condition, fill, find, impairmentsIn, isConflict, isSpare } from "../../base/conditions/condition.ts";
+import { OUT_OF_SERVICE } from "../../base/conditions/impairments.ts";
 import { type Row, ROWS, SHORTFALL } from "../../base/conditions/table.ts";
 import { type Link, linkBetween, type LinkEnd, toleranceOf } from "./links.ts";
 import { quorumOf } from "./strict_check.ts";

@@ -8,7 +8,8 @@
  */
 
 import { concatBytes } from "../../base/bytes.ts";
-import { find, OUT_OF_SERVICE } from "../../base/conditions/condition.ts";
+import { find } from "../../base/conditions/condition.ts";
+import { OUT_OF_SERVICE } from "../../base/conditions/impairments.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ByteStream, ByteStreamListener, StreamSecurity } from "../../io/net.ts";
 import { Budget, type MemoryBudget, type UnreadInput } from "../../transport/admission/mod.ts";

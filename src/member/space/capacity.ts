@@ -431,9 +431,8 @@ export class Capacity {
     // since its successor may be just as slow.
     if (!isSlow && !(isShort(this.#view) && isLeader())) return this.#backoff.reset();
     if (!isLeader() || nowMs < this.#handOverAtMs || this.peers.isAsking) return;
-    if (!raft.confState.voters.some((id) => id !== memberId && isActive(id) && this.peers.hasSpace(id) !== false)) {
-      return;
-    }
+    const mayLead = (id: bigint): boolean => id !== memberId && isActive(id) && this.peers.hasSpace(id) !== false;
+    if (!raft.confState.voters.some(mayLead)) return;
     this.#handOverAtMs = nowMs + (isShort(this.#view) ? this.#backoff.next() : HAND_OVER_PAUSE_MS_MAX);
     handOver();
   }

@@ -23,7 +23,7 @@ export function assumedMetrics(member: Member): Metric[] {
       "etcd_server_leader_commits_index",
       "Not in etcd. The leader's commit index, as this member last heard it. The leader repeats it for each follower (To).",
       [
-        { labels: {}, value: member.leaderCommitIndex },
+        { labels: {}, value: member.leadership.leaderCommitIndex },
         ...followers.map(({ labels }) => ({ labels, value: commitIndex })),
       ],
     ),

@@ -40,13 +40,11 @@ export interface FrontsOptions extends FrontUrls {
 /** Manages all front threads, and offers the same methods as a single ClientServer. */
 export class Fronts {
   readonly budget: Budget;
+  readonly supervisor: FrontSupervisor;
   addresses: readonly ClientAddress[] = [];
-  /** Called once a second with whether a thread is stalled. */
-  onStall: (isStalled: boolean) => void = () => {};
   readonly #options: FrontsOptions;
   readonly #fronts: readonly Front[];
   readonly #tasks = new TaskGroup(systemClock);
-  readonly #supervisor: FrontSupervisor;
 
   private constructor(options: FrontsOptions) {
     const { count, budget, security } = options;
@@ -55,7 +53,7 @@ export class Fronts {
     this.#options = options;
     this.budget = new Budget(budget.bytesMax, budget.limits, tally);
     this.#fronts = Array.from({ length: count }, (_, number) => new Front(number, setup, this.#onReport));
-    this.#supervisor = new FrontSupervisor(this.#fronts, this.#tasks, options.log, (is) => this.onStall(is));
+    this.supervisor = new FrontSupervisor(this.#fronts, this.#tasks, options.log);
   }
 
   /** Starts the threads and opens the client port on each, like `ClientServer.open`. */
@@ -109,11 +107,6 @@ export class Fronts {
   /** Ends the threads after `stop`: with `--cluster-peers` the process outlives its member. */
   async terminate(): Promise<void> {
     await terminateWithin(EXIT_MS, this.#fronts);
-  }
-
-  /** The condition that reports stalled threads. Undefined while all threads run. */
-  get stall(): Condition | undefined {
-    return this.#supervisor.stall;
   }
 
   metrics(): Metric[] {

@@ -23,15 +23,17 @@ export interface Supervised {
 }
 
 export class FrontSupervisor {
+  /** Called after each check, with whether a thread is stalled. */
+  onCheck: ((isStalled: boolean) => void) | undefined;
   readonly #log: Logger;
   readonly #states: { progress: number; missedCount: number }[];
 
-  constructor(fronts: readonly Supervised[], clock: Clock, log: Logger, onChecked?: (isStalled: boolean) => void) {
+  constructor(fronts: readonly Supervised[], clock: Clock, log: Logger) {
     this.#log = log;
     this.#states = fronts.map(({ progress }) => ({ progress, missedCount: 0 }));
     clock.every(CHECK_INTERVAL_MS, () => {
       fronts.forEach(({ progress }, number) => this.#check(number, progress));
-      onChecked?.(this.stall !== undefined);
+      this.onCheck?.(this.stall !== undefined);
     });
   }
 

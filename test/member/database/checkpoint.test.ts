@@ -282,7 +282,7 @@ describe("a stop", () => {
     const server = await filled({ member: { ...NEVER, log } });
     await put(server, "newest", "value");
     const before = contents(server);
-    await server.clock.run(server.member.stop({ endMs: server.clock.nowMs }));
+    await server.clock.run(server.member.stop(server.clock.nowMs));
     expect(log.with("cannot save the database at shutdown")).toHaveLength(1);
     const again = await TestMember.start({ disk: killed(server), member: NEVER });
     expect(contents(again)).toEqual(before);
