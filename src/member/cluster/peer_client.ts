@@ -194,18 +194,19 @@ export class PeerClient {
   }
 
   /** Sends this member's capacity report to a peer, and returns the peer's report. */
-  async capacity(to: bigint, body: Uint8Array): Promise<Uint8Array | undefined> {
-    const request = { method: "POST", path: CAPACITY_PATH, contentType: JSON_TYPE, body } as const;
-    const response = await this.#ask(to, request, PEER_STATE_MS_MAX);
-    return response?.status === 200 ? response.body : undefined;
+  capacity(to: bigint, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
+    return this.#exchange(to, CAPACITY_PATH, body);
   }
 
   /**
    * Asks a member for the changes to its table of auth tokens. etcd and releases up to 0.5.0 do not know the request.
    */
-  async tokens(to: bigint, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
-    const request = { method: "POST", path: TOKENS_PATH, contentType: JSON_TYPE, body } as const;
-    const response = await this.#ask(to, request, PEER_STATE_MS_MAX);
+  tokens(to: bigint, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
+    return this.#exchange(to, TOKENS_PATH, body);
+  }
+
+  async #exchange(to: bigint, path: string, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
+    const response = await this.#ask(to, { method: "POST", path, contentType: JSON_TYPE, body }, PEER_STATE_MS_MAX);
     if (response?.status === 404) return "other_program";
     return response?.status === 200 ? response.body : undefined;
   }

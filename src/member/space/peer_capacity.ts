@@ -21,13 +21,15 @@ export interface CapacityReport {
 export interface PeerCapacityParts extends Pick<Core, "raft" | "membership" | "memberId" | "nowMs"> {
   readonly own: () => CapacityReport;
   readonly isActive: (id: bigint) => boolean;
-  /** Sends a report, and resolves to the peer's; undefined from etcd and older releases. Never rejects. */
-  readonly ask: (to: bigint, report: Uint8Array) => Promise<Uint8Array | undefined>;
+  /** Sends a report, and resolves to the peer's, or to undefined if the peer does not respond. Never rejects. */
+  readonly ask: (to: bigint, report: Uint8Array) => Promise<Uint8Array | "other_program" | undefined>;
 }
 
 export class PeerCapacity {
   readonly #parts: PeerCapacityParts;
   readonly #reports = new Map<bigint, CapacityReport & { readonly endMs: number }>();
+  /** The peers whose last response was that they do not know the request. */
+  readonly #otherPrograms = new Set<bigint>();
   #last = { isShort: false, atMs: -Infinity, done: Promise.resolve() };
   #isAsking = false;
   /** Reports continue until this time after a shortage, since the report of its end may be lost or reordered. */
@@ -56,7 +58,12 @@ export class PeerCapacity {
     const { membership, memberId, own, ask, nowMs } = this.#parts, { isShort } = own();
     if (isShort === this.#last.isShort && nowMs() < this.#last.atMs + REPORT_INTERVAL_MS) return this.#last.done;
     const others = membership.list().filter(({ id }) => id !== memberId);
-    const asked = others.map(({ id }) => ask(id, this.#encode()).then((report) => report && this.#take(report)));
+    const asked = others.map(({ id }) =>
+      ask(id, this.#encode()).then((response) => {
+        if (response === "other_program") return void this.#otherPrograms.add(id);
+        if (response !== undefined) this.#take(response);
+      })
+    );
     this.#isAsking = isShort && !this.#last.isShort;
     this.#last = { isShort, atMs: nowMs(), done: Promise.all(asked).then(() => void (this.#isAsking = false)) };
     return this.#last.done;
@@ -84,9 +91,9 @@ export class PeerCapacity {
     return this.#isQuorum((id) => this.hasSpace(id) ?? (!isShort && isActive(id)));
   }
 
-  /** Whether a quorum can take puts. A peer that was asked and gave no report counts: etcd exits when it is full. */
+  /** Whether a quorum can take puts. etcd cannot report, but counts while it runs: it exits when it is full. */
   get canQuorumServe(): boolean {
-    return this.#isQuorum((id) => this.hasSpace(id) ?? (!this.#isAsking && this.#parts.isActive(id)));
+    return this.#isQuorum((id) => this.hasSpace(id) ?? (this.#otherPrograms.has(id) && this.#parts.isActive(id)));
   }
 
   /** Whether a quorum of members is known to need no compaction to free disk space or memory. */
@@ -108,6 +115,7 @@ export class PeerCapacity {
     const { id: text, isShort, isTight } = parseObject(utf8Text(bytes)) ?? {};
     const id = typeof text === "string" ? idFromText(text) : undefined;
     if (id === undefined || membership.get(id) === undefined) return;
+    this.#otherPrograms.delete(id);
     this.#reports.set(id, {
       isShort: isShort === true,
       isTight: isTight === true,
