@@ -54,8 +54,8 @@ spec:
         capabilities:
           drop: [ALL]
           add: [DAC_OVERRIDE] # the CIS benchmark gives the data to etcd:etcd
-      startupProbe: # a quarantined member serves no clients while it rebuilds its data, and must not be killed
-        httpGet: { host: 127.0.0.1, port: 2381, path: "/readyz?exclude=quarantine" }
+      startupProbe: # a member that rebuilds its data or has a slow disk is not ready, but must not be killed
+        httpGet: { host: 127.0.0.1, port: 2381, path: /readyz/startup }
         periodSeconds: 10
         timeoutSeconds: 15
         failureThreshold: 24
