@@ -5,7 +5,7 @@
 # - Targets with equal `cluster`, `namespace`, `service` and `job` labels (any may be absent) count as one cluster; other
 #   labels, such as `pod` or `node`, may differ between members. If another label separates your clusters, add it to
 #   every `by (...)` and `on (...)` below.
-# - One cause fires one critical alert. A rule for a consequence therefore ends in `unless`, with the alert or the
+# - One cause usually fires one critical alert. A rule for a consequence therefore ends in `unless`, with the alert or the
 #   condition of its cause.
 # - `runbook_url` is a path in Keelson's repository. Prefix it with the address of your copy.
 groups:
@@ -21,7 +21,8 @@ groups:
           sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
             < (min by (cluster, namespace, service, job) (sum without (Remote) (etcd_network_known_peers{job=~".*(etcd|keelson).*"})) + 1) / 2
             and on (cluster, namespace, service, job) etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 0
-        for: 2m
+        # etcdNoLeader yields while this alert is pending, so this one must not wait longer.
+        for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }}: quorum is lost, members up: {{ $value }}"
