@@ -150,6 +150,7 @@ async function expectJobs(release: Release): Promise<void> {
   const [key, data] = ["--backup-key-file=/etc/keelson/backup/key", "--data-dir=/data/keelson"];
   const offline: [given: string[], added: string[]][] = [
     [["recover", "--yes"], ["--archive=s3://b", key, data]],
+    // The executable refuses an empty --archive, so the chart must not pass it on.
     [["recover", "--archive="], [key, data]],
     [["recover", "--archive", "s3://other", "--backup-key-file=/mine"], [data]],
     [["backup", "verify"], ["--from=s3://b", key]],
@@ -158,7 +159,7 @@ async function expectJobs(release: Release): Promise<void> {
   ];
   for (const [args, added] of offline) {
     const [pod] = await podsOf("offline", { backup, replicas: 0, offline: { args } });
-    deepStrictEqual(pod.containers[0].args, [...args, ...added]);
+    deepStrictEqual(pod.containers[0].args, [...args.filter((one) => one !== "--archive="), ...added]);
   }
 
   const inPlace = { persistence: { directory: "data" }, replicas: 0, offline: { args: ["recover"] } };

@@ -44,7 +44,7 @@ spec:
 {{- toJson $args -}}
 {{- end -}}
 
-{{/* As JSON: offline.args, with the data directory and the backup for the commands that take them. A flag in offline.args wins. */}}
+{{/* As JSON: offline.args, with the data directory and the backup for the commands that take them. A flag in offline.args wins. "--archive=" only keeps the backup from being added, since `recover` refuses an empty source. */}}
 {{- define "keelson.offlineArgs" -}}
 {{- $args := .Values.offline.args -}}
 {{- $words := join " " $args -}}
@@ -58,5 +58,5 @@ spec:
 {{- range $added -}}
   {{- if not (regexMatch (printf " %s(=| |$)" (splitList "=" . | first)) $words) }}{{ $args = append $args . }}{{ end -}}
 {{- end -}}
-{{- toJson $args -}}
+{{- toJson (without $args "--archive=") -}}
 {{- end -}}
