@@ -1,11 +1,17 @@
 /**
- * The check of the target of Keelson's own commands that grant, delete or overwrite. A command collects its doubts
- * before it changes anything, and only --force lifts them. `PrefixCheck` has the rules for a prefix, since the console
- * applies them too.
+ * The check of the target of Keelson's own commands that grant, delete or overwrite. A doubt stops the command before
+ * it changes anything, unless --force is set. A guess about intent only warns, because scripts do such things on
+ * purpose. `PrefixCheck` has the rules for a prefix, since the console applies them too.
  */
 
 import { keyBytes } from "../base/text/key_text.ts";
-import { badArguments, CommandError, ExitCode, type FlagValues } from "../terminal/command_line/mod.ts";
+import {
+  badArguments,
+  CommandError,
+  ExitCode,
+  type FlagValues,
+  type Invocation,
+} from "../terminal/command_line/mod.ts";
 
 /**
  * Decodes the escapes in a name or prefix. Throws a CommandError if it was not valid UTF-8: the runtime has replaced
@@ -30,9 +36,13 @@ export function clusterDoubt(file: string, its: string | undefined, own: string 
 }
 
 /** Throws a CommandError if there is a doubt and --force is not set. */
-export function refuseDoubts(flags: FlagValues, ...doubts: readonly (string | undefined)[]): void {
-  const found = doubts.filter((doubt) => doubt !== undefined);
-  if (found.length > 0 && !flags.boolean("force")) throw refusal(found);
+export function refuseDoubt({ flags }: Invocation, doubt: string | undefined): void {
+  if (doubt !== undefined && !flags.boolean("force")) throw refusal([doubt]);
+}
+
+/** Prints a warning if there is a guess and --force is not set. */
+export function warnOfGuess({ flags, console }: Invocation, guess: string | undefined): void {
+  if (guess !== undefined && !flags.boolean("force")) console.error(`Warning: ${guess}\n`);
 }
 
 /** The error for `doubts`, and for the `obstacles` that the server has found in a plan. */

@@ -51,11 +51,17 @@ test.each([
   ["recover --data-dir a s3://bucket --yes", "accepts 0 arg(s)"],
   ["import file --plan-file --dry-run --yes", "--plan-file has no value"],
   ["import file --endpoints --dry-run --yes", "--endpoints has no value"],
-  ["export file --prefix /a/ --prefix /b/", "--prefix is given more than once"],
+  ["export file --prefix /a/ --prefix=", "--prefix is empty"],
   ["backup verify --from s3://bucket --timeline=", "--timeline is empty"],
 ])("`%s` is refused", async (line, message) => {
   const { code, error } = await runTool(line.split(" "), { program: "keelson" });
   expect([code === 0, error]).toEqual([false, expect.stringContaining(message)]);
+});
+
+test("a command uses the last value of a repeated flag, and warns", async () => {
+  const from = ["first", "last"].map((name) => `--from=${host.directory}/${name}`);
+  const { error } = await runTool(["backup", "list", ...from], { program: "keelson" });
+  expect(error).toMatch(/^Warning: --from is given more than once.*\nError: there is no directory .*last/);
 });
 
 test("a command continues with an empty optional flag, and warns", async () => {

@@ -167,7 +167,7 @@ const RESTORE: Command = {
     FROM,
     CLUSTER,
     TIMELINE,
-    { name: "to-revision", kind: "uint64", isSelector: true, defaultValue: 0n, usage: "the state after this revision" },
+    { name: "to-revision", kind: "uint64", defaultValue: 0n, usage: "the state after this revision" },
     {
       name: "to-time",
       kind: "string",

@@ -13,7 +13,7 @@ const SELECTION_FLAGS: readonly Flag[] = [
     completes: "key",
   },
   { name: "all", kind: "bool", defaultValue: false, usage: "all keys except Keelson's own, instead of --prefix" },
-  { name: "to-revision", kind: "uint64", isSelector: true, defaultValue: 0n, usage: "the state after this revision" },
+  { name: "to-revision", kind: "uint64", defaultValue: 0n, usage: "the state after this revision" },
   {
     name: "to-time",
     kind: "string",
@@ -142,7 +142,7 @@ const EXPORT: Command = {
     name: "force",
     kind: "bool",
     defaultValue: false,
-    usage: "replace the export of another prefix or cluster",
+    usage: "replace the export of another cluster, or a newer one",
   }],
   run: async (invocation) => (await import("./export.ts")).exportPrefix(invocation),
 };

@@ -14,7 +14,7 @@ import {
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
-import { clusterDoubt, refuseDoubts } from "../target.ts";
+import { clusterDoubt, refuseDoubt, warnOfGuess } from "../target.ts";
 import { readTarget } from "../moment.ts";
 import { prefixName, readSelection } from "./arguments.ts";
 import { earlierExport, type ExportHead, writeExport } from "./export_file.ts";
@@ -29,9 +29,6 @@ export async function exportPrefix(invocation: Invocation): Promise<number> {
   const session = originKind(flags) === "history" ? await openCluster(invocation) : undefined;
   try {
     const earlier = await readDestination(path);
-    if (earlier.prefix !== undefined && !equalBytes(earlier.prefix, prefix)) {
-      refuseDoubts(flags, `${path} is the export of ${prefixName(earlier.prefix)}. Use another name to keep it.`);
-    }
     const origin = session === undefined
       ? await offlineOrigin(invocation, prefix, target)
       : await historyOrigin(session, prefix, target);
@@ -41,7 +38,10 @@ export async function exportPrefix(invocation: Invocation): Promise<number> {
       const isBehind = session !== undefined && target.kind === "newest" && origin.revision < (earlier.revision ?? 0);
       const behind = `${path} is of revision ${earlier.revision}, but this cluster is only at ${origin.revision}: ` +
         "it is another cluster, or has lost data. Use another name to keep the file.";
-      refuseDoubts(flags, clusterDoubt(path, earlier.cluster, cluster) ?? (isBehind ? behind : undefined));
+      refuseDoubt(invocation, clusterDoubt(path, earlier.cluster, cluster) ?? (isBehind ? behind : undefined));
+      if (earlier.prefix !== undefined && !equalBytes(earlier.prefix, prefix)) {
+        warnOfGuess(invocation, `This replaces the export of ${prefixName(earlier.prefix)} in ${path}.`);
+      }
       const check = session === undefined ? new PrefixCheck(prefix) : await PrefixCheck.in(session.caller, prefix);
       if (origin.caveat !== undefined) console.error(`Warning: ${origin.caveat}\n`);
       return await save(invocation, { prefix, revision: origin.revision, cluster }, origin, check);

@@ -47,7 +47,7 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
         source: origin.source,
         keepsOtherKeys: false,
         isFile: kind !== "history",
-        async doubts(plan) {
+        async guesses(plan) {
           // Filling a new cluster from another one's data destroys nothing.
           if (kind === "history" || plan.summary.update + plan.summary.delete === 0) return [];
           const name = flags.string("from");

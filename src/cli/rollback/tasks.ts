@@ -21,7 +21,7 @@ import {
 import type { Session } from "../../connection/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { clusterDoubt, refuseDoubts } from "../target.ts";
+import { clusterDoubt, refuseDoubt } from "../target.ts";
 import { commandLine, type WriteOptions } from "./arguments.ts";
 import { deletionsOf } from "./deletions.ts";
 import { ifReadable } from "./failure.ts";
@@ -40,7 +40,9 @@ export interface Task extends PrefixOrigin {
    * Returns reasons why the command's arguments are probably a mistake. A task that runs a saved plan file lacks this
    * method, since the user has already accepted the plan's prefix.
    */
-  doubts?(plan: Plan): Promise<readonly string[]>;
+  doubts?(plan: Plan): readonly string[];
+  /** Returns signs of a mistake that an intended command can show too. They are only warnings. */
+  guesses?(plan: Plan): Promise<readonly string[]>;
   /** The command to suggest for restoring the namespace definitions too, if the source has any. */
   readonly reservedWords?: readonly string[];
   /** The command to suggest with --overwrite after a conflict. The default is `rollback --continue`. */
@@ -73,7 +75,7 @@ export class PlanFiles {
     const cluster = await this.#clusterId(bytesFromLatin1(file.head.prefix));
     const doubt = clusterDoubt(path, file.head.cluster, cluster);
     this.isForeign = doubt !== undefined;
-    refuseDoubts(this.#invocation.flags, doubt);
+    refuseDoubt(this.#invocation, doubt);
     return file;
   }
 
@@ -128,24 +130,19 @@ export class PlanFiles {
   }
 }
 
-export interface SourceTask extends WriteOptions, PrefixOrigin {
+export interface SourceTask extends WriteOptions, Omit<Task, "plan"> {
   readonly title: string;
   readonly prefix: Uint8Array;
   readonly source: Source;
   readonly keepsOtherKeys: boolean;
   /** Whether the source is a file or a backup. If such a source has no keys, it is probably the wrong one. */
   readonly isFile: boolean;
-  readonly doubts: (plan: Plan) => readonly string[] | Promise<readonly string[]>;
-  readonly reservedWords?: readonly string[];
 }
 
 export function sourceTask({ caller }: Session, task: SourceTask): Task {
   const { title, prefix, source, keepsOtherKeys, leases } = task;
   return {
-    reservedWords: task.reservedWords,
-    isPrefixDerived: task.isPrefixDerived,
-    renamedFrom: task.renamedFrom,
-    prunedTo: task.prunedTo,
+    ...task,
     async plan(files, listeners, onTitle) {
       onTitle(title);
       const baseRevision = task.baseRevision ?? await currentRevision(caller, prefix);
@@ -172,8 +169,8 @@ export function sourceTask({ caller }: Session, task: SourceTask): Task {
         summary: { ...rest.summary, unchanged, sourceCount, reserved, ...leaseCounts },
       };
     },
-    doubts: async (plan) => [
-      ...await task.doubts(plan),
+    doubts: (plan) => [
+      ...task.doubts?.(plan) ?? [],
       ...task.isFile && plan.summary.sourceCount === 0 ? ["The source has no key with this prefix."] : [],
     ],
   };

@@ -68,7 +68,7 @@ export class PrefixCheck {
 
   /** Records the existing keys on either side of `PREFIX/`, for a command that affects all keys but lists none. */
   async addSiblings(read: RangeReader): Promise<this> {
-    if (!this.#isOpenEnded) return this;
+    if (!this.isOpenEnded) return this;
     const prefix = this.#prefix, folder = concatBytes([prefix, Uint8Array.of(SLASH)]);
     for (const [key, range_end] of [[prefix, folder], [prefixEnd(folder), prefixEnd(prefix)]]) {
       for (const kv of (await read({ key, range_end, keys_only: true, limit: SIBLING_KEYS_MAX })).kvs) this.add(kv.key);
@@ -78,25 +78,37 @@ export class PrefixCheck {
 
   /** Returns a warning if the prefix looks wrong. `isHarmless` means that no existing key is changed or disclosed. */
   doubt(isHarmless: boolean): string | undefined {
+    return this.reachDoubt(isHarmless) ?? this.spellingGuess();
+  }
+
+  /** Returns a warning if the prefix reaches beyond one tenant or folder. */
+  reachDoubt(isHarmless: boolean): string | undefined {
     if (this.#isTenant) return undefined;
-    const text = keyText(this.#prefix), name = latin1(this.#prefix), ofTenants = this.tenantsDoubt();
+    const text = keyText(this.#prefix), ofTenants = this.tenantsDoubt();
     if (ofTenants !== undefined) return ofTenants;
-    if (STRAY_SPACE.test(name)) return `The prefix "${text}" has white space around it, or around a segment.`;
-    if (EMPTY_SEGMENT.test(name)) return `The prefix ${text} has an empty segment, as with an unset shell variable.`;
     // The prefix may match this key by accident, as "/team1" matches "/team10/config".
-    if (this.#isOpenEnded && this.#nested !== undefined) {
+    if (this.isOpenEnded && this.#nested !== undefined) {
       return `The prefix ${text} does not end in "/", so it also matches ${this.#nested}.`;
     }
     return text === "/" && !isHarmless ? 'The prefix is "/", as it would be with an unset shell variable.' : undefined;
   }
 
+  /** Returns a warning if the prefix looks mistyped. Keys may really have such names. */
+  spellingGuess(): string | undefined {
+    if (this.#isTenant) return undefined;
+    const text = keyText(this.#prefix), name = latin1(this.#prefix);
+    if (EMPTY_SEGMENT.test(name)) return `The prefix ${text} has an empty segment, as with an unset shell variable.`;
+    return STRAY_SPACE.test(name) ? `The prefix "${text}" has white space around it, or around a segment.` : undefined;
+  }
+
   /** Returns a warning for a plan that moves keys from `original` to this prefix. It is empty if they had none. */
   renameDoubt(original: Uint8Array): string | undefined {
-    if (original.length === 0 || (original.at(-1) === SLASH) === (this.#prefix.at(-1) === SLASH)) {
-      return this.doubt(false);
-    }
     const [from, to] = [original, this.#prefix].map(keyText);
-    return `Only one of the prefixes ${from} and ${to} ends in "/", so the keys would get other names.`;
+    if (from !== "" && from.endsWith("/") !== to.endsWith("/")) {
+      return `Only one of the prefixes ${from} and ${to} ends in "/", so the keys would get other names.`;
+    }
+    const addsEmptySegment = EMPTY_SEGMENT.test(to) && from !== "/" && !from.includes("//");
+    return this.reachDoubt(false) ?? (addsEmptySegment ? this.spellingGuess() : undefined);
   }
 
   /**
@@ -104,7 +116,7 @@ export class PrefixCheck {
    * other prefix, so only the plan shows that it names the parent of the intended one: renamed keys then match no
    * existing key. If the file has that prefix itself, or a few keys match, several whole folders are deleted.
    */
-  async pruneDoubt(source: Source, summary: Readonly<Summary>, isRenamed: boolean): Promise<string | undefined> {
+  async pruneGuess(source: Source, summary: Readonly<Summary>, isRenamed: boolean): Promise<string | undefined> {
     const matchCount = summary.update + summary.unchanged;
     if (this.#isTenant || summary.delete <= matchCount) return undefined;
     const doubt = `The prefix ${keyText(this.#prefix)} may lack its last segment, as with an unset shell variable.`;
@@ -134,11 +146,12 @@ export class PrefixCheck {
   /** A note for standard error if the prefix ends inside a segment, and so may match unintended keys. Otherwise "". */
   get note(): string {
     const text = keyText(this.#prefix);
-    if (!this.#isOpenEnded) return "";
+    if (!this.isOpenEnded) return "";
     return `Note: the prefix ${text} does not end in "/", so it also matches ${text}-copy/ and the like.\n`;
   }
 
-  get #isOpenEnded(): boolean {
+  /** Whether the prefix ends inside a segment. */
+  get isOpenEnded(): boolean {
     return this.#prefix.length > 0 && !CLOSED.test(latin1(this.#prefix));
   }
 

@@ -74,7 +74,7 @@ export function PreviewView({ preview: { revision, plan, sample, findings } }: {
         ))}
       </dl>
       {planNotes(summary, LEASE_ADVICE).map((note) => <p key={note}>{note}</p>)}
-      {[...findings.doubts, ...findings.warnings].map((text) => <p key={text}>{text}</p>)}
+      {[...findings.doubts, ...findings.guesses, ...findings.warnings].map((text) => <p key={text}>{text}</p>)}
       {findings.obstacles.map((text) => <Problem key={text} text={text} />)}
       {summary.conflicts > 0 && (
         <p>Other clients have changed {counted(summary.conflicts, "key")} since, which will be left alone.</p>

@@ -29,7 +29,7 @@ export interface Flag {
   /** etcd's tools lack this flag. Its value is checked for slips, and the error for a bad size omits Go's text. */
   readonly isOwn?: boolean;
   /**
-   * This own flag selects what the command reads or changes, so an empty or repeated value is refused. For other
+   * This own flag selects what the command reads or changes, so an empty value is refused. For other
    * flags that is only a warning, because scripts pass such values on purpose.
    */
   readonly isSelector?: boolean;

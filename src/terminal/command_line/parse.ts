@@ -159,12 +159,9 @@ function separateValue(flags: FlagValues, flag: Flag, argument: string): string 
 /** Refuses or notes the slip in a value of an own flag, before that value is set. */
 function checkValue(flags: FlagValues, { name, kind, isSelector }: Flag, text: string, value: FlagValue): void {
   const isRepeated = kind !== "strings" && flags.isSet(name) && flags.value(name) !== value;
+  if (isSelector && text === "") throw badArguments(`--${name} ${SLIPS.empty}\nGive it a value, or remove it.`);
   const slip = isRepeated ? "repeated" : kind === "strings" ? slipInList(text.split(",")) : slipIn(text);
-  if (slip === undefined) return;
-  const problem = `--${name} ${SLIPS[slip]}`;
-  if (isSelector && slip === "empty") throw badArguments(`${problem}\nGive it a value, or remove it.`);
-  if (isSelector && isRepeated) throw badArguments(`${problem}\nGive it once, or run the command once for each.`);
-  flags.warnings.push(isRepeated ? `${problem}; the last one is used` : problem);
+  if (slip !== undefined) flags.warnings.push(`--${name} ${SLIPS[slip]}${isRepeated ? "; the last one is used" : ""}`);
 }
 
 function setFlag(flags: FlagValues, flag: Flag, text: string): void {

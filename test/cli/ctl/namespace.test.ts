@@ -65,17 +65,16 @@ test.each(["/team10/a", "/team1-old/a"])("a prefix that takes in the sibling %s 
   for (const key of ["/team1/a", sibling]) await etcd.put(key, "");
   const { code, error } = await run("namespace create team1 --prefix /team1");
   expect([code, error]).toEqual([0, expect.stringContaining(`also matches ${sibling}. That key now`)]);
-  const line = "namespace delete team1 --delete-keys --yes";
-  expect((await run(line)).error).toMatch(new RegExp(`also matches ${sibling}[^]*--force`));
-  expect((await run(`${line} --force`)).out).toBe("Namespace team1 deleted with 2 keys\n");
+  const line = "namespace delete team1 --delete-keys";
+  expect((await run(line)).error).toMatch(new RegExp(`also matches ${sibling}[^]*--yes`));
+  expect((await run(`${line} --force`)).error).not.toContain("also matches");
+  expect((await run(`${line} --yes`)).out).toBe("Namespace team1 deleted with 2 keys\n");
 });
 
 test.each([
   ["/", "unset shell variable"],
   ["/shop", "also matches /shop2/password"],
-  ["/t//", "empty segment"],
-  ["/shop/\\x20", "white space"],
-  ["/t/", 'covers "/t/blue/" of role blue and "/t/red/" of role red'],
+  ["/t/bl", 'covers "/t/blue/" of role blue'],
 ])("--role grants the prefix %s only with --force", async (prefix, doubt) => {
   await etcd.put("/shop2/password", "theirs");
   for (const name of ["blue", "red"]) {
@@ -88,14 +87,31 @@ test.each([
   for (const line of ["namespace delete shop", "role delete shop"]) await run(line);
 });
 
-test("the parent of one other role's keys is neither granted nor deleted without --force", async () => {
+test.each([
+  ["/t//", "empty segment"],
+  ["/shop/\\x20", "white space"],
+  ["/t/", 'covers "/t/blue/" of role blue and "/t/red/" of role red'],
+  ["/t", 'covers "/t/blue/" of role blue and "/t/red/" of role red'],
+])("--role grants the prefix %s with a warning", async (prefix, guess) => {
+  for (const name of ["blue", "red"]) {
+    for (const line of [`role add ${name}`, `role grant-permission ${name} --prefix read /t/${name}/`]) await run(line);
+  }
+  await etcd.deleteAll("/t");
+  expect(await run(`namespace create shop --prefix ${prefix} --role`)).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("Role shop can read and write"),
+    error: expect.stringContaining(guess),
+  });
+  for (const line of ["namespace delete shop", "role delete shop"]) await run(line);
+});
+
+test("the parent of one other role's keys is granted and deleted with a warning", async () => {
   for (const line of ["role add one", "role grant-permission one --prefix readwrite /tenants/one/"]) await run(line);
   await etcd.put("/tenants/one/a", "");
-  const refusal = { code: 1, error: expect.stringMatching(/of role one[^]*--force/) };
-  expect(await run("namespace create tenant --prefix /tenants/ --role")).toMatchObject(refusal);
-  await run("namespace create tenant --prefix /tenants/");
-  expect(await run("namespace delete tenant --delete-keys --yes")).toMatchObject(refusal);
-  expect((await run("namespace delete tenant --delete-keys --yes --force")).out).toContain("with 1 key");
+  const warned = { code: 0, error: expect.stringMatching(/^Warning: .* of role one/) };
+  expect(await run("namespace create tenant --prefix /tenants/ --role")).toMatchObject(warned);
+  expect(await run("namespace delete tenant --delete-keys --yes")).toMatchObject(warned);
+  expect(await etcd.get("/tenants/one/a")).toBeUndefined();
 });
 
 test("--role accepts a prefix that is clear, also without a final slash or with roles inside it", async () => {

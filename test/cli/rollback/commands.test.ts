@@ -44,24 +44,23 @@ test("an export of no keys warns, and does not replace a file", async () => {
   expect([readFileSync(path), readdirSync(directory)]).toEqual([good, ["keys.export"]]);
 });
 
-test.each(["same.export", "same.json", "same.yaml"])("%s is replaced only by the same prefix", async (name) => {
-  const path = join(directory, name);
+test.each(["same.export", "same.json", "same.yaml"])("replacing %s by another prefix warns", async (name) => {
+  const path = join(directory, name), silent = { code: 0, error: "" };
   await etcd.put("/other/a", "1");
   // Only the beginning of a long text is read.
   for (const value of ["short", "line\n".repeat(20_000)]) {
     for (const key of ["/same/a", "/same/b"]) await etcd.put(key, key.endsWith("a") ? "1" : value);
-    expect(await run("export --prefix /same/", path)).toMatchObject({ code: 0, error: "" });
-    const good = readFileSync(path);
     for (const line of ["export --prefix /other/", "export --all"]) {
-      expect((await run(line, path)).error).toMatch(/is the export of \/same\/[^]*--force/);
+      expect(await run("export --prefix /same/ --force", path)).toMatchObject(silent);
+      expect(await run("export --prefix /same/", path)).toMatchObject(silent);
+      const warning = `Warning: This replaces the export of /same/ in ${path}.\n`;
+      expect(await run(line, path)).toMatchObject({ code: 0, error: warning });
+      expect(readFileSync(path, "latin1")).toContain("/other/a");
     }
-    expect(readFileSync(path)).toEqual(good);
   }
-  expect((await run("export --prefix /other/ --force", path)).code).toBe(0);
-  expect(readFileSync(path, "latin1")).toContain("/other/a");
 });
 
-test("the files of one cluster are not mixed with another, unless forced", async () => {
+test("another cluster's export or plan is refused unless forced, and its snapshot draws a warning", async () => {
   const [exported, snapshot, plan] = ["own.export", "own.db", "own.plan"].map((name) => join(directory, name));
   await etcd.put("/own/a", "1");
   await run("export --prefix /own/", exported);
@@ -84,8 +83,7 @@ test("the files of one cluster are not mixed with another, unless forced", async
       const [at, line, text] of [
         [other, `export --prefix /own/ ${exported}`, "was made for cluster"],
         [refounded, `export --prefix /own/ ${exported}`, "this cluster is only at 2"],
-        [other, rollBack, "none of this cluster's members"],
-        [refounded, rollBack, "differs in /own/a"],
+        [other, `export --prefix /unrelated/ ${exported}`, "was made for cluster"],
         [other, `rollback --undo ${plan} --overwrite --yes`, "was made for cluster"],
       ] as const
     ) {
@@ -95,7 +93,10 @@ test("the files of one cluster are not mixed with another, unless forced", async
       });
     }
     expect([readFileSync(exported), (await runAt(other, "get /own/a")).out]).toEqual([good, "/own/a\ntheirs\n"]);
-    expect((await runAt(other, `${rollBack} --force`)).out).toContain("1 updated");
+    for (const [at, text] of [[other, "none of this cluster's members"], [refounded, "differs in /own/a"]] as const) {
+      const warned = { code: 0, out: expect.stringContaining("1 updated"), error: expect.stringContaining(text) };
+      expect(await runAt(at, rollBack)).toMatchObject(warned);
+    }
     expect((await runAt(other, `export --prefix /own/ --force ${exported}`)).code).toBe(0);
   } finally {
     await Promise.all([other.stop(), refounded.stop()]);

@@ -13,7 +13,7 @@ const FORCE: Flag = {
   name: "force",
   kind: "bool",
   defaultValue: false,
-  usage: "grant or delete the keys of a prefix that looks like a mistake, such as /",
+  usage: "accept a prefix that looks like a mistake, such as /, without a warning",
 };
 
 export const NAMESPACE: Command = {

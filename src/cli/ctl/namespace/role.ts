@@ -53,8 +53,8 @@ async function requireUnused(session: Session, role: string): Promise<void> {
   );
 }
 
-/** Returns a doubt if the prefix of the namespace `name` seems to cover other tenants, which have only roles. */
-export async function rolesDoubt(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<string | undefined> {
+/** Reads the grants of the roles that may be other tenants than the namespace `name`. */
+export async function readGrants(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<PrefixGrant[]> {
   const own = { role: utf8Text(name), prefix: utf8Text(prefix) }, all: PrefixGrant[] = [];
   // Reading thousands of roles is slow, so those that cannot make the prefix doubtful are skipped.
   const roles = (await session.call(Auth.roleList, {})).roles
@@ -69,7 +69,12 @@ export async function rolesDoubt(session: Session, name: Uint8Array, prefix: Uin
   for (let at = 0; at < roles.length; at += READS_AT_ONCE) {
     all.push(...(await Promise.all(roles.slice(at, at + READS_AT_ONCE).map(read))).flat());
   }
-  const doubt = grantDoubt(own, all);
+  return all;
+}
+
+/** Returns a doubt if the prefix of the namespace `name` seems to cover other tenants, which have only `grants`. */
+export function rolesDoubt(name: Uint8Array, prefix: Uint8Array, grants: readonly PrefixGrant[]): string | undefined {
+  const doubt = grantDoubt({ role: utf8Text(name), prefix: utf8Text(prefix) }, grants);
   return doubt && `The prefix ${keyText(prefix)} also ${doubt}.`;
 }
 
