@@ -29,6 +29,8 @@ const DAY_MS = 24 * HOUR_MS;
 
 /** An archiver with a doubtful retention deletes nothing until it has run this long: more than a weekend. */
 export const SHORT_RETENTION_GRACE_MS = 3 * DAY_MS;
+/** A member warns of an empty or repeated setting for this long after its start. Then only `doctor` shows it. */
+export const TEMPLATE_WARNING_MS = 3 * DAY_MS;
 
 /** Whether a backup's retention is implausibly short, such as `1m` that was meant as a month. */
 export function isRetentionShort(retentionMs: number): boolean {

@@ -10,11 +10,11 @@ import {
   find,
   isAutopilots,
   isConflict,
-  retentionCondition,
   withoutPrivateFacts,
 } from "../base/conditions/condition.ts";
 import { SHORTFALL } from "../base/conditions/table.ts";
 import { BACKUP_LAG_WARNING_MS } from "../base/limits.ts";
+import { TEMPLATE_WARNING_MS } from "../base/thresholds.ts";
 import type { Config, Doubt } from "../config/mod.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
@@ -47,12 +47,11 @@ export interface ProcessState extends QuorumWatchParts {
   /** The limit that recently caused unauthenticated clients (guests) to be refused, if any. */
   readonly guestLimit?: GuestLimit;
   readonly frontStall?: Condition;
-  readonly backup?: Pick<BackupSupervisor["statistics"], "lagMs" | "sharedWith" | "replacedRetentionMs">;
-  readonly backupRetentionMs?: number;
+  readonly backup?: Pick<BackupSupervisor["statistics"], "lagMs" | "sharedWith" | "retentionWarning">;
 }
 
 export function processConditions(state: ProcessState): Condition[] {
-  const { clock, isReady, backup, backupRetentionMs = Infinity } = state;
+  const { clock, isReady, backup } = state;
   return [
     !isReady && conditionOf("STARTING"),
     lostQuorum(state),
@@ -61,7 +60,7 @@ export function processConditions(state: ProcessState): Condition[] {
     condition("BACKUP_LATE", { lagMs: Math.round(backup.lagMs / 1000) * 1000 }),
     !!backup?.sharedWith.length &&
     condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
-    retentionCondition(backupRetentionMs, backup?.replacedRetentionMs),
+    backup?.retentionWarning,
     ...certificateConditions(state.expiries, clock.wallMs()),
     ...Object.entries(state.failing ?? {}).map(([code, isFailing]) => isFailing && conditionOf(code as ConditionCode)),
     state.isShortOf?.bytes && conditionOf("CLIENT_MEMORY_LOW"),
@@ -72,8 +71,14 @@ export function processConditions(state: ProcessState): Condition[] {
   ].flatMap((one) => one || []);
 }
 
-export function doubtCondition({ setting, slip, isSensitive }: Doubt): Condition {
-  return condition(isSensitive ? "SETTING_DOUBTFUL" : "SETTING_NOTED", { setting, slip, problem: SLIPS[slip] });
+/** A template may be unable to avoid an empty or repeated value, so those warnings end by themselves. */
+export function doubtCondition({ setting, slip, isSensitive }: Doubt, uptimeMs: number): Condition {
+  const isMeant = uptimeMs >= TEMPLATE_WARNING_MS && (slip === "empty" || slip === "emptyEntry" || slip === "repeated");
+  return condition(isSensitive && !isMeant ? "SETTING_DOUBTFUL" : "SETTING_NOTED", {
+    setting,
+    slip,
+    problem: SLIPS[slip],
+  });
 }
 
 /** Returns a condition for the certificate file that expires first, and for any other that needs attention. */

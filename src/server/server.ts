@@ -92,7 +92,7 @@ export async function startServer(
   beforeServing: () => void,
 ): Promise<RunningServer> {
   const { promise: failure, resolve: onFailure } = Promise.withResolvers<Error>();
-  const tasks = new TaskGroup(systemClock);
+  const tasks = new TaskGroup(systemClock), startMs = systemClock.monotonicMs();
   const authentication = await AuthenticationSetup.open({ tasks, log, config, environment: process.env });
   const audit = config.audit && await openAuditTrail(config.audit, systemClock, log);
   const onHandshakeRefused = audit && auditHandshake.bind(undefined, audit);
@@ -185,16 +185,15 @@ export async function startServer(
         const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
         const state = { isReady, expiries: expiries(), failing, isShortOf: budget.isShortOf, guestLimit };
         const frontStall = front instanceof Fronts ? front.supervisor.stall : undefined;
-        const { backupRetentionMs } = config;
         // Both ports may use the same files.
         const files = [...security.peer.fileConditions, ...security.client?.fileConditions ?? []];
         return member === undefined ? [] : [
-          ...processConditions({ ...watched(), ...state, frontStall, backup: backup?.statistics, backupRetentionMs }),
+          ...processConditions({ ...watched(), ...state, frontStall, backup: backup?.statistics }),
           ...new Map(files.map((one) => [JSON.stringify([one.code, one.facts]), one])).values(),
           ...authentication.conditions,
           ...security.client?.publicNameConditions() ?? [],
           ...pilot?.conditions ?? [],
-          ...config.doubts.map(doubtCondition),
+          ...config.doubts.map((doubt) => doubtCondition(doubt, systemClock.monotonicMs() - startMs)),
         ];
       },
       live,

@@ -1,11 +1,17 @@
 import { expect, test } from "bun:test";
-import { condition, conditionOf, obstacleText } from "../../src/base/conditions/condition.ts";
+import { condition, conditionOf, obstacleText, retentionCondition } from "../../src/base/conditions/condition.ts";
 import { type ClusterMember, parseUrls } from "../../src/cluster/membership/mod.ts";
 import { PeerStatistics } from "../../src/cluster/peer/mod.ts";
 import type { Config } from "../../src/config/mod.ts";
 import type { Member } from "../../src/member/mod.ts";
 import { warnIfMoved } from "../../src/server/moved_member.ts";
-import { awaitQuorum, processConditions, publicConditions, recoverCommand } from "../../src/server/conditions.ts";
+import {
+  awaitQuorum,
+  doubtCondition,
+  processConditions,
+  publicConditions,
+  recoverCommand,
+} from "../../src/server/conditions.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 
@@ -72,28 +78,20 @@ test("an expired CA is a problem only if its bundle has no valid one, and it hid
 
 test.each([[60_000, true], [3_599_000, true], [3_600_000, false]])(
   "a backup retention of %d ms is a warning: %j",
-  (backupRetentionMs, isWarning) => {
+  (retentionMs, isWarning) => {
     const member = { id: 1n, members: [], onLeaderLost: () => {} };
     const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
-    const state = { ...parts, isReady: true, expiries: [], backupRetentionMs };
+    const backup = { lagMs: 0, sharedWith: [], retentionWarning: retentionCondition(retentionMs) };
+    const state = { ...parts, isReady: true, expiries: [], backup };
     expect(processConditions(state).map(({ code }) => code)).toEqual(isWarning ? ["BACKUP_RETENTION_SHORT"] : []);
   },
 );
 
-test("a retention that is about to replace a longer one is a warning", () => {
-  const member = { id: 1n, members: [], onLeaderLost: () => {} };
-  const parts = { clock: new SimulatedClock(), log: new RecordingLog(), member, peers: new PeerStatistics() };
-  const backup = { lagMs: 0, sharedWith: [], replacedRetentionMs: 1e10 };
-  expect(
-    processConditions({
-      ...parts,
-      isReady: true,
-      expiries: [],
-      backup,
-      backupRetentionMs: 1e8,
-    }),
-  )
-    .toMatchObject([{ code: "BACKUP_RETENTION_SHORT", facts: { earlierMs: 1e10 } }]);
+test.each(
+  [["empty", "fine"], ["emptyEntry", "fine"], ["repeated", "fine"], ["unrecognized", "warning"]] as const,
+)("the warning about a setting that is %s is %s after 72 hours", (slip, severity) => {
+  const after = (hours: number) => doubtCondition({ setting: "--a", slip, isSensitive: true }, hours * 3_600_000);
+  expect([after(71).severity, after(72).severity]).toEqual(["warning", severity]);
 });
 
 test("a late backup and each failing background task are conditions of the member", () => {

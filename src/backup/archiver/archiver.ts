@@ -134,7 +134,7 @@ export class Archiver {
       verifiedMs: end === undefined ? 0 : this.#survey.verifiedMs,
       sharedWith: this.#isOnDuty ? this.#rivals.clusterIds : [],
       isUpkeepFailing: this.#isOnDuty && this.#upkeep.isFailing,
-      replacedRetentionMs: this.#grace.replacedMs,
+      retentionWarning: this.#grace.warning,
     };
   }
 

@@ -1,3 +1,5 @@
+import type { Condition } from "../../base/conditions/condition.ts";
+
 /** The archiver's metrics. Times are in milliseconds since 1970; 0 means never. */
 export interface ArchiverMetrics {
   /** Whether this archiver is the one in the cluster that writes the backup. */
@@ -20,6 +22,6 @@ export interface ArchiverMetrics {
   readonly sharedWith: readonly string[];
   /** Whether the last upload of a base, or the last removal of expired objects, has failed. */
   readonly isUpkeepFailing?: boolean;
-  /** The earlier, longer retention, while the archiver waits before it applies a doubtful one instead. */
-  readonly replacedRetentionMs?: number | undefined;
+  /** This is set while the archiver waits before it applies a doubtful retention. */
+  readonly retentionWarning?: Condition | undefined;
 }

@@ -9,7 +9,7 @@
  */
 
 import { utf8, utf8Text } from "../../base/bytes.ts";
-import { retentionCondition } from "../../base/conditions/condition.ts";
+import { type Condition, retentionCondition } from "../../base/conditions/condition.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { isRetentionShort } from "../../base/thresholds.ts";
 import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
@@ -61,9 +61,10 @@ export class RetentionGrace {
     this.#startMs = parts.clock.monotonicMs();
   }
 
-  /** The longer retention that a doubtful one is about to replace, or undefined if there is none. */
-  get replacedMs(): number | undefined {
-    return this.#mayReplaceLonger && this.#remainingMs > 0 ? this.#earlier?.retentionMs : undefined;
+  /** The warning about a doubtful retention. It lasts from when the file was read until the retention applies. */
+  get warning(): Condition | undefined {
+    if (this.#earlier === undefined || this.#remainingMs === 0) return undefined;
+    return retentionCondition(this.#parts.retentionMs, this.#mayReplaceLonger ? this.#earlier.retentionMs : undefined);
   }
 
   /** Returns true, and logs the remaining time, if old backups must not be removed yet. */
@@ -115,8 +116,8 @@ export class RetentionGrace {
     const bytes = await readSmallFile(disk, this.#path);
     const [, configured, ran, inEffect = 0] = bytes && /^([\d.]+) (\d+) ([\d.]+)\n$/.exec(utf8Text(bytes)) || [];
     this.#earlier = { ranMs: Number(configured) === retentionMs ? Number(ran) : 0, retentionMs: Number(inEffect) };
-    const doubt = this.#remainingMs > 0 && retentionCondition(retentionMs, this.replacedMs);
-    if (doubt) log.warn(`the archiver ${doubt.text}`, { remedy: doubt.remedy });
+    const { warning } = this;
+    if (warning) log.warn(`the archiver ${warning.text}`, { remedy: warning.remedy });
     return this.#earlier;
   }
 }

@@ -271,8 +271,12 @@ export const MEMBER_ROWS = {
     "gives every client full access, since authentication was never enabled: {reason}",
     "add the user root with the role root, and run `auth enable`; if the cluster is meant to be open, remove ETCD_ROOT_PASSWORD, ETCD_ROOT_PASSWORD_FILE, ALLOW_NONE_AUTHENTICATION and --auth-users-file",
   ],
-  SETTING_DOUBTFUL: ["warning", "has a doubtful setting[: {setting} {problem}]", SETTING_REMEDY],
-  // Only `doctor` shows this, since the setting concerns neither access nor the backup.
+  SETTING_DOUBTFUL: [
+    "warning",
+    "has a doubtful setting[: {setting} {problem}]",
+    `${SETTING_REMEDY}. If an empty or repeated value is meant, wait: its warning ends 72h after the member's start`,
+  ],
+  // Only `doctor` shows this, since the setting concerns neither access nor the backup, or seems to be meant.
   SETTING_NOTED: ["fine", "has a doubtful setting[: {setting} {problem}]", SETTING_REMEDY],
   CLIENT_MEMORY_LOW: [
     "warning",

@@ -69,10 +69,10 @@ test.each([
 ])("%s is reported, and deletes only after its grace", async (_, hours, options) => {
   const { world, log, run } = await startWithHistory(hours);
   for (let count = 0; count < 2; count++) expect(await run(10, options)).toBe(false);
-  expect(world.archiver.statistics.replacedRetentionMs).toBe(hours * HOUR_MS);
+  expect(world.archiver.statistics.retentionWarning?.facts.earlierMs).toBe(hours * HOUR_MS);
   expect(log.with(`down from ${hours}h`)).toHaveLength(2);
   expect(await run(25, options)).toBe(true);
-  expect(world.archiver.statistics.replacedRetentionMs).toBeUndefined();
+  expect(world.archiver.statistics.retentionWarning).toBeUndefined();
   await world.server.stop();
 });
 
@@ -81,6 +81,17 @@ test("a smaller reduction applies at once if it is set, and may then be left to 
   expect(await run(2, DEFAULT)).toBe(false);
   expect(await run(10, { ...DEFAULT, isRetentionSet: true })).toBe(true);
   await run(2, DEFAULT);
-  expect(world.archiver.statistics.replacedRetentionMs).toBeUndefined();
+  expect(world.archiver.statistics.retentionWarning).toBeUndefined();
+  await world.server.stop();
+});
+
+test("the warning about a short retention ends with its grace, and stays away after a restart", async () => {
+  const { world, run } = await start(), short = { retentionMs: 60_000, isRetentionSet: true, retentionGraceMs: 30_000 };
+  await run(10, short);
+  expect(world.archiver.statistics.retentionWarning?.code).toBe("BACKUP_RETENTION_SHORT");
+  for (const seconds of [60, 1]) {
+    await run(seconds, short);
+    expect(world.archiver.statistics.retentionWarning).toBeUndefined();
+  }
   await world.server.stop();
 });
