@@ -103,6 +103,8 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
     hasLeaseCheckpoint: featureGates.get("LeaseCheckpoint")!,
 
     budget: readBudget(settings),
+    // With TLS, etcd usually enforces no minimum, so its clients may ping more often than the default allows.
+    grpcKeepaliveMinTimeMs: settings.isSet("grpc-keepalive-min-time") ? flags.grpcKeepaliveMinTimeMs : 0,
     grpcKeepaliveIntervalMs: hasKeepalive ? flags.grpcKeepaliveIntervalMs : 7_200_000,
     grpcKeepaliveTimeoutMs: hasKeepalive ? flags.grpcKeepaliveTimeoutMs : 20_000,
     isAdoptingSecret: isAdoptingSecret(settings),

@@ -44,6 +44,13 @@ test("a member that listens on every address advertises one that others can reac
   expect(config.initialCluster).toBe("a=http://10.0.0.7:1234");
 });
 
+test("the minimum interval of pings applies only if it is set", () => {
+  expect([[], ["--grpc-keepalive-min-time=5s"]].map((args) => configOf(args).grpcKeepaliveMinTimeMs)).toEqual([
+    0,
+    5000,
+  ]);
+});
+
 test("keepalive times of zero are grpc-go's defaults", () => {
   const config = configOf([
     "--grpc-keepalive-min-time=0",

@@ -100,7 +100,7 @@ export const GRPC_PROXY_FLAGS: readonly Flag[] = [
     "origins allowed by CORS besides the proxy's own (https://*.DOMAIN: subdomains; localhost: any local port; *: all)",
     "own",
   ),
-  duration("grpc-keepalive-min-time", "minimum interval between a client's keepalive pings", 5000),
+  duration("grpc-keepalive-min-time", "minimum interval between a client's keepalive pings, only if set", 5000),
   duration("grpc-keepalive-interval", "idle time before a client is pinged", 2 * 3_600_000),
   duration("grpc-keepalive-timeout", "timeout of a keepalive ping", 20_000),
   duration("dial-keepalive-time", "idle time before a member is pinged; less than 10s counts as 10s"),

@@ -125,7 +125,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
         concurrentStreamsMax: Number(flags.integer("max-concurrent-streams")),
         keepaliveIntervalMs: flags.duration("grpc-keepalive-interval"),
         keepaliveTimeoutMs: flags.duration("grpc-keepalive-timeout"),
-        pingIntervalMinMs: flags.duration("grpc-keepalive-min-time"),
+        pingIntervalMinMs: flags.isSet("grpc-keepalive-min-time") ? flags.duration("grpc-keepalive-min-time") : 0,
       },
     },
   });

@@ -114,7 +114,7 @@ const MEMBER = group("Member", [
     schema: v.pipe(v.number(), v.minValue(32, "must be at least 32: the member could not even publish its name")),
   }),
   etcd("max-concurrent-streams", "uint32", "4294967295", "Maximum concurrent streams per client connection."),
-  etcd("grpc-keepalive-min-time", "duration", "5s", "Minimum interval between a client's keepalive pings (0: 5m).", {
+  etcd("grpc-keepalive-min-time", "duration", "5s", "Minimum interval of a client's pings, only if set (0: 5m).", {
     schema: zeroAs(300_000),
   }),
   etcd("grpc-keepalive-interval", "duration", "2h0m0s", "Idle time after which the server pings a client (0: 2h)."),

@@ -19,7 +19,7 @@
  * flush_queue, frame_writer, send_queue, send_turns; stream; for input: reset_limit, pings, header_block,
  * frame_handler, frame_reader; connection, shared, server; exchange.
  *
- * Pings without open calls are allowed at `--grpc-keepalive-min-time`; etcd sends `too_many_pings`.
+ * Pings are limited only if `--grpc-keepalive-min-time` is set, and then alike with and without open calls.
  */
 export { HeaderTemplate } from "./encoder.ts";
 export {

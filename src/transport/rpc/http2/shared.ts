@@ -54,7 +54,7 @@ export class Shared implements PingOptions {
     this.headerListSizeMax = options.headerListSizeMax ?? HTTP2_HEADER_LIST_SIZE_MAX;
     this.keepaliveIntervalMs = options.keepaliveIntervalMs ?? 2 * 60 * 60 * 1000;
     this.keepaliveTimeoutMs = options.keepaliveTimeoutMs ?? 20_000;
-    this.pingIntervalMinMs = options.pingIntervalMinMs ?? 5000;
+    this.pingIntervalMinMs = options.pingIntervalMinMs ?? 0;
     this.probes = new ProbeTimer(options.clock);
     this.scheduler = Scheduler.of(options.clock);
   }

@@ -565,8 +565,14 @@ describe("keepalive, as grpc-go:", () => {
     });
   });
 
+  test("without a minimum interval, frequent pings do not end the connection", () => {
+    const peer = new RawPeer(makePlain().server);
+    for (let i = 0; i < 10; i++) peer.send(ping);
+    expect(goaway(peer.read())).toBeUndefined();
+  });
+
   test("the third ping too soon after another ends the connection with too_many_pings", () => {
-    const { server } = makePlain();
+    const { server } = makePlain({ pingIntervalMinMs: 5000 });
     const peer = new RawPeer(server);
     peer.request(1, requestFields("/"));
     for (let i = 0; i < 3; i++) peer.send(ping);
@@ -577,7 +583,7 @@ describe("keepalive, as grpc-go:", () => {
   });
 
   test("pings at the permitted interval are fine, with a call open or without", async () => {
-    const { server, clock } = makePlain();
+    const { server, clock } = makePlain({ pingIntervalMinMs: 5000 });
     const active = new RawPeer(server);
     const idle = new RawPeer(server);
     active.request(1, requestFields("/"));
@@ -590,7 +596,7 @@ describe("keepalive, as grpc-go:", () => {
   });
 
   test("strikes are forgotten when something was sent since the last ping", () => {
-    const { server, exchanges } = makePlain();
+    const { server, exchanges } = makePlain({ pingIntervalMinMs: 5000 });
     const peer = new RawPeer(server);
     peer.request(1, requestFields("/"));
     exchanges[0].respond(200, []);

@@ -10,7 +10,8 @@ import { frame, makeServer, uint32 } from "../peer.ts";
 
 /** A server that keeps its exchanges for the test to answer. */
 export function makePlain(
-  options: Pick<Http2ServerOptions, "budget" | "concurrentStreamsMax" | "keepaliveIntervalMs"> = {},
+  options: Pick<Http2ServerOptions, "budget" | "concurrentStreamsMax" | "keepaliveIntervalMs" | "pingIntervalMinMs"> =
+    {},
 ) {
   const exchanges: Http2Exchange[] = [];
   const application = exchangeApplication((exchange) => exchanges.push(exchange));
