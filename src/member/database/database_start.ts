@@ -60,7 +60,8 @@ export async function createDatabase(
   if (index > 0) {
     throw new DataDirectoryError(
       `${database.path} holds the state after entry ${index}, but there is no WAL in ${walPath}: ` +
-        `restore the WAL, or ${REMEDY}`,
+        `move it there, or correct --wal-dir. A restore without --wal-dir writes it to member/wal in the data ` +
+        `directory. If the WAL is lost, ${REMEDY}`,
     );
   }
   const state = captureState({ ...target, confState: EMPTY_CONF_STATE, index: 0, term: 0 });

@@ -206,7 +206,9 @@ describe("a restart", () => {
     );
     const withoutLog = new SimulatedDisk({ seed: 1 });
     withoutLog.place(DB, disk.contents().get(DB)!);
-    await expect(TestMember.start({ disk: withoutLog })).rejects.toThrow(/there is no WAL in data\/member\/wal/);
+    await expect(TestMember.start({ disk: withoutLog })).rejects.toThrow(
+      /no WAL in data\/member\/wal: .* without --wal-dir writes it to member\/wal/,
+    );
   });
 
   test("goes on with the access control that the database holds", async () => {
