@@ -64,11 +64,10 @@ export class AccessControl {
     this.#allowsAllOrigins = cors.includes(ALL);
     this.#patterns = cors.flatMap((entry) => entry === LOCALHOST ? LOCAL_ORIGIN : subdomainPattern(entry) ?? []);
     this.unusablePatterns = cors.filter((entry) => entry !== ALL && entry.includes(ALL) && !subdomainPattern(entry));
-    this.#hosts = new Set(
-      hostWhitelist.filter((name) => name !== OWN && name !== ALL).map((name) => name.toLowerCase()),
-    );
-    this.#allowsAllHosts = hostWhitelist.includes(ALL);
-    this.#hasOwnHosts = hostWhitelist.length === 0 || hostWhitelist.includes(OWN);
+    const hosts = hostWhitelist.map((name) => name.trim());
+    this.#hosts = new Set(hosts.filter((name) => name !== OWN && name !== ALL).map((name) => name.toLowerCase()));
+    this.#allowsAllHosts = hosts.includes(ALL);
+    this.#hasOwnHosts = hosts.length === 0 || hosts.includes(OWN);
     this.#ownHosts = new Set(["localhost", ...ownHosts.map((name) => name.toLowerCase())]);
   }
 

@@ -202,14 +202,18 @@ test("over loopback a browser names an address, localhost or an advertised name"
   await server.stop();
 });
 
-test("a list of hosts may add to what is allowed without one", async () => {
-  const server = await startDoors(METHODS, { ...DEFAULTS, hostWhitelist: ["intranet.example", "own"] });
-  const status = async (host: string) => (await ask(server.url, "/version", { headers: { host, ...BROWSER } })).status;
-  expect(await status("intranet.example:2379")).toBe(200);
-  expect(await status("127.0.0.1:2379")).toBe(200);
-  expect(await status("evil.example")).toBe(421);
-  await server.stop();
-});
+test.each(["intranet.example,own", "intranet.example, own", "own, intranet.example"])(
+  "the list of hosts %j adds to what is allowed without one",
+  async (list) => {
+    const server = await startDoors(METHODS, { ...DEFAULTS, hostWhitelist: list.split(",") });
+    const status = async (host: string) =>
+      (await ask(server.url, "/version", { headers: { host, ...BROWSER } })).status;
+    expect(await status("intranet.example:2379")).toBe(200);
+    expect(await status("127.0.0.1:2379")).toBe(200);
+    expect(await status("evil.example")).toBe(421);
+    await server.stop();
+  },
+);
 
 test("over the network any name will do, but a page stands only on one of ours", () => {
   const access = new AccessControl(DEFAULTS);
