@@ -55,6 +55,24 @@ export async function tenants(trial: Trial): Promise<void> {
     check((await etcd.get("/acme/app/mode"))!.text() === "good", "the folder was not rolled back");
   });
 
+  await trial.run("a tenant jumps to a deleted folder, and rolls it back", async () => {
+    const revision = await etcd.put("/acme/gone/mode", "good");
+    await etcd.deleteAll("/acme/gone/");
+    await page.goto(`${url}/console/#/keys`);
+    await page.getByLabel("Jump to a key").fill("/acme/gone/");
+    await page.keyboard.press("Enter");
+    await page.getByRole("link", { name: "Rollback" }).click();
+    check(await page.getByRole("button", { name: "Delete folder" }).count() === 0, "Delete folder is offered");
+    await page.getByLabel("Select the state by").selectOption("revision");
+    await page.getByRole("spinbutton").fill(String(revision));
+    await page.getByRole("button", { name: "Preview" }).click();
+    await page.getByRole("button", { name: "Roll back" }).click();
+    await page.getByLabel("to confirm").fill("/acme/gone/");
+    await page.getByRole("button", { name: "Change 1 key" }).click();
+    await sees(page, /^Rolled back to revision/);
+    check((await etcd.get("/acme/gone/mode"))?.text() === "good", "the folder was not restored");
+  });
+
   await trial.run("a reader is offered no change, and its name is whole on a phone", async () => {
     const own = await trial.newPage();
     await signIn(own, url, "reader");

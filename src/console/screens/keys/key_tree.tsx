@@ -52,8 +52,10 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
 
   const jump = async (event: SubmitEvent) => {
     event.preventDefault();
-    const node = await tree.reveal(String(new FormData(event.currentTarget as HTMLFormElement).get("to")));
-    if (node !== undefined) go("keys", { [node.keyCount > 0n ? "folder" : "key"]: node.text, revision });
+    const to = String(new FormData(event.currentTarget as HTMLFormElement).get("to")), node = await tree.reveal(to);
+    // A folder can be chosen even if it has no keys, so that its deletion can be rolled back.
+    if (to.endsWith("/")) go("keys", { folder: to, revision });
+    else if (node !== undefined) go("keys", { [node.keyCount > 0n ? "folder" : "key"]: node.text, revision });
   };
   const choose = (row: Row) => {
     if (isRest(row)) return void (row.isEarlier ? tree.rewind(row.folder) : tree.load(row.folder));
@@ -79,20 +81,21 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
     return parent < 0 ? true : parent;
   };
 
-  const isFolderChosen = chosenIndex >= 0 && (rows[chosenIndex] as Node).keyCount > 0n;
+  const hasKeys = chosenIndex >= 0 && (rows[chosenIndex] as Node).keyCount > 0n;
   const span = prefixSpan(keyBytes(chosen)), parent = chosen.slice(0, chosen.lastIndexOf("/") + 1);
-  if (tree.keyCount.value === 0n && rows.length === 0) return <NoKeys />;
   return (
     <section class="list" aria-label="All keys">
       <div class="tools">
         <span class="quiet">{tree.keyCount.value < 0n ? "Loading" : counted(tree.keyCount.value, "key")}</span>
-        {isFolderChosen && revision === "" && (
+        {(hasKeys || (chosenIndex < 0 && chosen.endsWith("/"))) && revision === "" && (
           <span class="tools push">
             <a class="button plain" href={href("watch", { prefix: chosen })}>Watch</a>
             {mayChange(span) && (
               <a class="button plain" href={href("keys", { folder: chosen, rollback: "1" })}>Rollback</a>
             )}
-            {mayChange(span) && <button type="button" onClick={() => askToDelete(chosen)}>Delete folder</button>}
+            {hasKeys && mayChange(span) && (
+              <button type="button" onClick={() => askToDelete(chosen)}>Delete folder</button>
+            )}
           </span>
         )}
       </div>
@@ -117,32 +120,34 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
         </p>
       )}
       <Problem text={(rows[0] !== undefined && isRest(rows[0]) && rows[0].problem) || ""} />
-      <Rows
-        label="Keys"
-        head={
-          <>
-            <span>Name</span>
-            <span class="push">Keys or size</span>
-          </>
-        }
-        rows={rows}
-        chosen={chosenIndex}
-        onChoose={choose}
-        onKey={onKey}
-        nameOf={(row) => isRest(row) ? `${row.folder}\n${row.isEarlier}` : row.text}
-        tree={{
-          depth: ({ depth }) => depth,
-          isOpen: (row) => isRest(row) || row.keyCount === 0n ? undefined : tree.isOpen(row.text),
-          place: (row) => isRest(row) ? 1 : row.place,
-          size: (row) => isRest(row) ? -1 : tree.sizeOf(row),
-        }}
-        draw={(row) =>
-          isRest(row)
-            ? row.isEarlier
-              ? <span class="quiet cut">Earlier keys are skipped. Show them</span>
-              : <More rest={row} tree={tree} />
-            : <NodeRow node={row} isOpen={tree.isOpen(row.text)} />}
-      />
+      {tree.keyCount.value === 0n && rows.length === 0 ? <NoKeys /> : (
+        <Rows
+          label="Keys"
+          head={
+            <>
+              <span>Name</span>
+              <span class="push">Keys or size</span>
+            </>
+          }
+          rows={rows}
+          chosen={chosenIndex}
+          onChoose={choose}
+          onKey={onKey}
+          nameOf={(row) => isRest(row) ? `${row.folder}\n${row.isEarlier}` : row.text}
+          tree={{
+            depth: ({ depth }) => depth,
+            isOpen: (row) => isRest(row) || row.keyCount === 0n ? undefined : tree.isOpen(row.text),
+            place: (row) => isRest(row) ? 1 : row.place,
+            size: (row) => isRest(row) ? -1 : tree.sizeOf(row),
+          }}
+          draw={(row) =>
+            isRest(row)
+              ? row.isEarlier
+                ? <span class="quiet cut">Earlier keys are skipped. Show them</span>
+                : <More rest={row} tree={tree} />
+              : <NodeRow node={row} isOpen={tree.isOpen(row.text)} />}
+        />
+      )}
     </section>
   );
 }
@@ -169,21 +174,19 @@ function NodeRow({ node, isOpen }: { readonly node: Node; readonly isOpen: boole
 function NoKeys() {
   if (!who.value!.is_admin) return <Empty title="There are no keys that you may read" />;
   return (
-    <section class="list" aria-label="All keys">
-      <Empty title="There are no keys yet">
-        <p>Create the first one here, or from a terminal:</p>
-        <pre class="code" tabIndex={0}>{keelson()} put greeting "good morning"</pre>
-        {permitted("write").length > 0 && (
-          <button
-            type="button"
-            class="primary"
-            onClick={() => go("keys", { new: "1" })}
-          >
-            New key
-          </button>
-        )}
-      </Empty>
-    </section>
+    <Empty title="There are no keys yet">
+      <p>Create the first one here, or from a terminal:</p>
+      <pre class="code" tabIndex={0}>{keelson()} put greeting "good morning"</pre>
+      {permitted("write").length > 0 && (
+        <button
+          type="button"
+          class="primary"
+          onClick={() => go("keys", { new: "1" })}
+        >
+          New key
+        </button>
+      )}
+    </Empty>
   );
 }
 
