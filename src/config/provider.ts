@@ -3,12 +3,13 @@
 import type { Condition } from "../base/conditions/condition.ts";
 import { reading } from "../base/errors/reading.ts";
 import { readFileSync } from "node:fs";
+import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
-import { systemClock } from "../io/system/mod.ts";
 import type { ProviderTokens } from "../io/tokens.ts";
 import { brokenFileConditions, systemCas, watchCaBundle, type WatchedFiles } from "../transport/tls/mod.ts";
 import {
   discoverKeys,
+  DISCOVERY_PATH,
   getDocument,
   IssuedTokens,
   ProviderKeys,
@@ -27,11 +28,20 @@ export interface ProviderSettings extends ProviderRules {
   readonly caFile: string;
 }
 
-/** Returns undefined if no OIDC issuer is configured. */
+/**
+ * Returns undefined if no OIDC issuer is configured. Settings under which no token can be valid are recorded as doubts.
+ * They do not stop the start, because the member may still serve other users.
+ */
 export function readProvider(settings: Settings): ProviderSettings | undefined {
   const text = (name: string) => settings.string(PREFIX + name);
   const prefix = (name: string) => text(name) === NO_PREFIX ? "" : text(name);
   if (text("issuer") === "") return undefined;
+  if (text("groups-claim") !== "" && prefix("username-prefix").startsWith(prefix("groups-prefix"))) {
+    settings.doubts.add("auth-oidc-groups-prefix", "--auth-oidc-groups-prefix", "prefixOfUsers");
+  }
+  if (text("issuer").includes(DISCOVERY_PATH)) {
+    settings.doubts.add("auth-oidc-issuer", "--auth-oidc-issuer", "discoveryUrl");
+  }
   return {
     issuer: text("issuer"),
     audiences: settings.list("auth-oidc-audience"),
@@ -72,11 +82,12 @@ export function providerProblem(settings: Settings): string | undefined {
  */
 export function openProvider(
   provider: ProviderSettings,
+  clock: Clock,
   log: Logger,
 ): { readonly tokens: ProviderTokens; readonly conditions: () => Condition[] } {
   const { load, cas } = keySource(provider, log);
-  const keys = new ProviderKeys({ clock: systemClock, log, load });
-  const tokens = new IssuedTokens(provider, keys, systemClock, log);
+  const keys = new ProviderKeys({ clock, log, load });
+  const tokens = new IssuedTokens(provider, keys, clock, log);
   return { tokens, conditions: () => [...keys.conditions, ...brokenFileConditions([cas])] };
 }
 

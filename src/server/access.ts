@@ -2,6 +2,7 @@
 
 import type { Condition } from "../base/conditions/condition.ts";
 import { durationProblem, parseDuration } from "../base/text/duration.ts";
+import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import { cpuLimit, memoryLimit, passwordThreadsMax, systemClock, SystemPasswords } from "../io/system/mod.ts";
 import type { AccessOptions } from "../member/mod.ts";
@@ -23,9 +24,11 @@ const JWT_OPTIONS: readonly string[] = ["sign-method", "priv-key", "pub-key", "t
  */
 export function accessOptions(
   config: Config,
+  clock: Clock,
   log: Logger,
 ): AccessOptions & { readonly keyConditions: () => Condition[] } {
-  const signed = signedTokens(config.authToken, log), provider = config.provider && openProvider(config.provider, log);
+  const signed = signedTokens(config.authToken, log);
+  const provider = config.provider && openProvider(config.provider, clock, log);
   return {
     keyConditions: () => [...brokenFileConditions([signed?.keys]), ...provider?.conditions() ?? []],
     passwords: new SystemPasswords(passwordThreadsMax(cpuLimit(), memoryLimit())),

@@ -161,6 +161,7 @@ export async function startServer(
     const expiries = () => [...security.client?.expiries() ?? [], ...security.peer.expiries()];
     member = await startMember({
       config,
+      tasks,
       piloted,
       statistics: () =>
         processStatistics({
@@ -315,6 +316,7 @@ interface MemberStart {
   readonly live: LiveConfig;
   readonly security: Security;
   readonly log: ProcessLogger;
+  readonly tasks: TaskGroup;
   readonly transport: Transport;
   readonly statistics: () => ProcessStatistics;
   readonly conditions: () => Condition[];
@@ -326,7 +328,7 @@ interface MemberStart {
 function startMember(start: MemberStart): Promise<Member> {
   const { config, live, security, log, transport, statistics, onFatal, piloted } = start;
   const valueCacheSize = chooseValueCacheSize(config, memoryLimit(), log);
-  const { keyConditions, ...access } = accessOptions(config, log);
+  const { keyConditions, ...access } = accessOptions(config, start.tasks, log);
   return Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,
     unsafeNoFsync: config.unsafeNoFsync,

@@ -2,6 +2,8 @@ import { afterAll, beforeEach, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { systemClock } from "../../src/io/system/mod.ts";
+import { TaskGroup } from "../../src/io/tasks.ts";
 import { accessOptions } from "../../src/server/access.ts";
 import { makeConfig } from "../../src/config/config.ts";
 import { parseArguments, Settings } from "../../src/config/flags/mod.ts";
@@ -12,6 +14,9 @@ import { RecordingLog } from "../harness/recording_log.ts";
 const directory = mkdtempSync(join(tmpdir(), "keelson-access-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
+const tasks = new TaskGroup(systemClock);
+afterAll(() => tasks.stop());
+
 let log: RecordingLog;
 beforeEach(() => {
   log = new RecordingLog();
@@ -20,7 +25,7 @@ beforeEach(() => {
 function options(...args: string[]) {
   const settings = new Settings();
   parseArguments(args, settings);
-  return accessOptions(makeConfig(settings), log);
+  return accessOptions(makeConfig(settings), tasks, log);
 }
 
 function file(name: string, text: string): string {
@@ -72,6 +77,18 @@ describe("an identity provider", () => {
       "team-t",
     ]);
     expect(options().providerTokens).toBeUndefined();
+  });
+
+  test.each([
+    [["--auth-oidc-groups-claim=g", "--auth-oidc-groups-prefix=oidc:"], ["prefixOfUsers"]],
+    [["--auth-oidc-groups-claim=g", "--auth-oidc-groups-prefix=oidc"], ["prefixOfUsers"]],
+    [["--auth-oidc-groups-claim=g", "--auth-oidc-groups-prefix=oidc:group:"], []],
+    [["--auth-oidc-groups-prefix=oidc:"], []],
+    [["--auth-oidc-issuer=https://x/.well-known/openid-configuration"], ["discoveryUrl"]],
+  ])("with %p is reported as %p", (flags, slips) => {
+    const settings = new Settings();
+    parseArguments([...flags[0].includes("issuer") ? [] : [issuer], audience, ...flags], settings);
+    expect(makeConfig(settings).doubts.map(({ slip }): string => slip)).toEqual(slips);
   });
 
   test("is refused by name where the flags are not enough, or would let in others", () => {

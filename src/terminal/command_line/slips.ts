@@ -13,6 +13,8 @@ export const SLIPS = {
   swallowing: "has the next flag as its value",
   joined: "has another flag inside its value; each flag must be an argument of its own",
   ineffective: "restricts nothing, because no client certificate is verified: also set --trusted-ca-file",
+  prefixOfUsers: "also matches --auth-oidc-username-prefix, so every OIDC token is rejected",
+  discoveryUrl: "names the discovery document instead of the issuer, so every OIDC token is rejected",
   overridden: "is ignored, because --config-file overrides it",
   unrecognized: "has no effect, but looks like a misspelled or misplaced setting",
   laterDocument: "has several YAML documents, of which only the first is read",

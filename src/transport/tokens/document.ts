@@ -9,7 +9,8 @@ export async function getDocument(url: string, ca: string, timeoutMs = PROVIDER_
   const { HttpClient } = await import("../../io/outbound/mod.ts");
   const client = new HttpClient(ca, process.env);
   try {
-    const headers = { accept: "application/json", "user-agent": "keelson" };
+    // kube-apiserver offers its keys only as the media type of RFC 7517.
+    const headers = { accept: "application/json, application/jwk-set+json, */*;q=0.1", "user-agent": "keelson" };
     const request = { method: "GET", headers, timeoutMs, sizeMax: PROVIDER_DOCUMENT_SIZE_MAX };
     const { status, body } = await client.send(new URL(url), request);
     if (status !== 200) throw new Error(`${url} responded with status ${status}`);

@@ -12,7 +12,7 @@
  *
  * Read: keys, verify, known_tokens, jwt; then provider, provider_keys, key_set, discovery, document, limits.
  */
-export { discoverKeys } from "./discovery.ts";
+export { discoverKeys, DISCOVERY_PATH } from "./discovery.ts";
 export { getDocument } from "./document.ts";
 export { readKeySet } from "./key_set.ts";
 export { JwtTokens } from "./jwt.ts";

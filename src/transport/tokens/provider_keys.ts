@@ -1,5 +1,5 @@
 import { type Condition, conditionOf } from "../../base/conditions/condition.ts";
-import type { Clock } from "../../io/clock.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
 import { readKeySet } from "./key_set.ts";
 import type { VerificationKey } from "./keys.ts";
@@ -9,6 +9,7 @@ export const PROVIDER_KEYS_AGE_MS = 300_000;
 export const PROVIDER_PAUSE_MS = 5000;
 
 export interface ProviderKeysParts {
+  /** A timer is always pending on this clock, so the clock must cancel its timers when the member stops. */
   readonly clock: Clock;
   readonly log: Logger;
   /** Reads the JSON Web Key Set that the provider has now. */
@@ -16,8 +17,8 @@ export interface ProviderKeysParts {
 }
 
 /**
- * An identity provider's keys, which are reloaded in the background while tokens are in use. While the provider is
- * unreachable, its previous keys stay valid.
+ * An identity provider's keys. A timer reloads them, so that a withdrawn key stops working even on an idle member.
+ * While the provider is unreachable, its previous keys stay valid.
  */
 export class ProviderKeys {
   readonly #parts: ProviderKeysParts;
@@ -26,6 +27,7 @@ export class ProviderKeys {
   #loading: Promise<readonly VerificationKey[]> | undefined;
   #endedMs = -Infinity;
   #hasFailed = false;
+  #reload: Timer | undefined;
 
   /** Starts loading the identity provider's keys at once, so that the server log soon shows whether it is reachable. */
   constructor(parts: ProviderKeysParts) {
@@ -38,10 +40,6 @@ export class ProviderKeys {
     return this.#hasFailed;
   }
 
-  /**
-   * Reports a failure to load the keys. It also retries, because otherwise only a token would, and the condition could
-   * outlast the failure.
-   */
   get conditions(): Condition[] {
     if (!this.#hasFailed) return [];
     return [conditionOf(this.current.length === 0 ? "OIDC_KEYS_MISSING" : "OIDC_KEYS_STALE")];
@@ -49,8 +47,6 @@ export class ProviderKeys {
 
   /** The current keys. It returns the same array until they change. */
   get current(): readonly VerificationKey[] {
-    const ageMs = this.#parts.clock.monotonicMs() - this.#endedMs;
-    if (ageMs >= (this.#hasFailed ? PROVIDER_PAUSE_MS : PROVIDER_KEYS_AGE_MS)) void this.refresh();
     return this.#keys;
   }
 
@@ -66,6 +62,7 @@ export class ProviderKeys {
 
   async #load(): Promise<readonly VerificationKey[]> {
     const { clock, log, load } = this.#parts;
+    this.#reload?.cancel();
     try {
       const text = await load();
       if (text !== this.#text) {
@@ -83,6 +80,9 @@ export class ProviderKeys {
     }
     this.#endedMs = clock.monotonicMs();
     this.#loading = undefined;
+    this.#reload = clock.after(this.#hasFailed ? PROVIDER_PAUSE_MS : PROVIDER_KEYS_AGE_MS, () => {
+      this.#loading = this.#load();
+    });
     return this.#keys;
   }
 }

@@ -180,7 +180,6 @@ describe("keys", () => {
     published = keySetOf(second);
     expect(tokens.known(old)).toBeDefined();
     await clock.advance(PROVIDER_KEYS_AGE_MS);
-    tokens.known(old);
     await clock.settle();
     expect(tokens.known(old)).toBeUndefined();
     expect(loads).toBe(3);
@@ -196,7 +195,6 @@ describe("keys", () => {
 
     for (published of [new Error("nobody answers"), "<html>", '{"keys":[]}', keySetOf()]) {
       await clock.advance(PROVIDER_KEYS_AGE_MS);
-      tokens.known("");
       await clock.settle();
       expect(await tokens.verify(await issue({}))).toBeDefined();
       expect(log.lines.at(-1)!.fields["keys-in-force"]).toBe(1);
@@ -208,7 +206,6 @@ describe("keys", () => {
     const keys = new ProviderKeys({ clock, log, load: () => Promise.resolve(text) });
     const codesAfter = async (ms: number) => {
       await clock.advance(ms);
-      void keys.conditions;
       await clock.settle();
       return keys.conditions.map(({ code }) => code);
     };
