@@ -1,6 +1,6 @@
 import type { Clock } from "../../io/clock.ts";
 import { type Caller, isNameless } from "../../member/mod.ts";
-import type { BudgetShare, Wait } from "../../transport/admission/mod.ts";
+import type { BudgetShare, ClientAccount, Wait } from "../../transport/admission/mod.ts";
 import { type Call, ownError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
 import { fromApply } from "../errors.ts";
 import type { ServiceMethod } from "../service.ts";
@@ -29,15 +29,19 @@ export class GuestLimits {
    * Returns undefined if the call is admitted. If a limit not specific to guests refuses it, returns the `Wait`
    * before a retry. Throws an RpcError for any other refusal.
    */
-  admit(method: ServiceMethod, call: Call, caller: Caller, share: BudgetShare): Wait | undefined {
-    share.noteGuestCall();
-    if (call.part?.isFollowUp) return undefined;
-    const limit = share.admitGuestRequest(this.#clock.monotonicMs());
+  admit(
+    method: ServiceMethod,
+    call: Call,
+    caller: Caller,
+    share: BudgetShare,
+    client?: ClientAccount,
+  ): Wait | undefined {
+    const limit = share.admitGuestRequest(this.#clock.monotonicMs(), client);
     if (limit === undefined) return undefined;
     const { kind, servesGuests, servesProxies, needsNoUser } = method;
     // The console's login form and health checks must work even when guests have reached their limit. Like a login,
     // such a call then counts against the limits of its IP address instead.
-    if (needsNoUser || (servesProxies && isNameless(caller))) return share.admitRequest(this.#clock);
+    if (needsNoUser || (servesProxies && isNameless(caller))) return share.admitRequest(this.#clock, client);
     if (servesGuests && caller.proof === "guest") {
       if (typeof limit === "string") throw tryLater("GUEST_LIMIT_EXCEEDED", { detail: limit });
       return limit;

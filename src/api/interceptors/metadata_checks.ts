@@ -13,7 +13,6 @@ import { ANONYMOUS, type Caller, type Member, tokenOf } from "../../member/mod.t
 import { AFTER_LOGOUT, ApiError, fromApply, fromLogin } from "../errors.ts";
 import type { ApiMetrics, VersionCounts } from "../api_metrics.ts";
 import { OpenStreams } from "./open_streams.ts";
-import { PendingCaller } from "./pending_caller.ts";
 import type { ServiceMethod } from "../service.ts";
 
 /**
@@ -55,7 +54,7 @@ export function withMetadataChecks(methods: readonly ServiceMethod[], member: Me
       const caller = callerOf(method, call, member);
       if (!(caller instanceof Promise)) return method.handle(call, request, caller);
       if (method.kind === "server_streaming") return handleLater(method, call, request.slice(), caller);
-      return method.handle(call, request, new PendingCaller(call, caller));
+      return handleUnread(method, call, caller);
     };
     const restated = method.restate ? restating(method.restate, handle) : handle;
     return { kind: method.kind, path, checkCaller, handle: restated };
@@ -109,6 +108,20 @@ function handleLater<Own extends Call>(
   verified: Promise<Caller>,
 ): Promise<void> {
   return verified.then((caller) => method.handle(call, request, caller));
+}
+
+/** Starts the handler of a stream once its token is verified. The stream's messages wait until then. */
+async function handleUnread(
+  method: Exclude<ServiceMethod, { kind: "unary" }>,
+  call: StreamCall,
+  verified: Promise<Caller>,
+): Promise<void> {
+  call.pause();
+  const caller = await verified;
+  if (call.isClosed) return;
+  const handled = method.handle(call, EMPTY_BYTES, caller);
+  call.resume();
+  return handled;
 }
 
 /** Refuses the call if this member is impaired. A call that timed out instead would make no client fail over. */

@@ -3,7 +3,7 @@
  *
  * They know nothing of what a particular service does.
  *
- * Read: access_checks, metadata_checks (open_streams, pending_caller), client_limits (guest_limits),
+ * Read: access_checks, metadata_checks (open_streams), client_limits (guest_limits, charged_calls),
  * audit/, read_only, slow_calls, stream_spans.
  */
 

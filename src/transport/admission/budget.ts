@@ -3,7 +3,9 @@
  *
  *     Budget                     one per server, for all protocols
  *       ClientAccount            all connections of one client address, and all of one user
- *         BudgetShare            one per connection
+ *         BudgetShare            one per connection, and one per user of a shared connection
+ *
+ * The file is long because every check reads the private counters of a connection.
  *
  * No connection, and no client with any number of connections, may take everything. `pools.ts` describes the memory
  * pools. In short, each connection has a small *allowance* for its calls. *Lasting* memory is held indefinitely, as by
@@ -14,8 +16,12 @@
  * `Reservation` does that for one call, and can wait for space. `tryReserve` is for what cannot wait, and `reserve` for
  * what is held already.
  *
- * A connection is charged to its address, and also to the last user who called on it. The operator's limits per client
- * apply to that user, or to the address if there is none.
+ * A connection is charged to its address, and also to the user who calls on it. The operator's limits per client apply
+ * to that user, or to the address if there is none. A call counts for its own caller until it ends (`charge`).
+ *
+ * A connection is *shared* once two users have had calls open on it at the same time, as behind an HTTP/2 proxy. Each
+ * user then gets a BudgetShare for the memory and CPU time of its handlers. What the transport holds belongs to no user,
+ * and only the address's fair share limits it.
  *
  * A connection that works for a tenant (a namespace, see tenancy.ts) gets its part of memory and CPU time from the
  * tenant's account instead, so tenants that share a user or an address do not compete. The operator's limits per client
@@ -24,9 +30,6 @@
  * With front threads each thread has a Budget, and a connection has one BudgetShare on its front thread and one on the
  * core thread. Bytes and connections are summed across threads in a `Tally`. Calls and request rates are limited by the
  * core thread, which sees them all.
- *
- * The file is long because every check reads the private counters of a connection, which move between accounts
- * together.
  */
 import { assert } from "../../base/assert.ts";
 import { addTo, allowanceOf, callsOf, chargedOf, type ClientAccount, lastingOf, transitOf } from "./client_account.ts";
@@ -57,6 +60,9 @@ const UNSEEN_SIZE = 2 * 1024 * 1024;
 export const CLIENT_WAIT_MS = 1000;
 /** The shortest retry delay at a rate limit. An earlier retry would find the same requests still counted. */
 const CLIENT_WAIT_MS_MIN = 20;
+
+/** The user name that marks a connection as shared. */
+const SEVERAL_USERS = "\0several";
 
 /** The memory budget of one client: it tracks the bytes that the server holds for the client, and limits them. */
 export interface MemoryBudget {
@@ -94,10 +100,8 @@ export interface Wait {
 export class Budget extends Pools {
   /** Creates the `BudgetShare` that counts the memory and calls of a new connection from `remoteAddress`. */
   share(remoteAddress: string): BudgetShare {
-    const address = this.address(remoteAddress);
-    address.shareCount++;
     this.newcomers.delete(remoteAddress);
-    return new BudgetShare(this, address);
+    return new BudgetShare(this, this.address(remoteAddress));
   }
 
   /**
@@ -111,7 +115,7 @@ export class Budget extends Pools {
 
 /** One connection's share of a `Budget`: it counts the connection's memory and calls, and checks their limits. */
 export class BudgetShare implements MemoryBudget {
-  /** The last credential on this connection. Its user is looked up again only when it changes. */
+  /** The credential of the user to whom the connection is charged. Calls that present it need no lookup of the user. */
   credential: unknown = undefined;
   /** Called when `setUser` changes the user to whom this connection is charged. */
   onUser: ((name: string | undefined) => void) | undefined = undefined;
@@ -121,6 +125,10 @@ export class BudgetShare implements MemoryBudget {
   remoteBodyCount = 0;
   readonly time: TimeAccount;
   readonly #budget: Pools;
+  /** For the share of one user of a shared connection, the share of that connection. */
+  readonly #connection: BudgetShare | undefined;
+  /** On a shared connection, the shares of the users who have calls open, by name. */
+  #userShares: Map<string, BudgetShare> | undefined = undefined;
   #address: ClientAccount;
   /** The account of the user who calls on this connection or, without a user, the account of the client address. */
   #client: ClientAccount;
@@ -140,13 +148,18 @@ export class BudgetShare implements MemoryBudget {
   #exemptLasting = 0;
   #transit = 0;
   #overdraft = 0;
+  /** The bytes in transit and in overdrafts that the users' shares of this connection hold. */
+  #usersTransit = 0;
   #callCount = 0;
+  #chargedCount = 0;
   /** True if the connection may have an open call from a caller other than a guest. */
   #servesUsers = false;
   #isClosed = false;
 
-  constructor(budget: Pools, address: ClientAccount) {
+  constructor(budget: Pools, address: ClientAccount, connection?: BudgetShare) {
+    address.shareCount++;
     this.#budget = budget;
+    this.#connection = connection;
     this.#address = address;
     this.#client = address;
     this.time = new TimeAccount(address.time);
@@ -166,7 +179,7 @@ export class BudgetShare implements MemoryBudget {
 
   /** Whether the connection holds memory that other calls may be waiting for. */
   get isInTransit(): boolean {
-    return this.reservedSize + this.remoteBodyCount > 0;
+    return this.reservedSize + this.#usersTransit + this.remoteBodyCount > 0;
   }
 
   /**
@@ -204,11 +217,11 @@ export class BudgetShare implements MemoryBudget {
   }
 
   get isTight(): boolean {
-    const { sharedPool, unreservedSizeMax, limits } = this.#budget;
+    const { sharedPool, unreservedSizeMax } = this.#budget;
     if (sharedPool.used < unreservedSizeMax) return false;
     // Use the client's total, not the connection's: with front threads, the queues are counted on another thread.
     const queued = this.#ofClient(callsOf);
-    const available = Math.min(sharedPool.limit - sharedPool.used + queued, limits.clientBytesMax);
+    const available = Math.min(sharedPool.limit - sharedPool.used + queued, this.#clientBytesMax);
     return queued + UNSEEN_SIZE > QUEUED_FRACTION * available || !this.#clientHasRoom(0, Fraction.LARGE);
   }
 
@@ -224,9 +237,9 @@ export class BudgetShare implements MemoryBudget {
     return this.#address.isOfGuests && this.#budget.guests.areConnectionsFull;
   }
 
-  /** Whether a rate limit applies, so that the extra work of calls must be reported with `countRequests`. */
-  get countsRequests(): boolean {
-    return this.#budget.limitsRequests;
+  /** Whether calls must be counted with `charge`, because a limit needs it or because this share ends with its calls. */
+  get chargesCalls(): boolean {
+    return this.#budget.limitsCalls || this.#connection !== undefined;
   }
 
   tryReserve(size: number): boolean {
@@ -306,12 +319,12 @@ export class BudgetShare implements MemoryBudget {
     // Guests get a smaller allowance, because the usual allowances of thousands of them would fill the whole budget.
     const hasAllowance = !this.#address.isOfGuests || this.#transit + size <= GUEST_ALLOWANCE_SIZE;
     if (hasAllowance && this.#isWithinAllowance(this.#transit, size)) return true;
-    const { transitSpace, limits } = this.#budget;
+    const { transitSpace } = this.#budget;
     // Small reservations may fill more of the transit pool than large ones, so that a connection full of large calls
     // still serves small calls.
     const isSmall = this.isSmall(total), weight = isSmall ? 1 / 2 : 1;
     return hasRoom(transitSpace, weight * (this.#transit + size), weight * this.#ofClient(transitOf), size) &&
-      weight * (this.#client.transit.used + size) <= limits.clientBytesMax * TRANSIT_FRACTION &&
+      weight * (this.#client.transit.used + size) <= this.#clientBytesMax * TRANSIT_FRACTION &&
       this.#clientHasRoom(size, isSmall ? Fraction.SMALL : Fraction.LARGE);
   }
 
@@ -356,6 +369,7 @@ export class BudgetShare implements MemoryBudget {
 
   addTransit(size: number): void {
     this.#transit += size;
+    if (this.#connection !== undefined) this.#connection.#usersTransit += size;
     assert(this.#transit >= 0, "a connection releases only the memory in transit that it holds");
     this.#count(0, size, 0, size);
     if (size > 0) this.#assertGrantFits();
@@ -363,6 +377,7 @@ export class BudgetShare implements MemoryBudget {
 
   addOverdraft(size: number): void {
     this.#overdraft += size;
+    if (this.#connection !== undefined) this.#connection.#usersTransit += size;
     assert(this.#overdraft >= 0, "a connection repays only its own overdraft");
     this.#budget.overdrafts.add(size);
     this.#budget.notePeak();
@@ -394,18 +409,51 @@ export class BudgetShare implements MemoryBudget {
     if (cost > 0 || this.#isClosed) this.release(cost);
   }
 
+  /** Returns the share that pays for a call of this user, which has just begun. That call must then be `charge`d. */
+  shareOfUser(name: string, credential: unknown): BudgetShare {
+    const { isOfUser, name: owner } = this.#client;
+    if (isOfUser && owner !== name && this.#callCount > 1) {
+      this.credential = this.#vote = undefined;
+      this.setTenant(undefined);
+      this.setUser(SEVERAL_USERS);
+    }
+    if (this.#userShares === undefined) {
+      this.credential = credential;
+      this.setUser(name);
+      return this;
+    }
+    let share = this.#userShares.get(name);
+    if (share === undefined) this.#userShares.set(name, share = new BudgetShare(this.#budget, this.#address, this));
+    share.setUser(name);
+    return share;
+  }
+
   /** Charges the connection, and all that it holds, to this user. With undefined, only its address is charged. */
   setUser(name: string | undefined): void {
-    const client = name === undefined ? this.#address : this.#budget.user(name);
-    const previous = this.#client;
-    if (client === previous || this.#isClosed) return;
+    if (name === SEVERAL_USERS) this.#userShares = new Map();
+    const client = name === undefined || name === SEVERAL_USERS ? this.#address : this.#budget.user(name);
+    if (client === this.#client || this.#isClosed) return;
     this.#leave();
     this.#client = client;
     this.#placeTime();
     this.onUser?.(name);
-    if (client === this.#address) return;
-    client.callCount += this.#callCount;
-    this.#countFor(client, 1);
+    if (client !== this.#address) this.#countFor(client, 1);
+  }
+
+  /** Counts an open call for this share's user, for its address, or for the guests at its address, until `uncharge`. */
+  charge(payer: "user" | "address" | "guests"): ClientAccount {
+    const client = payer === "user" ? this.#client : this.#budget.accountAt(this.#address, payer);
+    client.callCount++;
+    this.#chargedCount++;
+    return client;
+  }
+
+  uncharge(client: ClientAccount): void {
+    client.callCount--;
+    this.#budget.forgetIfUnused(client.isOfUser ? this.#address : client, client);
+    if (--this.#chargedCount > 0 || this.#connection === undefined) return;
+    this.#connection.#userShares!.delete(this.#client.name);
+    this.close();
   }
 
   /**
@@ -413,7 +461,7 @@ export class BudgetShare implements MemoryBudget {
    * recent requests name.
    */
   noteTenant(tenant: NamedTenant | undefined): void {
-    if (this.#address.isOfGuests) return;
+    if (this.#address.isOfGuests || this.#userShares !== undefined) return;
     if ((this.#vote ??= new TenantVote()).add(tenant)) this.setTenant(tenant?.id);
   }
 
@@ -437,7 +485,7 @@ export class BudgetShare implements MemoryBudget {
    * Checks a call that has just begun against the limits on open calls and on connections per client. Returns undefined
    * if the call is admitted. Otherwise it records the refusal in the metrics, and returns it.
    */
-  #admitCall(): Wait | undefined {
+  #admitCall({ callCount }: ClientAccount): Wait | undefined {
     const budget = this.#budget;
     if (!budget.limitsCalls) return undefined;
     const client = this.#client, { clientConnectionsMax, clientCallsMax } = budget.limits;
@@ -446,33 +494,35 @@ export class BudgetShare implements MemoryBudget {
       client.usedConnectionCount++;
       this.#isUsed = true;
     }
-    const isFull = client.callCount > clientCallsMax || !hasRoom(budget.calls, 0, client.callCount, 0);
+    const isFull = callCount > clientCallsMax || !hasRoom(budget.calls, 0, callCount, 0);
     return isFull ? this.#wait("calls", CLIENT_WAIT_MS) : undefined;
   }
 
   /** Like `#admitCall`, but also applies the rate limit, and counts an admitted request against it. */
-  admitRequest(clock: { monotonicMs(): number }): Wait | undefined {
-    const budget = this.#budget, wait = this.#admitCall();
+  admitRequest(clock: { monotonicMs(): number }, client: ClientAccount = this.#client): Wait | undefined {
+    const budget = this.#budget, wait = this.#admitCall(client);
     if (wait !== undefined || !budget.limitsRequests) return wait;
-    const client = this.#client, { clientRequestsMax, requestsMax } = budget.limits, nowMs = clock.monotonicMs();
+    const { clientRequestsMax, requestsMax } = budget.limits, nowMs = clock.monotonicMs();
     budget.pruneAccounts(nowMs);
     const own = client.requests.level(nowMs);
     // As in `hasRoom`, a client gets at most two thirds of the rate that other clients leave unused.
     const fairMax = Math.min(clientRequestsMax, 2 * (requestsMax - budget.requests.level(nowMs) + own) / 3);
-    if (own <= fairMax) return void this.countRequests(1, nowMs);
+    if (own <= fairMax) return void this.countRequests(client, 1, nowMs);
     const waitMs = fairMax > 0 ? Math.ceil(msUntil(own, fairMax)) : CLIENT_WAIT_MS;
     return this.#wait("requests", Math.max(CLIENT_WAIT_MS_MIN, waitMs));
   }
 
   /** Counts the extra work of a call as `count` additional requests against the rate limits. */
-  countRequests(count: number, nowMs: number): void {
-    this.#client.requests.add(count, nowMs);
-    this.#budget.requests.add(count, nowMs);
+  countRequests(client: ClientAccount, count: number, nowMs: number): void {
+    const budget = this.#budget;
+    if (!budget.limitsRequests) return;
+    client.requests.add(count, nowMs);
+    (client.isOfGuests ? budget.guests : budget).requests.add(count, nowMs);
   }
 
   // --- Guests.
 
-  /** Records that a caller other than a guest has begun a call. It must be called before `setUser`. */
+  /** Records that a caller other than a guest has begun a call. It must be called before `shareOfUser`. */
   noteUserCall(): void {
     if (this.#servesUsers) return;
     this.#servesUsers = true;
@@ -494,7 +544,7 @@ export class BudgetShare implements MemoryBudget {
   admitGuestMemory(size: number, nowMs: number): GuestLimit | undefined {
     // A user may call on this connection at any time, so the guests' calls must leave some of its memory share free.
     const leavesRoom = this.#used <= this.#budget.allowanceSize || this.hasRoomFor(this.#used);
-    if (!this.#isWithinClientLimit(size, GUEST_FRACTION * Fraction.LASTING)) {
+    if (!this.#isWithinClientLimit(size, GUEST_FRACTION * Fraction.LASTING, this.#budget.limits.clientBytesMax)) {
       return this.#refuseGuest("bytes", "--max-client-buffered-bytes", nowMs);
     }
     if (leavesRoom && this.#budget.guests.hasRoomFor(size)) return undefined;
@@ -502,10 +552,10 @@ export class BudgetShare implements MemoryBudget {
   }
 
   /** Like `#admitCall`, but first checks the stricter limits for guests. */
-  #admitGuestCall(nowMs: number): GuestLimit | Wait | undefined {
+  #admitGuestCall(client: ClientAccount, nowMs: number): GuestLimit | Wait | undefined {
     const { guests, limits } = this.#budget;
     if (guests.areCallsFull) return this.#refuseGuest("calls", "--max-calls", nowMs);
-    if (this.#client.callCount > Math.ceil(GUEST_FRACTION * limits.clientCallsMax)) {
+    if (client.callCount > Math.ceil(GUEST_FRACTION * limits.clientCallsMax)) {
       return this.#refuseGuest("calls", "--max-client-calls", nowMs);
     }
     const memoryLimit = this.admitGuestMemory(0, nowMs);
@@ -514,26 +564,21 @@ export class BudgetShare implements MemoryBudget {
     // another limit refuses stay connected, and so use up connections too. Refuse only a connection's sole call,
     // because refusing one of several calls would not free the connection.
     if (this.#callCount <= 1 && this.isSurplus) return this.#refuseGuest("connections", "--max-connections", nowMs);
-    return this.#admitCall();
+    return this.#admitCall(client);
   }
 
   /** Like `admitRequest`, but with the stricter limits for guests. */
-  admitGuestRequest(nowMs: number): GuestLimit | Wait | undefined {
-    const budget = this.#budget, refusal = this.#admitGuestCall(nowMs);
+  admitGuestRequest(nowMs: number, client: ClientAccount = this.#client): GuestLimit | Wait | undefined {
+    const budget = this.#budget, refusal = this.#admitGuestCall(client, nowMs);
     if (refusal !== undefined || !budget.limitsRequests) return refusal;
     budget.pruneAccounts(nowMs);
     const { clientRequestsMax, requestsMax } = budget.limits;
     if (budget.requests.level(nowMs) + budget.guests.requests.level(nowMs) > GUEST_FRACTION * requestsMax) {
       return this.#refuseGuest("requests", "--max-requests-per-second", nowMs);
     }
-    const own = budget.accountAt(this.#address, "guests").requests.level(nowMs);
-    return own <= clientRequestsMax ? void this.countGuestRequests(1, nowMs) : this.#wait("requests", CLIENT_WAIT_MS);
-  }
-
-  /** Like `countRequests`, but charges the guests' meters, even if a user also calls on this connection. */
-  countGuestRequests(count: number, nowMs: number): void {
-    this.#budget.accountAt(this.#address, "guests").requests.add(count, nowMs);
-    this.#budget.guests.requests.add(count, nowMs);
+    if (client.requests.level(nowMs) > clientRequestsMax) return this.#wait("requests", CLIENT_WAIT_MS);
+    this.countRequests(client, 1, nowMs);
+    return undefined;
   }
 
   // --- Closing, and the accounts.
@@ -583,8 +628,13 @@ export class BudgetShare implements MemoryBudget {
       this.#isWithinClientLimit(more, fraction);
   }
 
-  #isWithinClientLimit(more: number, fraction: number): boolean {
-    return (chargedOf(this.#client) + more) * Fraction.CALLS <= fraction * this.#budget.limits.clientBytesMax;
+  #isWithinClientLimit(more: number, fraction: number, bytesMax: number = this.#clientBytesMax): boolean {
+    return (chargedOf(this.#client) + more) * Fraction.CALLS <= fraction * bytesMax;
+  }
+
+  /** A shared connection has no limit per client, or one of its users could use that up for all. */
+  get #clientBytesMax(): number {
+    return this.#userShares === undefined ? this.#budget.limits.clientBytesMax : Infinity;
   }
 
   /**
@@ -612,7 +662,6 @@ export class BudgetShare implements MemoryBudget {
     this.#address = this.#client = this.#budget.accountAt(previous, kind);
     for (const [account, sign] of [[previous, -1], [this.#address, 1]] as const) {
       this.#countFor(account, sign);
-      account.callCount += sign * this.#callCount;
       account.borrowedSize += sign * this.#borrowed;
     }
     this.#budget.forgetIfUnused(previous, previous);
@@ -644,17 +693,13 @@ export class BudgetShare implements MemoryBudget {
     if (this.#isUsed) client.usedConnectionCount--;
     this.#isUsed = false;
     if (client === this.#address) return;
-    client.callCount -= this.#callCount;
     this.#countFor(client, -1);
     this.#budget.forgetIfUnused(this.#address, client);
   }
 
   #countCalls(count: number): void {
-    const client = this.#client;
     this.#callCount += count;
     this.#budget.calls.add(count);
-    this.#address.callCount += count;
-    if (client !== this.#address) client.callCount += count;
   }
 
   #change(used: number): void {

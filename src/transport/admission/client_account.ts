@@ -21,6 +21,7 @@ export class ClientAccount {
   shareCount = 0;
   /** The number of open connections on which this client has made a call. `clientConnectionsMax` limits it. */
   usedConnectionCount = 0;
+  /** The open calls of this client. Each call counts for exactly one client: see `BudgetShare.charge`. */
   callCount = 0;
   /**
    * The memory that an address's requests were granted on this thread although the pool for requests was full. See
@@ -65,7 +66,7 @@ export class ClientAccount {
   }
 
   get isUnused(): boolean {
-    return this.connections.own + this.shareCount + this.usedConnectionCount === 0 &&
+    return this.connections.own + this.shareCount + this.usedConnectionCount + this.callCount === 0 &&
       this.allowance.own + this.shared.own === 0;
   }
 }

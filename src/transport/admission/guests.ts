@@ -9,8 +9,8 @@
  * the CPU time and of the memory for requests and responses ("in transit"), from however many addresses. They are not
  * charged to their address, which users may share.
  *
- * Known limit: a connection with calls of guests and users at once counts for the user, so guests can delay that user's
- * calls.
+ * Known limit: the memory and CPU time of a connection with calls of guests and one user count for that user, so guests
+ * can delay that user's calls.
  */
 import { CONNECTIONS_LEFT_MAX } from "./limits.ts";
 import type { Newcomers } from "./newcomers.ts";

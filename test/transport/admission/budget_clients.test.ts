@@ -1,6 +1,6 @@
 /** What clients may take beside bytes: connections, open calls, requests a second; and what counts for whom. */
 import { describe, expect, test } from "bun:test";
-import { Budget, type BudgetShare } from "../../../src/transport/admission/budget.ts";
+import { Budget, type BudgetShare, Reservation, Use } from "../../../src/transport/admission/mod.ts";
 
 const MIB = 1024 * 1024;
 const CLOCK = { nowMs: 0, monotonicMs: () => CLOCK.nowMs };
@@ -73,20 +73,58 @@ describe("open calls", () => {
   test("of one client, and two thirds of all", () => {
     const budget = new Budget(undefined, { callsMax: 30, clientCallsMax: 25 });
     const [greedy, modest] = [budget.share("10.0.0.1:1"), budget.share("10.0.0.2:1")];
+    const client = greedy.charge("address");
+    greedy.uncharge(client);
+    const begin = (share: BudgetShare) => (share.tryBeginCall(1), share.admitRequest(CLOCK, share.charge("address")));
+    const end = () => (greedy.endCall(1), greedy.uncharge(client));
     let count = 0;
-    do greedy.tryBeginCall(1); while (greedy.admitRequest(CLOCK) === undefined && ++count < 100);
+    while (begin(greedy) === undefined && ++count < 100);
     expect(count).toBe(20);
-    modest.tryBeginCall(1);
-    expect(modest.admitRequest(CLOCK)).toBeUndefined();
-    // The one that was refused ends, and so does another.
-    greedy.endCall(1);
-    greedy.endCall(1);
-    greedy.tryBeginCall(1);
-    expect(greedy.admitRequest(CLOCK)).toEqual({ limit: "calls", waitMs: 1000 });
-    greedy.endCall(1);
-    greedy.endCall(1);
-    greedy.tryBeginCall(1);
-    expect(greedy.admitRequest(CLOCK)).toBeUndefined();
+    expect(begin(modest)).toBeUndefined();
+    // The refused call ends, and so does another.
+    end();
+    end();
+    expect(begin(greedy)).toEqual({ limit: "calls", waitMs: 1000 });
+    end();
+    end();
+    expect(begin(greedy)).toBeUndefined();
+  });
+});
+
+describe("a connection that two users share", () => {
+  function begin(connection: BudgetShare, name: string) {
+    connection.tryBeginCall(0);
+    const share = connection.shareOfUser(name, name), client = share.charge("user");
+    return { share, end: () => (share.uncharge(client), connection.endCall(0)) };
+  }
+
+  test("limits each user's memory, and keeps no account after the calls", () => {
+    const budget = new Budget(undefined, { clientBytesMax: 8 * MIB }), connection = budget.share("10.0.0.1:1");
+    const calls = ["root", "ann", "bob"].map((name) => begin(connection, name));
+    const [ann, bob] = calls.slice(1).map(({ share }) => new Reservation(share, Use.LASTING));
+    while (ann.tryHold(MIB));
+    expect([bob.tryHold(4 * MIB), connection.tryReserve(MIB), ann.tryHold(MIB)]).toEqual([true, true, false]);
+    for (const { end } of calls) end();
+    for (const held of [ann, bob]) held.end();
+    connection.release(MIB);
+    expect([budget.used, budget.accountCount]).toEqual([0, 1]);
+  });
+
+  test("is in the way of other clients while a response to one of its users is unread", () => {
+    const connection = new Budget().share("10.0.0.1:1");
+    begin(connection, "ann");
+    const bob = begin(connection, "bob"), response = new Reservation(bob.share, Use.RESULT);
+    response.tryHold(MIB);
+    bob.end();
+    expect(connection.isInTransit).toBe(true);
+    response.end();
+    expect(connection.isInTransit).toBe(false);
+  });
+
+  test("is not shared if they take turns, as behind an HTTP/1.1 proxy", () => {
+    const connection = new Budget().share("10.0.0.1:1");
+    begin(connection, "ann").end();
+    expect(begin(connection, "bob").share).toBe(connection);
   });
 });
 
@@ -106,7 +144,7 @@ describe("requests a second", () => {
   test("are as many as the operator says, for whoever comes back when told to", () => {
     const budget = new Budget(undefined, { clientRequestsMax: 100 });
     const share = budget.share("10.0.0.1:1");
-    expect(share.countsRequests).toBe(true);
+    expect(share.chargesCalls).toBe(true);
     const served = ask(share, 20);
     expect(served).toBeGreaterThan(19 * 100);
     expect(served).toBeLessThan(22 * 100);

@@ -28,14 +28,14 @@ function asUser(share: BudgetShare): BudgetShare {
 /** Opens pages until one is refused. */
 function crowd(next: (i: number) => BudgetShare) {
   for (let count = 0;; count++) {
-    const last = asGuest(next(count)), limit = last.admitGuestRequest(0);
+    const last = asGuest(next(count)), limit = last.admitGuestRequest(0, last.charge("guests"));
     if (limit !== undefined) return { count, limit, last };
     expect(new Reservation(last, Use.LASTING).tryHold(PAGE_SIZE)).toBe(true);
   }
 }
 
 function expectServed(user: BudgetShare): void {
-  expect(user.admitRequest(CLOCK)).toBeUndefined();
+  expect(user.admitRequest(CLOCK, user.charge("user"))).toBeUndefined();
   for (const use of [Use.LASTING, Use.RESULT, Use.CALL]) expect(new Reservation(user, use).tryHold(MIB)).toBe(true);
 }
 
@@ -117,7 +117,7 @@ test("the responses and events of guests leave memory and request rate for a use
   for (let i = 0; i < 20_000; i++) {
     const guest = asGuest(connect(budget));
     new Reservation(guest, Use.RESULT).tryHold(16 * 1024);
-    guest.countGuestRequests(10, 0);
+    guest.countRequests(guest.charge("guests"), 10, 0);
   }
   expectServed(asUser(connect(budget)));
 });
