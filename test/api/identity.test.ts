@@ -6,7 +6,8 @@ import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
-import { metadataFromPairs } from "../../src/transport/rpc/call/local.ts";
+import { Election } from "../../src/gen/v3electionpb/election_pb.ts";
+import { CANCELED, metadataFromPairs } from "../../src/transport/rpc/call/mod.ts";
 import { Inspect } from "../../src/gen/keelson/v1/inspect_pb.ts";
 import { Namespaces } from "../../src/gen/keelson/v1/namespace_pb.ts";
 import type { Person, ProviderTokens } from "../../src/io/tokens.ts";
@@ -224,4 +225,82 @@ test("a lease belongs to the group whose keys are attached to it", async () => {
   expect(await server.errorOf(Lease.method.leaseTimeToLive, { ID, keys: true }, bob)).toBe("no error");
   expect(await server.errorOf(Lease.method.leaseRevoke, { ID }, withToken("x.bob.readers"))).toBe(DENIED);
   expect(await server.errorOf(Lease.method.leaseRevoke, { ID }, bob)).toBe("no error");
+});
+
+async function watchOf(shown: ReturnType<typeof withToken>, value = A) {
+  const watch = server.stream(Watch.method.watch, undefined, shown);
+  watch.send({ requestUnion: { case: "createRequest", value } });
+  expect(await watch.next()).toMatchObject({ created: true, canceled: false });
+  return watch;
+}
+
+test("a watch follows its person when a user of that name is added or deleted, even after the token's expiry", async () => {
+  await start({ providerTokens: provider() });
+  const root = await logIn(server, "root");
+  const [eve, bob] = [await watchOf(withToken("x.eve.readers")), await watchOf(withToken("x.bob.readers"))];
+  const ann = await watchOf(withToken("x.ann.readers"));
+  await clock.advance(60_000);
+  await server.call(Auth.method.userAdd, { name: "oidc:eve", options: { noPassword: true } }, root);
+  await server.call(Auth.method.userDelete, { name: "oidc:ann" }, root);
+  await server.call(KV.method.put, A, root);
+  for (const watch of [bob, ann]) expect(await watch.next()).toMatchObject({ events: [{ kv: A }] });
+  await clock.advance(WATCH_SUSPENSION_MS);
+  expect(await eve.next()).toMatchObject({ canceled: true, events: [] });
+});
+
+test("a new watcher with an expired token ends a stream only if its client can resume the others", async () => {
+  await start({ providerTokens: provider() });
+  const root = await logIn(server, "root"), create = { requestUnion: { case: "createRequest", value: A } } as const;
+  const ownClient = { metadata: metadataFromPairs([["token", "x.bob.readers"], ["keelson-proxy", "true"]]) };
+  const running = await watchOf(withToken("x.bob.readers"));
+  const empty = server.stream(Watch.method.watch, undefined, withToken("x.bob.readers"));
+  const kept = [empty, await watchOf(withToken("x.eve.readers")), await watchOf(ownClient)];
+  await clock.advance(30_000);
+  await server.call(Auth.method.userAdd, { name: "oidc:eve", options: { noPassword: true } }, root);
+  await clock.advance(30_000);
+  for (const watch of [running, ...kept]) watch.send(create);
+  await expect(running.next()).rejects.toThrow("the credentials of this watch are out of date");
+  for (const watch of kept) expect((await watch.next())!.cancelReason).toContain("invalid auth token");
+});
+
+test("the observer of an election outlives its token, and learns why it loses its permission", async () => {
+  server = await TestMember.start({ clock, member: { providerTokens: provider() } });
+  await enableAccess(server, { "oidc-group:staff": ["r e/-e0"] });
+  const root = await logIn(server, "root"), name = utf8("e");
+  const observer = server.stream(Election.method.observe, { name }, withToken("x.bob.staff"));
+  for (const value of ["first", "second"].map(utf8)) {
+    const { ID: lease } = await server.call(Lease.method.leaseGrant, { TTL: 600n }, root);
+    await server.call(Election.method.campaign, { name, lease, value }, root);
+    expect(await observer.next()).toMatchObject({ kv: { value } });
+    await clock.advance(60_000);
+    await server.call(Lease.method.leaseRevoke, { ID: lease }, root);
+  }
+  await server.call(Auth.method.userAdd, { name: "oidc:bob", options: { noPassword: true } }, root);
+  await clock.advance(WATCH_SUSPENSION_MS);
+  await expect(observer.next()).rejects.toThrow("permission denied");
+});
+
+test("the audit log names the person behind a group", async () => {
+  const lines: string[] = [];
+  const audit = { takesCalls: true, write: (fields: string) => void lines.push(fields) };
+  server = await TestMember.start({ clock, member: { providerTokens: provider() }, audit });
+  await enableAccess(server, { "oidc-group:a": ["rw a"] });
+  expect(lines.join()).not.toContain('"person"');
+  await server.call(KV.method.deleteRange, A, withToken("x.bob.a"));
+  expect(JSON.parse(`{${lines.at(-1)}}`)).toMatchObject({ user: "oidc-group:a", person: "oidc:bob" });
+});
+
+test("on one connection, each call counts for its own user, and a login for none", async () => {
+  server = await TestMember.start({ clock, member: { providerTokens: provider() }, limits: { clientCallsMax: 3 } });
+  await enableAccess(server, { "oidc:ann": ["r a"], "oidc:bob": ["r a"] });
+  const read = (name: string) => server.errorOf(KV.method.range, A, withToken(`x.${name}.`));
+  const watches = [];
+  for (let i = 0; i < 3; i++) watches.push(await watchOf(withToken("x.ann.")));
+  for (let i = 0; i < 5; i++) {
+    await logIn(server, "root");
+    expect([await read("ann"), await read("bob")]).toEqual([expect.stringContaining("--max-client-calls"), "no error"]);
+    expect(await server.errorOf(KV.method.put, A, withToken("x.bob."))).toBe(DENIED);
+  }
+  watches[0].call.cancel(CANCELED);
+  expect(await read("ann")).toBe("no error");
 });

@@ -95,8 +95,8 @@ interface Proclamation {
 }
 
 /**
- * Yields each value that the election's leader proclaims, then those of the next leader, and so on. As in etcd, an
- * error ends the stream with OK.
+ * Yields each value that the election's leader proclaims, then those of the next leader, and so on. An error ends the
+ * stream with its status, whereas etcd ends it with OK.
  */
 async function* proclamations(client: LocalClient, name: Uint8Array): AsyncGenerator<Proclamation> {
   const queue = new LeaseQueue(client, name);
@@ -109,7 +109,7 @@ async function* proclamations(client: LocalClient, name: Uint8Array): AsyncGener
       client.throwIfCancelled();
       // A proxy's watch can be compacted when it fails over to another member. The loop then reads and yields the
       // leader again.
-      if (error !== ApiError.COMPACTED) return;
+      if (error !== ApiError.COMPACTED) throw error;
     }
   }
 }

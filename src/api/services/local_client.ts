@@ -48,16 +48,19 @@ export class LocalClient {
   readonly #services: LocalServices;
   readonly #call: Call;
   #caller: Caller;
-  /** Replaces `#caller` once the first request has succeeded. */
+  /**
+   * Replaces `#caller` once the first request has succeeded. It stays the same user if the token expires, so that an
+   * observer continues, and a waiting call can still leave the queue of its lock or election.
+   */
   readonly #laterCaller: Caller;
   #stream: LocalStreamCall | undefined;
   #cancelCause: RpcError | undefined;
 
-  constructor({ local, call, caller }: LocalContext, laterCaller: Caller = caller) {
+  constructor({ local, call, caller }: LocalContext) {
     this.#services = local;
     this.#call = call;
     this.#caller = caller;
-    this.#laterCaller = laterCaller;
+    this.#laterCaller = caller.pin?.() ?? caller;
     call.onCancel((cause) => {
       this.#cancelCause = cause;
       this.#stream?.cancel(cause);
@@ -189,9 +192,7 @@ export function withLocalClient<Request, Response>(
   return async (request, context) => {
     const release = reserveWaitingCall(context);
     try {
-      // Pin the caller's identity, so that the call can still leave the queue of a lock or election if its token
-      // expires while it waits.
-      return await handle(request, new LocalClient(context, context.caller.pin?.()));
+      return await handle(request, new LocalClient(context));
     } catch (reason) {
       const { code, message, details } = statusOfFault(reason);
       throw new RpcError(isEtcdText(message) ? Code.UNKNOWN : code, message, details);

@@ -3,7 +3,14 @@ import { Watch, WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { Watch as BrowserWatch } from "../../gen/keelson/v1/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
-import { ownError, pathOf, type RpcError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
+import {
+  opensStreamForNewToken,
+  ownError,
+  pathOf,
+  type RpcError,
+  type StreamCall,
+  tryLater,
+} from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
   NamespaceRefusal,
@@ -230,6 +237,7 @@ class WatchSession implements WatchOwner {
     if (hasRoom) this.#counted += cost;
     else this.#call.budget.noteRefusal?.();
     const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
+    if (denied === "invalid_auth_token" || denied === "auth_old_revision") this.#endForNewToken();
     const limit = hasRoom ? undefined : this.#call.budget.lastingLimit?.(cost) ?? "share";
     if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream();
     // A guest's watcher is not counted against the tenant's watcher limit, which guests could otherwise exhaust.
@@ -240,6 +248,16 @@ class WatchSession implements WatchOwner {
     if (refusal !== undefined) this.#call.refused?.(bytes, refusal);
     const id = this.#stream.create(request, denied === undefined ? refusal?.message : denialText(denied));
     if (!isOver) this.#tenantWatchers.add(id, tenant);
+  }
+
+  /**
+   * Ends the stream by throwing, so that its client opens it again with a current token. Go's client puts all watchers
+   * on one stream, and would otherwise get every new one refused. A stream without watchers is kept, or a client with a
+   * fixed token would retry for ever. So is one with a suspended watcher, which would be refused on the next stream.
+   */
+  #endForNewToken(): void {
+    const { watcherCount, hasSuspended } = this.#stream;
+    if (watcherCount > 0 && !hasSuspended && !opensStreamForNewToken(this.#call)) throw REAUTHENTICATE;
   }
 
   /**

@@ -11,7 +11,7 @@ export interface Caller {
   readonly proof: Proof;
   /** Identifies the token or certificate, so that equal credentials compare equal; undefined if there is none. */
   readonly credential: unknown;
-  /** Only for OIDC: the user names derived from the token's identity and groups, whether or not such users exist. */
+  /** Only for OIDC: the user name of the person, then those of its groups, whether or not such users exist. */
   readonly usernames?: readonly string[];
   /** Set if the caller is not authenticated. Its requests fail with this error, which tells the client to log in. */
   readonly refusal?: AuthError;
@@ -38,6 +38,15 @@ export function isRestricted(auth: AuthStore, caller: Caller): boolean {
  */
 export function isNameless({ proof, refusal }: Caller): boolean {
   return proof === "certificate" && refusal !== undefined;
+}
+
+/**
+ * Returns the existing users that the `usernames` of an OIDC token map to. A user with the person's own name hides the
+ * groups, so that an administrator can take one person's access without changing a group.
+ */
+export function usersNamed(auth: AuthStore, usernames: readonly string[]): string[] {
+  const known = usernames.filter((name) => auth.user(name) !== undefined);
+  return known[0] === usernames[0] ? known.slice(0, 1) : known;
 }
 
 /** Returns every user that the caller may act as, for display and accounting. A request runs as a single user. */

@@ -29,6 +29,7 @@ export {
   type Proof,
   repeatWhileOutdated,
   ReplaceableCaller,
+  usersNamed,
   usersOf,
   type WaitingCall,
 } from "./caller.ts";

@@ -9,6 +9,7 @@ import {
   type MemberError,
   type Patience,
   type Proof,
+  usersNamed,
 } from "../core/mod.ts";
 import type { SimpleTokens } from "../tokens/mod.ts";
 import { isBoundTo, type JwtBindingParts } from "./jwt_binding.ts";
@@ -279,12 +280,10 @@ class People {
     return (users.length > 1 ? users.find(may) : undefined) ?? users[0];
   }
 
-  /** Looks up a person's users. If a user has the person's own name, the groups are ignored. */
   #find({ usernames }: Person): FoundUsers {
     const { log, replica: { keyspace: { auth } } } = this.#parts;
-    const known = usernames.filter((name) => auth.user(name) !== undefined);
-    if (known.length === 0) log.warn("OIDC token is valid, but no matching user exists", { users: usernames });
-    const names = known[0] === usernames[0] ? known.slice(0, 1) : known;
+    const names = usersNamed(auth, usernames);
+    if (names.length === 0) log.warn("OIDC token is valid, but no matching user exists", { users: usernames });
     const authRevision = auth.revision;
     return { authRevision, users: names.map((username) => ({ username, authRevision })) };
   }

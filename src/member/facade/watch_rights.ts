@@ -1,7 +1,7 @@
 import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import type { Verdict, WatchCreateRequest, WatchOwner, WatchStream } from "../../state/watch/mod.ts";
 import type { JobState } from "../../base/steps.ts";
-import { type AccessOptions, type Caller, type Core, isRestricted } from "../core/mod.ts";
+import { type AccessOptions, type Caller, type Core, isRestricted, usersNamed } from "../core/mod.ts";
 import type { Timer } from "../../io/clock.ts";
 
 /**
@@ -31,11 +31,23 @@ interface Review {
   isDenied: boolean;
 }
 
+/** A caller that has created a watcher. */
+interface Creator {
+  readonly requester: Requester;
+  /**
+   * The user's name, or all names in an OIDC token. Each review maps them to users again, and keeps a watcher that any
+   * of those users may read.
+   */
+  readonly usernames: readonly string[];
+}
+
 interface Open {
   readonly stream: WatchStream;
   readonly watch: GuardedWatch;
-  /** The users that created watchers, by name. A caller with several groups keeps a watcher that any group permits. */
-  readonly requesters: Map<string, Requester>;
+  /** The callers that created watchers. A caller with a renewed token replaces its earlier entry. */
+  readonly creators: Map<string, Creator>;
+  /** The names under which `#byUser` lists the stream. */
+  readonly names: Set<string>;
   /**
    * Whether a watcher's creator logged in with a password. A password change does not affect callers that use a
    * certificate or an OIDC token.
@@ -69,7 +81,7 @@ export class WatchRights {
   #seen = 0;
   /** The ranges that guests could read at that auth revision. */
   #guestRanges: unknown;
-  /** The streams with a watcher of that user. Guests have the empty name. */
+  /** The streams whose creators have that user name, whether or not the user exists. Guests have the empty name. */
   readonly #byUser = new Map<string, Set<Open>>();
   /** The streams that wait for the background job to recheck their permissions or release their held responses. */
   readonly #queue = new Set<Open>();
@@ -85,7 +97,8 @@ export class WatchRights {
     this.#streams.set(stream, {
       stream,
       watch,
-      requesters: new Map(),
+      creators: new Map(),
+      names: new Set(),
       usesPassword: false,
       hasConfinedUser: false,
       isDue: false,
@@ -100,7 +113,7 @@ export class WatchRights {
     if (open === undefined) return;
     this.#streams.delete(stream);
     this.#queue.delete(open);
-    for (const username of open.requesters.keys()) {
+    for (const username of open.names) {
       const others = this.#byUser.get(username)!;
       if (others.delete(open) && others.size === 0) this.#byUser.delete(username);
     }
@@ -117,9 +130,12 @@ export class WatchRights {
     const requester = caller.identify((user) => denied(user) === undefined);
     if (typeof requester === "string") return requester;
     const open = this.#streams.get(stream)!;
-    const { username } = requester;
-    open.requesters.set(username, requester);
-    this.#byUser.set(username, (this.#byUser.get(username) ?? new Set<Open>()).add(open));
+    const { usernames = [requester.username] } = caller;
+    open.creators.set(usernames[0], { requester, usernames });
+    for (const name of usernames) {
+      open.names.add(name);
+      this.#byUser.set(name, (this.#byUser.get(name) ?? new Set<Open>()).add(open));
+    }
     open.usesPassword ||= caller.proof === "simple token" || caller.proof === "jwt";
     open.hasConfinedUser ||= caller.isConfined === true && caller.refusal === undefined;
     return denied(requester);
@@ -199,7 +215,7 @@ export class WatchRights {
       if (access === "allowed") return "allow";
       if (access === "stale") review.isStale = true;
       else if (suspendedMs >= WATCH_SUSPENSION_MS) {
-        const denied = guestOf(open) !== undefined && open.requesters.size === 1 ? "user_empty" : "permission_denied";
+        const denied = guestOf(open) !== undefined && open.creators.size === 1 ? "user_empty" : "permission_denied";
         return { cancelReason: open.watch.denialText(denied, key, rangeEnd) };
       } else {
         review.isDenied = true;
@@ -226,7 +242,7 @@ export class WatchRights {
   /** Checks one watcher's range. Token expiry is ignored, since the token was valid when the watcher was created. */
   #accessOf(open: Open, key: Uint8Array, rangeEnd: Uint8Array): "allowed" | "stale" | "denied" {
     const { auth } = this.#parts.replica.keyspace;
-    const { requesters, usesPassword } = open, guest = guestOf(open);
+    const { creators, usesPassword } = open, guest = guestOf(open);
     if (!auth.isEnabled && open.hasConfinedUser) return "stale";
     if (!auth.isEnabled && !guest?.isConfined) return "allowed";
     // `keepsWatches` applies only to users, as in etcd. A guest always loses a key that is no longer public.
@@ -234,18 +250,20 @@ export class WatchRights {
       return "allowed";
     }
     let isAnonymous = guest === undefined;
-    for (const { username, authRevision } of requesters.values()) {
+    const mayRead = (username: string): boolean =>
+      auth.checkRead({ username, authRevision: auth.revision }, key, rangeEnd) === undefined;
+    for (const { requester: { username, authRevision }, usernames } of creators.values()) {
       if (authRevision === 0) continue;
       isAnonymous = false;
-      if (auth.checkRead({ username, authRevision: auth.revision }, key, rangeEnd) !== undefined) continue;
+      if (!usersNamed(auth, usernames).some(mayRead)) continue;
       return usesPassword && !auth.hasKeptPassword(username, authRevision) ? "stale" : "allowed";
     }
     return isAnonymous ? "stale" : "denied";
   }
 }
 
-function guestOf({ requesters }: Open): Requester | undefined {
-  const nameless = requesters.get("");
+function guestOf({ creators }: Open): Requester | undefined {
+  const nameless = creators.get("")?.requester;
   return nameless?.guestRole === undefined ? undefined : nameless;
 }
 

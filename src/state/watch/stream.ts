@@ -52,6 +52,10 @@ export class WatchStream {
     this.#client = hub.addClient(options, options.progressIntervalMs, options.now);
   }
 
+  get hasSuspended(): boolean {
+    return (this.#client.suspended?.size ?? 0) > 0;
+  }
+
   get watcherCount(): number {
     return this.#client.watchers.size;
   }
@@ -185,10 +189,10 @@ export class WatchStream {
    * suspended or not yet started; if the outbox is full; or while the hub publishes or restarts.
    */
   requestProgress(): void {
-    const { watchers, behindCount, outbox, suspended } = this.#client;
+    const { watchers, behindCount, outbox } = this.#client;
     const revision = this.#hub.progressRevision;
     if (revision === undefined || watchers.size === 0 || behindCount > 0 || outbox.isFull) return;
-    if ((suspended?.size ?? 0) === 0 && this.#client.haveAllStarted(revision)) outbox.progress(revision);
+    if (!this.hasSuspended && this.#client.haveAllStarted(revision)) outbox.progress(revision);
   }
 
   /**

@@ -68,14 +68,16 @@ export class AuditRecord {
     // An OIDC caller may map to several users, and which one acts depends on the request. So resolve the name again.
     const username = usernameOf(this.#caller) || this.#username || "";
     const ms = Math.round((clock.monotonicMs() - this.#startMs) * 1000) / 1000;
+    const person = this.#caller.usernames?.[0];
+    const personText = person === undefined ? "" : `"person":${JSON.stringify(nameText(person))},`;
     const about = fields === "" ? "" : `${fields},`;
     const revisionText = revision > 0 ? `"revision":${revision},` : "";
     const errorText = error === "" ? "" : `"error":${JSON.stringify(nameText(error))},`;
     // Build the line in one expression, because appending piece by piece takes twice as long.
     log.write(
-      `"user":${JSON.stringify(username)},"proof":"${this.#caller.proof}","remote":"${this.#call.peer}",` +
-        `"method":"${this.#call.path}",${about}${revisionText}"code":"${CODE_NAMES[code]}",${errorText}` +
-        `${isHeard ? "" : '"unheard":true,'}"ms":${ms}`,
+      `"user":${JSON.stringify(username)},${personText}"proof":"${this.#caller.proof}",` +
+        `"remote":"${this.#call.peer}","method":"${this.#call.path}",${about}${revisionText}` +
+        `"code":"${CODE_NAMES[code]}",${errorText}${isHeard ? "" : '"unheard":true,'}"ms":${ms}`,
       username === "" ? this.#sampledKind(code) : undefined,
     );
   }

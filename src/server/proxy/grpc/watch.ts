@@ -10,7 +10,7 @@ import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { clampInt64 } from "../../../base/varint.ts";
 import { cancellationOf, EtcdError, isTokenError } from "../../../client/mod.ts";
 import { type Init, Watch, type WatchCreateRequest, WatchResponse } from "../../../client/messages/mod.ts";
-import { type Method, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
+import { type Method, opensStreamForNewToken, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
 import { AS_IT_IS, type Translation } from "./forward.ts";
 import { asRpcError, asUpstreamError, headersKey, passedHeaders } from "./passed_on.ts";
@@ -141,7 +141,9 @@ class WatchSession implements ProgressListener {
     const refusal = this.#cancelReasonFor(watcher, message);
     if (refusal !== undefined) {
       this.#release(watcher);
-      return this.#refuse(refusal);
+      // As a member does, end a stream whose token has expired, so that its client opens it with a current one.
+      const hasOldToken = this.#watchers.size > 0 && isTokenError(cancellationOf(refusal));
+      return hasOldToken && !opensStreamForNewToken(this.call) ? this.fail(REAUTHENTICATE) : this.#refuse(refusal);
     }
     this.#unconfirmed.delete(watcher);
     watcher.setId(watcher.id === 0n ? this.#chooseId() : watcher.id);
