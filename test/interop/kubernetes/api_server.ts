@@ -80,7 +80,7 @@ export class ApiServer implements Running {
       ...["--endpoint-reconciler-type", "none"],
       // Otherwise it looks for a default route, which a machine may lack.
       ...["--advertise-address", "127.0.0.1"],
-      ...["--service-cluster-ip-range", "10.0.0.0/24", "--service-account-issuer", "https://127.0.0.1"],
+      ...["--service-cluster-ip-range", "10.0.0.0/24", "--service-account-issuer", `https://127.0.0.1:${port}`],
       ...["--service-account-key-file", files.certificate, "--service-account-signing-key-file", files.key],
       ...flags,
     ]);

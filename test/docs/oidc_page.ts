@@ -1,0 +1,94 @@
+/** Runs the examples of docs/oidc.md against a real member, with the commands that the page shows. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { execute, type Execution } from "../processes/execute.ts";
+import { MemberProcess } from "../processes/member.ts";
+import { PROJECT_DIRECTORY } from "../runner/cache.ts";
+import { blocksOf } from "./page.ts";
+
+export const OIDC_PAGE: string = readFileSync(join(PROJECT_DIRECTORY, "docs/oidc.md"), "utf8");
+const BLOCKS = blocksOf(OIDC_PAGE, "sh");
+/** The blocks that start a member. */
+export const OIDC_EXAMPLES: readonly string[] = BLOCKS.filter((block) => block.includes("--auth-oidc-issuer"));
+
+export interface ExampleOptions {
+  /** What `keelson` runs. */
+  readonly command: readonly string[];
+  /** The working directory of the member and of the commands. */
+  readonly directory: string;
+  readonly port: number;
+  /** They follow the example's flags, and so override them. */
+  readonly flags: readonly string[];
+  /** The shell command that `kubectl` runs, if the example needs it. */
+  readonly kubectl?: string;
+}
+
+/** A member that is set up by one example. */
+export class OidcExample {
+  readonly member: MemberProcess;
+  readonly #options: ExampleOptions;
+  /** The commands before and after the one that starts the member. */
+  readonly #before: readonly string[];
+  readonly #after: readonly string[];
+
+  /** `text` occurs in exactly one example, and selects it. */
+  constructor(text: string, options: ExampleOptions) {
+    const commands = commandsOf(blockWith(text, OIDC_EXAMPLES));
+    const start = commands.findIndex((command) => command.startsWith("keelson --"));
+    this.#options = options;
+    this.#before = commands.slice(0, start);
+    // As the page says, an example replaces the first example's commands that contain "oidc".
+    const first = commandsOf(OIDC_EXAMPLES[0]).slice(1), own = commands.slice(start + 1).filter(isAboutOidc);
+    this.#after = first.filter((command) => !isAboutOidc(command)).toSpliced(first.findIndex(isAboutOidc), 0, ...own);
+    this.member = new MemberProcess({
+      ...options,
+      dataDirectory: join(options.directory, `member-${options.port}`),
+      flags: [...commands[start].split(/ +/).slice(1), ...options.flags],
+    });
+  }
+
+  async start(): Promise<void> {
+    await this.run(this.#before.join("\n"));
+    await this.member.start();
+    await this.member.put("invoices/7", "paid");
+    await this.run(this.#after.join("\n"));
+  }
+
+  /** Returns what the commands print. Throws if one of them fails. */
+  async run(script: string): Promise<string> {
+    const { code, stdout, stderr } = await this.#attempt(script);
+    assert.equal(code, 0, `${script}\n${stdout}${stderr}`);
+    return stdout;
+  }
+
+  /** Runs the page's read with this token. Returns the keys and values, or the error. */
+  async read(token: string): Promise<string> {
+    const { stdout, stderr } = await this.#attempt(`TOKEN=${token}\n${blockWith("--auth-jwt-token", BLOCKS)}`);
+    return stdout + stderr;
+  }
+
+  #attempt(script: string): Promise<Execution> {
+    const { command, directory, kubectl = "false" } = this.#options;
+    const programs = `keelson() { command ${command.join(" ")} "$@"; }\nkubectl() { command ${kubectl} "$@"; }`;
+    const environment = { ETCDCTL_ENDPOINTS: this.member.endpoint, ETCDCTL_COMMAND_TIMEOUT: "60s" };
+    return execute("bash", ["--norc", "-euc", `${programs}\n${script}`], { directory, environment });
+  }
+}
+
+/** What `OidcExample.read` returns to a user who may read. */
+export const INVOICES = "invoices/7\npaid\n";
+
+function blockWith(text: string, blocks: readonly string[]): string {
+  const found = blocks.filter((block) => block.includes(text));
+  assert.equal(found.length, 1, `exactly one block of docs/oidc.md must contain ${text}`);
+  return found[0];
+}
+
+function commandsOf(block: string): string[] {
+  return block.replaceAll("\\\n", "").trim().split("\n").filter((line) => !line.startsWith("#"));
+}
+
+function isAboutOidc(command: string): boolean {
+  return command.includes("oidc");
+}
