@@ -65,7 +65,10 @@ const EVERY_OPTION = {
 interface Rendered {
   readonly kind: string;
   readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
-  readonly spec: { readonly template: PodObject & { readonly spec: Readonly<Record<string, unknown>> } };
+  readonly spec: {
+    readonly minReadySeconds: number;
+    readonly template: PodObject & { readonly spec: Readonly<Record<string, unknown>> };
+  };
 }
 
 async function statefulSetOf(release: Release, values: object, chart = CHART, ...flags: string[]): Promise<Rendered> {
@@ -82,6 +85,7 @@ async function expectValuesToApply(release: Release): Promise<void> {
   ok(/KEELSON_FRONT_THREADS_AUTO_BYTES[^}]*requests\.memory/.test(JSON.stringify(spec)), "auto follows the request");
   const limited = await statefulSetOf(release, { frontThreads: "auto", resources: { limits: { memory: "4Gi" } } });
   ok(!JSON.stringify(limited).includes("KEELSON_FRONT_THREADS_AUTO_BYTES"), "auto follows a limit instead");
+  ok(limited.spec.minReadySeconds > 30, "a rolling update outlasts the usual DNS cache");
   strictEqual(metadata.labels.team, "a");
   deepStrictEqual(Object.keys(spec.affinity!), ["nodeAffinity", "podAntiAffinity"]);
   deepStrictEqual(spec.topologySpreadConstraints, EVERY_OPTION.topologySpreadConstraints);
