@@ -46,7 +46,8 @@ export function tlsAdvice(text: string, isSecure: boolean, secret?: TlsSettings[
   }
   if (secret !== undefined && UNKNOWN_CA.test(text)) {
     return `the server's certificate is not from a secret in ${secret.file}: this is another cluster's secret, or an old one; ` +
-      "if you call a name of the member's --cert-file, add that name to its --tls-san";
+      "if you call a name of the member's --cert-file, add that name to its --tls-san. " +
+      "If the file was overwritten, running members ignore it: put the previous secret back before any of them restarts";
   }
   if (secret?.isRoot && REJECTED.test(text)) {
     return `the server rejected the certificate from the first secret in ${secret.file}; its log says why`;

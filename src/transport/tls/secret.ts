@@ -61,13 +61,13 @@ export function secretPathProblem(path: string): string | undefined {
 
 /**
  * Loads the secret file at `path`, and tracks changes to it. Throws an Error that names `--secret-file` if the file
- * cannot be used.
+ * cannot be used, unless secrets are already `inUse`.
  */
-export function watchSecrets(path: string, onBroken: OnBroken): WatchedFiles<Secrets> {
+export function watchSecrets(path: string, onBroken: OnBroken, inUse?: Secrets): WatchedFiles<Secrets> {
   const problem = secretPathProblem(path);
   if (problem !== undefined) throw new Error(problem);
   try {
-    return new WatchedFiles([path], ([file]) => readSecrets(file), onBroken);
+    return new WatchedFiles([path], ([file]) => readSecrets(file), onBroken, inUse);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     throw new Error(`--secret-file ${path}: ${code === "ENOENT" ? "no such file or directory" : message}`);

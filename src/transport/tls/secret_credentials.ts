@@ -30,7 +30,15 @@ export interface SecretIdentity {
   readonly commonName: string;
   /** Names and addresses of a server. A wildcard address stands for this machine's name and all its addresses. */
   readonly hosts: readonly string[];
+  /** The secrets with which a front thread begins, since the file may have others that the member ignores. */
+  readonly inUse?: Secrets;
 }
+
+/**
+ * The secrets that each identity has last used. A member that is removed or held opens its ports again in the same
+ * process, which must not count as a restart.
+ */
+const lastUsed = new WeakMap<SecretIdentity, Secrets>();
 
 /** The port that a member serves, or "caller" for a client of the client port. */
 export type SecretRole = Realm | "caller";
@@ -42,16 +50,13 @@ export type SecretRole = Realm | "caller";
 const USAGES = { peer: ["server", "client"], client: ["server"], caller: ["client"] } as const;
 
 export interface Credentials {
+  readonly secrets: Secrets;
+  readonly issuedMs: number;
   readonly pair: KeyPair;
   /** The CAs of all secrets, in PEM. */
   readonly bundle: string;
   /** The names of those CAs. The first has signed `pair`. */
   readonly caNames: readonly string[];
-}
-
-interface Issued extends Credentials {
-  readonly secrets: Secrets;
-  readonly issuedMs: number;
 }
 
 type Log = Pick<Logger, "info" | "warn">;
@@ -61,13 +66,13 @@ export class SecretCredentials {
   readonly #role: SecretRole;
   readonly #log: Log;
   readonly #secrets: { readonly current: Secrets; readonly isBroken: boolean };
-  #issued!: Issued;
+  #issued!: Credentials;
   /** The file's secrets, while they are ignored because none of them is in use. */
   #unrelated: Secrets | undefined;
   #renewal: Promise<void> | undefined;
   #timer: NodeJS.Timeout | undefined;
 
-  private constructor(identity: SecretIdentity, role: SecretRole, log: Log) {
+  private constructor(identity: SecretIdentity, role: SecretRole, log: Log, inUse: Secrets | undefined) {
     this.#identity = identity;
     this.#role = role;
     this.#log = log;
@@ -78,7 +83,7 @@ export class SecretCredentials {
     }
     const watched = watchSecrets(identity.file, ([path], error) => {
       log.warn("cannot load the changed secret file; its previous secrets stay in use", { path, error });
-    });
+    }, inUse);
     this.#secrets = isPipe ? { current: watched.loaded, isBroken: false } : watched;
   }
 
@@ -87,8 +92,9 @@ export class SecretCredentials {
    * Rejects with an Error that names the file if it cannot be used.
    */
   static async open(identity: SecretIdentity, role: SecretRole, log: Log): Promise<SecretCredentials> {
-    const credentials = new SecretCredentials(identity, role, log);
-    credentials.#issued = await credentials.#issue(credentials.#secrets.current, Date.now());
+    const inUse = lastUsed.get(identity) ?? identity.inUse;
+    const credentials = new SecretCredentials(identity, role, log, inUse);
+    await credentials.#issue(inUse ?? credentials.#secrets.current, Date.now());
     credentials.#timer = setInterval(() => void credentials.refresh(Date.now()), CHECK_INTERVAL_MS);
     credentials.#timer.unref();
     return credentials;
@@ -114,7 +120,7 @@ export class SecretCredentials {
     if (secrets === undefined) return;
     try {
       verify(await derivedBundle(secrets, "client"));
-      this.#issued = await this.#issue(secrets, Date.now());
+      await this.#issue(secrets, Date.now());
     } catch {
       // The server does not have the file's secrets either, so the current ones stay in use.
     }
@@ -136,7 +142,7 @@ export class SecretCredentials {
     if (secrets === before.secrets && ageMs < RENEWAL_AGE_MS && ageMs > -CLOCK_SKEW_MS_MAX / 2) return;
     const path = this.#identity.file;
     try {
-      this.#issued = await this.#issue(secrets, nowMs);
+      await this.#issue(secrets, nowMs);
     } catch (error) {
       return this.#log.warn("cannot renew the certificate from the secret file; retrying", { path, error });
     }
@@ -159,14 +165,15 @@ export class SecretCredentials {
     return isRelated ? found : used;
   }
 
-  async #issue(secrets: Secrets, nowMs: number): Promise<Issued> {
+  async #issue(secrets: Secrets, nowMs: number): Promise<void> {
     const role = this.#role;
     const realm = role === "peer" ? "peer" : "client";
     const { commonName, hosts } = this.#identity;
     const ca = await DerivedCa.of(secrets[0], realm);
     const request = { commonName, hosts: subjectNames(hosts), usages: USAGES[role], lifetimeMs: LIFETIME_MS };
     const [made, bundle] = await Promise.all([ca.issue(request, nowMs), derivedBundle(secrets, realm)]);
-    return {
+    lastUsed.set(this.#identity, secrets);
+    this.#issued = {
       pair: { ...made, own: readCertificate(certificatesIn(made.certificate)[0]) },
       bundle,
       caNames: commonNamesIn(bundle),

@@ -32,7 +32,7 @@ export interface SecurityOptions {
    * to the clients that `getsPublicCertificate` selects. This option requires `Security.open` instead of the
    * constructor.
    */
-  readonly secret?: SecretIdentity;
+  readonly secret?: SecretIdentity | undefined;
   /** With a secret, only these DNS names get `certificateFile`. If empty or undefined, all names that it covers do. */
   readonly publicNames?: readonly string[];
   /** This side's server certificate. It is also its client certificate, unless `clientCertificateFile` is set. */
@@ -115,7 +115,8 @@ export class Security {
     onRefused?: (refused: RefusedHandshake) => void,
   ): Promise<Security> {
     const derived = options.secret && await SecretCredentials.open(options.secret, endpoint, log);
-    return new Security(options, log, endpoint, onRefused, derived);
+    const secret = derived && { ...options.secret!, inUse: derived.current.secrets };
+    return new Security({ ...options, secret }, log, endpoint, onRefused, derived);
   }
 
   /** Reads every file, and throws if one is unusable. The message has Go's wording if Go has the same error. */

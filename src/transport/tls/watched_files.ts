@@ -24,14 +24,14 @@ export class WatchedFiles<T> {
 
   /**
    * Loads the files and parses them with `read`. Throws what `read` throws, or a system error with the path of an
-   * unreadable file.
+   * unreadable file. With `earlier`, it begins with that value, and treats the files as changed.
    */
-  constructor(paths: readonly string[], read: (files: readonly Uint8Array[]) => T, onBroken: OnBroken) {
+  constructor(paths: readonly string[], read: (files: readonly Uint8Array[]) => T, onBroken: OnBroken, earlier?: T) {
     this.paths = paths;
     this.#read = read;
     this.#onBroken = onBroken;
-    this.#stamp = this.#checkedStamp = this.#stampNow();
-    this.#current = this.#readNow();
+    this.#stamp = this.#checkedStamp = earlier === undefined ? this.#stampNow() : "";
+    this.#current = earlier ?? this.#readNow();
   }
 
   /** The latest valid value. It is the same object until the files change. This getter does not throw. */

@@ -8,6 +8,7 @@ import {
   exposureOf,
   newSecret,
   SecretCredentials,
+  type Secrets,
   TrustAnchors,
   watchSecrets,
 } from "../../../src/transport/tls/mod.ts";
@@ -164,6 +165,22 @@ test("a file without a secret in use is ignored and reported until it is put rig
   restarted.close();
   expect([restarted.condition, restarted.current.caNames.length]).toEqual([undefined, 2]);
   expect(await change(A)).toBeUndefined();
+});
+
+test("a member that opens its ports again keeps the secrets in use, and so do its front threads", async () => {
+  const identity = { file: join(directory, "reopened"), commonName: "m1", hosts: [] };
+  const openWith = async (text: string, own: typeof identity & { inUse?: Secrets } = identity) => {
+    writeFileSync(identity.file, text);
+    const credentials = await SecretCredentials.open(own, "peer", new RecordingLog());
+    credentials.close();
+    await credentials.refresh(Date.now());
+    return [credentials.current.secrets, credentials.condition?.code];
+  };
+  await openWith(A);
+  expect(await openWith(B)).toEqual([read(A), "SECRET_FILE_UNRELATED"]);
+  expect(await openWith("")).toEqual([read(A), "SECRET_FILE_FAILING"]);
+  expect(await openWith(B, { ...identity, inUse: read(A) })).toEqual([read(A), "SECRET_FILE_UNRELATED"]);
+  expect(await openWith(`${B}\n${A}`)).toEqual([read(`${B}\n${A}`), undefined]);
 });
 
 test("a running client takes an unrelated secret only once a server has it", async () => {
