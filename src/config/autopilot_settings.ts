@@ -12,7 +12,7 @@ export interface PeerAddress {
 }
 
 export interface AutopilotSettings {
-  /** A single entry is one DNS name for all members. Otherwise each entry is one member. */
+  /** Each entry is one member. A single entry that is not this member's peer address is one DNS name for all. */
   readonly peers: readonly PeerAddress[];
   /** The value of `--cluster-address`. */
   readonly address: PeerAddress | undefined;

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { isLoopbackHost } from "../base/addresses.ts";
 import { systemNetwork } from "../io/system/mod.ts";
-import { isIpAddress, parseUrls } from "../cluster/membership/mod.ts";
+import { isIpAddress, type ListedMember, parseUrls } from "../cluster/membership/mod.ts";
 import { addressText, type AutopilotSettings, type PeerAddress, readAutopilot } from "./autopilot_settings.ts";
 import { interfaceAddresses } from "./default_host.ts";
 import { FLAGS, type Settings } from "./flags/mod.ts";
@@ -38,27 +38,39 @@ function thisMachine(): Machine {
   };
 }
 
+/** Returns the member list that a data directory has recorded, which is empty if no member has run there. */
+export type MembersIn = (dataDir: string) => Promise<readonly Pick<ListedMember, "name" | "peerUrls">[]>;
+
 /**
  * Sets the name, the data directory and the URLs that the operator has not set. Rejects with an Error if that is
  * impossible.
+ *
+ * A single entry is normally one DNS name for all members. If it is this member's recorded peer address, it is what
+ * remains of a list after a shrink, and the member keeps that address and its name.
  */
-export async function placeMember(settings: Settings, machineOf: () => Machine = thisMachine): Promise<void> {
+export async function placeMember(
+  settings: Settings,
+  membersIn: MembersIn,
+  machineOf: () => Machine = thisMachine,
+): Promise<void> {
   const autopilot = readAutopilot(settings);
   if (autopilot === undefined) return;
   const machine = machineOf();
   const { peers, address, scheme } = autopilot;
-  const own = advertisedAddress(settings, autopilot) ?? address ?? await findOwn(peers, machine);
+  const given = advertisedAddress(settings, autopilot) ?? address, first = addressText(peers[0]);
   const host = address === undefined ? "0.0.0.0" : await listenHost(address, peers, machine);
+  const dataDir = settings.string("data-dir") || defaultDirectory(settings, autopilot, host);
+  const members = peers.length === 1 && addressText(given ?? peers[0]) === first ? await membersIn(dataDir) : [];
+  const recorded = members.find(({ peerUrls }) => peerUrls.some((url) => url.toLowerCase().endsWith(`//${first}`)));
+  const isListed = peers.length > 1 || recorded !== undefined;
+  const own = given ?? await findOwn(peers, isListed, machine);
   const clientScheme = hasClientTls(settings) ? "https" : "http";
-  const isListed = peers.length > 1;
-  const name = settings.isSet("name") ? settings.string("name") : nameOf(own, isListed, machine);
-  // A detected name may change with the machine, so only a fixed name is used for the default data directory.
-  const isNameFixed = settings.isSet("name") ||
-    (address !== undefined && (isListed || isLoopbackHost(host)) && !settings.isSet("data-dir") && !keepsDefault(name));
+  // Under one DNS name, the members' IP addresses may change. Members with loopback addresses share a host name.
+  const isNamedByHost = !isListed && isIpAddress(own.host) && !isLoopbackHost(own.host);
   const clientPort = Number(urlsIn(settings, "listen-client-urls").find(({ port }) => port)?.port ?? own.port - 1);
   const defaults = {
-    "name": name,
-    "data-dir": isNameFixed ? `${name}.etcd` : DEFAULT_DATA_DIRECTORY,
+    "name": recorded?.name || (isNamedByHost ? machine.hostName : nameOf(own)),
+    "data-dir": dataDir,
     "initial-advertise-peer-urls": `${scheme}://${addressText(own)}`,
     "listen-peer-urls": `${scheme}://${addressText({ host, port: own.port })}`,
     "advertise-client-urls": `${clientScheme}://${addressText({ host: own.host, port: clientPort })}`,
@@ -70,14 +82,22 @@ export async function placeMember(settings: Settings, machineOf: () => Machine =
 }
 
 /**
- * Whether the member keeps using the data directory default.etcd instead of NAME.etcd. It does if only default.etcd
- * exists, because it was first started there. If both exist and default.etcd has an autopilot.json, either may be this
- * member's, so this throws. Without that file, default.etcd was left by a plain `keelson`, and is ignored.
+ * Returns NAME.etcd if the member has a fixed name, and otherwise default.etcd, because a detected name may change with
+ * the machine. A member that was first started in one of the two keeps it. Throws if both may be this member's.
  */
-function keepsDefault(name: string): boolean {
-  if (!existsSync(`${name}.etcd`)) return existsSync(DEFAULT_DATA_DIRECTORY);
-  if (!existsSync(`${DEFAULT_DATA_DIRECTORY}/autopilot.json`)) return false;
-  throw new Error(`${name}.etcd and ${DEFAULT_DATA_DIRECTORY} may both be this member's: choose one with --data-dir`);
+function defaultDirectory(settings: Settings, { peers, address }: AutopilotSettings, listenHost: string): string {
+  if (settings.isSet("name")) return `${settings.string("name")}.etcd`;
+  if (address === undefined) return DEFAULT_DATA_DIRECTORY;
+  const named = `${nameOf(address)}.etcd`;
+  // A default.etcd without this file was left by a plain `keelson`.
+  const isDefaultUsed = existsSync(`${DEFAULT_DATA_DIRECTORY}/autopilot.json`);
+  if (peers.length === 1 && !isLoopbackHost(listenHost)) {
+    const wasListed = peers[0].host === address.host && existsSync(`${named}/autopilot.json`);
+    return wasListed && !isDefaultUsed ? named : DEFAULT_DATA_DIRECTORY;
+  }
+  if (!existsSync(named)) return existsSync(DEFAULT_DATA_DIRECTORY) ? DEFAULT_DATA_DIRECTORY : named;
+  if (!isDefaultUsed) return named;
+  throw new Error(`${named} and ${DEFAULT_DATA_DIRECTORY} may both be this member's: choose one with --data-dir`);
 }
 
 function urlsIn(settings: Settings, flag: string): ReturnType<typeof parseUrls> {
@@ -105,23 +125,20 @@ function advertisedAddress(settings: Settings, { address }: AutopilotSettings): 
   throw new Error(`--cluster-address ${addressText(address)} contradicts --initial-advertise-peer-urls=${url.text}`);
 }
 
-async function findOwn(peers: readonly PeerAddress[], machine: Machine): Promise<PeerAddress> {
+async function findOwn(peers: readonly PeerAddress[], isListed: boolean, machine: Machine): Promise<PeerAddress> {
   const resolved = await Promise.all(peers.map(({ host }) => machine.resolve(host)));
   const local = resolved.map((found) =>
     found.filter((each) => machine.addresses.includes(each) || isLoopbackHost(each))
   );
   // A machine with IPv4 and IPv6 appears twice under one DNS name, so only one address family is considered.
   const family = local[0].filter((host) => host.includes(":") === local[0][0].includes(":"));
-  const own = peers.length === 1
-    ? family.map((host) => ({ host, port: peers[0].port }))
-    : peers.filter(({ host }, i) => local[i].length > 0 || host === machine.hostName);
+  const own = isListed
+    ? peers.filter(({ host }, i) => local[i].length > 0 || host === machine.hostName)
+    : family.map((host) => ({ host, port: peers[0].port }));
   if (own.length === 1) return own[0];
   if (own.length > 1) {
-    throw new Error(
-      `several of --cluster-peers are this machine (${
-        own.map(addressText).join(", ")
-      }): choose one with --cluster-address`,
-    );
+    const texts = own.map(addressText).join(", ");
+    throw new Error(`several of --cluster-peers are this machine (${texts}): choose one with --cluster-address`);
   }
   const found = peers.map(({ host }, i) => `${host}: ${resolved[i].join(" ") || "not found"}`).join("; ");
   throw new UnplacedError(
@@ -144,12 +161,6 @@ async function listenHost({ host }: PeerAddress, peers: readonly PeerAddress[], 
   return machine.addresses.includes(found) && (peers.length > 1 || isIpAddress(host)) ? found : "0.0.0.0";
 }
 
-/**
- * Returns the default member name, which is normally its peer address. If `--cluster-peers` is a single DNS name, the
- * members' IP addresses may change, so the machine's host name is used instead. A loopback address is still used as the
- * name, since such members share a machine.
- */
-function nameOf({ host, port }: PeerAddress, isListed: boolean, { hostName }: Machine): string {
-  if (!isListed && isIpAddress(host) && !isLoopbackHost(host)) return hostName;
+function nameOf({ host, port }: PeerAddress): string {
   return port === 2380 ? host : `${host}-${port}`;
 }

@@ -20,7 +20,6 @@ import {
   makeConfig,
   type Note,
   parseArguments,
-  placeMember,
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
   reportOverridden,
@@ -30,7 +29,7 @@ import {
 import { flagAdvice, NOT_UTF8 } from "../terminal/command_line/mod.ts";
 import { faultText, isTerminal, print, stackOf } from "../terminal/mod.ts";
 import { JOURNAL, openLog, type ProcessLogger } from "../observability/log/mod.ts";
-import { awaitPlacement } from "./autopilot/mod.ts";
+import { awaitPlacement, findPlace } from "./autopilot/mod.ts";
 import { defaultToDataVolume, withoutOverriddenDefaults } from "./container.ts";
 import { serve } from "./serve.ts";
 import { versionText } from "./version.ts";
@@ -136,7 +135,7 @@ async function readSettings(flagSettings: Settings, environment: Environment): P
 
 async function configure({ settings, notes }: ReadSettings, environment: Environment): Promise<Configured> {
   defaultToDataVolume(settings, environment);
-  await placeMember(settings);
+  await findPlace(settings);
   const config = makeConfig(settings, await findDefaultHost());
   return { settings, config, notes: [...notes, ...config.doubts.map(doubtNote)] };
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { type Config, makeConfig, parseArguments, readEnvironment, Settings } from "../../src/config/mod.ts";
 import { readFileSettings } from "../../src/config/flags/file.ts";
-import { type Machine, placeMember, UnplacedError } from "../../src/config/placement.ts";
+import { type Machine, type MembersIn, placeMember, UnplacedError } from "../../src/config/placement.ts";
 
 const DNS: Readonly<Record<string, readonly string[]>> = {
   "db1": ["10.0.0.1"],
@@ -20,13 +20,17 @@ const MACHINE: Machine = {
   resolve: (host) => Promise.resolve(/^[\d.]+$|:/.test(host) ? [host] : DNS[host] ?? []),
 };
 
-async function configOf(args: string, environment: Record<string, string> = {}): Promise<Config> {
+async function configOf(
+  args: string,
+  environment: Record<string, string> = {},
+  membersIn: MembersIn = () => Promise.resolve([]),
+): Promise<Config> {
   const settings = new Settings();
   expect(parseArguments(args.split(" ").filter(Boolean), settings).kind).not.toBe("error");
   readEnvironment(environment, settings);
-  await placeMember(settings, () => MACHINE);
+  await placeMember(settings, membersIn, () => MACHINE);
   // A reload and the start both place the member.
-  await placeMember(settings, () => MACHINE);
+  await placeMember(settings, membersIn, () => MACHINE);
   return makeConfig(settings);
 }
 
@@ -107,6 +111,31 @@ test.each([
   await expect(configOf(args)).rejects.toThrow(message);
 });
 
+test.each([
+  ["the last of a list", "db2", "db2 http://db2:2380", "db2 default.etcd http://db2:2380"],
+  [
+    "the last of a list of addresses",
+    "10.0.0.2",
+    "10.0.0.2 http://10.0.0.2:2380",
+    "10.0.0.2 default.etcd http://10.0.0.2:2380",
+  ],
+  ["one that has only just joined", "db2", " http://db2:2380", "db2 default.etcd http://db2:2380"],
+  ["one that was founded under that name", "db2", "box http://10.0.0.2:2380", "box default.etcd http://10.0.0.2:2380"],
+  [
+    "one that was founded at that address",
+    "10.0.0.2",
+    "box http://10.0.0.2:2380",
+    "box default.etcd http://10.0.0.2:2380",
+  ],
+  ["one on another port", "db2:81", "db2 http://db2:2380", "box default.etcd http://10.0.0.2:81"],
+  ["the chart's only pod", "all --cluster-address p.all --name p", "p http://p.all:2380", "p p.etcd http://p.all:2380"],
+])("with a single entry, %s keeps its name and its peer URL", async (_, args, recorded, expected) => {
+  const [name, url] = recorded.split(" "), membersIn = () => Promise.resolve([{ name, peerUrls: [url] }]);
+  expect(summary(await configOf(`--cluster-size 1 --cluster-peers ${args}`, {}, membersIn))).toStartWith(
+    `${expected} `,
+  );
+});
+
 test("a machine that no peer resolves to is told apart, since DNS may be late", async () => {
   await expect(configOf("--cluster-peers db1,db3")).rejects.toBeInstanceOf(UnplacedError);
 });
@@ -117,20 +146,25 @@ test("the variables begin with KEELSON_, and the configuration file takes a list
   expect(config.autopilot).toMatchObject({ size: 3, priority: 0 });
   const settings = new Settings();
   readFileSettings("cluster-peers: [db1, db2]\ncluster-size: 1\n", settings);
-  await placeMember(settings, () => MACHINE);
+  await placeMember(settings, () => Promise.resolve([]), () => MACHINE);
   expect(makeConfig(settings)).toMatchObject({ name: "db2", autopilot: { size: 1 } });
 });
+
+const ALONE = "--cluster-peers db2 --cluster-size 1";
 
 test.each([
   ["default.etcd", "", "default.etcd"],
   ["db2.etcd default.etcd/member", "", "db2.etcd"],
   ["db2.etcd default.etcd/autopilot.json", "", expect.stringContaining("choose one with --data-dir")],
   ["db2.etcd default.etcd/autopilot.json", "--data-dir default.etcd", "default.etcd"],
+  ["db2.etcd/autopilot.json", ALONE, "db2.etcd"],
+  ["db2.etcd/autopilot.json default.etcd/autopilot.json", ALONE, "default.etcd"],
+  ["other", ALONE, "default.etcd"],
 ])("a member never switches its data directory: %s %s", async (paths, flags, expected) => {
   const before = process.cwd(), folder = mkdtempSync(join(tmpdir(), "keelson-placement-"));
   for (const path of paths.split(" ")) mkdirSync(join(folder, path), { recursive: true });
   process.chdir(folder);
-  const found = await configOf(`--cluster-peers db1,db2,db3 --cluster-address db2 ${flags}`)
+  const found = await configOf(`--cluster-address db2 ${flags === ALONE ? "" : "--cluster-peers db1,db2,db3"} ${flags}`)
     .then(({ dataDir }) => dataDir, String);
   process.chdir(before);
   rmSync(folder, { recursive: true });

@@ -21,7 +21,7 @@ import { type DiskRecord, parseRecord } from "./formats.ts";
 
 const RECORD_NAME = "autopilot.json";
 const UNUSED_SUFFIX = "-unused";
-const DATABASE_PATH = "member/snap/db";
+export const DATABASE_PATH = "member/snap/db";
 
 export interface DiskStateParts {
   readonly disk: Disk;
@@ -29,6 +29,14 @@ export interface DiskStateParts {
   readonly entropy: Entropy;
   readonly log: Logger;
   readonly config: Pick<Config, "dataDir" | "walDir" | "isWalDirDedicated">;
+}
+
+/** Returns undefined if there is no record. Rejects with a DiskError, or with an Error if the record is damaged. */
+export async function readRecord(disk: Disk, dataDir: string): Promise<DiskRecord | undefined> {
+  const bytes = await readSmallFile(disk, `${dataDir}/${RECORD_NAME}`);
+  const record = bytes && parseRecord(utf8Text(bytes));
+  if (bytes === undefined || record !== undefined) return record;
+  throw new Error(`${dataDir}/${RECORD_NAME} is damaged: remove that file, and start again`);
 }
 
 export class DiskState {
@@ -121,7 +129,7 @@ export class DiskState {
   /** Reads the record, and inspects the database and the WAL again. */
   async load(): Promise<void> {
     const { disk, config: { dataDir, walDir } } = this.#parts;
-    this.#record = await this.#read() ?? this.#record;
+    this.#record = await readRecord(disk, dataDir) ?? this.#record;
     if (this.#record.stage === "removed") return await this.setAside();
     const hasDatabase = await disk.stat(`${dataDir}/${DATABASE_PATH}`) !== undefined;
     const hasFiles = await Wal.exists(disk, walDir);
@@ -161,13 +169,6 @@ export class DiskState {
     const file = await disk.open(path, { write: true, awaitsUnlock: true });
     const isFree = await file.tryLock().finally(() => file.close());
     if (!isFree) throw new Error(`another process uses the data directory ${dataDir}: give each member its own`);
-  }
-
-  async #read(): Promise<DiskRecord | undefined> {
-    const bytes = await readSmallFile(this.#parts.disk, this.#path);
-    const record = bytes && parseRecord(utf8Text(bytes));
-    if (bytes === undefined || record !== undefined) return record;
-    throw new Error(`${this.#path} is damaged: remove that file, and start again`);
   }
 
   async #forget(): Promise<void> {

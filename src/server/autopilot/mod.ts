@@ -11,7 +11,7 @@
  * 5. A member with data asks its peers and its backup before it takes part in Raft, and waits only briefly for either.
  *
  * Read: formats, disk_state, report_poller, cluster_size, backups, backup_wait, narrator, data_keeper, member_controls,
- * pilot, rejoining, unplaced, metrics.
+ * pilot, rejoining, recorded_members, unplaced, metrics.
  */
 
 import type { Config } from "../../config/mod.ts";
@@ -20,7 +20,7 @@ import type { RunningServer } from "../signals.ts";
 import type { Pilot, PilotParts } from "./pilot.ts";
 
 export { autopilotMetrics, waitingPage } from "./metrics.ts";
-export { awaitPlacement } from "./unplaced.ts";
+export { awaitPlacement, findPlace } from "./unplaced.ts";
 export type { Pilot };
 export type { Start } from "./pilot.ts";
 

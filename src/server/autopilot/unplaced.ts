@@ -10,11 +10,16 @@ import { waitingPage } from "./metrics.ts";
 
 const RETRY_MS = 500;
 
+/** Derives the member's name, data directory and URLs from `--cluster-peers`, if that is set. See `placeMember`. */
+export function findPlace(settings: Settings): Promise<void> {
+  return placeMember(settings, async (dataDir) => (await import("./recorded_members.ts")).recordedMembers(dataDir));
+}
+
 /** `onWait` gets each new reason. Meanwhile the cleartext `--listen-metrics-urls` serve probes and metrics. */
 export async function awaitPlacement(
   settings: Settings,
   onWait: (reason: string) => void,
-  place: typeof placeMember = placeMember,
+  place: typeof findPlace = findPlace,
 ): Promise<void> {
   let monitoring: OperationsServer | undefined;
   try {

@@ -11,7 +11,11 @@ test("a member that is none of its peers yet serves its metrics, and frees the p
   parseArguments(["--cluster-peers", "db1,db2", "--listen-metrics-urls", url], settings);
   const machine = { hostName: "other", addresses: [], resolve: () => Promise.resolve([]) };
   const reasons: string[] = [];
-  const placed = awaitPlacement(settings, (reason) => reasons.push(reason), (own) => placeMember(own, () => machine));
+  const placed = awaitPlacement(
+    settings,
+    (reason) => reasons.push(reason),
+    (own) => placeMember(own, () => Promise.resolve([]), () => machine),
+  );
   await until(() => reasons.length > 0);
   expect(await (await fetch(`${url}/metrics`)).text()).toMatch(/^keelson_autopilot_waiting 1$/m);
   expect(await (await fetch(`${url}/readyz`)).text()).toContain("none of --cluster-peers resolves to this machine");
