@@ -336,6 +336,11 @@ export const AUTOPILOT_ROWS = {
     "--cluster-peers resolves to {peerCount} empty members ({members}), but the size is {size}: correct the size, or give each cluster a DNS name of its own",
   ),
   PEERS_FOREIGN: waits("ignoring {members} at --cluster-peers: it belongs to another cluster"),
+  PEERS_UNMATCHED: waits(
+    "--cluster-peers lists {peers}, which is no member and has not responded: start it, or correct the entry",
+  ),
+  LISTS_DIFFER: waits("members disagree on --cluster-peers ({lists}): give all the same list"),
+  APPLICANT_UNLISTED: waits("not adding {applicant}: the members' --cluster-peers or cluster size leave out {peerUrl}"),
   NAME_BEYOND_SIZE: waits(
     "{member} is numbered beyond the cluster size of {size}, so a member with a lower number may hold the data; waiting for DNS to show it. If there is none, choose a --name without a number",
   ),
@@ -377,6 +382,7 @@ export const AUTOPILOT_ROWS = {
     "the cluster has {voterCount} of {size} voters; waiting for an empty member at --cluster-peers",
   ),
   LEARNERS_BEHIND: waits("waiting for {members} to catch up"),
+  LEARNER_STALLED: waits("the learner {members} is stalled: check its disk and its log, or start a spare"),
   LEARNERS_AT_LIMIT: waits("not adding {applicant}: {members} is still a learner (--max-learners)"),
   SIZES_DIFFER: waits(`${RESIZING}members disagree on the cluster size: {sizes}`),
   SIZE_UNREPORTED: waits(`${RESIZING}{members} reports no size; it may run without --cluster-peers`),

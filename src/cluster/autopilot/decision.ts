@@ -77,7 +77,7 @@ export interface Silence {
 export interface Contact {
   /** How long Raft messages have been exchanged without a break. Undefined while the peer is disconnected. */
   readonly connectedMs: number | undefined;
-  /** How long the peer has neither been connected nor sent a report; 0 while it does either. */
+  /** How long the peer has neither been connected nor sent a report; 0 while it does either. A learner must also run. */
   readonly awayMs: number;
 }
 

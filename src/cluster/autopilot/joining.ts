@@ -70,5 +70,9 @@ function waitToJoin(view: View, home: readonly ClusterReport[]): Decision {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const size = peers.find(({ cluster }) => cluster === home[0])!.size;
   const isSpare = voters.length >= size && !voters.some(({ name }) => name === own.name);
-  return isSpare ? wait("SPARE", { clusterId, size }) : wait("JOINING", { clusterId });
+  if (isSpare) return wait("SPARE", { clusterId, size });
+  const isOmitted = peers.every(({ cluster, listed }) => !cluster || listed?.includes(own.peerUrl) === false);
+  return isOmitted
+    ? wait("APPLICANT_UNLISTED", { applicant: own.name, peerUrl: own.peerUrl })
+    : wait("JOINING", { clusterId });
 }

@@ -11,7 +11,8 @@
  * 2. Only the leader changes the membership, one change at a time, and only if a quorum is up before and after it.
  * 3. An identity belongs to one disk. An empty disk draws a new ID, and starts only under that ID or in a plan that
  *    names it.
- * 4. An unreachable member stays in the member list until the configured size shrinks or a replacement has caught up.
+ * 4. A member that is away or stalled stays in the member list until the configured size shrinks, a replacement has
+ *    caught up, or it has returned empty and can be added again. No such member keeps a spare waiting for ever.
  * 5. No action deletes data, and data that is known to hold writes which the cluster lacks is never set aside.
  * 6. Only an operator's `recover` stops a serving quorum.
  * 7. Without a reverted, cloned or restored disk, no member is held (kept out of the cluster because its data
@@ -28,7 +29,7 @@
  * all its relatives had ended, and wait if the backup has unrelated clusters.
  *
  * Read: report, decision, founding, joining, verdict (with sides, archived and conflicts), steering (with roster,
- * resizing and ordinals).
+ * resizing, listings and ordinals).
  */
 
 export { chooseTimeline, witnessesOf } from "./archived.ts";

@@ -15,6 +15,11 @@ export interface Report {
   readonly peerUrl: string;
   /** The number of voters that the member is configured for. */
   readonly size: number;
+  /**
+   * The peer URLs of the members that `--cluster-peers` lists, sorted. An entry that has never responded stands for
+   * itself. Undefined under one DNS name for all members, and in releases up to 0.8.0.
+   */
+  readonly listed?: readonly string[] | undefined;
   readonly priority: number;
   /** True if `priority` is 0 because of a recent disk stall, full disk or full memory, and not by configuration. */
   readonly hasStalled?: boolean | undefined;
@@ -67,6 +72,8 @@ export interface ClusterReport {
   readonly hasLeader: boolean;
   /** Whether the member counts towards a quorum: it has no impairment that says otherwise. */
   readonly isReady: boolean;
+  /** How long the member's current WAL write has been stalled. Releases up to 0.8.0 omit this field. */
+  readonly stalledMs?: number | undefined;
   readonly appliedIndex: number;
   /** The cluster's member list. On a joining member, it is empty until that member has heard from the leader. */
   readonly members: readonly ListedMember[];

@@ -1,30 +1,37 @@
 /**
- * The leader's steps towards the configured number of voters. Each returns undefined if it has nothing to do or say.
+ * The leader's steps towards the configured number of voters. Each returns nothing if it has nothing to do or say.
  */
 
 import type { Facts } from "../../base/conditions/condition.ts";
-import { type Decision, type Listing, sizeDisagreement, wait } from "./decision.ts";
-import { isBeyondOrdinals } from "./ordinals.ts";
+import { type Decision, sizeDisagreement, wait } from "./decision.ts";
+import { isDeparting, isWanted, listingDoubt } from "./listings.ts";
 import type { Report } from "./report.ts";
 import { canSpare, hasQuorum, labelsOf, parkedUrl, type Roster, type Seat } from "./roster.ts";
 
-/** When the configured size shrinks, an unreachable member counts as gone after this long. A restart takes less. */
+/** When the configured size shrinks, an away or stalled member counts as gone after this long. A restart takes less. */
 export const AWAY_REMOVAL_MS = 5000;
-/** Once a member has been unreachable for this long, a spare member with another name may join to replace it. */
+/** Once a member has been away or stalled for this long, a spare member with another name may join to replace it. */
 export const AWAY_REPLACEMENT_MS = 15_000;
 /** A learner that never started is removed after this long. A person who added it has that much time to start it. */
 export const UNSTARTED_REMOVAL_MS = 300_000;
 
 /**
- * Removes the old identity of a member that has returned with an empty disk. This comes before it is added again,
- * because its votes and acknowledgements are lost.
+ * Removes the old identity of each member that has returned with an empty disk. This comes before it is added again,
+ * because its votes and acknowledgements are lost. If it would not be added, the old identity stays: the disk may only
+ * have failed to mount, and the cluster must not look complete without it.
  */
-export function replaceWiped(roster: Roster): Decision | undefined {
-  for (const { name, peerUrl } of roster.applicants) {
+export function replaceWiped(roster: Roster): Decision[] {
+  return roster.applicants.flatMap((applicant) => {
+    const { name, peerUrl } = applicant;
     const old = roster.seats.find((seat) => seat.name === "" ? seat.peerUrls.includes(peerUrl) : seat.name === name);
-    if (old?.isAway) return removal(roster, old, `${name} has come back with an empty disk`);
-  }
-  return undefined;
+    if (!old?.isAway) return [];
+    // A learner that is away is removed in time, so it is no obstacle.
+    const voters = roster.voters.filter((seat) => seat !== old),
+      learners = roster.learners.filter((one) => !one.isAway);
+    const doubt = voters.length >= roster.view.own.size ? sizeDoubt(roster, { applicant: name }) : undefined;
+    const why = `${name} has come back with an empty disk`;
+    return doubt ?? obstacleTo({ ...roster, voters, learners }, applicant) ?? removal(roster, old, why);
+  });
 }
 
 export function shrink(roster: Roster): Decision | undefined {
@@ -42,7 +49,7 @@ export function shrink(roster: Roster): Decision | undefined {
   // Departing members are removed first. Removing any other member before them would leave the data on machines that
   // the operator is about to delete.
   const candidates = departing.length > 0 ? [...departing.filter(({ isAway }) => isAway), ...departing] : [
-    ...last.filter(({ awayMs }) => awayMs >= AWAY_REMOVAL_MS),
+    ...last.filter(({ absentMs }) => absentMs >= AWAY_REMOVAL_MS),
     // Remove a running voter only if all are up. One that is down may be the one that the operator has retired.
     ...(voters.every(({ isUp }) => isUp) ? [...last.filter(({ report }) => isToLeave(report!)), ...last] : []),
   ];
@@ -64,53 +71,60 @@ function isToLeave({ priority, hasStalled }: Report): boolean {
  * Decides whether to promote a learner, remove one, or wait for learners to catch up. Learners that run without
  * `--cluster-peers` are managed by the operator, and are left alone while they are connected.
  */
-export function settleLearners(roster: Roster): Decision | undefined {
-  const { learners, applicants } = roster;
-  for (const learner of learners) {
-    const { id, label, report, isUp, awayMs } = learner;
-    if (report === undefined) {
-      if (awayMs < AWAY_REPLACEMENT_MS) continue;
-      if (applicants.length > 0 && hasVacancy(roster)) return removal(roster, learner, "it is away, and another waits");
-      if (isDeparting(roster, learner)) return removal(roster, learner, "it is away, and beyond the cluster size");
-      if (learner.name === "" && awayMs >= UNSTARTED_REMOVAL_MS) {
-        return removal(roster, learner, "it has never started");
-      }
-    } else if (!hasVacancy(roster)) {
-      if (sizeDoubt(roster) === undefined) return removal(roster, learner, "the cluster needs no more voters");
-    } else if (isUp && learner.name !== "") {
-      return { kind: "promote", id, reason: `promoting ${label}: it has caught up` };
-    }
+export function settleLearners(roster: Roster): Decision[] {
+  return roster.learners.flatMap((learner) => settleLearner(roster, learner) ?? []);
+}
+
+function settleLearner(roster: Roster, learner: Seat): Decision | undefined {
+  const { id, label, report, isUp, absentMs } = learner, isAbsent = absentMs >= AWAY_REPLACEMENT_MS;
+  if (isAbsent && hasVacancy(roster) && nextApplicant(roster) !== undefined) {
+    return removal(roster, learner, "it is away or stalled, and another waits");
   }
-  const behind = learners.filter(({ report, isUp }) => report !== undefined && !isUp);
-  return behind.length > 0 ? wait("LEARNERS_BEHIND", { members: labelsOf(behind) }) : undefined;
+  if (report === undefined) {
+    const hasStarted = learner.name !== "";
+    if (!(hasStarted ? isAbsent && isDeparting(roster, learner) : absentMs >= UNSTARTED_REMOVAL_MS)) return undefined;
+    return removal(roster, learner, hasStarted ? "it is away, and beyond the cluster size" : "it has never started");
+  }
+  if (!hasVacancy(roster)) return sizeDoubt(roster) ?? removal(roster, learner, "the cluster needs no more voters");
+  if (isUp && learner.name !== "") return { kind: "promote", id, reason: `promoting ${label}: it has caught up` };
+  return wait(isAbsent ? "LEARNER_STALLED" : "LEARNERS_BEHIND", { members: [label] });
 }
 
 export function grow(roster: Roster): Decision | undefined {
-  const { seats, voters, learners, applicants, view: { own: { size }, learnersMax } } = roster;
-  if (!hasVacancy(roster)) return undefined;
-  const strangers = applicants.filter((report) => !seats.some(({ name }) => name === report.name));
-  const applicant = strangers.find((report) => isWanted(roster, report));
-  if (applicant === undefined) {
-    if (voters.length >= size || learners.some(({ report }) => report !== undefined)) return undefined;
-    return wait("VOTERS_TOO_FEW", { voterCount: voters.length, size });
-  }
+  const { seats, voters, learners, view: { own: { size } } } = roster;
+  if (!hasVacancy(roster) || learners.some(({ report }) => report !== undefined)) return undefined;
+  const applicant = nextApplicant(roster), voterCount = voters.length;
+  if (applicant === undefined) return voterCount < size ? wait("VOTERS_TOO_FEW", { voterCount, size }) : undefined;
+  const obstacle = obstacleTo(roster, applicant);
+  if (obstacle !== undefined) return obstacle;
   const { disk: id, name, peerUrl } = applicant;
-  // Only the cluster sizes that the voters are configured for count, not the applicant's. If the voters disagree, the
-  // cluster still grows to the smallest of their sizes, and waits there.
-  const smallest = Math.min(...reportsOf(voters).map((report) => report.size));
-  if (voters.length >= smallest && voters.length < size) return sizeDoubt(roster, { applicant: name });
-  if (learners.some(({ report }) => report !== undefined)) return undefined;
-  if (learners.length >= learnersMax) {
-    return wait("LEARNERS_AT_LIMIT", { applicant: name, members: labelsOf(learners) });
-  }
   const occupant = seats.find(({ peerUrls }) => peerUrls.includes(peerUrl));
   if (occupant !== undefined) return park(occupant, name);
-  const why = voters.length < size
-    ? `the cluster has ${voters.length} of ${size} voters`
+  const why = voterCount < size
+    ? `the cluster has ${voterCount} of ${size} voters`
     : hasSuccessor(roster)
     ? `${labelsOf(voters.filter((seat) => isDeparting(roster, seat))).join(", ")} is to go`
-    : `${labelsOf(voters.filter(({ isAway }) => isAway)).join(", ")} is away`;
+    : `${labelsOf(voters.filter(({ absentMs }) => absentMs >= AWAY_REPLACEMENT_MS)).join(", ")} is away or stalled`;
   return { kind: "add_learner", id, peerUrl, reason: `adding ${name} as a learner: ${why}` };
+}
+
+function nextApplicant(roster: Roster): Report | undefined {
+  const { applicants, seats } = roster;
+  return applicants.find((report) => !seats.some(({ name }) => name === report.name) && isWanted(roster, report));
+}
+
+/** Returns a wait if the applicant cannot be added until the operator changes something. */
+function obstacleTo(roster: Roster, report: Report): Decision | undefined {
+  const { voters, learners, view: { own: { size }, learnersMax } } = roster, applicant = report.name;
+  if (!isWanted(roster, report)) return wait("APPLICANT_UNLISTED", { applicant, peerUrl: report.peerUrl });
+  // Only the cluster sizes that the voters are configured for count, not the applicant's. If the voters disagree, the
+  // cluster still grows to the smallest of their sizes, and waits there.
+  const sizes = reportsOf(voters).map((report) => report.size), count = voters.length;
+  if (count >= Math.min(...sizes) && count < size) return sizeDoubt(roster, { applicant });
+  // The autopilot promotes or removes the learners that report to it.
+  const unmanaged = learners.filter(({ report }) => report === undefined);
+  if (unmanaged.length < learnersMax) return undefined;
+  return wait("LEARNERS_AT_LIMIT", { applicant, members: labelsOf(unmanaged) });
 }
 
 export function park(occupant: Seat, successor: string): Decision {
@@ -125,7 +139,7 @@ export function park(occupant: Seat, successor: string): Decision {
 function hasVacancy(roster: Roster): boolean {
   const { voters, view: { own: { size } } } = roster;
   if (voters.length !== size) return voters.length < size;
-  return voters.some(({ awayMs }) => awayMs >= AWAY_REPLACEMENT_MS) || hasSuccessor(roster);
+  return voters.some(({ absentMs }) => absentMs >= AWAY_REPLACEMENT_MS) || hasSuccessor(roster);
 }
 
 /**
@@ -153,44 +167,6 @@ function sizeDoubt({ voters }: Roster, change?: Facts): Decision | undefined {
   return sizeDisagreement(reportsOf(voters), change);
 }
 
-/** Returns a wait if `--cluster-peers` omits some member, but it is not known which one. */
-function listingDoubt(roster: Roster): Decision | undefined {
-  const { unlisted, unknown } = matchListings(roster);
-  if (unknown.length === 0 || unlisted.length <= unknown.length) return undefined;
-  return wait("SHRINK_AMBIGUOUS", { size: roster.view.own.size, peers: unknown, members: labelsOf(unlisted) });
-}
-
 function reportsOf(seats: readonly Seat[]): Report[] {
   return seats.flatMap(({ report }) => report ?? []);
-}
-
-/** Whether the member is meant to leave: `--cluster-peers` omits it, or its ordinal is beyond the cluster size. */
-export function isDeparting(roster: Roster, seat: Seat): boolean {
-  if (roster.view.listed === undefined) return isBeyondSize(roster, seat.name);
-  const { unlisted, unknown } = matchListings(roster);
-  return unknown.length === 0 && unlisted.includes(seat);
-}
-
-function isWanted(roster: Roster, { name, peerUrl }: Report): boolean {
-  const { listed, discovered } = roster.view;
-  return listed === undefined ? !isBeyondSize(roster, name) : discovered.has(peerUrl);
-}
-
-function isBeyondSize({ seats, view: { own, peers } }: Roster, name: string): boolean {
-  return isBeyondOrdinals(name, own.size, [...seats, ...peers].map(({ name }) => name));
-}
-
-/**
- * Matches the hosts of `--cluster-peers` to members. A host matches the member that responds there, whatever URL the
- * member advertises. Only a host that has never responded is matched by its URL. `unknown` lists the unmatched hosts,
- * each of which may be any of the `unlisted` members.
- */
-function matchListings({ seats, view: { listed = [] } }: Roster): { unlisted: Seat[]; unknown: string[] } {
-  const isAt = ({ name, address }: Listing, seat: Seat) =>
-    name === undefined ? seat.peerUrls.includes(address) : name === (seat.report?.name ?? seat.name);
-  return {
-    unlisted: seats.filter((seat) => !listed.some((listing) => isAt(listing, seat))),
-    unknown: listed.filter((listing) => listing.name === undefined && !seats.some((seat) => isAt(listing, seat)))
-      .map(({ address }) => address),
-  };
 }

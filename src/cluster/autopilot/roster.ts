@@ -18,7 +18,8 @@ export interface Seat extends ListedMember {
   readonly isUp: boolean;
   /** The member neither reports nor exchanges Raft messages. */
   readonly isAway: boolean;
-  readonly awayMs: number;
+  /** How long the member has been of no use: it has been away, or its disk has been stalled. */
+  readonly absentMs: number;
   readonly connectedMs: number;
 }
 
@@ -56,7 +57,7 @@ export function rosterOf(view: View, cluster: ClusterReport): Roster {
       report,
       isUp: isOwn || (connectedMs !== undefined && report?.cluster?.isReady === true),
       isAway: report === undefined && connectedMs === undefined,
-      awayMs,
+      absentMs: Math.max(awayMs, report?.cluster?.stalledMs ?? 0),
       connectedMs: connectedMs ?? 0,
     };
   }).sort(byName);

@@ -3,7 +3,8 @@
 import { quorumOf } from "../membership/mod.ts";
 import { noteConflicts } from "./conflicts.ts";
 import { combine, type Decision, namesOf, sizeDisagreement, type View, wait } from "./decision.ts";
-import { AWAY_REMOVAL_MS, grow, isDeparting, park, replaceWiped, settleLearners, shrink } from "./resizing.ts";
+import { isDeparting, noteDifferentLists, noteUnmatched } from "./listings.ts";
+import { AWAY_REMOVAL_MS, AWAY_REPLACEMENT_MS, grow, park, replaceWiped, settleLearners, shrink } from "./resizing.ts";
 import { hasQuorum, labelsOf, type Roster, rosterOf } from "./roster.ts";
 import { sidesOf } from "./sides.ts";
 import { judgeData } from "./verdict.ts";
@@ -14,15 +15,24 @@ export const LEADER_SETTLING_MS = 3000;
 const SUCCESSOR_LAG_MAX = 5000;
 
 /** The leader's steps, the most urgent first. */
-const STEPS = [followMoves, replaceWiped, shrink, settleLearners, grow, followPriority, noteAnomalies];
+const STEPS = [
+  followMoves,
+  replaceWiped,
+  shrink,
+  settleLearners,
+  grow,
+  followPriority,
+  noteAnomalies,
+  noteDifferentLists,
+];
 
 export function decideMember(view: View): Decision {
-  return judgeData(view) ?? combine([...noteConflicts(sidesOf(view)), ...steer(view)]);
+  const roster = rosterOf(view, view.own.cluster!);
+  return judgeData(view) ?? combine([...noteConflicts(sidesOf(view)), ...steer(roster), ...noteUnmatched(roster)]);
 }
 
-function steer(view: View): Decision[] {
-  const cluster = view.own.cluster!;
-  const roster = rosterOf(view, cluster);
+function steer(roster: Roster): Decision[] {
+  const { cluster } = roster;
   if (!cluster.hasLeader) return [noteLostQuorum(roster) ?? wait("LEADER_AWAITED", {})];
   if (!cluster.isLeader) return cluster.isReady ? [] : [wait("NOT_READY", {})];
   if (!hasQuorum(roster.voters)) {
@@ -49,7 +59,9 @@ function followPriority(roster: Roster): Decision | undefined {
   // A leader with a slow disk or without space decides by itself when to hand over, and to which member.
   if (leadingMs < LEADER_SETTLING_MS || own.hasStalled) return undefined;
   // Keep the leadership while a learner catches up, because a new leader would restart the snapshot transfer.
-  if (learners.some(({ report, isUp }) => report !== undefined && !isUp)) return undefined;
+  if (learners.some(({ report, isUp, absentMs }) => report && !isUp && absentMs < AWAY_REPLACEMENT_MS)) {
+    return undefined;
+  }
   const [best] = voters.filter((seat) =>
     seat.isUp && seat.connectedMs >= LEADER_SETTLING_MS && seat.report!.priority > own.priority &&
     seat.report!.cluster!.appliedIndex >= cluster.appliedIndex - SUCCESSOR_LAG_MAX &&
@@ -88,7 +100,7 @@ function noteLostQuorum({ voters, view }: Roster): Decision | undefined {
     return wait("QUORUM_WIPED", { voterCount, neededCount, members: labelsOf(wiped), recoverCommand });
   }
   // Suggest `recover` only after a while, or members that are merely starting together would suggest it.
-  const isLasting = away.some(({ awayMs }) => awayMs >= AWAY_REMOVAL_MS);
+  const isLasting = away.some(({ absentMs }) => absentMs >= AWAY_REMOVAL_MS);
   const advice = { ...size < neededCount && { size }, ...isLasting && { recoverCommand } };
   return wait("QUORUM_AWAY", { voterCount, neededCount, members: labelsOf(away), ...advice });
 }

@@ -36,11 +36,12 @@ export class ReportClient {
     this.#client = new HttpClient(options);
   }
 
-  async get(peerUrl: string, askerId: string, timeoutMs: number): Promise<ReportResponse> {
+  /** See `HttpRequest` for `mayBeMisdirected`. */
+  async get(peerUrl: string, askerId: string, timeoutMs: number, mayBeMisdirected: boolean): Promise<ReportResponse> {
     const url = parsePeerUrl(peerUrl);
     if (url === undefined) return { failure: "not a peer URL" };
     const patience = { connectMs: timeoutMs, responseMs: timeoutMs, idleMs: timeoutMs, writeMs: timeoutMs };
-    const request = { method: "GET", path: REPORT_PATH + askerId, headers: [], patience, body: undefined } as const;
+    const request = { method: "GET", path: REPORT_PATH + askerId, headers: [], patience, mayBeMisdirected } as const;
     try {
       const { status, body } = await this.#client.collect(url, request, REPORT_SIZE_MAX);
       if (status === 200) return { text: utf8Text(body) };

@@ -75,6 +75,7 @@ export class StreamReader implements HttpCallListener {
       headers: [...fields, ["X-Raft-To", idText(this.#peerId)], FENCE_FIELD],
       // After a refusal the connection is reused, because the refusal has just shown that it works.
       needsNewConnection: this.#refusal === 0,
+      mayBeMisdirected: this.#refusal !== 0,
       patience: {
         connectMs: connectTimeoutMs,
         responseMs: readTimeoutMs,

@@ -54,6 +54,7 @@ export class MemberControls {
       isLeader: member.isLeader,
       hasLeader: leader !== 0n,
       isReady: !member.impairments.active.some(({ isUncounted }) => isUncounted),
+      stalledMs: member.disk.stalledMs,
       appliedIndex,
       members: member.members.map(({ id, name, peerUrls, isLearner }) => ({
         id: idText(id),
@@ -82,8 +83,9 @@ export class MemberControls {
     for (const member of members.filter(({ id }) => id !== ownId)) {
       const id = idText(member.id);
       const sinceMs = this.#transport.activeSinceMs(member.id);
+      // A voter may take long to open its data. A learner has none at first, so it counts only once it runs.
       const isSeen = sinceMs !== undefined ||
-        peers.some(({ disk, data, cluster }) => disk === id && (cluster || !data));
+        peers.some(({ disk, data, cluster }) => disk === id && (cluster || !(data || member.isLearner)));
       seenMs.set(id, isSeen ? nowMs : this.#seenMs.get(id) ?? nowMs);
       contacts.set(id, {
         connectedMs: sinceMs === undefined ? undefined : nowMs - sinceMs,

@@ -336,13 +336,15 @@ export class Pilot {
     const { record: { disk, plan, stage }, hasWal, wasMember } = this.#state;
     const hasStalled = this.#controls?.canLead === false && settings.priority > 0;
     const urls = config.initialAdvertisePeerUrls;
+    const peerUrl = (urls.find(({ scheme }) => scheme === settings.scheme) ?? urls[0]).text;
     const cluster = this.#controls?.report(askerId);
     return {
       disk,
       instance: this.#instance,
       name: config.name,
-      peerUrl: (urls.find(({ scheme }) => scheme === settings.scheme) ?? urls[0]).text,
+      peerUrl,
       size: this.#size.value,
+      listed: this.#poller.listedUrls(peerUrl),
       priority: hasStalled ? 0 : settings.priority,
       hasStalled,
       stage: this.#stage,

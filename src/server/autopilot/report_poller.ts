@@ -19,6 +19,7 @@ const ADDRESSES_MAX = 64;
 const SEARCH_LOOKUP_MS = 1000;
 /** The interval between DNS lookups while nothing changes. */
 const IDLE_LOOKUP_MS = 300_000;
+const URL_WITH_IP_ADDRESS = /\/\/(?:[\d.]+:|\[)/;
 
 export interface ReportPollerParts {
   readonly settings: AutopilotSettings;
@@ -54,8 +55,12 @@ export class ReportPoller {
   #triesDirect = new Set<string>();
   /** Requests that have outlasted their round. */
   readonly #requests = new Map<string, Promise<ReportResponse>>();
-  /** The name of the member that last responded at each address. */
-  readonly #names = new Map<string, string>();
+  /** The member that last responded at each entry of the list. */
+  readonly #responders = new Map<string, Report>();
+  /** What the other members listed in the last round. The leader asks there too, since its own list may be wrong. */
+  #listedByOthers: readonly string[] = [];
+  /** The URLs with host names at which the last request reached no member that advertises them. */
+  readonly #misdirected = new Set<string>();
   #lookup: Promise<void> | undefined;
   #resolved: { readonly urls: readonly string[] | string; readonly atMs: number } | undefined;
   /** The IDs of the members that responded in the last round. */
@@ -79,8 +84,7 @@ export class ReportPoller {
   }
 
   async run({ own, recorded, isSearching, patienceMs = RESPONSE_MS }: Round): Promise<Polled> {
-    const { settings: { peers, scheme } } = this.#parts;
-    const listed = peers.length > 1 ? peers.map((peer) => `${scheme}://${addressText(peer)}`) : undefined;
+    const listed = this.#entries(own.peerUrl);
     const asked = new Map<string, Promise<Report | string>>();
     const triesDirect = new Set<string>();
     const ask = (url: string, client = this.#direct): Promise<Report | string> => {
@@ -109,17 +113,22 @@ export class ReportPoller {
     };
     const discover = async (): Promise<void> => {
       const urls = listed ?? await this.#resolve(isSearching, patienceMs);
-      if (typeof urls === "string") return void silent.push({ address: peers[0].host, reason: urls });
+      if (typeof urls === "string") {
+        return void silent.push({ address: this.#parts.settings.peers[0].host, reason: urls });
+      }
       await Promise.all(urls.map(async (address) => {
         const isDirect = listed !== undefined || this.#triesDirect.has(address);
         const found = await visit(address, isDirect ? this.#direct : this.#byName);
         if (typeof found === "string") silent.push({ address, reason: found });
         else discovered.add(found.peerUrl);
-        if (typeof found !== "string" && listed !== undefined) this.#names.set(address, found.name);
+        if (typeof found !== "string" && listed !== undefined) this.#responders.set(address, found);
         if (!this.#parts.hasSecret && isDirect !== (typeof await ask(address) === "string")) triesDirect.add(address);
       }));
     };
-    await Promise.all([discover(), ...recorded.filter((url) => !isParked(url)).map((url) => visit(url))]);
+    const others = [...recorded.filter((url) => !isParked(url)), ...this.#listedByOthers];
+    await Promise.all([discover(), ...others.map((url) => visit(url))]);
+    const led = [...reports.values()].filter(({ peerUrl }) => own.cluster?.isLeader && recorded.includes(peerUrl));
+    this.#listedByOthers = led.flatMap(({ listed = [] }) => listed);
     this.#triesDirect = triesDirect;
     this.#knownIds = new Set([own, ...reports.values()].map(askerIdOf));
     this.#isDoubtful ||= silent.length > 0;
@@ -127,13 +136,24 @@ export class ReportPoller {
       peers: [...reports.values()],
       silent,
       discovered,
-      listed: listed?.map((address) => ({ address, name: this.#names.get(address) })),
+      listed: listed?.map((address) => ({ address, name: this.#responders.get(address)?.name })),
     };
+  }
+
+  /** Returns `Report.listed` for the member that advertises `ownUrl`. */
+  listedUrls(ownUrl: string): Report["listed"] {
+    return this.#entries(ownUrl)?.map((address) => this.#responders.get(address)?.peerUrl ?? address).sort();
   }
 
   close(): void {
     this.#direct.close();
     this.#byName.close();
+  }
+
+  /** Returns the entries of `--cluster-peers` as URLs, or undefined if the flag is one DNS name for all members. */
+  #entries(ownUrl: string): string[] | undefined {
+    const { peers, scheme } = this.#parts.settings, urls = peers.map((peer) => `${scheme}://${addressText(peer)}`);
+    return urls.length > 1 || urls[0] === ownUrl ? urls : undefined;
   }
 
   /**
@@ -142,7 +162,9 @@ export class ReportPoller {
    */
   async #get(client: ReportClient, url: string, askerId: string, patienceMs: number): Promise<Report | string> {
     const send = (): Promise<ReportResponse> => {
-      const request = client.get(url, askerId, REQUEST_MS_MAX).finally(() => this.#requests.delete(url));
+      const request = client.get(url, askerId, REQUEST_MS_MAX, this.#misdirected.has(url)).finally(() =>
+        this.#requests.delete(url)
+      );
       this.#requests.set(url, request);
       return request;
     };
@@ -151,7 +173,10 @@ export class ReportPoller {
     );
     const response = await within(this.#parts.clock, patienceMs, request ?? send()) ??
       { failure: "no response in time" };
-    if ("text" in response) return parseReport(response.text) ?? "its response is not a report";
+    const report = "text" in response ? parseReport(response.text) : undefined;
+    if (report?.peerUrl === url) this.#misdirected.delete(url);
+    else if (!URL_WITH_IP_ADDRESS.test(url)) this.#misdirected.add(url);
+    if ("text" in response) return report ?? "its response is not a report";
     return response.failure + tlsHint(response.failure, this.#parts.hasSecret);
   }
 

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import {
   decideEmpty,
   decideMember,
+  type Decision,
   type Report,
   UNSTARTED_REMOVAL_MS,
   type View,
@@ -43,23 +44,45 @@ interface Situation {
   readonly applicants?: readonly string[];
   /** How long a learner that has never started has been away. */
   readonly unstartedMs?: number;
+  readonly learners?: readonly string[];
+  /** Members that are connected, and whose disks have been stalled for 20 s. */
+  readonly stalled?: readonly string[];
+  /** The names in each member's `--cluster-peers`, in the order of `up`. Without it, the flag is one DNS name. */
+  readonly lists?: readonly string[];
+  /** The cluster sizes of the members, in the order of `up`, where they differ from `size`. */
+  readonly sizes?: readonly number[];
 }
 
-function leaderDecides({ size, up, away = [], applicants = [], cut, unstartedMs }: Situation): string {
+function leaderDecides(situation: Situation): string {
+  const decision = decisionOn(situation);
+  return "id" in decision ? `${decision.kind} ${decision.id}` : decision.kind;
+}
+
+function decisionOn(situation: Situation): Decision {
+  const { size, up, away = [], applicants = [], cut, unstartedMs, learners = [], stalled = [], lists, sizes } =
+    situation;
+  const urlsOf = (list: string): string[] => list.split(",").map((name) => empty(name, size).peerUrl);
   const members = [...up, ...away].map((id) => ({
     id,
     name: id,
     peerUrls: [empty(id, size).peerUrl],
-    isLearner: false,
+    isLearner: learners.includes(id),
   }));
   if (unstartedMs !== undefined) members.push({ id: "new", name: "", peerUrls: ["https://new:2380"], isLearner: true });
   const cluster = { clusterId: "c", hasLeader: true, isReady: true, appliedIndex: 9, members, removed: [] };
   const reachedBy = (id: string) => cut && up.filter((other) => !cut.includes(id) || !cut.includes(other));
-  const reports = up.map((id) =>
-    empty(id, size, {
+  const reports = up.map((id, i) =>
+    empty(id, sizes?.[i] ?? size, {
       disk: id,
+      listed: lists && urlsOf(lists[i]),
       stage: "member",
-      cluster: { ...cluster, memberId: id, isLeader: id === up[0], connectedIds: reachedBy(id) },
+      cluster: {
+        ...cluster,
+        memberId: id,
+        isLeader: id === up[0],
+        connectedIds: reachedBy(id),
+        ...stalled.includes(id) && { isReady: false, stalledMs: 20_000 },
+      },
     })
   );
   const contacts = new Map(members.map(({ id, isLearner }) => [
@@ -68,11 +91,15 @@ function leaderDecides({ size, up, away = [], applicants = [], cut, unstartedMs 
       ? { connectedMs: 9000, awayMs: 0 }
       : { connectedMs: undefined, awayMs: isLearner ? unstartedMs! : 9000 },
   ]));
-  const decision = decideMember(
-    viewOf([...reports, ...applicants.map((name) => empty(name, size, { joins: "c" }))], { contacts }),
-  );
-  return "id" in decision ? `${decision.kind} ${decision.id}` : decision.kind;
+  const all = [...reports, ...applicants.map((name) => empty(name, size, { joins: "c" }))];
+  if (lists === undefined) return decideMember(viewOf(all, { contacts }));
+  const entries = urlsOf(lists[0]);
+  const listed = entries.map((address) => ({ address, name: all.find(({ peerUrl }) => peerUrl === address)?.name }));
+  return decideMember(viewOf(all, { contacts, listed, discovered: new Set(entries) }));
 }
+
+const WIPED = { size: 3, up: ["a", "b"], away: ["c"], applicants: ["c"] };
+const STALLED = { size: 3, up: ["a", "b", "c"], stalled: ["c"] };
 
 test.each<[string, Situation, string]>([
   ["a complete cluster", { size: 3, up: ["db-0", "db-1", "db-2"] }, "none"],
@@ -89,8 +116,43 @@ test.each<[string, Situation, string]>([
   ["data only on a pod that is to go", { size: 1, up: ["db-1"], applicants: ["db-0"] }, "add_learner db-0-new"],
   ["a learner that may yet start", { size: 1, up: ["db-0"], unstartedMs: 20_000 }, "none"],
   ["a learner that never started", { size: 1, up: ["db-0"], unstartedMs: UNSTARTED_REMOVAL_MS }, "remove new"],
+  ["an unlisted learner that may yet start", { size: 1, up: ["a"], lists: ["a"], unstartedMs: 20_000 }, "none"],
+  ["a wiped member that only a follower lists", { ...WIPED, lists: ["a,b,x", "a,b,c"] }, "remove c"],
+  ["its new disk", { ...WIPED, away: [], lists: ["a,b,x", "a,b,c"] }, "add_learner c-new"],
+  ["a stalled voter and a spare", { ...STALLED, applicants: ["d"] }, "add_learner d-new"],
+  ["a stalled voter and its successor", { ...STALLED, up: ["a", "b", "c", "d"] }, "remove c"],
+  ["a stalled learner and a spare", { ...STALLED, learners: ["c"], applicants: ["d"] }, "remove c"],
+  ["a shrink with a stalled voter", { ...STALLED, size: 2, stalled: ["b"] }, "remove b"],
 ])("the leader's decision on %s", (_, situation, expected) => {
   expect(leaderDecides(situation)).toBe(expected);
+});
+
+test.each<[string, Situation, string]>([
+  ["a typo", { size: 3, up: ["a", "b", "c"], lists: ["a,b,x", "a,b,c", "a,b,c"] }, "LISTS_DIFFER,PEERS_UNMATCHED"],
+  [
+    "a wiped member that none lists",
+    { ...WIPED, lists: ["a,b,x", "a,b,x"] },
+    "APPLICANT_UNLISTED,VOTER_AWAY,PEERS_UNMATCHED",
+  ],
+  ["a wiped member that one size leaves out", { ...WIPED, sizes: [2, 3] }, "SIZES_DIFFER,VOTER_AWAY"],
+  ["a wiped member that the other leaves out", { ...WIPED, sizes: [3, 2] }, "SIZES_DIFFER,VOTER_AWAY"],
+  ["a stalled voter", STALLED, "VOTERS_UNREADY"],
+  ["a stalled learner", { ...STALLED, learners: ["c"] }, "LEARNER_STALLED"],
+  [
+    "a spare that only a follower lists",
+    { ...STALLED, applicants: ["d"], lists: ["a,b,c", "a,b,c,d", "a,b,c"] },
+    "VOTERS_UNREADY,LISTS_DIFFER",
+  ],
+])("the leader changes nothing for %s, and names the cause", (_, situation, codes) => {
+  expect([...new Set(decisionOn(situation).conditions?.map(({ code }) => code))].join()).toBe(codes);
+});
+
+test("an empty member says so if no member lists it", () => {
+  const flags = { memberId: "a", isLeader: true, hasLeader: true, isReady: true };
+  const cluster = { clusterId: "c", appliedIndex: 9, members: [], removed: [], ...flags }, own = empty("c", 3);
+  const codeFor = (listed: string[] | undefined) =>
+    decideEmpty(viewOf([own, empty("a", 3, { stage: "member", cluster, listed })])).conditions![0].code;
+  expect([[own.peerUrl], undefined, []].map(codeFor)).toEqual(["JOINING", "JOINING", "APPLICANT_UNLISTED"]);
 });
 
 test.each<[number, string[], string]>([

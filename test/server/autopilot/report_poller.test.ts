@@ -72,6 +72,20 @@ test("a lookup and a connection that outlast their rounds serve a later one", as
   survey.close();
 });
 
+test("a host name that leads to another member than its own is resolved again", async () => {
+  let nowMs = 0, count = 0;
+  const clock = Object.assign(Object.create(systemClock), { monotonicMs: () => nowMs });
+  const connect: Network["connect"] = (address, ...rest) => {
+    if ("host" in address && address.host === "a.test") count++;
+    return systemNetwork.connect({ host: "127.0.0.1", port: server.port! }, ...rest);
+  };
+  const survey = surveyOver({ resolve: () => Promise.resolve([]), connect }, clock);
+  const round = { own: reportOf("a"), recorded: ["http://a.test:2380"], isSearching: false, patienceMs: PATIENCE_MS };
+  for (; nowMs <= 6000; nowMs += 2000) await survey.run(round);
+  expect(count).toBe(2);
+  survey.close();
+});
+
 test("a wrong clock is not blamed on the secret", () => {
   const clock = "x509: certificate has expired or is not yet valid: current time 2026-01-01T00:00:00Z is before";
   expect(tlsHint(clock, true)).toBe("; its clock or this machine's is wrong");

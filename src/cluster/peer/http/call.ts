@@ -12,6 +12,11 @@ export interface HttpRequest {
   readonly patience: HttpPatience;
   /** If true, the request does not reuse an idle connection, which a firewall may have dropped silently. */
   readonly needsNewConnection?: boolean;
+  /**
+   * If true, the address may have led to another member, by an outdated DNS record. Its older idle connections are then
+   * dropped, or their reuse would keep the name from ever being resolved again.
+   */
+  readonly mayBeMisdirected?: boolean;
 }
 
 /**

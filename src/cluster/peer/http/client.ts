@@ -9,6 +9,9 @@ import { ClientCall } from "./client_call.ts";
 import { ClientConnection, type ConnectionClient } from "./client_connection.ts";
 import type { PeerUrl } from "./peer_url.ts";
 
+/** How long a connection that may lead to the wrong member is still reused, which spares TLS handshakes. */
+const MISDIRECTED_REUSE_MS = 5000;
+
 export interface HttpClientOptions {
   readonly network: Network;
   readonly clock: Clock;
@@ -44,6 +47,7 @@ export class HttpClient {
     } else if (to.scheme === "https" && this.#tls === undefined) {
       queueMicrotask(() => call.fail("EPROTONOSUPPORT", "no TLS is set up for calls to peers", true));
     } else {
+      if (request.mayBeMisdirected) this.#dropIdle(keyOf(to), MISDIRECTED_REUSE_MS);
       const connection = request.needsNewConnection ? undefined : this.#idle.get(keyOf(to))?.pop();
       if (connection === undefined) void this.#connect(call);
       else connection.begin(call);
@@ -101,9 +105,14 @@ export class HttpClient {
         this.#connections.delete(connection);
         this.#forget(key, connection);
       },
-      dropIdle: () => [...this.#idle.get(key) ?? []].forEach((connection) => connection.drop()),
+      dropIdle: () => this.#dropIdle(key, 0),
       repeat: (call) => void this.#connect(call),
     };
+  }
+
+  #dropIdle(key: string, ageMsMin: number): void {
+    const latestMs = this.#clock.monotonicMs() - ageMsMin;
+    for (const connection of [...this.#idle.get(key) ?? []]) if (connection.openedMs <= latestMs) connection.drop();
   }
 
   #keep(key: string, connection: ClientConnection): boolean {

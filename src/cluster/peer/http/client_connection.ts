@@ -37,6 +37,7 @@ type State = "idle" | "head" | "body" | "closed";
 const SWITCHING_PROTOCOLS = 101;
 
 export class ClientConnection implements ByteStreamListener, InputReader, OutputListener, CallCarrier {
+  readonly openedMs: number;
   readonly #client: ConnectionClient;
   readonly #stream: ByteStream;
   readonly #output: Output;
@@ -56,6 +57,7 @@ export class ClientConnection implements ByteStreamListener, InputReader, Output
   #body: BodyReader | undefined;
 
   constructor(client: ConnectionClient, stream: ByteStream) {
+    this.openedMs = client.clock.monotonicMs();
     this.#client = client;
     this.#stream = stream;
     this.#output = new Output(stream, client.outputs, this);

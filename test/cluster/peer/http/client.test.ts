@@ -339,6 +339,16 @@ describe("a connection", () => {
     }
   });
 
+  test("that may lead to the wrong member is reused for only five seconds", () => {
+    const world = new ClientWorld(), request = { ...get(), mayBeMisdirected: true };
+    for (let i = 0; i < 2; i++) world.exchange(request, OK);
+    world.run(6000);
+    world.exchange(get(), OK);
+    expect(world.servers.length).toBe(1);
+    world.exchange(request, OK);
+    expect([world.servers.length, world.clientHost.streamCount]).toEqual([2, 1]);
+  });
+
   test("that stays silent after it was idle takes the other idle ones with it", () => {
     const world = new ClientWorld();
     for (let i = 0; i < 3; i++) world.exchange({ ...get(), needsNewConnection: true }, OK);
