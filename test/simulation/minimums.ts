@@ -167,6 +167,7 @@ const DEPLOYMENTS: Minimums = {
   "holds tested in isolation": 0.8,
   "leases, watches and transactions checked": 120,
   "old disks, stale reads checked": 4,
+  "outdated responses of a DNS cache": 100,
   "restores from a damaged backup: refused": 12,
   "restores to a revision": 0.9,
   "restores to a time": 4,

@@ -39,6 +39,7 @@ export class Judge {
   /** Resolves when the cluster is whole and checked, or a violation is recorded. */
   async settle(): Promise<void> {
     const site = this.#site;
+    await site.dnsCache.awaitExpiry();
     const inspection = await this.#heal();
     if (inspection === undefined) return;
     this.#checkIdentities(inspection);
@@ -72,14 +73,25 @@ export class Judge {
     await this.#checkPeerUrls();
   }
 
+  /** `status` names an entry of `--cluster-peers` that leads nowhere, and says that the lists differ. */
+  async checkTypo(entry: string): Promise<void> {
+    const site = this.#site;
+    let advice = "";
+    const isNamed = await site.until(PATIENCE_MS, 2000, async () => {
+      ({ advice } = await inspect(site, this.#clients));
+      return advice.includes(`lists http://${entry}:2380`) && advice.includes("members disagree on --cluster-peers");
+    });
+    site.coverage.count("typos that last until the cluster is whole");
+    if (!isNamed) site.fail("silent", `a member lists ${entry}\n    ${advice}`);
+  }
+
   /** Members find each other without the member list, so an outdated peer URL fails no request. */
   async #checkPeerUrls(): Promise<void> {
     const site = this.#site, list = await site.call(site.machines[0], Cluster.memberList, { linearizable: true });
     if (list instanceof EtcdError) return site.fail("refused", `MemberList fails in a whole cluster: ${list.message}`);
-    for (const { name, host, computer: { address } } of site.machines.slice(0, site.size)) {
+    for (const { name, host, hasStartedAlone, computer: { address } } of site.machines.slice(0, site.size)) {
       const urls = list.members.find((member) => member.name === name)?.peerURLs;
-      // A member that lists only one name takes it for a service, and advertises its address.
-      const isCurrent = [host, address].some((one) => `${urls}` === `http://${one}:2380`);
+      const isCurrent = (hasStartedAlone ? [host, address] : [host]).some((one) => `${urls}` === `http://${one}:2380`);
       if (!isCurrent) site.fail("harm", `${name} is at ${host}, but is listed at ${urls}`);
     }
   }

@@ -8,7 +8,7 @@ import { Episode } from "./episode.ts";
 import { CAPACITY } from "./events/capacity.ts";
 import type { Event } from "./events/event.ts";
 import { FAULTS } from "./events/faults.ts";
-import { MEMBERSHIP } from "./events/membership.ts";
+import { correctTypo, MEMBERSHIP } from "./events/membership.ts";
 import { OLD_DISKS, OldDisks } from "./events/old_disks.ts";
 import { RESTORES } from "./events/restores.ts";
 import { TENANTS } from "./events/tenants.ts";
@@ -107,7 +107,7 @@ class Life {
     await Promise.all(running);
     if (events === this.#events) this.#clients.restCount++;
     site.tell(() => "the faults have ended");
-    await this.#judge.settle();
+    await this.#settle();
     for (const work of episode.afterwards) await work();
     if (episode.hadOldDisk) {
       site.coverage.count(`old disks, stale reads ${site.excuses("stale read") ? "excused" : "checked"}`);
@@ -120,6 +120,17 @@ class Life {
     const mayLackNamespaces = events !== this.#events || site.excuses("operator");
     site.episode = new Episode(site.size);
     if (site.setup.features.has("tenants") && mayLackNamespaces) await createNamespaces(site);
+  }
+
+  /** A cluster must become whole despite a typo in one list. Only a founding needs every entry to respond. */
+  async #settle(): Promise<void> {
+    const site = this.#site, machine = site.running.find(({ mistyped }) => mistyped);
+    if (machine !== undefined && site.clusterId !== "" && site.episode.hasIntactQuorum) {
+      await this.#judge.settle();
+      await this.#judge.checkTypo(machine.mistyped!.mistypedName);
+    }
+    if (machine !== undefined) await correctTypo(machine);
+    await this.#judge.settle();
   }
 
   /** The events of one episode: a disaster, or some others. */

@@ -26,6 +26,10 @@ export class Machine {
   isBusy = false;
   /** It starts from production's backup, and has none of its own. */
   onlyReadsBackup = false;
+  /** The machine whose entry in its `--cluster-peers` has a typo. */
+  mistyped: Machine | undefined;
+  /** It has started empty with a list of only itself, which it takes for a service. So it has advertised its address. */
+  hasStartedAlone = false;
   readonly #site: Site;
   #process: Process | undefined;
   #isWanted = false;
@@ -38,6 +42,8 @@ export class Machine {
     this.name = name;
     this.isStaging = isStaging;
     this.computer = new Computer(site.cloud, name);
+    if (site.setup.hasShortHostNames) this.computer.hostName = name.split(".")[0];
+    if (site.setup.dnsCacheMs > 0) this.computer.dnsCache = (host) => site.dnsCache.resolve(host);
     this.computer.memoryLimit = memoryLimit;
     this.computer.resizeVolume(volumeSize, 0);
     this.configureSize(isStaging ? 1 : size);
@@ -51,6 +57,10 @@ export class Machine {
   /** The name or address that it advertises. */
   get host(): string {
     return this.#site.setup.discovery === "addresses" && !this.isStaging ? this.computer.address : this.name;
+  }
+
+  get mistypedName(): string {
+    return this.name.replace(SERVICE_NAME, "bd");
   }
 
   get endpoint(): string {
@@ -112,11 +122,16 @@ export class Machine {
     // As the manual says, a member that is to go keeps the long list, and does not lead.
     const isLeaving = isListed && machines.indexOf(this) >= size;
     const listed = machines.slice(0, isLeaving ? Math.max(replicas, machines.indexOf(this) + 1) : size);
-    const peers = isListed ? listed.map(({ name }) => name).join() : SERVICE_NAME;
+    const peers = isListed
+      ? listed.map((one) => one === this.mistyped ? one.mistypedName : one.name).join()
+      : SERVICE_NAME;
+    this.hasStartedAlone ||= isListed && listed.length === 1 && !this.hasData;
+    const needsName = !setup.hasDefaultNames || setup.discovery === "addresses" || this.hasStartedAlone;
     const needsAddress = setup.discovery === "pods" || this.isStaging;
     const priority = isLeaving ? 0 : machines[setup.preferredLeader ?? -1] === this ? 10 : undefined;
     return [
-      ...["--data-dir", DATA_DIRECTORY, "--name", this.name, "--cluster-size-file", SIZE_FILE],
+      ...["--data-dir", DATA_DIRECTORY, "--cluster-size-file", SIZE_FILE],
+      ...needsName ? ["--name", this.name] : [],
       ...["--cluster-peers", this.isStaging ? this.name : peers],
       ...needsAddress ? ["--cluster-address", this.name] : [],
       ...["--heartbeat-interval", "250", "--election-timeout", "1250", "--snapshot-count", "100"],

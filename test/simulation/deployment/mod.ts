@@ -5,7 +5,7 @@
  *
  * It knows nothing of Raft: `../world` watches that from inside, in one history.
  *
- * Read: setup, life, violation, episode, exemptions, ledger, judge, operator; then site, machine, clients, procedures, events/ and
+ * Read: setup, life, violation, episode, exemptions, ledger, judge, operator; then site, machine, dns_cache, clients, procedures, events/ and
  * trials/.
  */
 

@@ -28,7 +28,7 @@ export interface Remedy {
 
 const STRANGERS = /ignoring (.*) at --cluster-peers: it belongs to another cluster/;
 const COPY = /the data directory of (\S+) is a copy of another member's: empty it/;
-const MISNAMED = /is listed as \S+: restart ([\w-]+)/;
+const MISNAMED = /is listed as \S+: restart ([\w.-]+)/;
 
 const REMEDIES: readonly Remedy[] = [
   { name: "resolve a conflict", words: /conflict/, concerns: "data", follow: resolveConflict },

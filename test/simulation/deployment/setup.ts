@@ -36,6 +36,14 @@ export interface Setup {
   readonly size: number;
   /** `--cluster-peers` is every member's name; or one name, and members advertise addresses; or one, with stable names. */
   readonly discovery: "list" | "addresses" | "pods";
+  /** What follows a machine's short name in DNS. */
+  readonly domain: "" | ".example.test";
+  /** The machines' host names lack the domain. */
+  readonly hasShortHostNames: boolean;
+  /** Members have no `--name` where the default is their name in DNS. */
+  readonly hasDefaultNames: boolean;
+  /** How long the machines' resolver keeps a response. */
+  readonly dnsCacheMs: number;
   /** The index of the machine with a higher `--leader-priority`. */
   readonly preferredLeader: number | undefined;
   readonly restoresIfEmpty: boolean;
@@ -72,6 +80,10 @@ export function drawSetup(random: Random, allowed: readonly Feature[]): Setup {
     hasAutoCompaction: random.chance(0.5),
     hasCompactor: random.chance(0.3),
     bulk: isTight ? drawBulk(random.branch("bulk"), { quotaSize, volumeSize, memoryLimit }) : undefined,
+    domain: random.pick(["", ".example.test"] as const),
+    hasShortHostNames: random.chance(0.7),
+    hasDefaultNames: random.chance(0.7),
+    dnsCacheMs: random.pick([0, 0, 5000, 30_000]),
   };
 }
 

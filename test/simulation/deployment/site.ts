@@ -10,6 +10,7 @@ import { resultOf, startCommand } from "../os/mod.ts";
 import { Coverage } from "../world/coverage.ts";
 import type { Random } from "../world/random.ts";
 import { Story } from "../world/story.ts";
+import { DnsCache } from "./dns_cache.ts";
 import { Episode } from "./episode.ts";
 import { EXEMPTIONS, type Lapse } from "./exemptions.ts";
 import { Ledger, tokensInBackup, tokensOn } from "./ledger.ts";
@@ -35,6 +36,7 @@ export class Site {
   readonly story: Story;
   readonly coverage = new Coverage();
   readonly ledger = new Ledger();
+  readonly dnsCache: DnsCache = new DnsCache(this);
   readonly machines: readonly Machine[];
   /** The operator's computer, and the process on it in which clients, events and the judge run. */
   readonly laptop: Computer;
@@ -69,7 +71,10 @@ export class Site {
     this.story = new Story(tellsStory, () => this.nowMs);
     this.laptop = new Computer(this.cloud, "laptop");
     this.lab = new Process(this.laptop, []);
-    this.machines = Array.from({ length: MACHINE_COUNT }, (_, i) => new Machine(this, `${SERVICE_NAME}-${i}`));
+    this.machines = Array.from(
+      { length: MACHINE_COUNT },
+      (_, i) => new Machine(this, `${SERVICE_NAME}-${i}${setup.domain}`),
+    );
     this.cloud.services.set(SERVICE_NAME, () => this.running.map(({ computer }) => computer));
   }
 

@@ -93,7 +93,7 @@ const MODULES: Readonly<Record<string, object>> = {
     totalmem: () => current?.computer.memoryLimit ?? 1 << 30,
     tmpdir: () => "/tmp",
     setPriority() {},
-    hostname: () => current!.computer.name,
+    hostname: () => current!.computer.hostName,
     networkInterfaces: () => ({ eth0: [{ family: "IPv4", address: current!.computer.address }] }),
   },
   "process": process,

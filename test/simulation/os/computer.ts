@@ -10,6 +10,8 @@ const SYNC_MS = 2;
 
 export class Computer {
   readonly name: string;
+  /** What the operating system calls it. DNS knows it only by `name`. */
+  hostName: string;
   readonly cloud: Cloud;
   readonly random: Random;
   readonly time: MachineTime;
@@ -20,6 +22,8 @@ export class Computer {
   side = 0;
   /** What its resolver responds with instead of the truth, by name. */
   wrongDns: ((name: string) => readonly string[]) | undefined;
+  /** The caching resolver that it asks, if any. */
+  dnsCache: ((name: string) => readonly string[]) | undefined;
   /** Files outside its volume, by path: those of a ConfigMap, for example. */
   readonly configFiles = new Map<string, Uint8Array>();
   /** Bytes. The kernel kills a process that needs more. */
@@ -36,7 +40,7 @@ export class Computer {
   #foreignSize = 0;
 
   constructor(cloud: Cloud, name: string) {
-    this.name = name;
+    this.name = this.hostName = name;
     this.cloud = cloud;
     this.random = cloud.random.branch(name);
     this.time = new MachineTime(cloud.scheduler, this.random.between(0.999, 1.001), this.random.below(1_000_000));

@@ -169,7 +169,8 @@ export class Process {
   async #resolve(name: string): Promise<readonly string[]> {
     if (/^[\d.]+$/.test(name)) return [name];
     await new Promise<void>((resolve) => this.time.run(DNS_MS, resolve));
-    const addresses = this.computer.wrongDns?.(name) ?? this.computer.cloud.addressesOf(name);
+    const { wrongDns, dnsCache, cloud } = this.computer;
+    const addresses = (wrongDns ?? dnsCache)?.(name) ?? cloud.addressesOf(name);
     if (addresses.length > 0) return addresses;
     throw Object.assign(new Error(`simulated ENOTFOUND: ${name}`), { code: "ENOTFOUND" });
   }

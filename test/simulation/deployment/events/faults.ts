@@ -1,9 +1,13 @@
 /** Failures that destroy nothing: of processes, disks, the network, DNS and the object store. */
 
+import type { Computer } from "../../os/mod.ts";
 import { type Machine, WAL_PATHS } from "../machine.ts";
 import type { Feature } from "../setup.ts";
 import type { Site } from "../site.ts";
 import type { Event, Scene } from "./event.ts";
+
+/** Longer than a spare waits, and shorter than the grace period of a member that is told to stop. */
+export const LONG_STALL_MS = 22_000;
 
 function fault(name: string, feature: Feature, run: Event["run"]): Event {
   return {
@@ -19,6 +23,12 @@ function fault(name: string, feature: Feature, run: Event["run"]): Event {
 function powerOff(site: Site, machine: Machine, durationMs: number): Promise<void> {
   machine.computer.losePower();
   return machine.whileDown(() => site.sleep(durationMs));
+}
+
+export function stall(site: Site, computer: Computer, durationMs: number): Promise<void> {
+  site.tell(() => `the disk of ${computer.name} stalls for ${durationMs.toFixed(0)} ms`);
+  computer.stalledUntilMs = site.nowMs + durationMs;
+  return site.sleep(durationMs);
 }
 
 /** Each group reaches only its own machines for that time. */
@@ -85,6 +95,7 @@ export const FAULTS: readonly Event[] = [
     await site.sleep(durationMs);
     computer.healDisk();
   }),
+  fault("long stall", "processes", ({ site, machine }) => stall(site, machine.computer, LONG_STALL_MS)),
   fault("stalled WAL, then a power loss", "processes", async ({ site, random, machine, durationMs }) => {
     const { computer } = machine;
     computer.stalledPaths = WAL_PATHS;

@@ -5,7 +5,8 @@ import { EtcdError } from "../../../../src/client/mod.ts";
 import { tokensOn } from "../ledger.ts";
 import type { Machine } from "../machine.ts";
 import type { Site } from "../site.ts";
-import { type Event, exclusively, type Scene } from "./event.ts";
+import { type Event, exclusively, hasPeers, type Scene } from "./event.ts";
+import { LONG_STALL_MS, stall } from "./faults.ts";
 
 /** An operator waits this long for the cluster to shrink, and then leaves the machines running until it is whole. */
 const SHRINK_MS = 20_000;
@@ -17,6 +18,8 @@ async function resize({ site, random }: Scene): Promise<void> {
   const size = site.size = site.size !== 3 ? 3 : mayShrinkToOne ? random.pick([1, 5]) : 5;
   site.tell(() => `the size becomes ${size}`);
   episode.hadResize = true;
+  // The operator writes the lists anew.
+  for (const machine of machines) machine.mistyped = undefined;
   episode.sizeMin = Math.min(episode.sizeMin, size);
   // Before the first founding, more machines than the size are a mistake that members report.
   const isUnfounded = machines.every(({ hasData }) => !hasData);
@@ -79,7 +82,28 @@ function loseDisks({ site, random }: Scene, machines: readonly Machine[]): Promi
     if (episode.touched.size >= episode.sizeMin || (isAlone && machines.includes(site.machines[0]))) return;
     for (const machine of machines) site.replaceVolume(machine);
     if (machines.length === 1 && random.chance(0.5)) machines[0].computer.move();
+    if (!random.chance(0.3)) return;
+    // The new disk stalls while its member founds or joins a cluster.
+    const { computer } = random.pick(machines);
+    episode.hadFault = true;
+    return site.sleep(random.between(0, 4000)).then(() => stall(site, computer, random.between(0, LONG_STALL_MS)));
   });
+}
+
+/** One member restarts with a typo in its list. The member that it no longer lists may then lose its disk. */
+async function mistype(scene: Scene): Promise<void> {
+  const { site, random, machine } = scene, { episode, running } = site;
+  if (episode.hadResize || running.some(({ mistyped }) => mistyped)) return;
+  const other = machine.mistyped = random.pick(running.filter((one) => one !== machine));
+  episode.hadFault = true;
+  await machine.whileDown(() => machine.stop());
+  await site.sleep(scene.durationMs);
+  if (random.chance(0.6) && other === machine.mistyped) await loseDisks(scene, [other]);
+}
+
+export function correctTypo(machine: Machine): Promise<void> {
+  machine.mistyped = undefined;
+  return machine.whileDown(() => machine.stop());
 }
 
 export const MEMBERSHIP: readonly Event[] = [
@@ -90,5 +114,11 @@ export const MEMBERSHIP: readonly Event[] = [
     name: "new addresses",
     needs: ["membership"],
     run: ({ site, random, machine }) => moveSome(site, machine, random.pick([0, 0.5, 1])),
+  },
+  {
+    name: "typo in a list",
+    needs: ["membership"],
+    isPossible: (site) => site.setup.discovery === "list" && hasPeers(site),
+    run: mistype,
   },
 ];

@@ -88,6 +88,25 @@ export async function slowLearner(rig: Rig): Promise<void> {
   await awaitVoters(rig, rig.members);
 }
 
+/** A disk stalls for good, and its member still reports. That must not keep the cluster from its size. */
+export async function lastingStall(rig: Rig): Promise<void> {
+  const { site, random } = rig, role = random.pick(["voter", "learner", "joiner", "shrinking"] as const);
+  const voters = await found(rig, role === "shrinking" ? SIZE : SIZE + 1, role.endsWith("ner") ? SIZE - 1 : SIZE);
+  const spares = rig.members.filter((one) => !voters.includes(one));
+  // The leader adds the spare whose name sorts first.
+  const stalled = role.endsWith("ner") ? spares[0] : random.pick(voters), { computer } = stalled;
+  const others = rig.members.filter((one) => one !== stalled), writer = voters.find((one) => one !== stalled)!;
+  site.tell(() => `the disk of the ${role} ${computer.name} stalls`);
+  computer.stalledPaths = role === "joiner" ? undefined : /\.wal$/;
+  computer.stalledUntilMs = site.nowMs + 10 * CHANGE_MS;
+  // A disk shows its stall only once there is something to write.
+  await writer.admin.call(KV.put, putOf("key", 10));
+  await site.sleep(NOTICE_MS);
+  for (const member of rig.members) configureSize(member, others.length);
+  await site.sleep(REPLACEMENT_MS);
+  await awaitVoters(rig, others);
+}
+
 /** DNS shows as many empty pods as the size, but one is beyond it. The pod that DNS omits could have the data. */
 export async function omittedPod(rig: Rig): Promise<void> {
   launch(rig, SIZE + 1, SIZE, { "cluster-peers": "trial" });

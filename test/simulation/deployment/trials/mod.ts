@@ -11,7 +11,7 @@
 import type { Random } from "../../world/random.ts";
 import type { Feature } from "../setup.ts";
 import type { Site } from "../site.ts";
-import { autopilot, omittedPod, slowLearner, unstartedLearner } from "./autopilot.ts";
+import { autopilot, lastingStall, omittedPod, slowLearner, unstartedLearner } from "./autopilot.ts";
 import { backlog } from "./backlog.ts";
 import { busySidecar, damagedBackup, disturbedBackup, faultyListings, lastWrites, revertedMember } from "./backup.ts";
 import { buffers, stalledNeighbor } from "./buffers.ts";
@@ -82,6 +82,7 @@ const TRIALS: readonly Trial[] = [
   { name: "backup beside a stalled WAL", needs: "backup", share: 0.3, run: stalledWal },
   { name: "slow disks", needs: "processes", share: 0.6, run: slowDisks },
   { name: "lost object store", needs: "backup", share: 0.15, run: lostObjectStore },
+  { name: "lasting stall", needs: "membership", share: 0.6, run: lastingStall },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {
