@@ -97,7 +97,9 @@ export class StreamReader implements HttpCallListener {
       return;
     }
     if (!hasStreams(headers)) return this.#refuse("it is no member that has streams");
-    const { identity, log } = this.#context;
+    const { identity, log, client } = this.#context;
+    // Connections that were opened while DNS was outdated may lead to another member, and later requests would use them.
+    client.dropIdle(this.#url!, 0);
     this.#decoder = this.#kind.decoder(identity.id, this.#peerId, this.#receive);
     this.#status.streamOpened(headers);
     log.info("established TCP streaming connection with remote peer", this.#logFields());

@@ -47,7 +47,7 @@ export class HttpClient {
     } else if (to.scheme === "https" && this.#tls === undefined) {
       queueMicrotask(() => call.fail("EPROTONOSUPPORT", "no TLS is set up for calls to peers", true));
     } else {
-      if (request.mayBeMisdirected) this.#dropIdle(keyOf(to), MISDIRECTED_REUSE_MS);
+      if (request.mayBeMisdirected) this.dropIdle(to, MISDIRECTED_REUSE_MS);
       const connection = request.needsNewConnection ? undefined : this.#idle.get(keyOf(to))?.pop();
       if (connection === undefined) void this.#connect(call);
       else connection.begin(call);
@@ -64,6 +64,13 @@ export class HttpClient {
       const collector = new Collector(sizeMax, resolve, reject);
       collector.call = this.request(to, request, collector);
     });
+  }
+
+  dropIdle(to: PeerUrl, ageMsMin: number): void {
+    const latestMs = this.#clock.monotonicMs() - ageMsMin;
+    for (const connection of [...this.#idle.get(keyOf(to)) ?? []]) {
+      if (connection.openedMs <= latestMs) connection.drop();
+    }
   }
 
   /** Drops all connections. Calls in progress and all later calls fail with "EABORTED". */
@@ -91,12 +98,13 @@ export class HttpClient {
       stream.destroy();
       return;
     }
-    const connection = new ClientConnection(this.#forConnection(keyOf(call.to)), stream);
+    const connection = new ClientConnection(this.#forConnection(call.to), stream);
     this.#connections.add(connection);
     connection.begin(call);
   }
 
-  #forConnection(key: string): ConnectionClient {
+  #forConnection(to: PeerUrl): ConnectionClient {
+    const key = keyOf(to);
     return {
       clock: this.#clock,
       outputs: this.#outputs,
@@ -105,14 +113,9 @@ export class HttpClient {
         this.#connections.delete(connection);
         this.#forget(key, connection);
       },
-      dropIdle: () => this.#dropIdle(key, 0),
+      dropIdle: () => this.dropIdle(to, 0),
       repeat: (call) => void this.#connect(call),
     };
-  }
-
-  #dropIdle(key: string, ageMsMin: number): void {
-    const latestMs = this.#clock.monotonicMs() - ageMsMin;
-    for (const connection of [...this.#idle.get(key) ?? []]) if (connection.openedMs <= latestMs) connection.drop();
   }
 
   #keep(key: string, connection: ClientConnection): boolean {
