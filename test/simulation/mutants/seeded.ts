@@ -261,7 +261,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
     "const departing = voters;",
   ],
   ["leave-the-data-on-a-departing-member", MEMBERSHIP, "resizing", " || hasSuccessor(roster);", ";"],
-  ["keep-an-unstarted-learner", MEMBERSHIP, "resizing", "awayMs >= UNSTARTED_REMOVAL_MS", "false"],
+  ["keep-an-unstarted-learner", MEMBERSHIP, "resizing", "absentMs >= UNSTARTED_REMOVAL_MS", "false"],
   ["ignore-moves", MEMBERSHIP, "steering", "if (moves.length === 0) return", "if (true) return"],
   ["ignore-priorities", MEMBERSHIP, "steering", "if (best === undefined) return", "if (true) return"],
   [
