@@ -82,6 +82,8 @@ export class Lease implements AsyncDisposable {
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** The `performance.now()` time until which the lease is known to be valid. */
   #untilMs = 0;
+  /** Why the last renewal has failed, unless one has succeeded since. */
+  #failure: unknown;
   readonly #candidates = new Lines();
   readonly #keyUsers = new Lines();
 
@@ -106,7 +108,7 @@ export class Lease implements AsyncDisposable {
 
   /**
    * Aborted when the lease was revoked, or could not be renewed within its TTL. Its keys are then gone, or soon will
-   * be.
+   * be. If a renewal has failed, as with an expired token, its error is the `cause` of the signal's reason.
    */
   get lost(): AbortSignal {
     return this.#ended.signal;
@@ -130,9 +132,10 @@ export class Lease implements AsyncDisposable {
    */
   #lastUntil(askedMs: number, ttl: number): void {
     clearTimeout(this.#timer);
+    this.#failure = undefined;
     this.#untilMs = askedMs + ttl * 1000;
     const leftMs = Math.min(TIMER_MS_MAX, this.#untilMs - performance.now());
-    this.#timer = setTimeout(() => this.#end(gone()), Math.max(0, leftMs));
+    this.#timer = setTimeout(() => this.#end(gone(this.#failure)), Math.max(0, leftMs));
   }
 
   async #keepAlive(): Promise<void> {
@@ -159,8 +162,9 @@ export class Lease implements AsyncDisposable {
       const { TTL } = await renew(this.#caller, this.id, { signal, requiresLeader: true });
       if (TTL <= 0n) this.#end(gone());
       else if (!signal.aborted && askedMs + Number(TTL) * 1000 > this.#untilMs) this.#lastUntil(askedMs, Number(TTL));
-    } catch {
+    } catch (error) {
       // Retry after any error. The expiry timer ends the lease if no renewal succeeds in time.
+      this.#failure = error;
       await pause(RENEWAL_RETRY_MS, signal);
     }
   }
@@ -206,8 +210,8 @@ export class Lease implements AsyncDisposable {
   }
 }
 
-function gone(): EtcdError {
-  return new EtcdError("NOT_FOUND", "etcdserver: requested lease not found");
+function gone(cause?: unknown): EtcdError {
+  return new EtcdError("NOT_FOUND", "etcdserver: requested lease not found", { cause });
 }
 
 /** Renews a lease once. The response has a TTL of 0 if the lease no longer exists. */

@@ -26,10 +26,10 @@ export async function lock(invocation: Invocation): Promise<number> {
   const session = await openSession(invocation);
   const hold = async ({ key, revision, lost, isHeld }: Held): Promise<number> => {
     const variables = { ETCD_LOCK_KEY: rawText(key), ETCD_LOCK_REV: String(revision) };
-    if (lost.aborted) throw lockLost("before the command was started");
+    if (lost.aborted) throw lockLost("before the command was started", lost);
     const problem = await runCommand(command, { ...console.environment, ...variables }, lost);
-    if (lost.aborted) throw lockLost("while the command ran, so the command was stopped");
-    if (!await isHeld()) throw lockLost("before the command had ended");
+    if (lost.aborted) throw lockLost("while the command ran, so the command was stopped", lost);
+    if (!await isHeld()) throw lockLost("before the command had ended", lost);
     if (problem === undefined) return ExitCode.SUCCESS;
     throw new CommandError(problem.exitCode, problem.message);
   };
@@ -37,8 +37,14 @@ export async function lock(invocation: Invocation): Promise<number> {
   return await holding(session, console, { name, value: "", ttl, timeoutMs }, command.length > 0 ? hold : undefined);
 }
 
-function lockLost(when: string): CommandError {
-  return new CommandError(ExitCode.ERROR, `the lock was lost ${when}; another client may have held it meanwhile`);
+function lockLost(when: string, lost: AbortSignal): CommandError {
+  return lossError(`the lock was lost ${when}; another client may have held it meanwhile`, lost);
+}
+
+/** Adds to `message` why the lease could not be renewed, if that is known. */
+function lossError(message: string, { reason }: AbortSignal): CommandError {
+  const cause = reason?.cause instanceof EtcdError ? `\nThe lease could not be renewed: ${reason.cause.message}` : "";
+  return new CommandError(ExitCode.ERROR, message + cause);
 }
 
 export async function elect(invocation: Invocation): Promise<number> {
@@ -105,7 +111,7 @@ async function holding(
       await new Promise<void>((resolve, reject) => {
         if (interrupted.aborted) resolve();
         interrupted.addEventListener("abort", () => resolve());
-        const onLost = () => reject(new CommandError(ExitCode.ERROR, "session expired"));
+        const onLost = () => reject(lossError("session expired", lost));
         if (lost.aborted) onLost();
         lost.addEventListener("abort", onLost);
       });

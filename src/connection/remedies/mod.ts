@@ -250,7 +250,7 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
   ],
   "etcdserver: invalid auth token": [
     "The token has expired or was revoked, for example by a new password.",
-    "Log in again: clients that have the password do so automatically.",
+    "Log in again, or pass a newer --auth-jwt-token. Clients that have the password log in automatically.",
   ],
   "etcdserver: invalid auth management": [
     "The root user and its root role cannot be removed while authentication is enabled.",
