@@ -38,6 +38,7 @@ const OPTIONAL_PROGRAMS = [
   "leaseholder",
   "nethttp",
   "protocols",
+  "renewing",
   "workload",
 ] as const;
 /** What the `tool` lines produce; `server` is etcd itself. */

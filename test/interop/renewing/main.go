@@ -1,0 +1,128 @@
+// Renewing uses every long-lived call of etcd's Go client with a token that it reads from a file for each call, as a pod
+// does. It exits with 1 at the first call that fails, and otherwise prints what it has done after DURATION.
+// If ROUTE is "proxy", the calls of the lock and election services may instead end with the error of their expired token.
+//
+//	renewing URL CA_FILE TOKEN_FILE PREFIX DURATION ROUTE
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
+	"google.golang.org/grpc"
+)
+
+type tokenFile string
+
+func (path tokenFile) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	token, err := os.ReadFile(string(path))
+	return map[string]string{"authorization": "Bearer " + strings.TrimSpace(string(token))}, err
+}
+
+func (tokenFile) RequireTransportSecurity() bool { return true }
+
+func main() {
+	url, ca, token, prefix, duration := os.Args[1], os.Args[2], os.Args[3], os.Args[4], must(time.ParseDuration(os.Args[5]))
+	isProxied := os.Args[6] == "proxy"
+	ctx, cancel := context.WithTimeout(context.Background(), duration+time.Minute)
+	defer cancel()
+	client := must(clientv3.New(clientv3.Config{
+		Endpoints:   []string{url},
+		TLS:         must(transport.TLSInfo{TrustedCAFile: ca}.ClientConfig()),
+		DialOptions: []grpc.DialOption{grpc.WithPerRPCCredentials(tokenFile(token))},
+	}))
+	first, second := must(concurrency.NewSession(client, concurrency.WithTTL(10))), must(concurrency.NewSession(client, concurrency.WithTTL(10)))
+	events := client.Watch(ctx, prefix+"key", clientv3.WithCreatedNotify())
+	created := <-events
+	check(created.Err())
+	leaders := concurrency.NewElection(first, prefix+"election").Observe(ctx)
+	servedLeaders := must(v3electionpb.NewElectionClient(client.ActiveConnection()).Observe(ctx, &v3electionpb.LeaderRequest{Name: []byte(prefix + "election")}))
+
+	// One call of the lock service waits for the whole run.
+	locks := v3lockpb.NewLockClient(client.ActiveConnection())
+	held := must(locks.Lock(ctx, &v3lockpb.LockRequest{Name: []byte(prefix + "lock"), Lease: int64(first.Lease())}))
+	waited := inBackground(func() {
+		_, err := locks.Lock(ctx, &v3lockpb.LockRequest{Name: []byte(prefix + "lock"), Lease: int64(second.Lease())})
+		if !isProxied || !isExpired(err) {
+			check(err)
+		}
+	})
+
+	rounds := 0
+	for end := time.Now().Add(duration); time.Now().Before(end); rounds++ {
+		value := fmt.Sprint(rounds)
+		must(client.Put(ctx, prefix+"key", value))
+		expect("the first watch", value, lastValue(<-events))
+
+		// The second mutex has to wait, and so starts a new watch.
+		one, other := concurrency.NewMutex(first, prefix+"mutex"), concurrency.NewMutex(second, prefix+"mutex")
+		check(one.Lock(ctx))
+		locked := inBackground(func() { check(other.Lock(ctx)) })
+		time.Sleep(300 * time.Millisecond)
+		check(one.Unlock(ctx))
+		<-locked
+		check(other.Unlock(ctx))
+
+		election := concurrency.NewElection(second, prefix+"election")
+		check(election.Campaign(ctx, value))
+		leader, isOpen := <-leaders
+		if !isOpen {
+			log.Fatal("the election's observer has ended")
+		}
+		expect("the election's observer", value, leader.Kvs[0].Value)
+		if served, err := servedLeaders.Recv(); !isProxied || !isExpired(err) {
+			expect("the election service's observer", value, must(served, err).Kv.Value)
+		}
+		check(election.Resign(ctx))
+	}
+	must(locks.Unlock(ctx, &v3lockpb.UnlockRequest{Key: held.Key}))
+	<-waited
+	fmt.Println(rounds, "rounds")
+}
+
+func isExpired(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "invalid auth token")
+}
+
+func lastValue(response clientv3.WatchResponse) []byte {
+	check(response.Err())
+	if len(response.Events) != 1 {
+		log.Fatalf("the first watch got %d events", len(response.Events))
+	}
+	return response.Events[0].Kv.Value
+}
+
+func inBackground(work func()) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		work()
+		close(done)
+	}()
+	return done
+}
+
+func expect(what, expected string, actual []byte) {
+	if string(actual) != expected {
+		log.Fatalf("%s got %q instead of %q", what, actual, expected)
+	}
+}
+
+func check(err error) {
+	if err != nil {
+		log.Panic(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
