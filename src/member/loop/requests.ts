@@ -48,8 +48,8 @@ export class Requests {
   readonly #parts: RequestsParts;
   /** When `expire` last checked for timeouts. */
   #expiredMs = Infinity;
-  /** After the process was paused, no request times out before this time. */
-  #graceEndMs: number | undefined;
+  /** When the process resumed after a pause, for as long as its requests get extra time. */
+  #resumedMs: number | undefined;
   /** The applied index, and the time at which `expire` first saw it. */
   #applied = { index: 0, sinceMs: 0 };
 
@@ -71,7 +71,7 @@ export class Requests {
     // A leader counts only queued proposals against the limit, since appended ones share their memory with its log.
     const keptSize = raft.role === "leader" ? proposals.queuedSize : proposals.pendingSize;
     // Ignore unapplied entries just after the process was paused, since they are no sign of overload then.
-    const isBehind = raft.commitIndex - replica.appliedIndex > UNAPPLIED_ENTRIES_MAX && this.#graceEndMs === undefined;
+    const isBehind = raft.commitIndex - replica.appliedIndex > UNAPPLIED_ENTRIES_MAX && this.#resumedMs === undefined;
     if (isBehind || keptSize > PROPOSALS_SIZE_MAX) return settle(undefined, "too_many_requests");
     proposals.add(operation, body, settle, source, raft.leader === NO_MEMBER ? 0 : raft.term);
     wake();
@@ -131,14 +131,17 @@ export class Requests {
   }
 
   /**
-   * A process that was paused gets one election timeout to find the leader and catch up, before its overdue calls fail.
+   * A process that was paused gets one election timeout to find the leader before its overdue calls fail. It gets up to
+   * a request timeout while it applies entries, since catching up may take longer.
    */
   #isRecovering(nowMs: number): boolean {
-    const { electionTimeoutMs } = this.#parts;
-    if (nowMs - this.#expiredMs > electionTimeoutMs) this.#graceEndMs ??= nowMs + electionTimeoutMs;
-    if (this.#graceEndMs !== undefined && nowMs < this.#graceEndMs) return true;
+    const { electionTimeoutMs, timeoutMs } = this.#parts;
+    if (nowMs - this.#expiredMs > electionTimeoutMs) {
+      const resumedMs = this.#resumedMs ??= nowMs, progressMs = Math.max(resumedMs, this.#applied.sinceMs);
+      if (nowMs < Math.min(progressMs + electionTimeoutMs, resumedMs + timeoutMs)) return true;
+    }
     this.#expiredMs = nowMs;
-    this.#graceEndMs = undefined;
+    this.#resumedMs = undefined;
     return false;
   }
 
