@@ -69,9 +69,11 @@ async function calls(rig: Rig, parties: Parties, [low, high]: Allowed): Promise<
   open[0].cancel();
   await parties.callAs("greedy", connections[0]);
   if (parties.kind !== "user" || low < high) return;
-  // A connection takes its calls along to the user who calls on it last.
+  // A call stays with the user who began it, even if another user calls on its connection.
   await parties.callAs("modest", connections[1]);
-  for (let i = 0; i < 3; i++) rig.check((await connections[0].watch(keyOf("greedy")))[0].isOpen, "calls count twice");
+  const opens = async (): Promise<boolean> => (await connections[0].watch(keyOf("greedy")))[0].isOpen;
+  rig.check(await opens(), "a user has given up a call, and gets no other");
+  rig.check(!await opens(), "a user's calls have moved to another user");
 }
 
 async function rate(rig: Rig, parties: Parties, [low, high]: Allowed): Promise<void> {
