@@ -258,7 +258,11 @@ test("a new watcher with an expired token ends a stream only if its client can r
   await clock.advance(30_000);
   await server.call(Auth.method.userAdd, { name: "oidc:eve", options: { noPassword: true } }, root);
   await clock.advance(30_000);
+  const progress = running.receive();
+  await clock.settle();
   for (const watch of [running, ...kept]) watch.send(create);
+  const { header } = await server.call(KV.method.range, A, root);
+  expect(await progress).toMatchObject({ watchId: -1n, header: { revision: header!.revision } });
   await expect(running.next()).rejects.toThrow("the credentials of this watch are out of date");
   for (const watch of kept) expect((await watch.next())!.cancelReason).toContain("invalid auth token");
 });
@@ -288,6 +292,8 @@ test("the audit log names the person behind a group", async () => {
   expect(lines.join()).not.toContain('"person"');
   await server.call(KV.method.deleteRange, A, withToken("x.bob.a"));
   expect(JSON.parse(`{${lines.at(-1)}}`)).toMatchObject({ user: "oidc-group:a", person: "oidc:bob" });
+  expect(await server.errorOf(KV.method.deleteRange, A, withToken("x.eve.others"))).toBe(DENIED);
+  expect(JSON.parse(`{${lines.at(-1)}}`)).toMatchObject({ user: "", person: "oidc:eve" });
 });
 
 test("on one connection, each call counts for its own user, and a login for none", async () => {

@@ -237,7 +237,7 @@ class WatchSession implements WatchOwner {
     if (hasRoom) this.#counted += cost;
     else this.#call.budget.noteRefusal?.();
     const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
-    if (denied === "invalid_auth_token" || denied === "auth_old_revision") this.#endForNewToken();
+    if (denied === "invalid_auth_token") this.#endForNewToken();
     const limit = hasRoom ? undefined : this.#call.budget.lastingLimit?.(cost) ?? "share";
     if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream();
     // A guest's watcher is not counted against the tenant's watcher limit, which guests could otherwise exhaust.
@@ -252,12 +252,16 @@ class WatchSession implements WatchOwner {
 
   /**
    * Ends the stream by throwing, so that its client opens it again with a current token. Go's client puts all watchers
-   * on one stream, and would otherwise get every new one refused. A stream without watchers is kept, or a client with a
-   * fixed token would retry for ever. So is one with a suspended watcher, which would be refused on the next stream.
+   * on one stream, and would otherwise get every new one refused.
+   *
+   * The client must first get a progress response, or it would resume a quiet watcher at a revision that may be
+   * compacted. So a stream stays open if a watcher is suspended or behind. One without watchers stays open too, and a
+   * client with a fixed token does not retry for ever.
    */
   #endForNewToken(): void {
-    const { watcherCount, hasSuspended } = this.#stream;
-    if (watcherCount > 0 && !hasSuspended && !opensStreamForNewToken(this.#call)) throw REAUTHENTICATE;
+    if (opensStreamForNewToken(this.#call) || !this.#stream.requestProgress()) return;
+    this.drain();
+    if (this.#stream.queuedSize === 0) throw REAUTHENTICATE;
   }
 
   /**

@@ -79,7 +79,10 @@ export class Callers {
       );
     }
     const user = caller.identify();
-    return typeof user === "string" ? new UnidentifiedCaller(this.#parts, caller.proof, user) : caller;
+    if (typeof user !== "string") return caller;
+    const refused = new UnidentifiedCaller(this.#parts, caller.proof, user);
+    refused.usernames = caller.usernames;
+    return refused;
   }
 
   #isSimple(token: string): boolean {

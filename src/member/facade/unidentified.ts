@@ -16,6 +16,8 @@ export class UnidentifiedCaller implements Caller {
   readonly credential: undefined = undefined;
   readonly refusal: AuthError;
   readonly isConfined: boolean;
+  /** The names in a valid OIDC token that matches no user, for the audit log. */
+  usernames: readonly string[] | undefined = undefined;
   readonly #parts: UnidentifiedParts;
   readonly #identity: Requester | AuthError;
 

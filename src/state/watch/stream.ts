@@ -52,10 +52,6 @@ export class WatchStream {
     this.#client = hub.addClient(options, options.progressIntervalMs, options.now);
   }
 
-  get hasSuspended(): boolean {
-    return (this.#client.suspended?.size ?? 0) > 0;
-  }
-
   get watcherCount(): number {
     return this.#client.watchers.size;
   }
@@ -185,14 +181,16 @@ export class WatchStream {
   }
 
   /**
-   * Queues a progress response under watch ID -1. The request is dropped if there are no watchers; if one is behind,
+   * Queues a progress response under watch ID -1. Returns false instead if there are no watchers; if one is behind,
    * suspended or not yet started; if the outbox is full; or while the hub publishes or restarts.
    */
-  requestProgress(): void {
-    const { watchers, behindCount, outbox } = this.#client;
+  requestProgress(): boolean {
+    const { watchers, behindCount, outbox, suspended } = this.#client;
     const revision = this.#hub.progressRevision;
-    if (revision === undefined || watchers.size === 0 || behindCount > 0 || outbox.isFull) return;
-    if (!this.hasSuspended && this.#client.haveAllStarted(revision)) outbox.progress(revision);
+    if (revision === undefined || watchers.size === 0 || behindCount > 0 || outbox.isFull) return false;
+    if (suspended?.size || !this.#client.haveAllStarted(revision)) return false;
+    outbox.progress(revision);
+    return true;
   }
 
   /**

@@ -485,11 +485,12 @@ export class BudgetShare implements MemoryBudget {
    * Checks a call that has just begun against the limits on open calls and on connections per client. Returns undefined
    * if the call is admitted. Otherwise it records the refusal in the metrics, and returns it.
    */
-  #admitCall({ callCount }: ClientAccount): Wait | undefined {
+  #admitCall(client: ClientAccount): Wait | undefined {
     const budget = this.#budget;
     if (!budget.limitsCalls) return undefined;
-    const client = this.#client, { clientConnectionsMax, clientCallsMax } = budget.limits;
-    if (!this.#isUsed && !this.#isClosed) {
+    const { callCount } = client, { clientConnectionsMax, clientCallsMax } = budget.limits;
+    // A login or a guest's call on a user's connection is not subject to that user's limit.
+    if (client === this.#client && !this.#isUsed && !this.#isClosed) {
       if (client.usedConnectionCount >= clientConnectionsMax) return this.#wait("connections", CLIENT_WAIT_MS);
       client.usedConnectionCount++;
       this.#isUsed = true;

@@ -59,7 +59,7 @@ export const identityStreams: Case = {
         ...["--endpoints", url, "--cacert", file("ca.crt"), "--auth-jwt-token", provider.longerToken],
       ]),
     ]);
-    await Promise.all([provider.rotateAndFail(), ...runs]);
+    await Promise.all([provider.rotateAndFail(), compactOften(cluster), ...runs]);
     return `Go's client, ours and our commands for ${RUN_MS / LIFE_MS} lifetimes: ${
       routes.map(([name]) => name).join(", ")
     }`;
@@ -75,6 +75,16 @@ const SETUP = [
   "user grant-role root root",
   "auth enable",
 ];
+
+/** Keeps little history, so that a quiet watch cannot resume at the revision at which it began. */
+async function compactOften(cluster: Cluster): Promise<void> {
+  cluster.login = "root:root";
+  for (const endMs = Date.now() + RUN_MS; Date.now() < endMs;) {
+    const { header } = JSON.parse(await cluster.etcdctl("put", "compactor", "", "-w", "json"));
+    await delay(LIFE_MS / 4);
+    await cluster.etcdctl("compaction", `${header.revision}`);
+  }
+}
 
 /** Serves a key set, and writes a new token to the file `token` twice a second. */
 async function startProvider(context: Context, file: (name: string) => string) {

@@ -44,6 +44,7 @@ func main() {
 	events := client.Watch(ctx, prefix+"key", clientv3.WithCreatedNotify())
 	created := <-events
 	check(created.Err())
+	quiet := client.Watch(ctx, prefix+"quiet")
 	leaders := concurrency.NewElection(first, prefix+"election").Observe(ctx)
 	servedLeaders := must(v3electionpb.NewElectionClient(client.ActiveConnection()).Observe(ctx, &v3electionpb.LeaderRequest{Name: []byte(prefix + "election")}))
 
@@ -61,7 +62,7 @@ func main() {
 	for end := time.Now().Add(duration); time.Now().Before(end); rounds++ {
 		value := fmt.Sprint(rounds)
 		must(client.Put(ctx, prefix+"key", value))
-		expect("the first watch", value, lastValue(<-events))
+		expect("the first watch", value, nextValue(events))
 
 		// The second mutex has to wait, and so starts a new watch.
 		one, other := concurrency.NewMutex(first, prefix+"mutex"), concurrency.NewMutex(second, prefix+"mutex")
@@ -84,6 +85,8 @@ func main() {
 		}
 		check(election.Resign(ctx))
 	}
+	must(client.Put(ctx, prefix+"quiet", "end"))
+	expect("the quiet watch", "end", nextValue(quiet))
 	must(locks.Unlock(ctx, &v3lockpb.UnlockRequest{Key: held.Key}))
 	<-waited
 	fmt.Println(rounds, "rounds")
@@ -93,10 +96,14 @@ func isExpired(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "invalid auth token")
 }
 
-func lastValue(response clientv3.WatchResponse) []byte {
+func nextValue(watch clientv3.WatchChan) []byte {
+	response := <-watch
+	for response.IsProgressNotify() {
+		response = <-watch
+	}
 	check(response.Err())
 	if len(response.Events) != 1 {
-		log.Fatalf("the first watch got %d events", len(response.Events))
+		log.Fatalf("a watch got %d events", len(response.Events))
 	}
 	return response.Events[0].Kv.Value
 }

@@ -34,6 +34,8 @@ describe("connections", () => {
     for (const share of [a, b, c]) share.setUser("ann");
     expect([a, b, c].map((share) => share.admitRequest(CLOCK)?.limit)).toEqual([undefined, undefined, "connections"]);
     expect(a.admitRequest(CLOCK)).toBeUndefined();
+    // A login on the refused connection may be another user's.
+    expect(c.admitRequest(CLOCK, c.charge("address"))).toBeUndefined();
     a.close();
     expect(c.admitRequest(CLOCK)).toBeUndefined();
   });

@@ -11,6 +11,7 @@ import { clampInt64 } from "../../../base/varint.ts";
 import { cancellationOf, EtcdError, isTokenError } from "../../../client/mod.ts";
 import { type Init, Watch, type WatchCreateRequest, WatchResponse } from "../../../client/messages/mod.ts";
 import { type Method, opensStreamForNewToken, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
+import type { Clock } from "../../../io/clock.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
 import { AS_IT_IS, type Translation } from "./forward.ts";
 import { asRpcError, asUpstreamError, headersKey, passedHeaders } from "./passed_on.ts";
@@ -31,6 +32,9 @@ const NO_ROOM = ownError("TOO_MANY_WATCHERS", { detail: "of this client; cancel 
 const RESPONSE_TOO_LARGE = ownError("PROXY_BUFFER_LIMIT_EXCEEDED");
 
 const REAUTHENTICATE = asUpstreamError(ownError("WATCH_CREDENTIALS_EXPIRED"));
+
+/** How long a stream whose token has expired waits for the progress response that precedes its end. */
+const PROGRESS_WAIT_MS = 2000;
 
 /** The id of responses that are for no watcher. */
 const NO_WATCHER = -1n;
@@ -69,7 +73,7 @@ export class WatchService {
       : new WatchGroup({ upstream: this.#upstream, headers, translation });
     this.#newest.set(key, group);
     this.#groups.set(group, (this.#groups.get(group) ?? 0) + 1);
-    new WatchSession(call, group, () => {
+    new WatchSession(call, group, this.#upstream.clock, () => {
       const sessionCount = this.#groups.get(group)! - 1;
       if (sessionCount > 0) return void this.#groups.set(group, sessionCount);
       this.#groups.delete(group);
@@ -89,6 +93,9 @@ class WatchSession implements ProgressListener {
   readonly #compacted = new Map<bigint, ClientWatcher>();
   /** Watchers that were suspended because the client's stream was full. They resume when it drains. */
   readonly #behind = new Set<ClientWatcher>();
+  readonly #clock: Clock;
+  /** The new watchers whose refusal for an expired token is held back. */
+  #endingCount = 0;
   #nextId = 0n;
   #isBlocked = false;
   /**
@@ -96,7 +103,8 @@ class WatchSession implements ProgressListener {
    */
   #isPaused = false;
 
-  constructor(call: StreamCall, group: WatchGroup, onEnd: () => void) {
+  constructor(call: StreamCall, group: WatchGroup, clock: Clock, onEnd: () => void) {
+    this.#clock = clock;
     this.call = call;
     this.#group = group;
     call.onMessage((bytes) => this.#take(bytes));
@@ -141,15 +149,27 @@ class WatchSession implements ProgressListener {
     const refusal = this.#cancelReasonFor(watcher, message);
     if (refusal !== undefined) {
       this.#release(watcher);
-      // As a member does, end a stream whose token has expired, so that its client opens it with a current one.
-      const hasOldToken = this.#watchers.size > 0 && isTokenError(cancellationOf(refusal));
-      return hasOldToken && !opensStreamForNewToken(this.call) ? this.fail(REAUTHENTICATE) : this.#refuse(refusal);
+      const hasOldToken = this.#watchers.size > 0 && cancellationOf(refusal).reason === "INVALID_AUTH_TOKEN";
+      return hasOldToken && !opensStreamForNewToken(this.call) ? this.#endForNewToken(refusal) : this.#refuse(refusal);
     }
     this.#unconfirmed.delete(watcher);
     watcher.setId(watcher.id === 0n ? this.#chooseId() : watcher.id);
     this.#watchers.set(watcher.id, watcher);
     this.send(new SharedResponse(message.body), watcher.idField);
     if (watcher.isUnwanted) this.#cancel(watcher.id);
+  }
+
+  /**
+   * As a member does, ends the stream after the next progress response, so that its client resumes with a current token.
+   * If none comes in time, only the new watcher is refused.
+   */
+  #endForNewToken(refusal: string): void {
+    this.#endingCount++;
+    this.#group.awaitProgress(this);
+    this.#clock.after(PROGRESS_WAIT_MS, () => {
+      this.#endingCount--;
+      this.#refuse(refusal);
+    });
   }
 
   /** Returns why a new watcher is refused, if it is. The checks are in etcd's order. */
@@ -257,6 +277,7 @@ class WatchSession implements ProgressListener {
     if (this.#unconfirmed.size > 0) return false;
     if (!this.#watchers.values().every((watcher) => this.#group.hasSent(watcher, message.revision))) return false;
     this.send(new SharedResponse(message.body), idField(NO_WATCHER));
+    if (this.#endingCount > 0) this.fail(REAUTHENTICATE);
     return true;
   }
 
