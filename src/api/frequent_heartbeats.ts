@@ -8,7 +8,7 @@ import { jobOf } from "../base/steps.ts";
 import { Watch } from "../gen/etcdserverpb/watch_pb.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import { Scheduler } from "../transport/admission/mod.ts";
-import { HEARTBEATS_METADATA, type Method, pathOf, type StreamCall } from "../transport/rpc/call/mod.ts";
+import { type Method, pathOf, type StreamCall } from "../transport/rpc/call/mod.ts";
 import type { ResponseStream } from "./implementation.ts";
 
 /**
@@ -22,6 +22,8 @@ const INTERVAL_MS = 2000;
  */
 const TICK_MS = 100;
 const STREAMS_PER_STEP = 32;
+/** With this metadata, a stream of etcd's Watch gets empty responses as heartbeats. */
+const HEARTBEATS_METADATA = "keelson-heartbeats";
 
 export class FrequentHeartbeats {
   readonly #clock: Clock;

@@ -13,7 +13,7 @@
  * 4. Everything about a method is declared in its service. No interceptor knows a method by name.
  *
  * Read: services/cluster, as an example; declaration, implementation, implement (request, surplus_fields, response,
- * pending_response, message_streams), service, host, errors, frequent_heartbeats, api_metrics; writes/,
+ * pending_response, message_streams), service, host, errors, frequent_heartbeats, renewed_tokens, api_metrics; writes/,
  * services/, inspect/; catalog, interceptors/, assemble.
  */
 export { ApiMetrics } from "./api_metrics.ts";
@@ -23,6 +23,7 @@ export { allErrors, ApiError } from "./errors.ts";
 export { implement } from "./implement.ts";
 export { ClusterEvents, type ConsoleSetting } from "./inspect/mod.ts";
 export { AUDIT_NAME_SIZE_MAX, withoutChanges } from "./interceptors/mod.ts";
+export { noteToken, resumesWithNewToken } from "./renewed_tokens.ts";
 export { decode, decodeStreamed } from "./request.ts";
 export { calledBy } from "./service.ts";
 export { positionAt, SELF_CONTAINED_METADATA } from "./services/mod.ts";

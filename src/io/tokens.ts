@@ -31,6 +31,9 @@ export interface ProviderTokens {
   verify(token: string): Promise<Person | undefined>;
 }
 
+/** Milliseconds by which the clocks of the identity provider and of this machine may differ. */
+export const PROVIDER_LEEWAY_MS = 30_000;
+
 /** The identity of a caller, taken from a verified token of the OIDC identity provider. */
 export interface Person {
   /** The user name for the person, followed by those for its groups, which apply only if the first does not exist. */

@@ -1,5 +1,5 @@
 /** Who callers are whose proof comes from elsewhere: an identity provider's token, a certificate. */
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
@@ -12,6 +12,8 @@ import { Inspect } from "../../src/gen/keelson/v1/inspect_pb.ts";
 import { Namespaces } from "../../src/gen/keelson/v1/namespace_pb.ts";
 import type { Person, ProviderTokens } from "../../src/io/tokens.ts";
 import type { MemberOptions } from "../../src/member/mod.ts";
+import { IssuedTokens, readKeySet } from "../../src/transport/tokens/mod.ts";
+import { ISSUER, issueToken, keySetOf, newIssuerKey } from "../harness/issuer.ts";
 import { TestMember } from "../harness/member.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
@@ -227,7 +229,7 @@ test("a lease belongs to the group whose keys are attached to it", async () => {
   expect(await server.errorOf(Lease.method.leaseRevoke, { ID }, bob)).toBe("no error");
 });
 
-async function watchOf(shown: ReturnType<typeof withToken>, value = A) {
+async function watchOf(shown: ReturnType<typeof withToken>, value: typeof A & { startRevision?: bigint } = A) {
   const watch = server.stream(Watch.method.watch, undefined, shown);
   watch.send({ requestUnion: { case: "createRequest", value } });
   expect(await watch.next()).toMatchObject({ created: true, canceled: false });
@@ -248,23 +250,62 @@ test("a watch follows its person when a user of that name is added or deleted, e
   expect(await eve.next()).toMatchObject({ canceled: true, events: [] });
 });
 
-test("a new watcher with an expired token ends a stream only if its client can resume the others", async () => {
-  await start({ providerTokens: provider() });
-  const root = await logIn(server, "root"), create = { requestUnion: { case: "createRequest", value: A } } as const;
-  const ownClient = { metadata: metadataFromPairs([["token", "x.bob.readers"], ["keelson-proxy", "true"]]) };
-  const running = await watchOf(withToken("x.bob.readers"));
-  const empty = server.stream(Watch.method.watch, undefined, withToken("x.bob.readers"));
-  const kept = [empty, await watchOf(withToken("x.eve.readers")), await watchOf(ownClient)];
-  await clock.advance(30_000);
-  await server.call(Auth.method.userAdd, { name: "oidc:eve", options: { noPassword: true } }, root);
-  await clock.advance(30_000);
-  const progress = running.receive();
-  await clock.settle();
-  for (const watch of [running, ...kept]) watch.send(create);
-  const { header } = await server.call(KV.method.range, A, root);
-  expect(await progress).toMatchObject({ watchId: -1n, header: { revision: header!.revision } });
-  await expect(running.next()).rejects.toThrow("the credentials of this watch are out of date");
-  for (const watch of kept) expect((await watch.next())!.cancelReason).toContain("invalid auth token");
+describe("a new watcher on a stream whose token has expired", () => {
+  const key = newIssuerKey("key"), create = { requestUnion: { case: "createRequest", value: A } } as const;
+  let providerTokens: IssuedTokens;
+  /** Verifies the token at once, because the simulated clock does not wait for the runtime's cryptography. */
+  async function tokenOf(sub: string): Promise<string> {
+    const token = await issueToken(key, { sub, groups: "readers" }, clock.wallMs());
+    await providerTokens.verify(token);
+    return token;
+  }
+  const fromGo = (token: string) => ({
+    metadata: metadataFromPairs([["token", token], ["client-api-version", "3.7"]]),
+  });
+
+  /** Returns the responses to a new watcher, once the stream's token has expired. */
+  async function responses(watch: Awaited<ReturnType<typeof watchOf>>, isRenewed: boolean): Promise<string> {
+    await clock.advance(90_000);
+    if (isRenewed) await server.call(KV.method.range, A, withToken(await tokenOf("ann")));
+    const first = watch.receive();
+    await clock.settle();
+    watch.send(create);
+    const { cancelReason, header } = (await first)!;
+    return cancelReason || `progress at ${header!.revision}, ${await watch.next().catch(({ message }) => message)}`;
+  }
+
+  beforeEach(() => {
+    const current = readKeySet(keySetOf(key)), keys = { current, hasFailed: false, refresh: async () => current };
+    const names = { usernameClaim: "sub", usernamePrefix: "oidc:", groupsClaim: "groups", groupsPrefix: "oidc-group:" };
+    const rules = { issuer: ISSUER, audiences: ["keelson"], ...names };
+    providerTokens = new IssuedTokens(rules, keys, clock, new RecordingLog());
+    return start({ providerTokens });
+  });
+
+  test.each([0n, 2n])("ends it after a progress response (start revision %p)", async (startRevision) => {
+    const watch = await watchOf(fromGo(await tokenOf("ann")), { ...A, startRevision });
+    expect(await responses(watch, true)).toMatch(/^progress at 1, .*credentials of this watch are out of date/);
+  });
+
+  test.each([
+    ["its client has no newer token", fromGo, false],
+    ["its client is not Go's", withToken, true],
+  ])("is refused alone if %s", async (_, show, isRenewed) => {
+    expect(await responses(await watchOf(show(await tokenOf("ann"))), isRenewed)).toContain("invalid auth token");
+  });
+
+  test("is refused alone if the stream has no watcher, or a suspended one", async () => {
+    const empty = server.stream(Watch.method.watch, undefined, fromGo(await tokenOf("ann")));
+    const suspended = await watchOf(fromGo(await tokenOf("eve")));
+    expect(await responses(empty, true)).toContain("invalid auth token");
+    const user = { name: "oidc:eve", options: { noPassword: true } };
+    await server.call(Auth.method.userAdd, user, await logIn(server, "root"));
+    await server.call(KV.method.range, A, withToken(await tokenOf("ann")));
+    const response = suspended.receive();
+    await clock.settle();
+    suspended.send(create);
+    expect((await response)!.cancelReason).toContain("invalid auth token");
+  });
 });
 
 test("the observer of an election outlives its token, and learns why it loses its permission", async () => {

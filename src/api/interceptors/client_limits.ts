@@ -2,6 +2,7 @@ import { BudgetShare } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Call, tryLater } from "../../transport/rpc/call/mod.ts";
 import { type Caller, clientNameOf } from "../../member/mod.ts";
+import { noteToken } from "../renewed_tokens.ts";
 import type { EitherCall, ServiceMethod } from "../service.ts";
 import { Charge, ChargedStreamCall, ChargedUnaryCall } from "./charged_calls.ts";
 import { GuestLimits } from "./guest_limits.ts";
@@ -51,7 +52,8 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Clock
 }
 
 /** Returns the share that pays for a call, or undefined if no limit applies to the call. */
-function shareOf(method: ServiceMethod, { budget, part }: Call, caller: Caller): BudgetShare | undefined {
+function shareOf(method: ServiceMethod, call: Call, caller: Caller): BudgetShare | undefined {
+  const { budget, part } = call;
   // Calls that originate in this process have no budget share.
   if (!(budget instanceof BudgetShare)) return undefined;
   if (caller.refusal !== undefined) {
@@ -63,8 +65,9 @@ function shareOf(method: ServiceMethod, { budget, part }: Call, caller: Caller):
   // The calls that renew a key's TTL over `/kv` are never refused, so they are not counted either. Otherwise they could
   // use up the request rate that all clients share.
   if (method.isExemptFromLimits || part?.isRenewal) return undefined;
-  const { credential } = caller;
-  if (credential === undefined || credential === budget.credential) return budget;
+  const { credential } = caller, isStream = method.kind !== "unary";
+  if (credential === undefined || (credential === budget.credential && !isStream)) return budget;
+  noteToken(call);
   const name = clientNameOf(caller);
-  return name === "" ? budget : budget.shareOfUser(name, credential);
+  return name === "" ? budget : budget.shareOfUser(name, credential, isStream);
 }

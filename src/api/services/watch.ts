@@ -3,14 +3,7 @@ import { Watch, WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { Watch as BrowserWatch } from "../../gen/keelson/v1/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
-import {
-  opensStreamForNewToken,
-  ownError,
-  pathOf,
-  type RpcError,
-  type StreamCall,
-  tryLater,
-} from "../../transport/rpc/call/mod.ts";
+import { ownError, pathOf, type RpcError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
   NamespaceRefusal,
@@ -25,6 +18,7 @@ import { decodeWatchRequest, Parts, type WatchRequest } from "../../transport/wi
 import { denialText, fromApply, fromRefusal } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
+import { resumesWithNewToken } from "../renewed_tokens.ts";
 import { encoded } from "../implementation.ts";
 
 /** Under memory pressure, a response reserves its size up to this limit, plus RESPONSE_COST for its objects. */
@@ -251,15 +245,14 @@ class WatchSession implements WatchOwner {
   }
 
   /**
-   * Ends the stream by throwing, so that its client opens it again with a current token. Go's client puts all watchers
-   * on one stream, and would otherwise get every new one refused.
+   * Ends the stream by throwing, so that its client opens it again with a current token.
    *
    * The client must first get a progress response, or it would resume a quiet watcher at a revision that may be
-   * compacted. So a stream stays open if a watcher is suspended or behind. One without watchers stays open too, and a
-   * client with a fixed token does not retry for ever.
+   * compacted. So a stream stays open if a watcher is suspended or behind. One without watchers stays open too, or a
+   * client with a fixed token would retry for ever.
    */
   #endForNewToken(): void {
-    if (opensStreamForNewToken(this.#call) || !this.#stream.requestProgress()) return;
+    if (!resumesWithNewToken(this.#call, this.#host.clock.wallMs()) || !this.#stream.requestProgress(1)) return;
     this.drain();
     if (this.#stream.queuedSize === 0) throw REAUTHENTICATE;
   }

@@ -183,12 +183,14 @@ export class WatchStream {
   /**
    * Queues a progress response under watch ID -1. Returns false instead if there are no watchers; if one is behind,
    * suspended or not yet started; if the outbox is full; or while the hub publishes or restarts.
+   *
+   * As in etcd, a watcher that starts at the next revision has not started yet, unless `aheadMax` is 1.
    */
-  requestProgress(): boolean {
+  requestProgress(aheadMax: 0 | 1 = 0): boolean {
     const { watchers, behindCount, outbox, suspended } = this.#client;
     const revision = this.#hub.progressRevision;
     if (revision === undefined || watchers.size === 0 || behindCount > 0 || outbox.isFull) return false;
-    if (suspended?.size || !this.#client.haveAllStarted(revision)) return false;
+    if (suspended?.size || !this.#client.haveAllStarted(revision, aheadMax)) return false;
     outbox.progress(revision);
     return true;
   }

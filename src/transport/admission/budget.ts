@@ -89,6 +89,8 @@ export interface MemoryBudget {
   noteRefusal?(): void;
   /** The client's account in the scheduler. Without one, its work runs as background work. */
   readonly time?: TimeAccount;
+  /** If this is the share of one user on a connection, the share of that connection. */
+  readonly connection?: MemoryBudget;
 }
 
 /** The limit at which a call was refused, and how long the client should wait before it retries. */
@@ -124,11 +126,11 @@ export class BudgetShare implements MemoryBudget {
   /** On a front thread, the number of this connection's responses for which the core thread holds memory in transit. */
   remoteBodyCount = 0;
   readonly time: TimeAccount;
+  readonly connection: BudgetShare | undefined;
   readonly #budget: Pools;
-  /** For the share of one user of a shared connection, the share of that connection. */
-  readonly #connection: BudgetShare | undefined;
-  /** On a shared connection, the shares of the users who have calls open, by name. */
+  /** The shares of the users who have calls open on this connection, by name. See `shareOfUser`. */
   #userShares: Map<string, BudgetShare> | undefined = undefined;
+  #isShared = false;
   #address: ClientAccount;
   /** The account of the user who calls on this connection or, without a user, the account of the client address. */
   #client: ClientAccount;
@@ -159,7 +161,7 @@ export class BudgetShare implements MemoryBudget {
   constructor(budget: Pools, address: ClientAccount, connection?: BudgetShare) {
     address.shareCount++;
     this.#budget = budget;
-    this.#connection = connection;
+    this.connection = connection;
     this.#address = address;
     this.#client = address;
     this.time = new TimeAccount(address.time);
@@ -239,7 +241,7 @@ export class BudgetShare implements MemoryBudget {
 
   /** Whether calls must be counted with `charge`, because a limit needs it or because this share ends with its calls. */
   get chargesCalls(): boolean {
-    return this.#budget.limitsCalls || this.#connection !== undefined;
+    return this.#budget.limitsCalls || this.connection !== undefined;
   }
 
   tryReserve(size: number): boolean {
@@ -369,7 +371,7 @@ export class BudgetShare implements MemoryBudget {
 
   addTransit(size: number): void {
     this.#transit += size;
-    if (this.#connection !== undefined) this.#connection.#usersTransit += size;
+    if (this.connection !== undefined) this.connection.#usersTransit += size;
     assert(this.#transit >= 0, "a connection releases only the memory in transit that it holds");
     this.#count(0, size, 0, size);
     if (size > 0) this.#assertGrantFits();
@@ -377,7 +379,7 @@ export class BudgetShare implements MemoryBudget {
 
   addOverdraft(size: number): void {
     this.#overdraft += size;
-    if (this.#connection !== undefined) this.#connection.#usersTransit += size;
+    if (this.connection !== undefined) this.connection.#usersTransit += size;
     assert(this.#overdraft >= 0, "a connection repays only its own overdraft");
     this.#budget.overdrafts.add(size);
     this.#budget.notePeak();
@@ -409,20 +411,23 @@ export class BudgetShare implements MemoryBudget {
     if (cost > 0 || this.#isClosed) this.release(cost);
   }
 
-  /** Returns the share that pays for a call of this user, which has just begun. That call must then be `charge`d. */
-  shareOfUser(name: string, credential: unknown): BudgetShare {
+  /**
+   * Returns the share that pays for a call of this user, which has just begun. That call must then be `charge`d. Under a
+   * memory limit per client, a stream always gets its user's share, since the connection may become shared later.
+   */
+  shareOfUser(name: string, credential: unknown, isStream: boolean): BudgetShare {
     const { isOfUser, name: owner } = this.#client;
     if (isOfUser && owner !== name && this.#callCount > 1) {
       this.credential = this.#vote = undefined;
       this.setTenant(undefined);
       this.setUser(SEVERAL_USERS);
     }
-    if (this.#userShares === undefined) {
+    if (!this.#isShared) {
       this.credential = credential;
       this.setUser(name);
-      return this;
+      if (!isStream || this.#clientBytesMax === Infinity) return this;
     }
-    let share = this.#userShares.get(name);
+    let share = (this.#userShares ??= new Map()).get(name);
     if (share === undefined) this.#userShares.set(name, share = new BudgetShare(this.#budget, this.#address, this));
     share.setUser(name);
     return share;
@@ -430,7 +435,7 @@ export class BudgetShare implements MemoryBudget {
 
   /** Charges the connection, and all that it holds, to this user. With undefined, only its address is charged. */
   setUser(name: string | undefined): void {
-    if (name === SEVERAL_USERS) this.#userShares = new Map();
+    this.#isShared ||= name === SEVERAL_USERS;
     const client = name === undefined || name === SEVERAL_USERS ? this.#address : this.#budget.user(name);
     if (client === this.#client || this.#isClosed) return;
     this.#leave();
@@ -451,8 +456,8 @@ export class BudgetShare implements MemoryBudget {
   uncharge(client: ClientAccount): void {
     client.callCount--;
     this.#budget.forgetIfUnused(client.isOfUser ? this.#address : client, client);
-    if (--this.#chargedCount > 0 || this.#connection === undefined) return;
-    this.#connection.#userShares!.delete(this.#client.name);
+    if (--this.#chargedCount > 0 || this.connection === undefined) return;
+    this.connection.#userShares!.delete(this.#client.name);
     this.close();
   }
 
@@ -461,7 +466,7 @@ export class BudgetShare implements MemoryBudget {
    * recent requests name.
    */
   noteTenant(tenant: NamedTenant | undefined): void {
-    if (this.#address.isOfGuests || this.#userShares !== undefined) return;
+    if (this.#address.isOfGuests || this.#isShared) return;
     if ((this.#vote ??= new TenantVote()).add(tenant)) this.setTenant(tenant?.id);
   }
 
@@ -489,11 +494,12 @@ export class BudgetShare implements MemoryBudget {
     const budget = this.#budget;
     if (!budget.limitsCalls) return undefined;
     const { callCount } = client, { clientConnectionsMax, clientCallsMax } = budget.limits;
-    // A login or a guest's call on a user's connection is not subject to that user's limit.
-    if (client === this.#client && !this.#isUsed && !this.#isClosed) {
+    // A connection counts once for each of its users. A login or a guest's call is not subject to a user's limit.
+    const counted = this.connection === undefined || this.connection.#isShared ? this : this.connection;
+    if (client === counted.#client && !counted.#isUsed && !counted.#isClosed) {
       if (client.usedConnectionCount >= clientConnectionsMax) return this.#wait("connections", CLIENT_WAIT_MS);
       client.usedConnectionCount++;
-      this.#isUsed = true;
+      counted.#isUsed = true;
     }
     const isFull = callCount > clientCallsMax || !hasRoom(budget.calls, 0, callCount, 0);
     return isFull ? this.#wait("calls", CLIENT_WAIT_MS) : undefined;
@@ -635,7 +641,7 @@ export class BudgetShare implements MemoryBudget {
 
   /** A shared connection has no limit per client, or one of its users could use that up for all. */
   get #clientBytesMax(): number {
-    return this.#userShares === undefined ? this.#budget.limits.clientBytesMax : Infinity;
+    return this.#isShared ? Infinity : this.#budget.limits.clientBytesMax;
   }
 
   /**

@@ -2,7 +2,7 @@ import { decodeJwt, type JWTPayload } from "jose";
 import { compareBytes, utf8 } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
-import { type Person, type ProviderTokens, ProviderUnavailableError } from "../../io/tokens.ts";
+import { type Person, PROVIDER_LEEWAY_MS, type ProviderTokens, ProviderUnavailableError } from "../../io/tokens.ts";
 import type { VerificationKey } from "./keys.ts";
 import { KnownTokens } from "./known_tokens.ts";
 import type { ProviderKeys } from "./provider_keys.ts";
@@ -10,8 +10,6 @@ import { verifyToken } from "./verify.ts";
 
 /** Characters of an identity provider's token; longer ones are refused. */
 export const PROVIDER_TOKEN_SIZE_MAX = 16 * 1024;
-/** Milliseconds by which the clocks of the provider and of this machine may differ. */
-export const PROVIDER_LEEWAY_MS = 30_000;
 
 /** Which of a provider's tokens are accepted, and how their claims map to users. */
 export interface ProviderRules {

@@ -3,7 +3,8 @@ import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import { type Client, connect as connectOverHttp } from "../../../src/client/mod.ts";
 import { connect } from "../../../src/client/grpc/mod.ts";
-import { PROVIDER_LEEWAY_MS } from "../../../src/transport/tokens/provider.ts";
+import { KV } from "../../../src/client/messages/mod.ts";
+import { PROVIDER_LEEWAY_MS } from "../../../src/io/tokens.ts";
 import { ISSUER, type IssuerKey, issueToken, keySetOf, newIssuerKey } from "../../harness/issuer.ts";
 import { delay, until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
@@ -59,7 +60,8 @@ export const identityStreams: Case = {
         ...["--endpoints", url, "--cacert", file("ca.crt"), "--auth-jwt-token", provider.longerToken],
       ]),
     ]);
-    await Promise.all([provider.rotateAndFail(), compactOften(cluster), ...runs]);
+    const root = connect(direct, { user: "root", password: "root", tls: { ca } });
+    await Promise.all([provider.rotateAndFail(), compactOften(root), ...runs]);
     return `Go's client, ours and our commands for ${RUN_MS / LIFE_MS} lifetimes: ${
       routes.map(([name]) => name).join(", ")
     }`;
@@ -76,14 +78,14 @@ const SETUP = [
   "auth enable",
 ];
 
-/** Keeps little history, so that a quiet watch cannot resume at the revision at which it began. */
-async function compactOften(cluster: Cluster): Promise<void> {
-  cluster.login = "root:root";
+/** Keeps less history than a token's lifetime, so that a quiet watch cannot resume at the revision at which it began. */
+async function compactOften(root: Client): Promise<void> {
   for (const endMs = Date.now() + RUN_MS; Date.now() < endMs;) {
-    const { header } = JSON.parse(await cluster.etcdctl("put", "compactor", "", "-w", "json"));
-    await delay(LIFE_MS / 4);
-    await cluster.etcdctl("compaction", `${header.revision}`);
+    const { revision } = await root.list("compactor");
+    await delay(LIFE_MS / 2);
+    await root.call(KV.compact, { revision: BigInt(revision) });
   }
+  await root.close();
 }
 
 /** Serves a key set, and writes a new token to the file `token` twice a second. */

@@ -94,22 +94,32 @@ describe("open calls", () => {
 });
 
 describe("a connection that two users share", () => {
-  function begin(connection: BudgetShare, name: string) {
+  function begin(connection: BudgetShare, name: string, isStream = false) {
     connection.tryBeginCall(0);
-    const share = connection.shareOfUser(name, name), client = share.charge("user");
+    const share = connection.shareOfUser(name, name, isStream), client = share.charge("user");
     return { share, end: () => (share.uncharge(client), connection.endCall(0)) };
   }
 
   test("limits each user's memory, and keeps no account after the calls", () => {
     const budget = new Budget(undefined, { clientBytesMax: 8 * MIB }), connection = budget.share("10.0.0.1:1");
-    const calls = ["root", "ann", "bob"].map((name) => begin(connection, name));
-    const [ann, bob] = calls.slice(1).map(({ share }) => new Reservation(share, Use.LASTING));
+    const calls = ["ann", "bob"].map((name) => begin(connection, name, true));
+    const [ann, bob] = calls.map(({ share }) => new Reservation(share, Use.LASTING));
     while (ann.tryHold(MIB));
     expect([bob.tryHold(4 * MIB), connection.tryReserve(MIB), ann.tryHold(MIB)]).toEqual([true, true, false]);
     for (const { end } of calls) end();
     for (const held of [ann, bob]) held.end();
     connection.release(MIB);
     expect([budget.used, budget.accountCount]).toEqual([0, 1]);
+  });
+
+  test("counts once for each user", () => {
+    const budget = new Budget(undefined, { clientBytesMax: 8 * MIB, clientConnectionsMax: 1 });
+    const admit = (connection: BudgetShare, name: string, isStream: boolean) =>
+      begin(connection, name, isStream).share.admitRequest(CLOCK)?.limit ?? "admitted";
+    const [one, other] = [budget.share("10.0.0.1:1"), budget.share("10.0.0.1:2")];
+    const calls = [["ann", false], ["ann", true], ["bob", true], ["ann", false]] as const;
+    expect(calls.map(([name, isStream]) => admit(one, name, isStream))).toEqual(Array(4).fill("admitted"));
+    expect(admit(other, "ann", true)).toBe("connections");
   });
 
   test("is in the way of other clients while a response to one of its users is unread", () => {

@@ -3,14 +3,14 @@
  * share their upstream watchers through a `WatchGroup`.
  */
 
-import { decodeStreamed } from "../../../api/mod.ts";
+import { decodeStreamed, resumesWithNewToken } from "../../../api/mod.ts";
 import { Reservation, Use } from "../../../transport/admission/mod.ts";
 import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX, PROXY_WATCHER_COST } from "./limits.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { clampInt64 } from "../../../base/varint.ts";
 import { cancellationOf, EtcdError, isTokenError } from "../../../client/mod.ts";
 import { type Init, Watch, type WatchCreateRequest, WatchResponse } from "../../../client/messages/mod.ts";
-import { type Method, opensStreamForNewToken, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
+import { type Method, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
 import { AS_IT_IS, type Translation } from "./forward.ts";
@@ -150,7 +150,8 @@ class WatchSession implements ProgressListener {
     if (refusal !== undefined) {
       this.#release(watcher);
       const hasOldToken = this.#watchers.size > 0 && cancellationOf(refusal).reason === "INVALID_AUTH_TOKEN";
-      return hasOldToken && !opensStreamForNewToken(this.call) ? this.#endForNewToken(refusal) : this.#refuse(refusal);
+      const resumes = hasOldToken && resumesWithNewToken(this.call, this.#clock.wallMs());
+      return resumes ? this.#endForNewToken(refusal) : this.#refuse(refusal);
     }
     this.#unconfirmed.delete(watcher);
     watcher.setId(watcher.id === 0n ? this.#chooseId() : watcher.id);

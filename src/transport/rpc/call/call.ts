@@ -57,17 +57,6 @@ export const OUT_OF_TIME: RpcError = new RpcError(Code.DEADLINE_EXCEEDED, "conte
  */
 export const PROXY_METADATA = "keelson-proxy";
 
-/** Keelson's client sets this metadata on etcd's Watch, and then gets empty responses as heartbeats. */
-export const HEARTBEATS_METADATA = "keelson-heartbeats";
-
-/**
- * Whether the client of a watch stream is Keelson's client or proxy. If a new watcher is refused because the stream's
- * token has expired, these use another stream for it, and keep the earlier watchers.
- */
-export function opensStreamForNewToken({ metadata }: Call): boolean {
-  return (metadata.get(PROXY_METADATA) ?? metadata.get(HEARTBEATS_METADATA)) !== undefined;
-}
-
 /**
  * Request metadata: names are lower case; of a repeated name `get` gives the first value. Binary (`-bin`) values are
  * base64 text.
