@@ -12,8 +12,9 @@ export interface PeerAddress {
 }
 
 export interface AutopilotSettings {
-  /** Each entry is one member. A single entry that is not this member's peer address is one DNS name for all. */
   readonly peers: readonly PeerAddress[];
+  /** Whether each of `peers` is one member. Otherwise the only entry is one DNS name for all members. */
+  readonly isListed: boolean;
   /** The value of `--cluster-address`. */
   readonly address: PeerAddress | undefined;
   readonly scheme: "http" | "https";
@@ -82,6 +83,7 @@ export function readAutopilot(settings: Settings): AutopilotSettings | undefined
   if (twice !== undefined) throw new Error(`--cluster-peers lists ${twice} twice`);
   return {
     peers,
+    isListed: peers.length > 1 || settings.isListOfOne,
     address: readAddress(settings.string("cluster-address").trim(), peers),
     scheme: hasPeerTls(settings) ? "https" : "http",
     size: readSize(settings, peers.length),

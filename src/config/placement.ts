@@ -38,7 +38,7 @@ function thisMachine(): Machine {
   };
 }
 
-/** Returns the member list that a data directory has recorded, which is empty if no member has run there. */
+/** Returns the members that a data directory has recorded. Removed members are included, without a name or a URL. */
 export type MembersIn = (dataDir: string) => Promise<readonly Pick<ListedMember, "name" | "peerUrls">[]>;
 
 /**
@@ -58,12 +58,16 @@ export async function placeMember(
   const machine = machineOf();
   const { peers, address, scheme } = autopilot;
   const given = advertisedAddress(settings, autopilot) ?? address, first = addressText(peers[0]);
-  const host = address === undefined ? "0.0.0.0" : await listenHost(address, peers, machine);
-  const dataDir = settings.string("data-dir") || defaultDirectory(settings, autopilot, host);
+  const local = address === undefined ? "0.0.0.0" : await localHost(address, machine);
+  const dataDir = settings.string("data-dir") || await defaultDirectory(settings, autopilot, local, membersIn);
   const members = peers.length === 1 && addressText(given ?? peers[0]) === first ? await membersIn(dataDir) : [];
-  const recorded = members.find(({ peerUrls }) => peerUrls.some((url) => url.toLowerCase().endsWith(`//${first}`)));
-  const isListed = peers.length > 1 || recorded !== undefined;
+  const recorded = members.find(isAt(peers[0]));
+  settings.isListOfOne = recorded !== undefined;
+  const { isListed } = readAutopilot(settings)!;
   const own = given ?? await findOwn(peers, isListed, machine);
+  // Under one DNS name, a pod's name may still resolve to its previous address. A member that has always been alone also
+  // listens on all addresses, as it did at its first start, when nothing was recorded.
+  const host = (isListed && members.length !== 1) || isLoopbackHost(local) || isIpAddress(own.host) ? local : "0.0.0.0";
   const clientScheme = hasClientTls(settings) ? "https" : "http";
   // Under one DNS name, the members' IP addresses may change. Members with loopback addresses share a host name.
   const isNamedByHost = !isListed && isIpAddress(own.host) && !isLoopbackHost(own.host);
@@ -82,22 +86,32 @@ export async function placeMember(
 }
 
 /**
- * Returns NAME.etcd if the member has a fixed name, and otherwise default.etcd, because a detected name may change with
- * the machine. A member that was first started in one of the two keeps it. Throws if both may be this member's.
+ * Returns the one of NAME.etcd and default.etcd that holds this member. If neither does or both do, the choice is that
+ * of earlier releases, so that no member moves. Throws if that leaves both.
  */
-function defaultDirectory(settings: Settings, { peers, address }: AutopilotSettings, listenHost: string): string {
+async function defaultDirectory(
+  settings: Settings,
+  { isListed, address }: AutopilotSettings,
+  localHost: string,
+  membersIn: MembersIn,
+): Promise<string> {
   if (settings.isSet("name")) return `${settings.string("name")}.etcd`;
   if (address === undefined) return DEFAULT_DATA_DIRECTORY;
-  const named = `${nameOf(address)}.etcd`;
-  // A default.etcd without this file was left by a plain `keelson`.
-  const isDefaultUsed = existsSync(`${DEFAULT_DATA_DIRECTORY}/autopilot.json`);
-  if (peers.length === 1 && !isLoopbackHost(listenHost)) {
-    const wasListed = peers[0].host === address.host && existsSync(`${named}/autopilot.json`);
-    return wasListed && !isDefaultUsed ? named : DEFAULT_DATA_DIRECTORY;
-  }
-  if (!existsSync(named)) return existsSync(DEFAULT_DATA_DIRECTORY) ? DEFAULT_DATA_DIRECTORY : named;
+  const named = `${nameOf(address)}.etcd`, isDefaultUsed = existsSync(`${DEFAULT_DATA_DIRECTORY}/autopilot.json`);
+  const isInNamed = existsSync(`${named}/member`) || existsSync(`${named}/autopilot.json`);
+  // A recovered or restored directory has no autopilot.json. Nor has one that a plain `keelson` has left behind, but
+  // that one records another address.
+  const isInDefault = isDefaultUsed || (await membersIn(DEFAULT_DATA_DIRECTORY)).some(isAt(address));
+  if (isInNamed !== isInDefault) return isInNamed ? named : DEFAULT_DATA_DIRECTORY;
+  // Under one DNS name, the member's name may change with its address.
+  if (!isListed && !isLoopbackHost(localHost)) return DEFAULT_DATA_DIRECTORY;
+  if (!existsSync(named) && existsSync(DEFAULT_DATA_DIRECTORY)) return DEFAULT_DATA_DIRECTORY;
   if (!isDefaultUsed) return named;
   throw new Error(`${named} and ${DEFAULT_DATA_DIRECTORY} may both be this member's: choose one with --data-dir`);
+}
+
+function isAt(address: PeerAddress): (member: Pick<ListedMember, "peerUrls">) => boolean {
+  return ({ peerUrls }) => peerUrls.some((url) => url.toLowerCase().endsWith(`//${addressText(address)}`));
 }
 
 function urlsIn(settings: Settings, flag: string): ReturnType<typeof parseUrls> {
@@ -147,10 +161,10 @@ async function findOwn(peers: readonly PeerAddress[], isListed: boolean, machine
 }
 
 /**
- * Members that share a machine each listen on their own address. A pod's name may resolve late or to its previous
- * address, and an address behind NAT is not the machine's: such members listen on all addresses.
+ * Returns the IP address of `--cluster-address`, so that members that share a machine can each listen on their own. A
+ * name may resolve late, and an address behind NAT is not the machine's: the result is then 0.0.0.0.
  */
-async function listenHost({ host }: PeerAddress, peers: readonly PeerAddress[], machine: Machine): Promise<string> {
+async function localHost({ host }: PeerAddress, machine: Machine): Promise<string> {
   const [found] = await machine.resolve(host);
   if (found === undefined) return "0.0.0.0";
   // Debian resolves the machine's own name to 127.0.1.1, which peers cannot reach. In that case, listen on all
@@ -158,7 +172,7 @@ async function listenHost({ host }: PeerAddress, peers: readonly PeerAddress[], 
   if (isLoopbackHost(found)) {
     return host.split(".")[0] === machine.hostName.split(".")[0] && !isLoopbackHost(host) ? "0.0.0.0" : found;
   }
-  return machine.addresses.includes(found) && (peers.length > 1 || isIpAddress(host)) ? found : "0.0.0.0";
+  return machine.addresses.includes(found) ? found : "0.0.0.0";
 }
 
 function nameOf({ host, port }: PeerAddress): string {

@@ -151,21 +151,39 @@ test("the variables begin with KEELSON_, and the configuration file takes a list
 });
 
 const ALONE = "--cluster-peers db2 --cluster-size 1";
+const DB2 = { name: "db2", peerUrls: ["http://db2:2380"] };
+
+test.each([
+  ["at its first start", [], false, "0.0.0.0"],
+  ["that has always been alone", [DB2], true, "0.0.0.0"],
+  ["during a shrink", [DB2, { name: "db1", peerUrls: ["http://db1:2380"] }], true, "10.0.0.2"],
+  ["after a shrink", [DB2, { name: "", peerUrls: [] }], true, "10.0.0.2"],
+])("a member that lists only itself keeps its listen address %s", async (_, members, isListed, host) => {
+  const config = await configOf(`${ALONE} --cluster-address db2`, {}, () => Promise.resolve(members));
+  expect(config).toMatchObject({ autopilot: { isListed }, listenClientUrls: [{ host }], listenPeerUrls: [{ host }] });
+});
 
 test.each([
   ["default.etcd", "", "default.etcd"],
   ["db2.etcd default.etcd/member", "", "db2.etcd"],
-  ["db2.etcd default.etcd/autopilot.json", "", expect.stringContaining("choose one with --data-dir")],
+  ["db2.etcd default.etcd/autopilot.json", "", "default.etcd"],
+  ["db2.etcd/member default.etcd/autopilot.json", "", expect.stringContaining("choose one with --data-dir")],
   ["db2.etcd default.etcd/autopilot.json", "--data-dir default.etcd", "default.etcd"],
   ["db2.etcd/autopilot.json", ALONE, "db2.etcd"],
   ["db2.etcd/autopilot.json default.etcd/autopilot.json", ALONE, "default.etcd"],
+  ["db2.etcd/member", ALONE, "db2.etcd"],
+  ["db2.etcd/member default.etcd/member", ALONE, "db2.etcd"],
+  ["db2.etcd/member default.etcd/restored", ALONE, "default.etcd"],
+  ["db2.etcd/member default.etcd/restored", "", "db2.etcd"],
+  ["db2.etcd", ALONE, "default.etcd"],
   ["other", ALONE, "default.etcd"],
 ])("a member never switches its data directory: %s %s", async (paths, flags, expected) => {
   const before = process.cwd(), folder = mkdtempSync(join(tmpdir(), "keelson-placement-"));
   for (const path of paths.split(" ")) mkdirSync(join(folder, path), { recursive: true });
   process.chdir(folder);
-  const found = await configOf(`--cluster-address db2 ${flags === ALONE ? "" : "--cluster-peers db1,db2,db3"} ${flags}`)
-    .then(({ dataDir }) => dataDir, String);
+  const membersIn: MembersIn = (dataDir) => Promise.resolve(paths.includes(`${dataDir}/restored`) ? [DB2] : []);
+  const args = `--cluster-address db2 ${flags === ALONE ? "" : "--cluster-peers db1,db2,db3"} ${flags}`;
+  const found = await configOf(args, {}, membersIn).then(({ dataDir }) => dataDir, String);
   process.chdir(before);
   rmSync(folder, { recursive: true });
   expect(found).toEqual(expected);

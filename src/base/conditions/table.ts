@@ -388,6 +388,7 @@ export const AUTOPILOT_ROWS = {
   SIZE_UNREPORTED: waits(`${RESIZING}{members} reports no size; it may run without --cluster-peers`),
   SHRINK_AMBIGUOUS: waits("not shrinking to {size}: {peers} has not responded, and may be any of {members}"),
   SHRINK_BY_LEAVER: waits(`${OVERSIZED}; {name} has --leader-priority 0, and removes no member while one is away`),
+  SHRINK_DISPUTED: waits("not shrinking: --cluster-peers omits {name}, but --leader-priority 0 marks {members}"),
   SHRINK_POSTPONED: waits(`${OVERSIZED}; waiting to see whether {members} comes back`),
   REMOVAL_UNSAFE: waits("not removing {member}, although {cause}: no quorum would be left"),
   SPARE: ["fine", `${JOINING}, which is complete at size {size}: this member is a spare`],

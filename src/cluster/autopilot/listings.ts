@@ -30,20 +30,33 @@ export function listingDoubt(roster: Roster): Decision | undefined {
   return wait("SHRINK_AMBIGUOUS", { size: roster.view.own.size, peers: unknown, members: labelsOf(unlisted) });
 }
 
-/** Reports entries of this member's list that lead to no member. Every member does so, since any may come to lead. */
+/**
+ * Reports entries of this member's list that lead to no member. Every member does so, since any may come to lead. While
+ * an unmatched member responds nowhere, the entry may be that member under another address.
+ */
 export function noteUnmatched(roster: Roster): Decision[] {
-  const { unknown } = matchListings(roster);
-  return unknown.length === 0 ? [] : [wait("PEERS_UNMATCHED", { peers: unknown })];
+  const { unlisted, unknown } = matchListings(roster);
+  const isInDoubt = unlisted.some(({ isAway, name }) => isAway && !roster.view.peers.some((one) => one.name === name));
+  return unknown.length === 0 || isInDoubt ? [] : [wait("PEERS_UNMATCHED", { peers: unknown })];
 }
 
+/** Lists agree if they have the same entries, or if their entries have led to the same members. */
 export function noteDifferentLists({ seats }: Roster): Decision | undefined {
-  const groups = Map.groupBy(seats.filter(({ report }) => report?.listed), ({ report }) => report!.listed!.join(" "));
-  const lists = [...groups].map(([urls, group]) => `${labelsOf(group).join(" and ")}: ${urls}`);
-  return lists.length > 1 ? wait("LISTS_DIFFER", { lists }) : undefined;
+  const listing = seats.filter(({ report }) => report?.entries);
+  const groups = Map.groupBy(listing, ({ report }) => report!.entries!.join(" "));
+  if (groups.size <= 1 || new Set(listing.map(({ report }) => report!.listed?.join())).size === 1) return undefined;
+  return wait("LISTS_DIFFER", {
+    lists: [...groups].map(([urls, group]) => `${labelsOf(group).join(" and ")}: ${urls}`),
+  });
 }
 
+/**
+ * Priority 0 on a peer with a list outranks the ordinals. That peer removes members by priority when it leads, and this
+ * member must choose alike.
+ */
 function isBeyondSize({ seats, view: { own, peers } }: Roster, name: string): boolean {
-  return isBeyondOrdinals(name, own.size, [...seats, ...peers].map(({ name }) => name));
+  return !peers.some(({ listed, priority }) => listed && priority === 0) &&
+    isBeyondOrdinals(name, own.size, [...seats, ...peers].map(({ name }) => name));
 }
 
 /**

@@ -20,6 +20,8 @@ export interface Report {
    * itself. Undefined under one DNS name for all members, and in releases up to 0.8.0.
    */
   readonly listed?: readonly string[] | undefined;
+  /** The entries of `--cluster-peers` as URLs, sorted. Present whenever `listed` is. */
+  readonly entries?: readonly string[] | undefined;
   readonly priority: number;
   /** True if `priority` is 0 because of a recent disk stall, full disk or full memory, and not by configuration. */
   readonly hasStalled?: boolean | undefined;

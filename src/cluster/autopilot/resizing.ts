@@ -155,7 +155,11 @@ function hasSuccessor(roster: Roster): boolean {
 function removal({ voters }: Roster, seat: Seat, why: string): Decision {
   if (!canSpare(voters, seat)) return wait("REMOVAL_UNSAFE", { member: seat.label, cause: why });
   if (!seat.isOwn) return { kind: "remove", id: seat.id, reason: `removing ${seat.label}: ${why}` };
-  const successor = voters.find(({ isUp, isOwn }) => isUp && !isOwn)!;
+  const others = voters.filter(({ isUp, isOwn }) => isUp && !isOwn);
+  // A member with a list that is marked to leave would hand the leadership back, unless this member is marked too.
+  const successor = others.find(({ report }) => !(report!.listed && isToLeave(report!))) ??
+    (isToLeave(seat.report!) ? others[0] : undefined);
+  if (successor === undefined) return wait("SHRINK_DISPUTED", { name: seat.label, members: labelsOf(others) });
   const reason = `transferring leadership to ${successor.label}: ${seat.label} is to be removed, since ${why}`;
   return { kind: "transfer", id: successor.id, reason };
 }

@@ -22,6 +22,8 @@ export interface Setting {
 export class Settings {
   readonly #settings = new Map<string, Setting>();
   readonly doubts: Doubts = new Doubts();
+  /** Whether `placeMember` has found that the only entry of `--cluster-peers` is this member's recorded address. */
+  isListOfOne = false;
 
   /** Replaces an earlier setting. Throws an Error with Go's text if `text` is no value of the flag. */
   set(flag: Flag, text: string, source: Source): void {

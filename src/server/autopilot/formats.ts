@@ -32,6 +32,7 @@ const ReportSchema = v.object({
   ...Identity,
   instance: v.optional(v.string()),
   size: Count,
+  entries: v.optional(v.array(Identity.peerUrl)),
   listed: v.optional(v.array(Identity.peerUrl)),
   priority: Count,
   hasStalled: v.optional(v.boolean()),

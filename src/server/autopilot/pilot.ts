@@ -344,7 +344,7 @@ export class Pilot {
       name: config.name,
       peerUrl,
       size: this.#size.value,
-      listed: this.#poller.listedUrls(peerUrl),
+      ...this.#poller.report,
       priority: hasStalled ? 0 : settings.priority,
       hasStalled,
       stage: this.#stage,

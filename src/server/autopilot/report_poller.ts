@@ -48,6 +48,8 @@ export type Polled = Pick<View, "peers" | "silent" | "listed" | "discovered">;
 
 export class ReportPoller {
   readonly #parts: ReportPollerParts;
+  /** The entries of `--cluster-peers` as URLs, or undefined if the flag is one DNS name for all members. */
+  readonly #entries: readonly string[] | undefined;
   readonly #direct: ReportClient;
   /** The client for the IP addresses of a single DNS name. It verifies certificates by name, not by address. */
   readonly #byName: ReportClient;
@@ -71,6 +73,7 @@ export class ReportPoller {
   constructor(parts: ReportPollerParts) {
     const { settings, network, clock, tls, hasSecret } = parts;
     this.#parts = parts;
+    if (settings.isListed) this.#entries = settings.peers.map((peer) => `${settings.scheme}://${addressText(peer)}`);
     this.#direct = new ReportClient({ network, clock, tls });
     // Verify the name "localhost": every certificate derived from `--secret-file` has it, and only a holder of that
     // secret has such a certificate.
@@ -84,7 +87,7 @@ export class ReportPoller {
   }
 
   async run({ own, recorded, isSearching, patienceMs = RESPONSE_MS }: Round): Promise<Polled> {
-    const listed = this.#entries(own.peerUrl);
+    const listed = this.#entries;
     const asked = new Map<string, Promise<Report | string>>();
     const triesDirect = new Set<string>();
     const ask = (url: string, client = this.#direct): Promise<Report | string> => {
@@ -140,20 +143,14 @@ export class ReportPoller {
     };
   }
 
-  /** Returns `Report.listed` for the member that advertises `ownUrl`. */
-  listedUrls(ownUrl: string): Report["listed"] {
-    return this.#entries(ownUrl)?.map((address) => this.#responders.get(address)?.peerUrl ?? address).sort();
+  get report(): Pick<Report, "entries" | "listed"> {
+    const entries = this.#entries?.toSorted();
+    return { entries, listed: entries?.map((address) => this.#responders.get(address)?.peerUrl ?? address).sort() };
   }
 
   close(): void {
     this.#direct.close();
     this.#byName.close();
-  }
-
-  /** Returns the entries of `--cluster-peers` as URLs, or undefined if the flag is one DNS name for all members. */
-  #entries(ownUrl: string): string[] | undefined {
-    const { peers, scheme } = this.#parts.settings, urls = peers.map((peer) => `${scheme}://${addressText(peer)}`);
-    return urls.length > 1 || urls[0] === ownUrl ? urls : undefined;
   }
 
   /**

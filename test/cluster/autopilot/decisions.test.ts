@@ -51,6 +51,8 @@ interface Situation {
   readonly lists?: readonly string[];
   /** The cluster sizes of the members, in the order of `up`, where they differ from `size`. */
   readonly sizes?: readonly number[];
+  /** What else the members report, by name. */
+  readonly reported?: Readonly<Record<string, Partial<Report>>>;
 }
 
 function leaderDecides(situation: Situation): string {
@@ -75,6 +77,8 @@ function decisionOn(situation: Situation): Decision {
     empty(id, sizes?.[i] ?? size, {
       disk: id,
       listed: lists && urlsOf(lists[i]),
+      entries: lists && urlsOf(lists[i]),
+      ...situation.reported?.[id],
       stage: "member",
       cluster: {
         ...cluster,
@@ -99,6 +103,8 @@ function decisionOn(situation: Situation): Decision {
 }
 
 const WIPED = { size: 3, up: ["a", "b"], away: ["c"], applicants: ["c"] };
+const MARKED = { priority: 0, listed: [] };
+const TO_DB_1 = { size: 1, reported: { "db-0": MARKED, "db-2": MARKED } };
 const STALLED = { size: 3, up: ["a", "b", "c"], stalled: ["c"] };
 
 test.each<[string, Situation, string]>([
@@ -122,6 +128,20 @@ test.each<[string, Situation, string]>([
   ["a stalled voter and a spare", { ...STALLED, applicants: ["d"] }, "add_learner d-new"],
   ["a stalled voter and its successor", { ...STALLED, up: ["a", "b", "c", "d"] }, "remove c"],
   ["a stalled learner and a spare", { ...STALLED, learners: ["c"], applicants: ["d"] }, "remove c"],
+  ["a shrink to another than the first ordinal", { ...TO_DB_1, up: ["db-1", "db-0"] }, "remove db-0"],
+  ["its own leaving", { ...TO_DB_1, up: ["db-2", "db-0", "db-1"] }, "transfer db-1"],
+  [
+    "a first pod with priority 0",
+    { size: 1, up: ["db-1", "db-0"], reported: { "db-0": { priority: 0 } } },
+    "transfer db-0",
+  ],
+  ["a shrink of members that are all marked", { ...TO_DB_1, up: ["db-2", "db-0"] }, "transfer db-0"],
+  ["other entries for the same members", {
+    size: 2,
+    up: ["a", "b"],
+    lists: ["a,b", "a,b"],
+    reported: { b: { entries: [] } },
+  }, "none"],
   ["a shrink with a stalled voter", { ...STALLED, size: 2, stalled: ["b"] }, "remove b"],
 ])("the leader's decision on %s", (_, situation, expected) => {
   expect(leaderDecides(situation)).toBe(expected);
@@ -136,6 +156,18 @@ test.each<[string, Situation, string]>([
   ],
   ["a wiped member that one size leaves out", { ...WIPED, sizes: [2, 3] }, "SIZES_DIFFER,VOTER_AWAY"],
   ["a wiped member that the other leaves out", { ...WIPED, sizes: [3, 2] }, "SIZES_DIFFER,VOTER_AWAY"],
+  ["an entry that may be a member that is away", {
+    size: 3,
+    up: ["a", "b"],
+    away: ["c"],
+    lists: ["a,b,x", "a,b,x"],
+    reported: { b: { listed: [] } },
+  }, "VOTER_AWAY"],
+  [
+    "a list that contradicts the priorities",
+    { size: 1, up: ["a", "b"], lists: ["b", "b"], reported: { b: MARKED } },
+    "SHRINK_DISPUTED",
+  ],
   ["a stalled voter", STALLED, "VOTERS_UNREADY"],
   ["a stalled learner", { ...STALLED, learners: ["c"] }, "LEARNER_STALLED"],
   [

@@ -29,6 +29,7 @@ function surveyOver(network: Partial<Network>, clock: Clock = systemClock): Repo
   return new ReportPoller({
     settings: {
       peers,
+      isListed: false,
       address: undefined,
       scheme: "http",
       size: 2,
