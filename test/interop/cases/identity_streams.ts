@@ -88,7 +88,10 @@ async function compactOften(root: Client): Promise<void> {
   await root.close();
 }
 
-/** Serves a key set, and writes a new token to the file `token` twice a second. */
+/**
+ * Serves a key set, and writes a new token to the file `token` twice a second. As real providers do, it keeps publishing
+ * the old key while its tokens are valid.
+ */
 async function startProvider(context: Context, file: (name: string) => string) {
   const [old, next] = [newIssuerKey("old"), newIssuerKey("next")], port = context.takePort();
   let key: IssuerKey = old, isUp = true;
@@ -103,7 +106,10 @@ async function startProvider(context: Context, file: (name: string) => string) {
     renameSync(file("token.new"), file("token"));
   };
   const tls = { cert: readFileSync(file("server.crt")), key: readFileSync(file("server.key")) };
-  const server = createServer(tls, (request, response) => isUp ? response.end(keySetOf(key)) : request.destroy());
+  const server = createServer(
+    tls,
+    (request, response) => isUp ? response.end(keySetOf(...new Set([old, key]))) : request.destroy(),
+  );
   await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   await renew();
   const timer = setInterval(renew, 500);
