@@ -17,6 +17,7 @@ import {
   withSlowCallWarning,
   withStreamSpans,
 } from "./interceptors/mod.ts";
+import { RenewedTokens } from "./renewed_tokens.ts";
 import { calledBy, type ServiceMethod } from "./service.ts";
 import { checkMember, type DerivedHost, LocalServices } from "./services/mod.ts";
 
@@ -36,13 +37,14 @@ export interface ServiceOptions extends HostOptions, InspectOptions {
 /** Every method that a member serves. A call passes the interceptors from the last to the first. */
 export function services(member: Member, options: ServiceOptions): Method[] {
   const { clock, log, warningUnaryMs: warningMs, tracer, audit, measuresCalls, metrics = new ApiMetrics() } = options;
-  const slowCalls = new SlowCalls(member.facade, clock), host = { ...options, member, metrics, slowCalls };
+  const slowCalls = new SlowCalls(member.facade, clock), renewedTokens = new RenewedTokens();
+  const host = { ...options, member, metrics, slowCalls, renewedTokens };
   const own = withAccessChecks(MEMBER_SERVICES.flatMap(({ methods }) => methods(host)), member.facade);
   const local = LocalServices.ofMember(own, clock);
   const frequent = new FrequentHeartbeats(clock, () => checkMember(member));
   const derived = derivedMethods({ local, clock, member, frequent, checkCluster: (call) => checkMember(member, call) });
 
-  const limited = withClientLimits([...own, ...derived], clock);
+  const limited = withClientLimits([...own, ...derived], clock, renewedTokens);
   const audited = audit === undefined
     ? limited
     : withAudit(limited, { log: audit, clock, access: member.facade.access });

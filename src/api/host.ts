@@ -3,6 +3,7 @@ import type { Crypto } from "../io/crypto.ts";
 import type { Logger } from "../io/log.ts";
 import type { Member } from "../member/mod.ts";
 import type { ApiMetrics } from "./api_metrics.ts";
+import type { RenewedTokens } from "./renewed_tokens.ts";
 
 export interface HostOptions {
   /** `--max-txn-ops` */
@@ -20,4 +21,5 @@ export interface HostOptions {
 export interface MemberHost extends HostOptions {
   readonly member: Member;
   readonly metrics: ApiMetrics;
+  readonly renewedTokens: RenewedTokens;
 }

@@ -23,7 +23,7 @@ export { allErrors, ApiError } from "./errors.ts";
 export { implement } from "./implement.ts";
 export { ClusterEvents, type ConsoleSetting } from "./inspect/mod.ts";
 export { AUDIT_NAME_SIZE_MAX, withoutChanges } from "./interceptors/mod.ts";
-export { noteToken, resumesWithNewToken } from "./renewed_tokens.ts";
+export { RenewedTokens } from "./renewed_tokens.ts";
 export { decode, decodeStreamed } from "./request.ts";
 export { calledBy } from "./service.ts";
 export { positionAt, SELF_CONTAINED_METADATA } from "./services/mod.ts";

@@ -1,33 +1,41 @@
-/**
- * Decides whether a watch stream whose token has expired may be ended, so that its client opens it again with a newer
- * one. Go's client puts all watchers on one stream, and would otherwise get every new one refused. Any other client, and
- * one without a valid token, would lose the watchers that it has.
- *
- * Tokens are decoded without verification, since a gRPC proxy has no keys, and a false claim harms only its sender.
- */
 import { PROVIDER_LEEWAY_MS } from "../io/tokens.ts";
 import { tokenOf } from "../member/mod.ts";
 import type { Call } from "../transport/rpc/call/mod.ts";
 
-/** The last token on each connection. */
-const lastTokens = new WeakMap<object, string>();
+/** Beyond this many subjects, the one whose token was noted longest ago is forgotten. */
+const SUBJECTS_MAX = 10_000;
 
-export function noteToken(call: Call): void {
-  lastTokens.set(call.budget.connection ?? call.budget, tokenOf(call));
+/**
+ * Decides whether a watch stream whose token has expired may be ended, so that its client opens it again with a newer
+ * one. Go's client puts all watchers on one stream, and would otherwise get every new one refused. Any other client, and
+ * one without a valid token, would lose the watchers that it has.
+ */
+export class RenewedTokens {
+  /** The latest expiry of each subject's tokens, in wall-clock milliseconds. */
+  readonly #untilMs = new Map<string, number>();
+
+  /** Records the token of a call that has been accepted. */
+  note(call: Call): void {
+    const claims = claimsOf(call);
+    if (claims === undefined || claims.untilMs <= (this.#untilMs.get(claims.subject) ?? 0)) return;
+    this.#untilMs.delete(claims.subject);
+    this.#untilMs.set(claims.subject, claims.untilMs);
+    if (this.#untilMs.size > SUBJECTS_MAX) this.#untilMs.delete(this.#untilMs.keys().next().value!);
+  }
+
+  canResume(stream: Call, wallMs: number): boolean {
+    const isGoClient = stream.metadata.get("client-api-version") !== undefined, claims = claimsOf(stream);
+    return isGoClient && claims !== undefined && wallMs < (this.#untilMs.get(claims.subject) ?? 0);
+  }
 }
 
-export function resumesWithNewToken(stream: Call, wallMs: number): boolean {
-  const { metadata, budget } = stream, claims = claimsOf(tokenOf(stream));
-  if (metadata.get("client-api-version") === undefined || claims === undefined) return false;
-  // A token without an issuer is from a login, which Go's client repeats for each stream.
-  if (claims.iss === undefined) return true;
-  const exp = claimsOf(lastTokens.get(budget.connection ?? budget) ?? "")?.exp;
-  return typeof exp === "number" && exp * 1000 + PROVIDER_LEEWAY_MS > wallMs;
-}
-
-function claimsOf(token: string): { readonly iss?: string; readonly exp?: number } | undefined {
+/** Decodes the JWT of a call, without verifying it, since a gRPC proxy has no keys. */
+function claimsOf(call: Call): { readonly subject: string; readonly untilMs: number } | undefined {
+  const [, payload, signature] = tokenOf(call).split(".");
+  if (signature === undefined) return undefined;
   try {
-    return JSON.parse(atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/"))) ?? undefined;
+    const { iss, sub, username, exp = 0 } = JSON.parse(atob(payload.replaceAll("-", "+").replaceAll("_", "/")));
+    return { subject: `${iss} ${sub ?? username}`, untilMs: exp * 1000 + (iss ? PROVIDER_LEEWAY_MS : 0) };
   } catch {
     return undefined;
   }

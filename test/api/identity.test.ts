@@ -264,9 +264,9 @@ describe("a new watcher on a stream whose token has expired", () => {
   });
 
   /** Returns the responses to a new watcher, once the stream's token has expired. */
-  async function responses(watch: Awaited<ReturnType<typeof watchOf>>, isRenewed: boolean): Promise<string> {
+  async function responses(watch: Awaited<ReturnType<typeof watchOf>>, renewer: string): Promise<string> {
     await clock.advance(90_000);
-    if (isRenewed) await server.call(KV.method.range, A, withToken(await tokenOf("ann")));
+    await server.call(KV.method.range, A, withToken(await tokenOf(renewer)));
     const first = watch.receive();
     await clock.settle();
     watch.send(create);
@@ -284,23 +284,23 @@ describe("a new watcher on a stream whose token has expired", () => {
 
   test.each([0n, 2n])("ends it after a progress response (start revision %p)", async (startRevision) => {
     const watch = await watchOf(fromGo(await tokenOf("ann")), { ...A, startRevision });
-    expect(await responses(watch, true)).toMatch(/^progress at 1, .*credentials of this watch are out of date/);
+    expect(await responses(watch, "ann")).toMatch(/^progress at 1, .*credentials of this watch are out of date/);
   });
 
   test.each([
-    ["its client has no newer token", fromGo, false],
-    ["its client is not Go's", withToken, true],
-  ])("is refused alone if %s", async (_, show, isRenewed) => {
-    expect(await responses(await watchOf(show(await tokenOf("ann"))), isRenewed)).toContain("invalid auth token");
+    ["only another person has a newer token", fromGo, "bob"],
+    ["its client is not Go's", withToken, "ann"],
+  ])("is refused alone if %s", async (_, show, renewer) => {
+    expect(await responses(await watchOf(show(await tokenOf("ann"))), renewer)).toContain("invalid auth token");
   });
 
   test("is refused alone if the stream has no watcher, or a suspended one", async () => {
     const empty = server.stream(Watch.method.watch, undefined, fromGo(await tokenOf("ann")));
     const suspended = await watchOf(fromGo(await tokenOf("eve")));
-    expect(await responses(empty, true)).toContain("invalid auth token");
+    expect(await responses(empty, "ann")).toContain("invalid auth token");
     const user = { name: "oidc:eve", options: { noPassword: true } };
     await server.call(Auth.method.userAdd, user, await logIn(server, "root"));
-    await server.call(KV.method.range, A, withToken(await tokenOf("ann")));
+    await server.errorOf(KV.method.range, A, withToken(await tokenOf("eve")));
     const response = suspended.receive();
     await clock.settle();
     suspended.send(create);

@@ -2,7 +2,7 @@ import { BudgetShare } from "../../transport/admission/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Call, tryLater } from "../../transport/rpc/call/mod.ts";
 import { type Caller, clientNameOf } from "../../member/mod.ts";
-import { noteToken } from "../renewed_tokens.ts";
+import type { RenewedTokens } from "../renewed_tokens.ts";
 import type { EitherCall, ServiceMethod } from "../service.ts";
 import { Charge, ChargedStreamCall, ChargedUnaryCall } from "./charged_calls.ts";
 import { GuestLimits } from "./guest_limits.ts";
@@ -14,7 +14,11 @@ const LIMIT_REASONS = {
 } as const;
 
 /** Refuses clients that exceed a limit, and charges each call to its own caller. */
-export function withClientLimits(methods: readonly ServiceMethod[], clock: Clock): ServiceMethod[] {
+export function withClientLimits(
+  methods: readonly ServiceMethod[],
+  clock: Clock,
+  tokens: RenewedTokens,
+): ServiceMethod[] {
   const guests = new GuestLimits(clock);
   return methods.map((method): ServiceMethod => {
     if (method.isExemptFromLimits && method.access === "open") return method;
@@ -42,7 +46,7 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Clock
       }
     };
     const handle = (call: EitherCall, request: Uint8Array, caller: Caller) => {
-      const share = shareOf(method, call, caller);
+      const share = shareOf(method, call, caller, tokens);
       if (share?.chargesCalls) return handleCharged(call, request, caller, share);
       if (share !== undefined) admit(call, caller, share);
       return method.handle(call, request, caller);
@@ -52,7 +56,7 @@ export function withClientLimits(methods: readonly ServiceMethod[], clock: Clock
 }
 
 /** Returns the share that pays for a call, or undefined if no limit applies to the call. */
-function shareOf(method: ServiceMethod, call: Call, caller: Caller): BudgetShare | undefined {
+function shareOf(method: ServiceMethod, call: Call, caller: Caller, tokens: RenewedTokens): BudgetShare | undefined {
   const { budget, part } = call;
   // Calls that originate in this process have no budget share.
   if (!(budget instanceof BudgetShare)) return undefined;
@@ -62,12 +66,12 @@ function shareOf(method: ServiceMethod, call: Call, caller: Caller): BudgetShare
   }
   // A login counts as a user's call, so that guests cannot use up the capacity that logins need.
   budget.noteUserCall();
+  const { credential } = caller, isStream = method.kind !== "unary";
+  if (credential !== undefined && credential !== budget.credential) tokens.note(call);
   // The calls that renew a key's TTL over `/kv` are never refused, so they are not counted either. Otherwise they could
   // use up the request rate that all clients share.
   if (method.isExemptFromLimits || part?.isRenewal) return undefined;
-  const { credential } = caller, isStream = method.kind !== "unary";
   if (credential === undefined || (credential === budget.credential && !isStream)) return budget;
-  noteToken(call);
   const name = clientNameOf(caller);
   return name === "" ? budget : budget.shareOfUser(name, credential, isStream);
 }

@@ -18,7 +18,6 @@ import { decodeWatchRequest, Parts, type WatchRequest } from "../../transport/wi
 import { denialText, fromApply, fromRefusal } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
-import { resumesWithNewToken } from "../renewed_tokens.ts";
 import { encoded } from "../implementation.ts";
 
 /** Under memory pressure, a response reserves its size up to this limit, plus RESPONSE_COST for its objects. */
@@ -252,7 +251,8 @@ class WatchSession implements WatchOwner {
    * client with a fixed token would retry for ever.
    */
   #endForNewToken(): void {
-    if (!resumesWithNewToken(this.#call, this.#host.clock.wallMs()) || !this.#stream.requestProgress(1)) return;
+    const { renewedTokens, clock } = this.#host;
+    if (!renewedTokens.canResume(this.#call, clock.wallMs()) || !this.#stream.requestProgress(1)) return;
     this.drain();
     if (this.#stream.queuedSize === 0) throw REAUTHENTICATE;
   }

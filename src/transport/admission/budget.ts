@@ -89,8 +89,6 @@ export interface MemoryBudget {
   noteRefusal?(): void;
   /** The client's account in the scheduler. Without one, its work runs as background work. */
   readonly time?: TimeAccount;
-  /** If this is the share of one user on a connection, the share of that connection. */
-  readonly connection?: MemoryBudget;
 }
 
 /** The limit at which a call was refused, and how long the client should wait before it retries. */
@@ -126,8 +124,9 @@ export class BudgetShare implements MemoryBudget {
   /** On a front thread, the number of this connection's responses for which the core thread holds memory in transit. */
   remoteBodyCount = 0;
   readonly time: TimeAccount;
-  readonly connection: BudgetShare | undefined;
   readonly #budget: Pools;
+  /** If this is the share of one user on a connection, the share of that connection. */
+  readonly #connection: BudgetShare | undefined;
   /** The shares of the users who have calls open on this connection, by name. See `shareOfUser`. */
   #userShares: Map<string, BudgetShare> | undefined = undefined;
   #isShared = false;
@@ -161,7 +160,7 @@ export class BudgetShare implements MemoryBudget {
   constructor(budget: Pools, address: ClientAccount, connection?: BudgetShare) {
     address.shareCount++;
     this.#budget = budget;
-    this.connection = connection;
+    this.#connection = connection;
     this.#address = address;
     this.#client = address;
     this.time = new TimeAccount(address.time);
@@ -241,7 +240,7 @@ export class BudgetShare implements MemoryBudget {
 
   /** Whether calls must be counted with `charge`, because a limit needs it or because this share ends with its calls. */
   get chargesCalls(): boolean {
-    return this.#budget.limitsCalls || this.connection !== undefined;
+    return this.#budget.limitsCalls || this.#connection !== undefined;
   }
 
   tryReserve(size: number): boolean {
@@ -371,7 +370,7 @@ export class BudgetShare implements MemoryBudget {
 
   addTransit(size: number): void {
     this.#transit += size;
-    if (this.connection !== undefined) this.connection.#usersTransit += size;
+    if (this.#connection !== undefined) this.#connection.#usersTransit += size;
     assert(this.#transit >= 0, "a connection releases only the memory in transit that it holds");
     this.#count(0, size, 0, size);
     if (size > 0) this.#assertGrantFits();
@@ -379,7 +378,7 @@ export class BudgetShare implements MemoryBudget {
 
   addOverdraft(size: number): void {
     this.#overdraft += size;
-    if (this.connection !== undefined) this.connection.#usersTransit += size;
+    if (this.#connection !== undefined) this.#connection.#usersTransit += size;
     assert(this.#overdraft >= 0, "a connection repays only its own overdraft");
     this.#budget.overdrafts.add(size);
     this.#budget.notePeak();
@@ -456,8 +455,8 @@ export class BudgetShare implements MemoryBudget {
   uncharge(client: ClientAccount): void {
     client.callCount--;
     this.#budget.forgetIfUnused(client.isOfUser ? this.#address : client, client);
-    if (--this.#chargedCount > 0 || this.connection === undefined) return;
-    this.connection.#userShares!.delete(this.#client.name);
+    if (--this.#chargedCount > 0 || this.#connection === undefined) return;
+    this.#connection.#userShares!.delete(this.#client.name);
     this.close();
   }
 
@@ -495,7 +494,7 @@ export class BudgetShare implements MemoryBudget {
     if (!budget.limitsCalls) return undefined;
     const { callCount } = client, { clientConnectionsMax, clientCallsMax } = budget.limits;
     // A connection counts once for each of its users. A login or a guest's call is not subject to a user's limit.
-    const counted = this.connection === undefined || this.connection.#isShared ? this : this.connection;
+    const counted = this.#connection === undefined || this.#connection.#isShared ? this : this.#connection;
     if (client === counted.#client && !counted.#isUsed && !counted.#isClosed) {
       if (client.usedConnectionCount >= clientConnectionsMax) return this.#wait("connections", CLIENT_WAIT_MS);
       client.usedConnectionCount++;

@@ -1,6 +1,5 @@
 /** Forwards RPCs to the cluster, and their responses to the client. */
 
-import { noteToken } from "../../../api/mod.ts";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { assert } from "../../../base/assert.ts";
 import { Reservation, Use } from "../../../transport/admission/mod.ts";
@@ -65,7 +64,6 @@ export function forwardCall(
     options.onOutcome?.(undefined);
   });
   if (held.isOver) return;
-  noteToken(call);
   const forwarded = new AdmittedCall(upstream, call.budget, {
     path: call.path,
     request: message,
@@ -83,6 +81,7 @@ export function forwardCall(
         options.onOutcome?.(undefined);
         return fail(malformed(error));
       }
+      upstream.renewedTokens.note(call);
       options.onOutcome?.(response);
       reply(call, response, held);
     },

@@ -3,6 +3,7 @@
  * if no member can have executed it.
  */
 
+import { RenewedTokens } from "../../../api/mod.ts";
 import { CLIENT_ATTEMPTS_MAX, CLIENT_CONNECT_MS, CLIENT_RETRY_MS } from "../../../base/limits.ts";
 import { type CallListener, EtcdError, type Transport, type TransportCall } from "../../../client/mod.ts";
 import { Auth, Cluster, KV, Lease, Maintenance } from "../../../client/messages/mod.ts";
@@ -62,6 +63,7 @@ export interface UpstreamOptions {
 }
 
 export class Upstream {
+  readonly renewedTokens: RenewedTokens = new RenewedTokens();
   readonly #options: UpstreamOptions;
   #members: readonly UpstreamMember[] = [];
   /**

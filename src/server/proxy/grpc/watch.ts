@@ -3,7 +3,7 @@
  * share their upstream watchers through a `WatchGroup`.
  */
 
-import { decodeStreamed, resumesWithNewToken } from "../../../api/mod.ts";
+import { decodeStreamed } from "../../../api/mod.ts";
 import { Reservation, Use } from "../../../transport/admission/mod.ts";
 import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX, PROXY_WATCHER_COST } from "./limits.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -11,7 +11,6 @@ import { clampInt64 } from "../../../base/varint.ts";
 import { cancellationOf, EtcdError, isTokenError } from "../../../client/mod.ts";
 import { type Init, Watch, type WatchCreateRequest, WatchResponse } from "../../../client/messages/mod.ts";
 import { type Method, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
-import type { Clock } from "../../../io/clock.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
 import { AS_IT_IS, type Translation } from "./forward.ts";
 import { asRpcError, asUpstreamError, headersKey, passedHeaders } from "./passed_on.ts";
@@ -73,7 +72,7 @@ export class WatchService {
       : new WatchGroup({ upstream: this.#upstream, headers, translation });
     this.#newest.set(key, group);
     this.#groups.set(group, (this.#groups.get(group) ?? 0) + 1);
-    new WatchSession(call, group, this.#upstream.clock, () => {
+    new WatchSession(call, group, this.#upstream, () => {
       const sessionCount = this.#groups.get(group)! - 1;
       if (sessionCount > 0) return void this.#groups.set(group, sessionCount);
       this.#groups.delete(group);
@@ -93,7 +92,7 @@ class WatchSession implements ProgressListener {
   readonly #compacted = new Map<bigint, ClientWatcher>();
   /** Watchers that were suspended because the client's stream was full. They resume when it drains. */
   readonly #behind = new Set<ClientWatcher>();
-  readonly #clock: Clock;
+  readonly #upstream: Upstream;
   /** The new watchers whose refusal for an expired token is held back. */
   #endingCount = 0;
   #nextId = 0n;
@@ -103,8 +102,8 @@ class WatchSession implements ProgressListener {
    */
   #isPaused = false;
 
-  constructor(call: StreamCall, group: WatchGroup, clock: Clock, onEnd: () => void) {
-    this.#clock = clock;
+  constructor(call: StreamCall, group: WatchGroup, upstream: Upstream, onEnd: () => void) {
+    this.#upstream = upstream;
     this.call = call;
     this.#group = group;
     call.onMessage((bytes) => this.#take(bytes));
@@ -150,7 +149,7 @@ class WatchSession implements ProgressListener {
     if (refusal !== undefined) {
       this.#release(watcher);
       const hasOldToken = this.#watchers.size > 0 && cancellationOf(refusal).reason === "INVALID_AUTH_TOKEN";
-      const resumes = hasOldToken && resumesWithNewToken(this.call, this.#clock.wallMs());
+      const resumes = hasOldToken && this.#upstream.renewedTokens.canResume(this.call, this.#upstream.clock.wallMs());
       return resumes ? this.#endForNewToken(refusal) : this.#refuse(refusal);
     }
     this.#unconfirmed.delete(watcher);
@@ -167,7 +166,7 @@ class WatchSession implements ProgressListener {
   #endForNewToken(refusal: string): void {
     this.#endingCount++;
     this.#group.awaitProgress(this);
-    this.#clock.after(PROGRESS_WAIT_MS, () => {
+    this.#upstream.clock.after(PROGRESS_WAIT_MS, () => {
       this.#endingCount--;
       this.#refuse(refusal);
     });
