@@ -38,15 +38,16 @@ function thisMachine(): Machine {
   };
 }
 
-/** Returns the members that a data directory has recorded. Removed members are included, without a name or a URL. */
+/** Returns the member list that a data directory has recorded, which is empty if no member has run there. */
 export type MembersIn = (dataDir: string) => Promise<readonly Pick<ListedMember, "name" | "peerUrls">[]>;
 
 /**
  * Sets the name, the data directory and the URLs that the operator has not set. Rejects with an Error if that is
  * impossible.
  *
- * A single entry is normally one DNS name for all members. If it is this member's recorded peer address, it is what
- * remains of a list after a shrink, and the member keeps that address and its name.
+ * A single entry is normally one DNS name for all members. If `--cluster-size` is 1 and the entry is this member's
+ * recorded peer address, it is what remains of a list after a shrink, and the member keeps that address and its name.
+ * A size file does not count, because it can grow the cluster under that name without a restart.
  */
 export async function placeMember(
   settings: Settings,
@@ -56,18 +57,18 @@ export async function placeMember(
   const autopilot = readAutopilot(settings);
   if (autopilot === undefined) return;
   const machine = machineOf();
-  const { peers, address, scheme } = autopilot;
+  const { peers, address, scheme, size } = autopilot;
   const given = advertisedAddress(settings, autopilot) ?? address, first = addressText(peers[0]);
   const local = address === undefined ? "0.0.0.0" : await localHost(address, machine);
   const dataDir = settings.string("data-dir") || await defaultDirectory(settings, autopilot, local, membersIn);
-  const members = peers.length === 1 && addressText(given ?? peers[0]) === first ? await membersIn(dataDir) : [];
-  const recorded = members.find(isAt(peers[0]));
+  const isAlone = size === 1 && peers.length === 1 && addressText(given ?? peers[0]) === first;
+  const recorded = isAlone ? (await membersIn(dataDir)).find(isAt(peers[0])) : undefined;
   settings.isListOfOne = recorded !== undefined;
   const { isListed } = readAutopilot(settings)!;
   const own = given ?? await findOwn(peers, isListed, machine);
-  // Under one DNS name, a pod's name may still resolve to its previous address. A member that has always been alone also
-  // listens on all addresses, as it did at its first start, when nothing was recorded.
-  const host = (isListed && members.length !== 1) || isLoopbackHost(local) || isIpAddress(own.host) ? local : "0.0.0.0";
+  // Under one DNS name, a pod's name may still resolve to its previous address. A list of one also listens on all
+  // addresses, because its clients may rely on that.
+  const host = peers.length > 1 || isLoopbackHost(local) || isIpAddress(own.host) ? local : "0.0.0.0";
   const clientScheme = hasClientTls(settings) ? "https" : "http";
   // Under one DNS name, the members' IP addresses may change. Members with loopback addresses share a host name.
   const isNamedByHost = !isListed && isIpAddress(own.host) && !isLoopbackHost(own.host);

@@ -154,12 +154,14 @@ const ALONE = "--cluster-peers db2 --cluster-size 1";
 const DB2 = { name: "db2", peerUrls: ["http://db2:2380"] };
 
 test.each([
-  ["at its first start", [], false, "0.0.0.0"],
-  ["that has always been alone", [DB2], true, "0.0.0.0"],
-  ["during a shrink", [DB2, { name: "db1", peerUrls: ["http://db1:2380"] }], true, "10.0.0.2"],
-  ["after a shrink", [DB2, { name: "", peerUrls: [] }], true, "10.0.0.2"],
-])("a member that lists only itself keeps its listen address %s", async (_, members, isListed, host) => {
-  const config = await configOf(`${ALONE} --cluster-address db2`, {}, () => Promise.resolve(members));
+  ["--cluster-size 1", [], false],
+  ["--cluster-size 1", [DB2], true],
+  ["--cluster-size 1", [DB2, { name: "db1", peerUrls: ["http://db1:2380"] }], true],
+  ["--cluster-size 3", [DB2], false],
+  ["--cluster-size-file size", [DB2], false],
+])("a single entry listens on all addresses, and is a list only at size 1: %s %j", async (size, members, isListed) => {
+  const args = `--cluster-peers db2 --cluster-address db2 ${size}`, host = "0.0.0.0";
+  const config = await configOf(args, {}, () => Promise.resolve(members));
   expect(config).toMatchObject({ autopilot: { isListed }, listenClientUrls: [{ host }], listenPeerUrls: [{ host }] });
 });
 

@@ -1,7 +1,7 @@
 /** Reads the member list of a data directory before the member has opened it. */
 
 import { utf8, utf8Text } from "../../base/bytes.ts";
-import { memberFromJson } from "../../cluster/membership/mod.ts";
+import { type ClusterMember, memberFromJson } from "../../cluster/membership/mod.ts";
 import type { MembersIn } from "../../config/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { Bucket } from "../../member/mod.ts";
@@ -19,16 +19,14 @@ export const recordedMembers: MembersIn = async (dataDir) => {
   return joined?.members ?? plan?.founders.map(({ name, peerUrl }) => ({ name, peerUrls: [peerUrl] })) ?? [];
 };
 
-async function membersInDatabase(path: string): ReturnType<MembersIn> {
-  const file = await systemDisk.open(path), members: Awaited<ReturnType<MembersIn>>[number][] = [];
+async function membersInDatabase(path: string): Promise<ClusterMember[]> {
+  const file = await systemDisk.open(path), members: ClusterMember[] = [];
   try {
-    const database = await BoltDatabase.open(file);
+    const bucket = await (await BoltDatabase.open(file)).bucket(utf8(Bucket.MEMBERS));
     // One step visits far more bytes than any member list has.
-    await (await database.bucket(utf8(Bucket.MEMBERS)))?.scan().step((bytes, _keyStart, _keySize, start, size) => {
+    await bucket?.scan().step((bytes, _keyStart, _keySize, start, size) => {
       members.push(memberFromJson(utf8Text(bytes.subarray(start, start + size))));
     });
-    const removed = await database.bucket(utf8(Bucket.MEMBERS_REMOVED));
-    await removed?.scan().step(() => void members.push({ name: "", peerUrls: [] }));
     return members;
   } finally {
     await file.close();
