@@ -13,6 +13,7 @@ import { EMPTY_CONF_STATE } from "../../cluster/raft/mod.ts";
 import { type BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { type DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import type { WalSnapshot } from "../../storage/wal/mod.ts";
+import { conditionOf } from "../../base/conditions/condition.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { DiskError } from "../../io/disk.ts";
 import { STORAGE_VERSION } from "../../base/version.ts";
@@ -60,8 +61,7 @@ export async function createDatabase(
   if (index > 0) {
     throw new DataDirectoryError(
       `${database.path} holds the state after entry ${index}, but there is no WAL in ${walPath}: ` +
-        `move it there, or correct --wal-dir. A restore without --wal-dir writes it to member/wal in the data ` +
-        `directory. If the WAL is lost, ${REMEDY}`,
+        conditionOf("WAL_MISSING").remedy,
     );
   }
   const state = captureState({ ...target, confState: EMPTY_CONF_STATE, index: 0, term: 0 });
