@@ -121,8 +121,17 @@ async function expectReadinessTiming(release: Release): Promise<void> {
     [{ extraEnv: [{ name: "ETCD_ELECTION_TIMEOUT", value: "4000" }] }, every(4)],
     [{ extraArgs: ["--election-timeout=5000"], readiness }, readiness],
   ];
-  for (const [values, timing] of timings) {
-    const [{ readinessProbe }] = (await statefulSetOf(release, values)).spec.template.spec.containers;
+  const paused = { initialDelaySeconds: 35 };
+  const pauses: [values: object, timing: object, version: string][] = [
+    [{}, paused, "1.27.0"],
+    [{}, paused, "v1.33.4-gke.100"],
+    [{}, {}, "v1.34.0-eks-1"],
+    [{ size: 1 }, {}, "1.33.4"],
+    [{ updateStrategy: "OnDelete" }, {}, "1.33.4"],
+  ];
+  for (const [values, timing, version = "1.34.0"] of [...timings, ...pauses]) {
+    const { spec } = await statefulSetOf(release, values, CHART, "--kube-version", version);
+    const [{ readinessProbe }] = spec.template.spec.containers;
     deepStrictEqual(readinessProbe, { httpGet: { path: "/readyz", port: "metrics" }, ...CHART_READINESS, ...timing });
   }
 }

@@ -1,4 +1,4 @@
-{{/* The pod template. The size and the users are in files, so changing them restarts no pod. */}}
+{{/* The pod template. The size and the users are in files, so that they can change without a restart. */}}
 {{- define "keelson.pod" -}}
 {{- $name := include "keelson.name" . -}}
 {{- $hasOwnTmp := false -}}
@@ -97,6 +97,11 @@ spec:
         periodSeconds: {{ $readiness.periodSeconds | default $election }}
         timeoutSeconds: {{ $readiness.timeoutSeconds | default $election }}
         failureThreshold: {{ $readiness.failureThreshold | default 2 }}
+        {{- $isRolling := and (ne (.Values.updateStrategy | default "") "OnDelete") (gt (include "keelson.replicas" . | int) 1) }}
+        {{- if and $isRolling (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
+        # Before 1.34, Kubernetes ignores minReadySeconds for Parallel pods (kubernetes#119234), so readiness has the pause.
+        initialDelaySeconds: {{ include "keelson.pauseSeconds" . }}
+        {{- end }}
       resources: {{ toJson .Values.resources }}
       securityContext:
         allowPrivilegeEscalation: false
@@ -154,6 +159,14 @@ spec:
   {{- if and $isOpenShift (eq (get $context $key | int) 65534) }}{{ $context = omit $context $key }}{{ end -}}
 {{- end -}}
 {{- toYaml $context -}}
+{{- end -}}
+
+{{/*
+The pause after each pod of a rolling update. A new pod can serve as soon as it reaches its peers, but they dial its old
+address while DNS caches that, usually for 30 s. If all pods were replaced within that time, none would reach another.
+*/}}
+{{- define "keelson.pauseSeconds" -}}
+35
 {{- end -}}
 
 {{/* Changes exactly when the pods would be restarted. */}}

@@ -21,9 +21,7 @@ spec:
   serviceName: {{ include "keelson.name" . }}-peers
   # No member is ready before the others run.
   podManagementPolicy: Parallel
-  # A new pod is ready as soon as it reaches its peers, but they dial its old address while DNS caches that, usually for
-  # 30 s. If all pods were replaced within that time, none would reach another.
-  minReadySeconds: 35
+  minReadySeconds: {{ include "keelson.pauseSeconds" . }}
   {{- if eq (.Values.updateStrategy | default "") "OnDelete" }}
   updateStrategy: { type: OnDelete }
   {{- else }}
