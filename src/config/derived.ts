@@ -116,7 +116,7 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
     // As in etcd, the debug log level also enables pprof.
     enablePprof: flags.enablePprof || settings.string("log-level") === "debug",
     tracing: readTracing(flags),
-    doubts: settings.doubts.all(),
+    doubts: settings.verdicts.doubts(),
   };
 }
 

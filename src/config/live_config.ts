@@ -1,14 +1,12 @@
 /** Handles SIGHUP: reopens the log files, and reloads the settings that can change in a running server. */
 import { isDeepStrictEqual } from "node:util";
 import type { Config } from "./config.ts";
-import { FLAGS, type Note, type Settings } from "./flags/mod.ts";
+import { FLAGS, type Settings } from "./flags/mod.ts";
 import type { ProcessLogger } from "../observability/log/mod.ts";
 
 export interface Configured {
   readonly settings: Settings;
   readonly config: Config;
-  /** The log messages that arose from reading the file and the environment. */
-  readonly notes: readonly Note[];
 }
 
 export interface ReloadParts {
@@ -64,8 +62,10 @@ export class LiveConfig {
     const fixed = FLAGS.filter(({ isLive }) => !isLive).map(({ name }) => name);
     const changed = live.filter(differsFrom(this.#current));
     const waiting = fixed.filter(differsFrom(start));
-    const isNew = (note: Note) => !this.#current.notes.some((known) => isDeepStrictEqual(known, note));
-    for (const { level, message, fields } of next.notes.filter(isNew)) log[level](message, fields);
+    const logged = this.#current.settings.verdicts.messages();
+    for (const [level, message, fields] of next.settings.verdicts.messages()) {
+      if (!logged.some((known) => isDeepStrictEqual(known, [level, message, fields]))) log[level](message, fields);
+    }
     this.#current = next;
     log.setLevel(next.config.logLevel);
     log.info("reloaded the configuration", { changed });

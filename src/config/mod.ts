@@ -22,13 +22,11 @@ export type { RegistrySettings } from "./discovery_settings.ts";
 export {
   ConflictError,
   type Doubt,
-  doubtNote,
   type Environment,
   FLAGS,
   gateStage,
   helpText,
   loadFileReader,
-  type Note,
   parseArguments,
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,

@@ -35,7 +35,7 @@ export function readPortSecurity(settings: Settings, port: "client" | "peer", ho
   const hasOnlySecret = file !== "" && caFile === "";
   const isVerifying = file !== "" || caFile !== "" || settings.boolean(`${prefix}client-cert-auth`);
   if (port === "client" && !isVerifying && settings.list("client-cert-allowed-cn").length > 0) {
-    settings.doubts.add("client-cert-allowed-cn", "--client-cert-allowed-cn", "ineffective");
+    settings.verdicts.doubt("client-cert-allowed-cn", "--client-cert-allowed-cn", "ineffective");
   }
   return {
     ...file !== "" && { secret: identity },

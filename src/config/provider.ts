@@ -37,10 +37,10 @@ export function readProvider(settings: Settings): ProviderSettings | undefined {
   const prefix = (name: string) => text(name) === NO_PREFIX ? "" : text(name);
   if (text("issuer") === "") return undefined;
   if (text("groups-claim") !== "" && prefix("username-prefix").startsWith(prefix("groups-prefix"))) {
-    settings.doubts.add("auth-oidc-groups-prefix", "--auth-oidc-groups-prefix", "prefixOfUsers");
+    settings.verdicts.doubt("auth-oidc-groups-prefix", "--auth-oidc-groups-prefix", "prefixOfUsers");
   }
   if (text("issuer").includes(DISCOVERY_PATH)) {
-    settings.doubts.add("auth-oidc-issuer", "--auth-oidc-issuer", "discoveryUrl");
+    settings.verdicts.doubt("auth-oidc-issuer", "--auth-oidc-issuer", "discoveryUrl");
   }
   return {
     issuer: text("issuer"),

@@ -1,4 +1,4 @@
-import { isTypo } from "../base/text/typo.ts";
+import { isNearMiss } from "../base/text/typo.ts";
 import {
   CommandError,
   type Console,
@@ -28,9 +28,8 @@ export function variableName(flag: Flag): string {
 /** Returns the environment variables whose names look like a typo of SECRET_VARIABLE. A member would refuse them. */
 export function misspelledSecretVariables(environment: Console["environment"]): string[] {
   return Object.keys(environment).filter((name) => {
-    const letters = name.toLowerCase().replace(/[^a-z\d]/g, "").replace(/^etcd/, "keelson");
-    const isNear = isTypo(letters, "keelsonsecretfile") || /^KEELSON_SECRET(?:_PATH)?$/.test(name);
-    return isNear && name !== SECRET_VARIABLE && Boolean(environment[name]);
+    const spelling = name.replace(/^KEELSON_SECRET(?:_PATH)?$/, SECRET_VARIABLE).replace(/^[\W_]*etcd/i, "KEELSON");
+    return isNearMiss(spelling, SECRET_VARIABLE) && name !== SECRET_VARIABLE && Boolean(environment[name]);
   });
 }
 

@@ -10,7 +10,6 @@ import {
   configText,
   type Configured,
   ConflictError,
-  doubtNote,
   type Environment,
   findDefaultHost,
   FLAGS,
@@ -18,7 +17,6 @@ import {
   LiveConfig,
   loadFileReader,
   makeConfig,
-  type Note,
   parseArguments,
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,
@@ -64,7 +62,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
 
   let start: Configured;
   let log: ProcessLogger;
-  let read: ReadSettings = { settings, notes: [] };
+  let read = settings;
   try {
     if (parsed.rest.length > 0) throw new ConfigError(`${JSON.stringify(parsed.rest[0])} is not a valid flag`);
     if (settings.boolean("version")) {
@@ -73,15 +71,15 @@ export async function run(argv: readonly string[], environment: Environment): Pr
     }
     read = await readSettings(settings, environment);
     if (!isConfigCommand) {
-      defaultToDataVolume(read.settings, environment);
-      const warn = (reason: string) => openEarlyLog("warn", read.settings).warn("autopilot is waiting", { reason });
-      await awaitPlacement(read.settings, warn);
+      defaultToDataVolume(read, environment);
+      const warn = (reason: string) => openEarlyLog("warn", read).warn("autopilot is waiting", { reason });
+      await awaitPlacement(read, warn);
     }
     start = await configure(read, environment);
     if (start.config.backup !== undefined) await checkBackupFiles(start.config.backup, start.config.backupKeyFile);
     if (isConfigCommand) {
       const log = openEarlyLog("warn", start.settings);
-      for (const note of start.notes) log[note.level](note.message, note.fields);
+      for (const [level, message, fields] of read.verdicts.messages()) log[level](message, fields);
       // When the member runs, its archiver logs this.
       const short = retentionCondition(start.config.backupRetentionMs);
       if (short !== undefined) log.warn(`the member ${short.text}`, { remedy: short.remedy });
@@ -90,14 +88,13 @@ export async function run(argv: readonly string[], environment: Environment): Pr
     }
     log = await openConfiguredLog(start, environment);
   } catch (error) {
-    reportRefusal(error as Error, read.settings);
+    reportRefusal(error as Error, read);
     return 1;
   }
 
-  const { config, notes } = start;
   forgetFaults();
   endOnFault((fault) => log.fatal("a fault in this program; ending", { error: fault, stacktrace: stackOf(fault) }));
-  for (const note of notes) log[note.level](note.message, note.fields);
+  for (const [level, message, fields] of read.verdicts.messages()) log[level](message, fields);
   log.info("Running: ", { args: withoutSecrets(argv) });
   warnOfSettings(start, log);
   const readAgain = async () => {
@@ -106,38 +103,36 @@ export async function run(argv: readonly string[], environment: Environment): Pr
     return await configure(await readSettings(settings, environment), environment);
   };
   live = new LiveConfig({ start, log, readAgain });
-  const code = await serve(config, log, live);
+  const code = await serve(start.config, log, live);
   await log.close();
   return code;
 }
 
-interface ReadSettings {
-  readonly settings: Settings;
-  readonly notes: readonly Note[];
-}
-
 /** Completes the flags from environment variables, or reads all settings from the config file if there is one. */
-async function readSettings(flagSettings: Settings, environment: Environment): Promise<ReadSettings> {
+async function readSettings(flagSettings: Settings, environment: Environment): Promise<Settings> {
   const raw = ["ETCD_CONFIG_FILE", "ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"].find((name) =>
     hasRawBytes(environment[name] ?? "")
   );
   if (raw !== undefined) throw new ConfigError(`cannot use ${raw}: ${NOT_UTF8}`);
   const path = flagSettings.string("config-file") || environment.ETCD_CONFIG_FILE || "";
-  if (path === "") return { settings: flagSettings, notes: readEnvironment(environment, flagSettings) };
+  if (path === "") {
+    readEnvironment(environment, flagSettings);
+    return flagSettings;
+  }
   const settings = new Settings();
-  const notes = await readConfigFile(path, settings);
+  await readConfigFile(path, settings);
   // If --secret-file were ignored like the other flags, the member would run without TLS and authentication.
   if ((flagSettings.isSet("secret-file") || environment.KEELSON_SECRET_FILE) && settings.string("secret-file") === "") {
     throw new ConfigError(`--config-file overrides --secret-file and its variable: set secret-file in ${path}`);
   }
-  return { notes: [...notes, ...reportOverridden(flagSettings, environment, settings)], settings };
+  reportOverridden(flagSettings, environment, settings);
+  return settings;
 }
 
-async function configure({ settings, notes }: ReadSettings, environment: Environment): Promise<Configured> {
+async function configure(settings: Settings, environment: Environment): Promise<Configured> {
   defaultToDataVolume(settings, environment);
   await findPlace(settings);
-  const config = makeConfig(settings, await findDefaultHost());
-  return { settings, config, notes: [...notes, ...config.doubts.map(doubtNote)] };
+  return { settings, config: makeConfig(settings, await findDefaultHost()) };
 }
 
 async function openConfiguredLog({ config, settings }: Configured, environment: Environment): Promise<ProcessLogger> {
@@ -159,7 +154,7 @@ function decodeFile(bytes: Buffer): string {
   return encoding === undefined ? rawText(bytes) : new TextDecoder(encoding as "utf-16", { fatal: true }).decode(bytes);
 }
 
-async function readConfigFile(path: string, settings: Settings): Promise<Note[]> {
+async function readConfigFile(path: string, settings: Settings): Promise<void> {
   const { readFileSettings } = await loadFileReader();
   let text: string;
   try {
@@ -168,15 +163,15 @@ async function readConfigFile(path: string, settings: Settings): Promise<Note[]>
     throw new ConfigError(`--config-file cannot be read: ${(error as Error).message}`);
   }
   try {
-    return [...readFileSettings(text, settings), {
-      level: "info",
-      message:
-        "loaded server configuration, other configuration command line flags and environment variables will be ignored if provided",
-      fields: { path },
-    }];
+    readFileSettings(text, settings);
   } catch (error) {
     throw new ConfigError(`--config-file ${path}: ${(error as Error).message}`);
   }
+  settings.verdicts.log(
+    "info",
+    "loaded server configuration, other configuration command line flags and environment variables will be ignored if provided",
+    { path },
+  );
 }
 
 /** Opens a log on standard error for use until the configured log is open. It honors `--log-format=json`. */

@@ -7,7 +7,7 @@ import { expect, test } from "bun:test";
 import { isDeepStrictEqual } from "node:util";
 import { findTool } from "../../src/cli/tools.ts";
 import { readFileSettings } from "../../src/config/flags/file.ts";
-import { fileKey, findFlag, type Flag, FLAGS, type Note, variableNames } from "../../src/config/flags/mod.ts";
+import { fileKey, findFlag, type Flag, FLAGS, variableNames } from "../../src/config/flags/mod.ts";
 import { makeConfig, parseArguments, readEnvironment, Settings } from "../../src/config/mod.ts";
 import { type Command, findCommand, flagsOf, parseFlags } from "../../src/terminal/command_line/mod.ts";
 
@@ -82,11 +82,10 @@ function parse(args: string[], settings: Settings) {
   const parsed = parseArguments(args, settings);
   if (parsed.kind === "error") throw new Error(parsed.message);
   expect(parsed).toEqual({ kind: "parsed", rest: [] });
-  return [];
 }
 
-/** Each source reads values of a flag into settings, and returns notes. */
-const SOURCES: Record<string, (flag: Flag, values: Values, settings: Settings) => Note[]> = {
+/** Each source reads values of a flag into settings. */
+const SOURCES: Record<string, (flag: Flag, values: Values, settings: Settings) => void> = {
   flag: ({ name }, values, settings) =>
     parse(
       values.flatMap((value) => value === undefined ? [`--${name}`, "--pre-vote"] : `--${name}=${value}`),
@@ -99,7 +98,7 @@ const SOURCES: Record<string, (flag: Flag, values: Values, settings: Settings) =
     const isPlain = (value = "") =>
       value === "" || (!["string", "list", "set"].includes(kind) && value === value.trim());
     const lines = values.map((value) => `  ${key}: ${isPlain(value) ? value : JSON.stringify(value)}\n`);
-    return readFileSettings((group ? `${group}:\n` : "") + lines.join(""), settings);
+    readFileSettings((group ? `${group}:\n` : "") + lines.join(""), settings);
   },
 };
 
@@ -107,8 +106,10 @@ function memberReader(flag: Flag, source: string) {
   const readWith = (companions: string[]): Read => (values) => {
     const settings = new Settings();
     parse(companions.filter((argument) => !argument.startsWith(`--${flag.name}=`)), settings);
-    const notes = SOURCES[source](flag, values, settings).filter(({ level }) => level === "warn");
-    return { warnings: [...notes, ...makeConfig(settings).doubts], value: settings.value(flag.name) };
+    SOURCES[source](flag, values, settings);
+    makeConfig(settings);
+    const warnings = settings.verdicts.messages().filter(([level]) => level === "warn");
+    return { warnings, value: settings.value(flag.name) };
   };
   return COMPANIONS.map(readWith).find((read) => {
     try {
@@ -216,7 +217,7 @@ test("a list of allowed names that restricts nothing is reported", () => {
   expect(doubtsOf(["--client-cert-allowed-cn=a"])).toMatchObject([{ slip: "ineffective", isSensitive: true }]);
   const settings = new Settings();
   readFileSettings("tls-san: []\nclient-transport-security: {allowed-cn: []}", settings);
-  expect(settings.doubts.all()).toMatchObject([{ slip: "empty", isSensitive: true }]);
+  expect(settings.verdicts.doubts()).toMatchObject([{ slip: "empty", isSensitive: true }]);
 });
 
 test("a list of allowed names with only empty entries still allows no client", () => {
@@ -229,7 +230,7 @@ test("a later YAML document is reported, and refused if only it sets access or t
   const read = (text: string) => {
     const settings = new Settings();
     readFileSettings(text, settings);
-    return settings.doubts.all().map(({ slip }) => slip);
+    return settings.verdicts.doubts().map(({ slip }) => slip);
   };
   expect(read("---\nname: a\n---\n# nothing\n")).toEqual([]);
   expect(read("name: a\n---\nlog-level: debug\n")).toEqual(["laterDocument"]);
@@ -252,7 +253,7 @@ test.each([
 ])("a misplaced or misspelled setting for access or the backup is reported: %j", (text, setting) => {
   const settings = new Settings();
   readFileSettings(`${text}\nunknown: 1\n`, settings);
-  expect(settings.doubts.all()).toEqual([{ setting, slip: "unrecognized", isSensitive: true }]);
+  expect(settings.verdicts.doubts()).toEqual([{ setting, slip: "unrecognized", isSensitive: true }]);
 });
 
 test("a misspelled variable of the backup is reported", () => {
@@ -265,7 +266,7 @@ test("a group that a file has twice is reported, since the second replaces the f
   const settings = new Settings();
   const group = "client-transport-security";
   readFileSettings(`${group}: {client-cert-auth: true}\n${group}: {cert-file: a}\nname: a\nname: a\n`, settings);
-  expect(settings.doubts.all()).toEqual([{ setting: group, slip: "repeated", isSensitive: true }]);
+  expect(settings.verdicts.doubts()).toEqual([{ setting: group, slip: "repeated", isSensitive: true }]);
 });
 
 test("a file that an earlier `keelson config` wrote, with nanoseconds, keeps its meaning", () => {

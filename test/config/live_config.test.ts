@@ -5,11 +5,12 @@ import { parseArguments, Settings } from "../../src/config/flags/mod.ts";
 import { readFileSettings } from "../../src/config/flags/file.ts";
 import { type Configured, LiveConfig } from "../../src/config/live_config.ts";
 import type { ProcessLogger } from "../../src/observability/log/mod.ts";
+import { notesOf } from "./flags/notes.ts";
 
 function configuredBy(yaml: string): Configured {
   const settings = new Settings();
-  const notes = readFileSettings(yaml, settings);
-  return { settings, config: makeConfig(settings), notes };
+  readFileSettings(yaml, settings);
+  return { settings, config: makeConfig(settings) };
 }
 
 /** A log that keeps what it is told. */
@@ -107,7 +108,7 @@ test("the text of a configuration says where values come from, and is a file tha
   expect(text).toMatch(/^name: "a" +# --name$/m);
   expect(text).toMatch(/^# snapshot-count: 10000$/m);
   const read = new Settings();
-  expect(readFileSettings(text, read)).toEqual([]);
+  expect(notesOf(readFileSettings, text, read)).toEqual([]);
   expect(makeConfig(read)).toEqual(makeConfig(settings));
   expect(read.all().map(({ flag }) => flag.name).sort()).toEqual(settings.all().map(({ flag }) => flag.name).sort());
 

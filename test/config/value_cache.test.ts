@@ -3,6 +3,7 @@ import { chooseValueCacheSize, makeConfig } from "../../src/config/mod.ts";
 import { parseArguments, readEnvironment, Settings } from "../../src/config/flags/mod.ts";
 import { readFileSettings } from "../../src/config/flags/file.ts";
 import type { Logger } from "../../src/io/log.ts";
+import { notesOf } from "./flags/notes.ts";
 
 const LIMIT = 4 * 2 ** 30;
 
@@ -45,7 +46,7 @@ test.each(["-1", "25%", "lots", "1e9", "0.1", "99999999PB"])("%j is no size", (t
 
 test("a variable that is no size draws a warning, and the default stays", () => {
   const settings = new Settings();
-  const notes = readEnvironment({ ETCD_SCRUB_BYTES_PER_SECOND: "fast" }, settings);
+  const notes = notesOf(readEnvironment, { ETCD_SCRUB_BYTES_PER_SECOND: "fast" }, settings);
   expect(notes.map(({ message }) => message)).toEqual(["ignored environment variable"]);
   expect(makeConfig(settings).scrubBytesPerSecond).toBe(16 << 20);
 });

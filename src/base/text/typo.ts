@@ -9,3 +9,22 @@ export function isTypo(typed: string, name: string): boolean {
   const [x, y] = [typed.slice(same), name.slice(same)];
   return x.slice(1) === y.slice(1) || x.slice(1) === y || x === y.slice(1) || x === y[1] + y[0] + y.slice(2);
 }
+
+/** Typos are detected only in settings of at least this length. Shorter ones are one letter away from ordinary words. */
+const SETTING_LENGTH_MIN = 7;
+
+/** Whether `written` is the setting `name` or a typo of it, ignoring case and separators. */
+export function isNearMiss(written: string, name: string): boolean {
+  const a = lettersOf(written), b = lettersOf(name);
+  return a === b || (b.replace(/^etcd|^keelson/, "").length >= SETTING_LENGTH_MIN && isTypo(a, b));
+}
+
+/** A quick test of whether `written` could be a misspelling of a setting whose name begins with `prefix`. */
+export function beginsNear(written: string, prefix: string): boolean {
+  const a = lettersOf(written), b = lettersOf(prefix);
+  return [-1, 0, 1].some((extra) => isTypo(a.slice(0, b.length + extra), b));
+}
+
+function lettersOf(text: string): string {
+  return text.toLowerCase().replace(/[^a-z\d]/g, "");
+}

@@ -1,14 +1,14 @@
 /** Settings from `ETCD_...` and `KEELSON_...` variables: the flag's name in capitals, dashes as underscores. */
 
-import { invisibleCharacterIn, withCause } from "../../base/text/pasted.ts";
+import { invisibleCharacterIn } from "../../base/text/pasted.ts";
+import { beginsNear } from "../../base/text/typo.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
-import { SENSITIVE_FLAGS } from "./doubts.ts";
 import type { Flag } from "./flag.ts";
-import { beginsNear, isNearMiss, nearMissError, SECURITY_FLAGS } from "./near_miss.ts";
-import { type Note, pastingNote } from "./note.ts";
+import { doubtNearMiss, refuseNearMiss } from "./near_miss.ts";
 import { replaceRetiredFlags, RETIRED_FLAGS } from "./retired.ts";
 import type { Settings } from "./settings.ts";
 import { findFlag, FLAGS } from "./table.ts";
+import { SECURITY_FLAGS } from "./verdicts.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -76,26 +76,23 @@ function allVariables(): { flag: Flag; variable: string }[] {
  * An `ETCD_` variable that etcd 3.7 ignores only draws a warning if it cannot be used: images and scripts set
  * ETCD_VERSION or ETCD_BACKUP_INTERVAL for their own purposes. The exception is a near miss of a security setting.
  */
-export function readEnvironment(environment: Environment, settings: Settings): Note[] {
-  const notes: Note[] = [];
+export function readEnvironment(environment: Environment, settings: Settings): void {
   const used = new Map<Flag, string>();
   let problem: Error | undefined;
-  const ignore = (variable: string, reason: string): void => void notes.push(ignoredNote(variable, reason));
 
   for (const { flag, variable } of allVariables()) {
     const text = environment[variable];
     const isOfEtcd = !flag.isOwn && findFlag(flag.name) !== undefined;
     if (text === undefined) continue;
     if (!settings.isSet(flag.name)) {
-      settings.doubts.check(flag, variable, text);
+      settings.verdicts.check(flag, variable, text);
       if (text === "") continue;
     }
     if (flag.name === "version") {
-      const fields = { key: variable, value: text };
-      notes.push({ level: "warn", message: "cannot set special environment variable", fields });
+      settings.verdicts.log("warn", "cannot set special environment variable", { key: variable, value: text });
     } else if (settings.isSet(flag.name)) {
       if (isOfEtcd) throw new ConflictError(variable);
-      ignore(variable, `${used.get(flag) ?? `--${flag.name}`} is given, too`);
+      ignore(settings, variable, `${used.get(flag) ?? `--${flag.name}`} is given, too`);
     } else {
       try {
         settings.set(flag, text, "environment");
@@ -104,7 +101,7 @@ export function readEnvironment(environment: Environment, settings: Settings): N
         const value = flag.isSecret ? HIDDEN : JSON.stringify(text);
         const reason = `invalid value ${value} for ${variable}: ${(error as Error).message}`;
         if (isOfEtcd || variable.startsWith(OWN_PREFIX)) problem = new Error(reason);
-        else ignore(variable, reason);
+        else ignore(settings, variable, reason);
       }
     }
   }
@@ -114,51 +111,45 @@ export function readEnvironment(environment: Environment, settings: Settings): N
     const needed = NEEDS.find(([pattern]) => pattern.test(flag.name))?.[1];
     if (needed !== undefined && needed !== flag.name && !settings.isSet(needed)) {
       settings.take(flag.name);
-      ignore(variable, `it has no effect without --${needed}`);
+      ignore(settings, variable, `it has no effect without --${needed}`);
       continue;
     }
-    notes.push({
-      level: "info",
-      message: "recognized and used environment variable",
-      fields: { "variable-name": variable, "variable-value": flag.isSecret ? HIDDEN : environment[variable] },
-    });
+    const fields = { "variable-name": variable, "variable-value": flag.isSecret ? HIDDEN : environment[variable] };
+    settings.verdicts.log("info", "recognized and used environment variable", fields);
   }
-  notes.push(...replaceRetiredFlags(settings), ...settings.pastingMistakes().map(pastingNote));
-  return [...notes, ...checkUnknown(environment, settings)];
+  replaceRetiredFlags(settings);
+  for (const mistake of settings.pastingMistakes()) settings.verdicts.logPasted(mistake);
+  checkUnknown(environment, settings, true);
 }
 
 /**
  * Warns of the `KEELSON_` variables and own `flags` that a configuration file overrides. Those that the file does not
  * replace become doubts. Throws for a misspelled security variable.
  */
-export function reportOverridden(flags: Settings, environment: Environment, settings: Settings): Note[] {
-  const ignored = allVariables().filter(({ variable }) => variable.startsWith(OWN_PREFIX) && environment[variable]);
+export function reportOverridden(flags: Settings, environment: Environment, settings: Settings): void {
+  for (const { variable } of allVariables()) {
+    if (variable.startsWith(OWN_PREFIX) && environment[variable]) {
+      ignore(settings, variable, "--config-file overrides it");
+    }
+  }
   for (const { name } of FLAGS.filter(({ name, isOwn }) => isOwn && !settings.isSet(name))) {
     const given = flags.isSet(name) ? `--${name}` : variableNames(name).find((variable) => environment[variable]);
-    if (given !== undefined) settings.doubts.add(name, given, "overridden");
+    if (given !== undefined) settings.verdicts.doubt(name, given, "overridden");
   }
-  const unknown = checkUnknown(environment, settings);
-  return [
-    ...ignored.map(({ variable }) => ignoredNote(variable, "--config-file overrides it")),
-    ...unknown.filter(({ fields }) => String(fields?.["environment-variable"]).startsWith(OWN_PREFIX)),
-  ];
+  checkUnknown(environment, settings, false);
 }
 
-function ignoredNote(variable: string, reason: string): Note {
-  return {
-    level: "warn",
-    message: "ignored environment variable",
-    fields: { "environment-variable": variable, reason },
-  };
+function ignore({ verdicts }: Settings, variable: string, reason: string): void {
+  verdicts.log("warn", "ignored environment variable", { "environment-variable": variable, reason });
 }
 
-function checkUnknown(environment: Environment, settings: Settings): Note[] {
+/** Unless the environment `isRead`, only unknown `KEELSON_` variables are logged, since etcd logs none then. */
+function checkUnknown(environment: Environment, settings: Settings, isRead: boolean): void {
   const known = [...ROOT_PASSWORD_VARIABLES, ...allVariables().map(({ variable }) => variable)];
   const unprotected = [
     ...SECURITY_FLAGS.filter((name) => !settings.isSet(name)).map(variableName),
     ...ROOT_PASSWORD_VARIABLES.some((name) => environment[name]) ? [] : ROOT_PASSWORD_VARIABLES,
   ];
-  const notes: Note[] = [];
   for (const [name, text] of Object.entries(environment)) {
     if (!text || known.includes(name) || OF_THE_PLATFORM.test(name)) continue;
     // Skip names whose prefix resembles neither ETCD_ nor KEELSON_. Kubernetes sets several variables for each Service,
@@ -169,20 +160,17 @@ function checkUnknown(environment: Environment, settings: Settings): Note[] {
       name.startsWith(PREFIX) ? name.replace(PREFIX, OWN_PREFIX) : name.replace(OWN_PREFIX, PREFIX),
       name.replace(/^(KEELSON_SECRET)(?:_PATH)?$/, "$1_FILE"),
     ];
-    const meant = unprotected.find((variable) => spellings.some((spelling) => isNearMiss(spelling, variable)));
     const invisible = invisibleCharacterIn(`the name of the variable ${name}`, name);
-    if (meant !== undefined) throw new Error(withCause(nearMissError(name, meant).message, invisible));
-    if (invisible !== undefined) notes.push(pastingNote(invisible));
-    const missed = SENSITIVE_FLAGS.find((flag) => !settings.isSet(flag) && isNearMiss(name, variableName(flag)));
-    if (missed !== undefined) settings.doubts.add(missed, name, "unrecognized");
-    if (!name.startsWith(PREFIX) && !name.startsWith(OWN_PREFIX)) continue;
+    refuseNearMiss(name, spellings, unprotected, invisible);
+    if (isRead) settings.verdicts.logPasted(invisible);
+    doubtNearMiss(settings, name, name, variableName);
+    if (!(isRead && name.startsWith(PREFIX)) && !name.startsWith(OWN_PREFIX)) continue;
     const near = spellings.find((spelling) => known.includes(spelling)) ??
       namesNear(name.toLowerCase(), known.map((variable) => variable.toLowerCase()))[0]?.toUpperCase();
     // Unlike etcd, this omits the value: it may be a password.
     const fields = { "environment-variable": name, ...near && { advice: `use ${near}` } };
-    notes.push({ level: "warn", message: "unrecognized environment variable", fields });
+    settings.verdicts.log("warn", "unrecognized environment variable", fields);
   }
-  return notes;
 }
 
 /** A flag and a variable set the same thing. */

@@ -5,15 +5,14 @@
 
 import { invisibleCharacterIn, strayQuotesIn, withCause } from "../../base/text/pasted.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
-import { SENSITIVE_FLAGS } from "./doubts.ts";
 import { HIDDEN } from "./environment.ts";
 import { fileKey, GROUPS, NOT_IN_FILES, OTHER_GROUPS } from "./file_keys.ts";
 import { entriesOf, type Flag, formOf } from "./flag.ts";
-import { isNearMiss, nearMissError, SECURITY_FLAGS } from "./near_miss.ts";
-import { type Note, pastingNote } from "./note.ts";
+import { doubtNearMiss, refuseNearMiss } from "./near_miss.ts";
 import { findRetiredFlag, replaceRetiredFlags } from "./retired.ts";
 import type { Settings } from "./settings.ts";
 import { findFlag, FLAGS } from "./table.ts";
+import { SECURITY_FLAGS, SENSITIVE_FLAGS } from "./verdicts.ts";
 import { YamlValue } from "./yaml.ts";
 
 /** In a configuration file, etcd treats these values as "use the default". */
@@ -29,40 +28,47 @@ const KEY_DEPTH_MAX = 4;
 const IGNORED_BY_ETCD = /^(?:v2-deprecation$|raft-|socket-reuse-|discovery-(?:dial|request|keepalive)-)/;
 
 /** Puts the file's values into `settings`. Throws an Error that says which key is wrong and what it should be. */
-export function readFileSettings(text: string, settings: Settings): Note[] {
+export function readFileSettings(text: string, settings: Settings): void {
   // Find and report an invisible character. YAML treats it as a letter, so it may otherwise show only as an error in
   // another line, or as an unknown key.
   const invisible = text.replace(/^\ufeff/, "").split(/\r\n?|\n/)
     .map((line, at) => invisibleCharacterIn(`line ${at + 1}`, line.replace(/(?:^|[ \t])#.*/, ""))).find(Boolean);
   try {
-    return [...readDocument(text, settings), ...invisible === undefined ? [] : [pastingNote(invisible)]];
+    readDocument(text, settings);
+    settings.verdicts.logPasted(invisible);
   } catch (error) {
     throw new Error(withCause((error as Error).message, invisible));
   }
 }
 
-function readDocument(text: string, settings: Settings): Note[] {
+function readDocument(text: string, settings: Settings): void {
   const [document, ...later] = YamlValue.parse(text);
-  const reading: Reading = { settings, unknown: [], nearMisses: [], strays: new Map(), notes: [] };
-  if (document?.isNull === false) readMapping(document, "", reading);
+  const unknown = document?.isNull === false ? readMapping(document, "", settings) : [];
   checkLaterDocuments(later.filter(({ isNull }) => !isNull), settings);
-  const { unknown, nearMisses, notes } = reading;
-  const miss = nearMisses.find(({ flagNames }) => !flagNames.some((name) => settings.isSet(name)));
-  if (miss !== undefined) throw nearMissError(miss.written, miss.meant);
-  for (const [path, key] of reading.strays) {
-    const meant = SENSITIVE_FLAGS.find((name) => !settings.isSet(name) && isNearMiss(key, name));
-    if (meant !== undefined) settings.doubts.add(meant, path, "unrecognized");
-  }
+  const keys = unknown.map((key) => checkUnknown(key, settings));
   // All unknown keys go into one log line, because the log drops some repetitions of a message.
-  if (unknown.length > 0) {
-    notes.push({ level: "warn", message: "unrecognized keys in the configuration file", fields: { keys: unknown } });
-  }
-  return [...notes, ...replaceRetiredFlags(settings)];
+  if (keys.length > 0) settings.verdicts.log("warn", "unrecognized keys in the configuration file", { keys });
+  replaceRetiredFlags(settings);
+}
+
+/** Refuses or doubts a key that resembles a missing setting. Returns the key for the log, with similar names. */
+function checkUnknown({ prefix, written, value }: UnknownKey, settings: Settings): string {
+  const group = groupAt(prefix.slice(0, -1)), key = written.toLowerCase();
+  const missing = (group ? Object.keys(group) : [...SECURITY_FLAGS, ...Object.keys(GROUPS)]).filter((name) => {
+    const flagNames = Object.values(GROUPS[name] ?? [group?.[name] ?? name]).filter((flag) =>
+      SECURITY_FLAGS.includes(flag)
+    );
+    return flagNames.length > 0 && !flagNames.some((flag) => settings.isSet(flag));
+  });
+  refuseNearMiss(prefix + written, [key], missing);
+  for (const path of keyPaths(value, [key])) doubtNearMiss(settings, prefix + path.join("."), path.at(-1)!);
+  const near = namesNear(written, group ? Object.keys(group) : topLevelKeys());
+  return prefix + (near.length === 0 ? written : `${written} (${near.join(" or ")}?)`);
 }
 
 /** etcd ignores all documents but the first. That is refused if it would drop a setting for access or the backup. */
 function checkLaterDocuments(documents: readonly YamlValue[], settings: Settings): void {
-  if (documents.length > 0) settings.doubts.add("config-file", "--config-file", "laterDocument");
+  if (documents.length > 0) settings.verdicts.doubt("config-file", "--config-file", "laterDocument");
   const lost = documents.flatMap((document) => keyPaths(document)).find((path) => {
     const name = groupAt(path.slice(0, -1).join("."))?.[path.at(-1)!] ?? path.join(".");
     return SENSITIVE_FLAGS.includes(name) && !settings.isSet(name);
@@ -79,21 +85,21 @@ function keyPaths(value: YamlValue, path: readonly string[] = []): (readonly str
   return children.length === 0 ? [path] : children.flatMap(([key, child]) => keyPaths(child, [...path, key]));
 }
 
-interface Reading {
-  readonly settings: Settings;
-  readonly unknown: string[];
-  /** Unknown keys that resemble a security setting. `flagNames` are the security flags that the key `meant` sets. */
-  readonly nearMisses: { written: string; meant: string; flagNames: readonly string[] }[];
-  /** The names of the unknown keys, and of the keys nested in them, by path. */
-  readonly strays: Map<string, string>;
-  readonly notes: Note[];
+interface UnknownKey {
+  /** The path of the key's group and a dot, or empty at the top level. */
+  readonly prefix: string;
+  readonly written: string;
+  readonly value: YamlValue;
 }
 
-/** `path` is the path of a group of keys, or empty for the whole file. Keys are case-insensitive, as in etcd. */
-function readMapping(mapping: YamlValue, path: string, reading: Reading): void {
+/**
+ * Reads a group of keys, or the whole file if `path` is empty, and returns the unknown keys. Keys are case-insensitive,
+ * as in etcd.
+ */
+function readMapping(mapping: YamlValue, path: string, settings: Settings): UnknownKey[] {
   const entries = mapping.entries();
   if (entries === undefined) throw new Error(`${path || "the file"} must be a mapping of keys to values`);
-  const group = groupAt(path);
+  const group = groupAt(path), unknown: UnknownKey[] = [];
   const prefix = path === "" ? "" : `${path}.`;
   const flagNameOf = (key: string): string => group === undefined ? key : Object.hasOwn(group, key) ? group[key] : "";
   // If two keys differ only in case, etcd takes the one that sorts last, which is the one in lower case.
@@ -101,26 +107,16 @@ function readMapping(mapping: YamlValue, path: string, reading: Reading): void {
   for (const [written, value] of [...entries].sort(([a], [b]) => isLower(a) - isLower(b))) {
     const key = written.toLowerCase();
     if (!key.includes(".") && groupAt(prefix + key) !== undefined) {
-      if (!value.isNull) readMapping(value, prefix + key, reading);
-      continue;
+      if (!value.isNull) unknown.push(...readMapping(value, prefix + key, settings));
+    } else if (!readKey(prefix + key, flagNameOf(key), value, settings) && !value.isNull) {
+      unknown.push({ prefix, written, value });
     }
-    const flagName = flagNameOf(key);
-    if (readKey(prefix + key, flagName, value, reading) || value.isNull) continue;
-    for (const meant of group === undefined ? [...SECURITY_FLAGS, ...Object.keys(GROUPS)] : Object.keys(group)) {
-      const flagNames = Object.values(GROUPS[meant] ?? [group?.[meant] ?? meant]).filter((name) =>
-        SECURITY_FLAGS.includes(name)
-      );
-      if (flagNames.length > 0 && isNearMiss(key, meant)) {
-        reading.nearMisses.push({ written: prefix + written, meant, flagNames });
-      }
-    }
-    for (const path of keyPaths(value, [key])) reading.strays.set(prefix + path.join("."), path.at(-1)!);
-    reading.unknown.push(prefix + withNamesNear(written, group === undefined ? topLevelKeys() : Object.keys(group)));
   }
   for (const key of mapping.repeatedKeys) {
     const [flagName] = Object.values(groupAt(prefix + key) ?? [flagNameOf(key)]);
-    if (findFlag(flagName) !== undefined) reading.settings.doubts.add(flagName, prefix + key, "repeated");
+    if (findFlag(flagName) !== undefined) settings.verdicts.doubt(flagName, prefix + key, "repeated");
   }
+  return unknown;
 }
 
 function groupAt(path: string): Readonly<Record<string, string>> | undefined {
@@ -131,25 +127,20 @@ function topLevelKeys(): string[] {
   return [...Object.keys(GROUPS), ...FLAGS.map(({ name }) => name).filter((name) => fileKey(name)?.length === 1)];
 }
 
-function withNamesNear(key: string, names: readonly string[]): string {
-  const near = namesNear(key, names);
-  return near.length === 0 ? key : `${key} (${near.join(" or ")}?)`;
-}
-
 /** Reads one key into the settings. Returns false if configuration files have no such key. */
-function readKey(key: string, flagName: string, value: YamlValue, { settings, notes }: Reading): boolean {
+function readKey(key: string, flagName: string, value: YamlValue, settings: Settings): boolean {
   const retired = findRetiredFlag(flagName);
   const flag = findFlag(flagName) ?? retired?.flag;
   if (flag === undefined || flag.kind === "ignored" || NOT_IN_FILES.has(flagName)) return false;
   try {
-    if (value.isNull) settings.doubts.check(flag, key, "");
+    if (value.isNull) settings.verdicts.check(flag, key, "");
     else setFromFile(flag, key, value, settings);
     if (flag.kind === "duration" && Number(value.integer) > 0 && Number(value.integer) < 1e6) {
-      notes.push({ level: "warn", message: "a duration without a unit counts nanoseconds", fields: { key } });
+      settings.verdicts.log("warn", "a duration without a unit counts nanoseconds", { key });
     }
   } catch (error) {
     if (retired === undefined && !IGNORED_BY_ETCD.test(key)) throw error;
-    notes.push({ level: "warn", message: "ignored a key in the configuration file", fields: { error } });
+    settings.verdicts.log("warn", "ignored a key in the configuration file", { error });
   }
   return true;
 }
@@ -159,7 +150,7 @@ function setFromFile(flag: Flag, key: string, value: YamlValue, settings: Settin
   const elements = items?.every((item) => item !== undefined) ? items : undefined;
   const text = elements?.join(",") ?? textOf(flag, key, value);
   // An empty YAML list is the usual way to say "none", but in a list of allowed names it means "all".
-  if (elements?.length !== 0 || flag.allowsAllIfEmpty) settings.doubts.check(flag, key, text, elements);
+  if (elements?.length !== 0 || flag.allowsAllIfEmpty) settings.verdicts.check(flag, key, text, elements);
   // A comma is part of an element here, as in the common name "Example, Inc.".
   if (flag.kind === "list" && elements) return settings.setValue(flag, entriesOf(flag, elements), text, "file");
   if (flag.kind === "duration" && value.integer !== undefined) {

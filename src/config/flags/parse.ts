@@ -63,12 +63,12 @@ export function parseArguments(args: readonly string[], settings: Settings): Par
       // Between two of etcd's flags this is accepted, as in etcd.
       const next = findFlag(flagNameIn(text));
       if (next && (flag.isOwn || next.isOwn)) return { kind: "error", message: swallowingText(name, next.name) };
-      if (next) settings.doubts.add(next.name, `--${name}`, "swallowing");
+      if (next) settings.verdicts.doubt(next.name, `--${name}`, "swallowing");
     }
     if (retired?.isEssential?.(text)) return { kind: "error", message: `--${name} was removed: ${retired.removal}` };
     const isRepeated = settings.all().some((earlier) => earlier.flag === flag && earlier.text !== text);
-    if (flag.isOwn && isRepeated) settings.doubts.add(name, `--${name}`, "repeated");
-    else if (!settings.isSet(name)) settings.doubts.check(flag, `--${name}`, text);
+    if (flag.isOwn && isRepeated) settings.verdicts.doubt(name, `--${name}`, "repeated");
+    else if (!settings.isSet(name)) settings.verdicts.check(flag, `--${name}`, text);
     try {
       settings.set(flag, text, "flag");
     } catch (error) {

@@ -4,7 +4,6 @@
  */
 
 import { etcd, type Flag } from "./flag.ts";
-import type { Note } from "./note.ts";
 import type { Settings, Source } from "./settings.ts";
 import { findFlag } from "./table.ts";
 
@@ -91,8 +90,7 @@ export function findRetiredFlag(name: string): RetiredFlag | undefined {
 /**
  * Moves the retired settings to their successors, unless those are set too. Call it when all sources have been read.
  */
-export function replaceRetiredFlags(settings: Settings): Note[] {
-  const notes: Note[] = [];
+export function replaceRetiredFlags(settings: Settings): void {
   for (const { flag, successor, gate, removal } of RETIRED_FLAGS) {
     const setting = settings.take(flag.name);
     if (setting === undefined) continue;
@@ -107,9 +105,8 @@ export function replaceRetiredFlags(settings: Settings): Note[] {
       const isApplied = setGate(settings, gate, value as boolean, source);
       outcome = `is deprecated${isApplied ? "" : " and ignored"}: use --feature-gates=${gate}=${value}`;
     }
-    notes.push({ level: "warn", message: `--${flag.name} ${outcome}`, fields: { source } });
+    settings.verdicts.log("warn", `--${flag.name} ${outcome}`, { source });
   }
-  return notes;
 }
 
 /** Sets a gate. Returns false instead if --feature-gates names it, or if a gate that it depends on is off. */

@@ -3,10 +3,10 @@
 import { pastingMistakeIn } from "../../base/text/pasted.ts";
 import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { NOT_UTF8 } from "../../terminal/command_line/mod.ts";
-import { Doubts } from "./doubts.ts";
 import { defaultValue, type Flag, type FlagValue, readValue } from "./flag.ts";
 import { findFlag } from "./table.ts";
 import { effectiveGates } from "./values.ts";
+import { Verdicts } from "./verdicts.ts";
 
 /** "derived": the member has chosen the value from other settings and its machine. */
 export type Source = "flag" | "environment" | "file" | "derived";
@@ -21,7 +21,7 @@ export interface Setting {
 
 export class Settings {
   readonly #settings = new Map<string, Setting>();
-  readonly doubts: Doubts = new Doubts();
+  readonly verdicts: Verdicts = new Verdicts();
   /** Whether `placeMember` has found that the only entry of `--cluster-peers` is this member's recorded address. */
   isListOfOne = false;
 

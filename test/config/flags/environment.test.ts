@@ -1,10 +1,11 @@
 import { expect, test } from "bun:test";
 import { findFlag, FLAGS, readEnvironment, reportOverridden, Settings } from "../../../src/config/flags/mod.ts";
 import { readFileSettings } from "../../../src/config/flags/file.ts";
+import { notesOf } from "./notes.ts";
 
 test("a variable sets what no flag has set", () => {
   const settings = new Settings();
-  const notes = readEnvironment({ ETCD_DATA_DIR: "/d", PATH: "/bin" }, settings);
+  const notes = notesOf(readEnvironment, { ETCD_DATA_DIR: "/d", PATH: "/bin" }, settings);
   expect(settings.string("data-dir")).toBe("/d");
   expect(notes).toEqual([{
     level: "info",
@@ -28,13 +29,13 @@ test("a variable and a flag for the same setting do not go together", () => {
 });
 
 test("an unknown variable is named, without its value, which may be a password", () => {
-  const notes = readEnvironment({ ETCD_NAMED: "secret" }, new Settings());
+  const notes = notesOf(readEnvironment, { ETCD_NAMED: "secret" });
   expect(notes.map((note) => note.message)).toEqual(["unrecognized environment variable"]);
   expect(JSON.stringify(notes)).not.toContain("secret");
 });
 
 test("the warning about ETCD_VALUE_CACHE_BYTES names the right variable", () => {
-  const [note] = readEnvironment({ ETCD_VALUE_CACHE_BYTES: "1GB" }, new Settings());
+  const [note] = notesOf(readEnvironment, { ETCD_VALUE_CACHE_BYTES: "1GB" });
   expect(note.fields).toMatchObject({ advice: "use KEELSON_VALUE_CACHE_BYTES" });
 });
 
@@ -54,7 +55,11 @@ test("each own flag has a KEELSON_ variable, which takes precedence over a relea
     expect([name, settings.isSet(name)]).toEqual([name, true]);
   }
   const settings = new Settings();
-  const notes = readEnvironment({ ETCD_MAX_CALLS: "1", KEELSON_MAX_CALLS: "2", ETCD_FRONT_THREADS: "1" }, settings);
+  const notes = notesOf(
+    readEnvironment,
+    { ETCD_MAX_CALLS: "1", KEELSON_MAX_CALLS: "2", ETCD_FRONT_THREADS: "1" },
+    settings,
+  );
   expect([settings.number("max-calls"), settings.number("front-threads")]).toEqual([2, 1]);
   expect(notes[0].fields).toEqual({
     "environment-variable": "ETCD_MAX_CALLS",
@@ -65,7 +70,7 @@ test("each own flag has a KEELSON_ variable, which takes precedence over a relea
 
 test("an unknown KEELSON_ variable is reported, except those that Kubernetes sets for a Service", () => {
   const ofService = { KEELSON_PORT: "tcp://a:1", KEELSON_PEERS_SERVICE_HOST: "a", KEELSON_PORT_2379_TCP_ADDR: "a" };
-  const notes = readEnvironment({ ...ofService, KEELSON_DATA_DIR: "/d", KEELSON_BACKUP_TOO: "/b" }, new Settings());
+  const notes = notesOf(readEnvironment, { ...ofService, KEELSON_DATA_DIR: "/d", KEELSON_BACKUP_TOO: "/b" });
   expect(notes.map(({ fields }) => fields?.advice)).toEqual(["use ETCD_DATA_DIR", "use KEELSON_BACKUP_TO"]);
 });
 
@@ -87,7 +92,7 @@ test.each([
 
 test("variables of other programs do not prevent the start", () => {
   const names = ["ETCD_CORES", "ETCD_CA_FILE", "ETCD_ENV_FILE", "ETCDCTL_CERT_FILE", "SECRET_FILE", "ETCD_CACERT"];
-  const notes = readEnvironment(Object.fromEntries(names.map((name) => [name, "1"])), new Settings());
+  const notes = notesOf(readEnvironment, Object.fromEntries(names.map((name) => [name, "1"])));
   expect(notes).toHaveLength(4);
 });
 
@@ -100,11 +105,12 @@ test("a near miss of a security key in a file prevents the start", () => {
   for (const text of files) {
     expect(() => readFileSettings(text, new Settings())).toThrow("looks like the security setting");
   }
-  expect(readFileSettings("data_dir: d", new Settings())).toHaveLength(1);
+  expect(notesOf(readFileSettings, "data_dir: d")).toHaveLength(1);
 });
 
 test("a KEELSON_ variable that a configuration file overrides is reported", () => {
-  expect(reportOverridden(new Settings(), { KEELSON_BACKUP_TO: "/b", ETCD_NAME: "a" }, new Settings())).toMatchObject([
-    { level: "warn", fields: { "environment-variable": "KEELSON_BACKUP_TO" } },
-  ]);
+  expect(notesOf(reportOverridden.bind(null, new Settings()), { KEELSON_BACKUP_TO: "/b", ETCD_NAME: "a" }))
+    .toMatchObject([
+      { level: "warn", fields: { "environment-variable": "KEELSON_BACKUP_TO" } },
+    ]);
 });

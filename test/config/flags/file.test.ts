@@ -2,10 +2,11 @@ import { expect, test } from "bun:test";
 import { FLAGS, Settings } from "../../../src/config/flags/mod.ts";
 import { readFileSettings } from "../../../src/config/flags/file.ts";
 import { makeConfig } from "../../../src/config/mod.ts";
+import { notesOf } from "./notes.ts";
 
 function read(text: string) {
   const settings = new Settings();
-  return { notes: readFileSettings(text, settings), settings };
+  return { notes: notesOf(readFileSettings, text, settings), settings };
 }
 
 test("YAML and JSON files hold settings under the flags' names", () => {

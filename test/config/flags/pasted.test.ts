@@ -5,10 +5,11 @@ import { readFileSettings } from "../../../src/config/flags/file.ts";
 import { parseArguments, readEnvironment, Settings } from "../../../src/config/flags/mod.ts";
 import { makeConfig } from "../../../src/config/mod.ts";
 import { runTool } from "../../cli/tool.ts";
+import { notesOf } from "./notes.ts";
 
 const NO_BREAK = "contains a no-break space (U+00A0)";
 
-function reasonsOf(notes: ReturnType<typeof readEnvironment>): string {
+function reasonsOf(notes: ReturnType<typeof notesOf>): string {
   return notes.map(({ fields }) => fields?.reason ?? "").join("");
 }
 
@@ -29,9 +30,9 @@ test.each([
 
 test("a file that etcd accepts draws a warning, but not for a comment or a byte order mark", () => {
   const settings = new Settings();
-  expect(reasonsOf(readFileSettings("name: m1\u00a0", settings))).toContain(`line 1 ${NO_BREAK}`);
+  expect(reasonsOf(notesOf(readFileSettings, "name: m1\u00a0", settings))).toContain(`line 1 ${NO_BREAK}`);
   expect(settings.string("name")).toBe("m1\u00a0");
-  expect(readFileSettings("\ufeff# a\u00a0b\nname: m1 # a\u00a0b", new Settings())).toEqual([]);
+  expect(notesOf(readFileSettings, "\ufeff# a\u00a0b\nname: m1 # a\u00a0b")).toEqual([]);
 });
 
 test.each([
@@ -47,7 +48,7 @@ test.each([
 });
 
 test("a variable is refused or draws a warning with the cause, unless it is a secret", () => {
-  const read = (environment: Record<string, string>) => reasonsOf(readEnvironment(environment, new Settings()));
+  const read = (environment: Record<string, string>) => reasonsOf(notesOf(readEnvironment, environment));
   expect(() => read({ ETCD_SNAPSHOT_COUNT: '"5000"' })).toThrow("the quotes are part of the value");
   expect(() => read({ "ETCD_CLIENT_CERT_AUTH\u00a0": "true" })).toThrow(NO_BREAK);
   expect(read({ ETCD_DATA_DIR: '"/data"' })).toContain("the quotes are part of the value of --data-dir");

@@ -2,11 +2,12 @@ import { expect, test } from "bun:test";
 import { parseArguments, readEnvironment, Settings } from "../../../src/config/flags/mod.ts";
 import { readFileSettings } from "../../../src/config/flags/file.ts";
 import { makeConfig } from "../../../src/config/mod.ts";
+import { notesOf } from "./notes.ts";
 
 function start(args: string[], environment: Record<string, string> = {}) {
   const settings = new Settings();
   expect(parseArguments(args, settings)).toEqual({ kind: "parsed", rest: [] });
-  const warnings = readEnvironment(environment, settings).filter(({ level }) => level === "warn");
+  const warnings = notesOf(readEnvironment, environment, settings).filter(({ level }) => level === "warn");
   return { config: makeConfig(settings), warnings: warnings.map(({ message }) => message) };
 }
 

@@ -1,0 +1,76 @@
+/**
+ * Keeps what is reported about settings that are not refused:
+ * - A doubt is a likely slip. It is logged and shown in `status`. Templates pass such values on purpose, and an upgrade
+ *   must not stop a member, so each keeps its meaning.
+ * - Any other message is only logged. It must wait, because the log's destination is itself a setting.
+ */
+
+import type { LogFields } from "../../io/log.ts";
+import { flagNamesInside, type Slip, slipIn, slipInList, SLIPS } from "../../terminal/command_line/mod.ts";
+import type { Flag } from "./flag.ts";
+import { findFlag, FLAGS } from "./table.ts";
+
+type Message = readonly [level: "info" | "warn", message: string, fields: LogFields];
+
+export interface Doubt {
+  /** The flag, variable or key, as the operator wrote it. */
+  readonly setting: string;
+  readonly slip: Slip;
+  /** The setting concerns access or the backup. */
+  readonly isSensitive: boolean;
+}
+
+export const SECURITY_FLAGS: readonly string[] = FLAGS
+  .filter(({ name, group }) => ["Security", "Authentication", "Audit"].includes(group) || name === "backup-key-file")
+  .map(({ name }) => name);
+
+/** The flags that concern access or the backup. */
+export const SENSITIVE_FLAGS: readonly string[] = FLAGS.map(({ name }) => name)
+  .filter((name) => SECURITY_FLAGS.includes(name) || /^(?:backup|restore)-/.test(name));
+
+export class Verdicts {
+  readonly #byFlag = new Map<string, Doubt>();
+  readonly #messages: Message[] = [];
+
+  log(...message: Message): void {
+    this.#messages.push(message);
+  }
+
+  /** Warns of a mistake that was probably made in copying and pasting. */
+  logPasted(reason: string | undefined): void {
+    if (reason !== undefined) this.log("warn", "a setting may not be what it looks like", { reason });
+  }
+
+  /** Records a doubt, in place of an earlier one about the same flag. */
+  doubt(flagName: string, setting: string, slip: Slip): void {
+    this.#byFlag.set(flagName, { setting, slip, isSensitive: SENSITIVE_FLAGS.includes(flagName) });
+  }
+
+  /**
+   * Checks a new value. A file may give a list's `entries` one by one. A secret may hold any text, and the value of one
+   * of etcd's flags is checked only for a flag that it has swallowed.
+   */
+  check(flag: Flag, setting: string, text: string, entries: readonly string[] = text.split(",")): void {
+    const lost = flagNamesInside(text).filter((name) => findFlag(name) !== undefined);
+    if (lost.length > 0) {
+      return this.doubt(lost.find((name) => SENSITIVE_FLAGS.includes(name)) ?? flag.name, setting, "joined");
+    }
+    if (!flag.isOwn) return;
+    const slip = flag.kind === "list" || flag.kind === "set" ? slipInList(entries) : slipIn(text);
+    if (slip === undefined || (flag.isSecret && slip !== "empty")) this.#byFlag.delete(flag.name);
+    else this.doubt(flag.name, setting, slip);
+  }
+
+  doubts(): Doubt[] {
+    return [...this.#byFlag.values()];
+  }
+
+  /** Returns what must be logged. A doubt's message names its setting, because the log drops repeated messages. */
+  messages(): Message[] {
+    const fields = { advice: "correct or remove this setting" };
+    return [
+      ...this.#messages,
+      ...this.doubts().map(({ setting, slip }): Message => ["warn", `${setting} ${SLIPS[slip]}`, fields]),
+    ];
+  }
+}

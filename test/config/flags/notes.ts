@@ -1,0 +1,12 @@
+import { Settings } from "../../../src/config/flags/mod.ts";
+
+/** Runs a reader of settings, and returns the messages that it leaves for the log, apart from those of doubts. */
+export function notesOf<Input>(
+  read: (input: Input, settings: Settings) => void,
+  input: Input,
+  settings = new Settings(),
+) {
+  read(input, settings);
+  const messages = settings.verdicts.messages(), count = messages.length - settings.verdicts.doubts().length;
+  return messages.slice(0, count).map(([level, message, fields]) => ({ level, message, fields }));
+}
