@@ -1,6 +1,7 @@
 /** What the access oracle does not cover of `--auth-guest-role`: running watches, tenants, certificates and conditions. */
 import { create, type DescMessage, type DescMethod, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { afterEach, expect, test } from "bun:test";
+import { declaredMethods } from "../../src/api/mod.ts";
 import { latin1, utf8 } from "../../src/base/bytes.ts";
 import { findingsOf, type MemberHealth } from "../../src/cluster/membership/mod.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
@@ -53,6 +54,21 @@ test("a caller with any credential is no guest", async () => {
   }
   expect(await readAs(await logIn(server, "ann"))).toBe("7 etcdserver: permission denied");
   expect(await readAs({ certificate: utf8("stranger") })).toBe("7 etcdserver: permission denied");
+});
+
+test("a guest may send a large request only to the methods that serve guests", async () => {
+  await start();
+  const admitted: string[] = [];
+  for (const { path, checkCaller } of server.methods.values()) {
+    await checkCaller!(metadataFromPairs([])).then(
+      () => admitted.push(path),
+      ({ message }) => expect(message).toBe("etcdserver: user name is empty"),
+    );
+  }
+  const declared = [...declaredMethods.values()].filter(({ servesGuests }) => servesGuests).map(({ path }) => path);
+  expect(admitted.sort()).toEqual(declared.sort());
+  expect(admitted).toContain(pathOf(KV.method.range));
+  expect(admitted).not.toContain(pathOf(KV.method.put));
 });
 
 test("a proxy's certificate gives its clients nothing, whichever name it has", async () => {
