@@ -1,4 +1,7 @@
-/** What a service declares about each of its methods. The interceptors act on it, and know no method by name. */
+/**
+ * What a service declares about each of its methods. The interceptors act on most fields, and the transports and the
+ * gRPC proxy on the others. Only heartbeats and the log of slow calls select their methods by name instead.
+ */
 import type { RpcError } from "../transport/rpc/call/mod.ts";
 
 /** The permission that a method requires while authentication is enabled. */
