@@ -53,7 +53,7 @@ export interface CallOptions {
   readonly requiresLeader?: boolean;
   /**
    * Marks a repair, which bypasses a namespace's rate limit and read-only mode, and a NOSPACE alarm. It needs the root
-   * role.
+   * role. On a snapshot, it marks a backup.
    */
   readonly isMaintenance?: boolean;
   /** Unreachable servers are tried until `signal` ends the call, instead of for `connectTimeoutMs`. */

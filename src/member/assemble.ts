@@ -96,7 +96,7 @@ export function assemble(
 
   const space: SpaceSubsystem = assembleSpace(core, {
     databaseSizes: database.sizes,
-    fileSizes: () => database.space.sizes,
+    ledger: () => database.space.ledger,
     walUnusedSize: () => wal.unusedSize,
     walBacklogSize: () => loop.log.unwrittenSize,
     writtenMs: () => copies.writtenMs,

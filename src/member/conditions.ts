@@ -40,6 +40,7 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
     quarantine.isOn && condition("QUARANTINED", { detail: quarantine.advice ?? quarantine.obstacle }),
     ...integrity.forkGuard.conditions,
     ...capacityConditions(space.capacity.view),
+    space.capacity.backlog.awaitsRewrite && conditionOf("REWRITE_AWAITED"),
     store.revision >= REVISION_MAX && conditionOf("REVISIONS_EXHAUSTED"),
     // A lack of disk space has its own conditions, with better advice.
     database.checkpointer.isFailing && space.capacity.view.disk === Level.OK && conditionOf("CHECKPOINT_FAILING"),

@@ -77,7 +77,14 @@ export {
   readMeta,
   type StateDigest,
 } from "./database/mod.ts";
-export { type AutopilotEvent, Level, neededCapacity, neededMemory, unevictableSizeMax } from "./core/mod.ts";
+export {
+  type AutopilotEvent,
+  fitsRewrite,
+  Level,
+  neededCapacity,
+  neededMemory,
+  unevictableSizeMax,
+} from "./core/mod.ts";
 export { needsOf } from "./database/mod.ts";
 export { Member } from "./member.ts";
 export {
@@ -133,3 +140,4 @@ export {
   type WatchOwner,
   type WatchStream,
 } from "../state/watch/mod.ts";
+export { NoSpace } from "../storage/free_space.ts";

@@ -17,7 +17,7 @@ import { assert } from "../base/assert.ts";
 import type { Disk, File } from "../io/disk.ts";
 import { BoltDatabase, BoltError, type BoltSnapshot, BoltWriter, type BucketSource, Seal } from "./bolt/mod.ts";
 import { DataDirectoryError } from "./error.ts";
-import { closeRemoved, isDiskFull, NO_RESERVE, requireRestSpace, trim, WriteBack } from "./free_space.ts";
+import { closeRemoved, isDiskFull, NO_RESERVE, NoSpace, requireRestSpace, trim, WriteBack } from "./free_space.ts";
 import { parentOf } from "../io/path.ts";
 
 /** etcd removes files with this prefix when it starts. */
@@ -111,11 +111,25 @@ export class Database {
     return this.#size;
   }
 
-  /** Bytes of replaced files that will be freed soon. Files with an open view are excluded: readers may be slow. */
-  get replacedSize(): number {
-    let sum = 0;
-    for (const [{ viewCount }, size] of this.#replaced) if (viewCount === 0) sum += size;
-    return sum;
+  /**
+   * The bytes of the replaced files that still have a user, and of those whose space is being freed. A file is left out
+   * while it has a view that `endClientViews` would not end.
+   */
+  get replacedSizes(): { readonly heldSize: number; readonly freeingSize: number } {
+    let heldSize = 0, freeingSize = 0;
+    for (const [{ views, isUsed }, size] of this.#replaced) {
+      if (!isUsed) freeingSize += size;
+      else if (views.values().every(({ isOfClient }) => isOfClient)) heldSize += size;
+    }
+    return { heldSize, freeingSize };
+  }
+
+  /** Ends the views that hold the files counted in `heldSize`, and returns their number. */
+  endClientViews(missingSize: number): number {
+    const views = [...this.#replaced.keys()].map(({ views }) => [...views])
+      .filter((views) => views.every(({ isOfClient }) => isOfClient)).flat();
+    for (const view of views) view.end(new NoSpace(this.path, missingSize, 0, 0));
+    return views.length;
   }
 
   /** Whether new rows can be appended. That needs a file that we wrote and whose contents are known. */
@@ -316,27 +330,38 @@ export class Database {
 /** A read-only view of one state. It keeps the file open for as long as a slow reader needs. */
 export class DatabaseView {
   readonly size: number;
+  /** Whether the view may be ended when the space of its file is needed. */
+  isOfClient = false;
   readonly #file: SharedFile;
   readonly #snapshot: BoltSnapshot;
-  #isClosed = false;
+  #reading: Promise<number> = Promise.resolve(0);
+  #ending: NoSpace | undefined;
 
   constructor(file: SharedFile, snapshot: BoltSnapshot) {
     file.retain();
-    file.viewCount++;
+    file.views.add(this);
     this.#file = file;
     this.#snapshot = snapshot;
     this.size = snapshot.size;
   }
 
   read(target: Uint8Array, position: number): Promise<number> {
-    return this.#snapshot.read(target, position);
+    return this.#ending === undefined
+      ? this.#reading = this.#snapshot.read(target, position)
+      : Promise.reject(this.#ending);
+  }
+
+  /** Releases the file without waiting for the reader, whose next read fails with `reason`. */
+  end(reason: NoSpace): void {
+    this.#ending = reason;
+    // Nothing was written through this view, so nothing is lost if it cannot be closed.
+    this.close().catch(() => {});
   }
 
   /** Releases the database file, which is closed once it has no other user. A second call does nothing. */
   async close(): Promise<void> {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    this.#file.viewCount--;
+    if (!this.#file.views.delete(this)) return;
+    await this.#reading.catch(() => {});
     await this.#file.release();
   }
 }
@@ -346,11 +371,15 @@ class SharedFile {
   readonly file: File;
   /** This is set once the file has been durably replaced, and called when its space has been freed. */
   onFreed: (() => void) | undefined;
-  viewCount = 0;
+  readonly views = new Set<DatabaseView>();
   #users = 1;
 
   constructor(file: File) {
     this.file = file;
+  }
+
+  get isUsed(): boolean {
+    return this.#users > 0;
   }
 
   retain(): void {

@@ -10,6 +10,7 @@
 
 import type { Handles } from "../../base/handles.ts";
 import { SNAPSHOT_BLOCK_SIZE } from "../../base/limits.ts";
+import { MAINTENANCE_METADATA } from "../../base/namespace_limits.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { utf8 } from "../../base/bytes.ts";
@@ -20,7 +21,7 @@ import type { Crypto, DigestStream } from "../../io/crypto.ts";
 import type { Logger } from "../../io/log.ts";
 import { Scheduler, UNREAD_MS } from "../../transport/admission/mod.ts";
 import { ownError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
-import { type DatabaseSnapshot, type MemberDatabase, ProgressLog } from "../../member/mod.ts";
+import { type DatabaseSnapshot, type MemberDatabase, NoSpace, ProgressLog } from "../../member/mod.ts";
 
 true satisfies Handles<typeof SnapshotResponseField, "header" | "remainingBytes" | "blob" | "version">;
 
@@ -54,8 +55,12 @@ export class Snapshots {
     this.#openCount++;
     try {
       const snapshot = await this.#database.openSnapshot();
+      // `keelson backup run` marks its calls, since a backup's base is never ended.
+      if (call.metadata.get(MAINTENANCE_METADATA) === undefined) snapshot.leaveToClient();
       try {
         await new SnapshotStream(call, snapshot, this.#options).run();
+      } catch (error) {
+        throw error instanceof NoSpace ? ownError("SNAPSHOT_ENDED", { detail: formatSize(error.missingSize) }) : error;
       } finally {
         await snapshot.close();
       }

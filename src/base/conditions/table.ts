@@ -173,6 +173,11 @@ export const MEMBER_ROWS = {
     "restore again with a smaller --bump-revision, or move the keys to a new cluster with `export` and `import`",
     "no revisions left",
   ],
+  REWRITE_AWAITED: [
+    "warning",
+    "delays puts until a rewrite of its database ends, since they would take the disk space that it needs",
+    "wait; if it recurs, enlarge the volume",
+  ],
   CHECKPOINT_FAILING: [
     "warning",
     "cannot write its database file, so its WAL grows and a restart takes longer",

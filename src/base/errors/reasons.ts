@@ -224,6 +224,13 @@ export const REASONS = {
     cause: "The console's search and its view of space read every key.",
     remedy: "Search below a longer prefix.",
   },
+  SNAPSHOT_ENDED: {
+    status: "RESOURCE_EXHAUSTED",
+    applied: "no",
+    text: "keelson: the snapshot was ended, because its file took disk space that puts need; # are missing",
+    cause: "The download was so slow that the database was rewritten meanwhile, and the disk cannot hold both files.",
+    remedy: "Download it over a faster link, or enlarge the member's volume.",
+  },
   SNAPSHOT_STALLED: {
     status: "UNAVAILABLE",
     applied: "no",

@@ -58,7 +58,9 @@ export function memberSource(session: Pick<Session, "caller" | "deadline">): Bac
     async saveDatabase(file) {
       const target = new SnapshotFile(file);
       try {
-        for await (const { blob, remaining_bytes } of caller.stream(Maintenance.snapshot, {})) {
+        for await (
+          const { blob, remaining_bytes } of caller.stream(Maintenance.snapshot, {}, { isMaintenance: true })
+        ) {
           // Set the final size first, because XFS preallocates up to twice the size of a growing file.
           if (target.size === 0) await file.truncate(blob.length + Number(remaining_bytes) + DIGEST_SIZE);
           await target.add(blob);

@@ -6,10 +6,10 @@
 import { statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
-import { DISK_SIZE_FACTOR, QUOTA_COMPATIBLE_RATIO, VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
+import { QUOTA_COMPATIBLE_RATIO, VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
 import { DiskError } from "../../io/disk.ts";
 import { memoryLimit, systemDisk } from "../../io/system/mod.ts";
-import { neededMemory, needsOf } from "../../member/mod.ts";
+import { fitsRewrite, neededCapacity, neededMemory, needsOf } from "../../member/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { metricOf } from "./measure.ts";
 
@@ -115,9 +115,10 @@ export async function takeoverConditions(directory: string): Promise<Condition[]
     const database = await BoltDatabase.open(file);
     if (database.checksums !== "absent") return [];
     const { storedSize, memorySize } = await needsOf(database);
-    const capacity = (await systemDisk.space(directory)).freeSize + await file.size();
+    const size = await file.size(), capacity = (await systemDisk.space(directory)).freeSize + size;
+    const neededBytes = neededCapacity({ size, freshSize: storedSize, usedSize: storedSize, reserveSize: 0 });
     const memory = { resource: "memory", neededBytes: neededMemory(memorySize), availableBytes: memoryLimit() };
-    const space = { resource: "disk space", neededBytes: DISK_SIZE_FACTOR * storedSize, availableBytes: capacity };
+    const space = { resource: "disk space", neededBytes, availableBytes: capacity };
     return [
       condition(memory.neededBytes <= memory.availableBytes ? "TAKEOVER_FITS" : "TAKEOVER_LACKS_MEMORY", memory),
       condition(space.neededBytes <= capacity ? "TAKEOVER_FITS" : "TAKEOVER_LACKS_SPACE", space),
@@ -130,6 +131,8 @@ export async function takeoverConditions(directory: string): Promise<Condition[]
   }
 }
 
+/** `neededBytes` is the size of the database file, which a rewrite does not exceed. */
 export function rewriteCondition(neededBytes: number, freeBytes: number): Condition {
-  return condition(freeBytes >= neededBytes ? "REWRITE_FITS" : "REWRITE_TOO_LARGE", { neededBytes, freeBytes });
+  const fits = fitsRewrite({ size: neededBytes, freshSize: neededBytes, capacity: neededBytes + freeBytes });
+  return condition(fits ? "REWRITE_FITS" : "REWRITE_TOO_LARGE", { neededBytes, freeBytes });
 }

@@ -1,14 +1,12 @@
 /**
- * The capacity model: pure functions from what a member has measured to its state and its next action. All thresholds
- * are here, or in base/thresholds.ts if the commands and alerts need them too. Sizes are in bytes.
+ * The capacity model: pure functions from what a member has measured to its state and its next action. Sizes are in
+ * bytes. ledger.ts accounts for the disk, and decides between appending to the database file and rewriting it.
  *
  * The disk and the memory each have a `Level`. The disk's reserve is free space that should stay unused
- * (storage/free_space.ts). Unevictable data is the part of the state that must stay in memory, such as the keys. A
- * checkpoint saves the state either by adding the changes to the database file (an append), or by writing a new file (a
- * rewrite).
+ * (storage/free_space.ts). Unevictable data is the part of the state that must stay in memory, such as the keys.
  *
  * - LOW: the member warns.
- *   - Disk: there is no space for a second copy of the database, which a rewrite needs.
+ *   - Disk: it is below `neededCapacity`, with which the database can always be rewritten.
  *   - Memory: unevictable data has reached 75% of `unevictableSizeMax`.
  * - FULL: puts are accepted only while a quorum of other members has space.
  *   - Disk: in addition, the next checkpoint would leave less free space than the reserve.
@@ -25,13 +23,17 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import {
-  DISK_SIZE_FACTOR,
-  MEMORY_WARNING_RATIO,
-  QUOTA_COMPATIBLE_RATIO,
-  QUOTA_WARNING_RATIO,
-} from "../../base/thresholds.ts";
+import { MEMORY_WARNING_RATIO, QUOTA_COMPATIBLE_RATIO } from "../../base/thresholds.ts";
 import { SEGMENT_SIZE } from "../../storage/wal/mod.ts";
+import {
+  freeSizeAfterAppend,
+  isRewriteDue,
+  lacksReserve,
+  type Ledger,
+  neededCapacity,
+  rewriteCapacity,
+} from "./ledger.ts";
+import { BATCH_SHARE, MARGIN, SLACK } from "./limits.ts";
 import type { MemberOptions } from "./options.ts";
 
 /** The memory that is reserved for everything but the state, under load. It is capped at half of the memory limit. */
@@ -53,25 +55,6 @@ const BACKLOG_SIZE = 256 << 20;
 const BACKLOG_SHARE_MAX = 1 / 8;
 /** Applied entries that are kept for followers may take this share of the memory limit, clamped to these sizes. */
 const LOG_MEMORY = { share: 1 / 16, sizeMin: 8 << 20, sizeMax: 64 << 20 };
-/**
- * The relative error that size estimates may have. It also serves as hysteresis: a `Level` ends only once the usage is
- * this fraction away from the level's threshold.
- */
-export const MARGIN = 0.05;
-/** The share of a limit that is kept as headroom for writes that arrive before the member has reacted. */
-const SLACK = 0.1;
-/**
- * Keeps compactions and rewrites from being too small to pay off. An automatic compaction frees this fraction of the
- * space allowed for history, which is the usage that triggers it (`triggerOf`) minus the size of the live keys. Near
- * the limit of the quota or the disk, a rewrite must free at least half this fraction of the bytes that it writes.
- */
-const BATCH_SHARE = 1 / 8;
-/** At most this share of a disk is set aside for the WAL's growth, which matters on small disks. */
-const WAL_GROWTH_SHARE_MAX = 1 / 4;
-/**
- * This many obsolete bytes in the database file are not worth a rewrite, unless the quota or the disk is nearly full.
- */
-const DEAD_SIZE_MIN = 1 << 20;
 /** Once this fraction of the quota is used, space is reserved for the tenants' growth (see namespaces/shares.ts). */
 export const SHARE_RESERVE_RATIO = 0.3;
 /** Once this fraction of the quota is used, the tenants' shares of it are enforced. */
@@ -81,36 +64,6 @@ export const SHARE_END_RATIO = 0.97;
 
 export const Level = { OK: 0, LOW: 1, FULL: 2, EXHAUSTED: 3 } as const;
 export type Level = typeof Level[keyof typeof Level];
-
-export interface RunningRewrite {
-  /**
-   * The estimated size of the new file if it catches up with the current state. It has the rows of its first capture
-   * and all that were written since, even those that a compaction has meanwhile declared dead.
-   */
-  readonly size: number;
-  /** Whether a checkpoint has begun to append to the old file meanwhile, so that the new file must catch up. */
-  readonly isPassed: boolean;
-}
-
-export interface FileSizes {
-  readonly rewrite?: RunningRewrite;
-  readonly size: number;
-  /** The estimated bytes that an append would add to the database file. */
-  readonly pendingSize: number;
-  /** The part of `pendingSize` that is new revisions. The rest is written again by every append. */
-  readonly pendingRowsSize: number;
-  /** The estimated size of the file after a rewrite. */
-  readonly freshSize: number;
-  /** The size of all retained revisions and of the leases. Unlike the quota, it includes tombstones. */
-  readonly usedSize: number;
-  readonly quotaSize: number;
-  /** The disk space available to database files: the free space, plus the current files and the index file. */
-  readonly capacity: number;
-  /** The free disk space that should stay unused. See storage/free_space.ts. */
-  readonly reserveSize: number;
-  /** Bytes of `capacity` that the WAL may take while a rewrite runs; 0 if it has a disk of its own. */
-  readonly walGrowthSize: number;
-}
 
 export interface MemorySizes {
   readonly limit: number;
@@ -142,21 +95,20 @@ export interface DiskEvidence {
 }
 
 export function assess(
-  file: FileSizes,
+  file: Ledger,
   memory: MemorySizes,
   before: CapacityState,
   evidence: DiskEvidence = {},
 ): CapacityState {
-  const { usedSize, capacity, reserveSize } = file, freeSize = freeSizeAfterAppend(file);
+  const { capacity, reserveSize } = file, freeSize = freeSizeAfterAppend(file);
   const isLow = capacity < neededCapacity(file);
-  const lacksRewrite = !fitsRewrite(file) || capacity < DISK_SIZE_FACTOR * usedSize;
-  assert(isLow || !lacksRewrite, "a disk is low before it is full");
+  const isTooSmall = capacity < neededCapacity({ ...file, reserveSize: 0 });
   // An append may use the disk's reserve without making the disk full, provided that a rewrite fits now and later ones
   // will fit too: the rewrite frees the reserve again. But whether it fits is only an estimate, so a disk that is
   // already full stays full until the rewrite has happened.
   const isFull = before.disk >= Level.FULL
-    ? lacksReserve(file) && (lacksRewrite || isRewriteDue(file))
-    : freeSize < reserveSize && lacksRewrite;
+    ? lacksReserve(file) && (isTooSmall || isRewriteDue(file))
+    : freeSize < reserveSize && isTooSmall;
   const measured = levelOf(isLow, isFull, freeSize < reserveSize / 2);
   const disk = evidence.isInflated && measured > before.disk ? before.disk : measured;
 
@@ -252,96 +204,12 @@ export function heldLogSizeMax(options: MemberOptions, snapshotSize: number): nu
   return Math.min(Math.max(BACKLOG_SIZE, snapshotSize), memoryLimitOf(options) * BACKLOG_SHARE_MAX);
 }
 
-// --- rewrites
-
-export function withMargin(size: number): number {
-  return (1 + MARGIN) * size;
-}
-
-function freeSizeAfterAppend({ size, pendingSize, capacity }: FileSizes): number {
-  return capacity - size - pendingSize;
-}
-
-/** Whether an append would leave less free space than a member with a full disk needs to accept puts again. */
-export function lacksReserve(sizes: FileSizes): boolean {
-  return freeSizeAfterAppend(sizes) < withMargin(sizes.reserveSize);
-}
-
-export function fitsRewrite({ size, freshSize, capacity }: FileSizes): boolean {
-  return size + freshSize <= capacity;
-}
-
-/** Returns the disk space (`capacity`) with which this much data can be updated indefinitely. */
-export function neededCapacity({ size, freshSize, usedSize, reserveSize }: FileSizes): number {
-  return Math.max(DISK_SIZE_FACTOR * usedSize, size + Math.max(freshSize, reserveSize));
-}
-
 /**
  * Returns how many segments the WAL may add during a rewrite. It may grow from one segment to the `walsMax` that are
  * retained, or by BACKLOG_SIZE bytes if that is more.
  */
 export function walGrowthCount(walsMax: number): number {
   return Math.max(walsMax - 1, Math.floor(BACKLOG_SIZE / SEGMENT_SIZE));
-}
-
-/**
- * Returns the disk space that a rewrite can rely on: `capacity` minus the WAL's possible growth. The estimate is
- * cautious, because once a rewrite has run out of space, no later one may ever fit.
- */
-export function rewriteCapacity({ capacity, walGrowthSize }: FileSizes): number {
-  return Math.max(capacity - walGrowthSize, (1 - WAL_GROWTH_SHARE_MAX) * capacity);
-}
-
-/**
- * Appending leaves compacted rows in the file, and only a rewrite frees them. A rewrite is due when half of the file is
- * dead, so that it copies no more than it frees. Near a limit it is due sooner, and may copy 16 times what it frees.
- */
-export function isRewriteDue(sizes: FileSizes): boolean {
-  const { size, pendingSize, freshSize } = sizes;
-  const deadSize = size + pendingSize - freshSize;
-  if (deadSize > freshSize + DEAD_SIZE_MIN) return true;
-  return deadSize >= BATCH_SHARE / 2 * Math.max(freshSize, DEAD_SIZE_MIN) && isNearLimit(sizes);
-}
-
-/** Whether the file nears `fileSizeMax`, or exceeds half of the capacity, beyond which a rewrite might not fit. */
-export function isNearLimit(sizes: FileSizes): boolean {
-  return sizes.size + sizes.pendingSize > Math.min((1 - SLACK) * fileSizeMax(sizes), rewriteCapacity(sizes) / 2);
-}
-
-/**
- * Returns the largest acceptable file size, since etcd's quota and alerts count the file. The file stays below 80% of
- * the quota while the data is below 60%, and below 100% while the data is below 75%.
- */
-function fileSizeMax({ usedSize, quotaSize }: FileSizes): number {
-  return Math.max(QUOTA_WARNING_RATIO * quotaSize, usedSize / QUOTA_COMPATIBLE_RATIO);
-}
-
-/** Whether an append would grow the file beyond `fileSizeMax` while the data is below 75% of the quota. */
-export function exceedsQuota(sizes: FileSizes): boolean {
-  const { size, pendingSize, usedSize, quotaSize } = sizes;
-  return usedSize < QUOTA_COMPATIBLE_RATIO * quotaSize && withMargin(size + pendingSize) > fileSizeMax(sizes);
-}
-
-/** Returns the estimated size of the new file of the running rewrite, or of one that would begin now. */
-function newFileSize({ rewrite, freshSize }: FileSizes): number {
-  return rewrite?.size ?? freshSize;
-}
-
-/** Whether an append leaves the space that a running rewrite needs. */
-export function fitsBesideRewrite(sizes: FileSizes): boolean {
-  return sizes.size + withMargin(sizes.pendingSize + newFileSize(sizes)) <= rewriteCapacity(sizes);
-}
-
-/**
- * Whether puts must wait, so that they do not take the disk space that a due or running rewrite needs. Revisions that
- * the file lacks take space in a WAL on the same disk, and in a new file that must catch up. The WAL grows by whole
- * segments, so they may take only half of the space that the rewrite would leave free.
- */
-export function mustWaitForRewrite(sizes: FileSizes): boolean {
-  const { rewrite } = sizes, spareSize = sizes.capacity - sizes.size - newFileSize(sizes);
-  if (sizes.walGrowthSize === 0 && !rewrite?.isPassed) return false;
-  if (sizes.pendingRowsSize <= Math.max(0, spareSize / 2)) return false;
-  return rewrite !== undefined || (spareSize > 0 && isRewriteDue(sizes));
 }
 
 // --- tenants
@@ -385,7 +253,7 @@ export interface Use {
  * rewrite fits on the disk even if the WAL grows meanwhile. Once that limit is reached, a second one is added, up to
  * which a rewrite fits if the WAL does not grow.
  */
-export function diskUse(sizes: FileSizes): Use {
+export function diskUse(sizes: Ledger): Use {
   const { freshSize, usedSize, capacity } = sizes;
   const limitOf = (space: number): number =>
     usedSize + Math.min(space / 2, freeSizeAfterAppend(sizes)) / (1 + MARGIN) - freshSize;

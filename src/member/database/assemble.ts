@@ -43,7 +43,8 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
   };
   const eviction = new Eviction({ ...core, database: directory.database });
   const file = new CheckpointFile({ ...core, eviction, database: directory.database, state: links.checkpoint });
-  const space = new DatabaseSpace({ ...core, file, purge: (countMax) => checkpointer.purge(countMax) });
+  const onReleased = core.retryJobs;
+  const space = new DatabaseSpace({ ...core, file, onReleased, purge: (countMax) => checkpointer.purge(countMax) });
   const copies = new Copies({ ...core, wal: links.wal });
   const checkpointer: Checkpointer = new Checkpointer({
     ...core,
@@ -53,7 +54,7 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     copies,
     saveSnapshot,
     confState: () => raft.confState,
-    onReleased: core.retryJobs,
+    onReleased,
   });
   const install = new SnapshotInstall({ ...core, ...links, checkpointer });
   const sizes = (): DatabaseSizes => databaseSizes(checkpointer.fileSize, keyspace.quota);

@@ -35,6 +35,8 @@ export interface DatabaseSnapshot {
    * returns a promise that the caller must await before it processes more bytes.
    */
   readonly paced: (work: () => void) => Promise<void> | undefined;
+  /** Lets the member end this snapshot if puts need its disk space. `read` then rejects with NoSpace. */
+  readonly leaveToClient: () => void;
   /** Releases the file. Until then the file takes disk space, even if it has been replaced. */
   close(): Promise<void>;
 }

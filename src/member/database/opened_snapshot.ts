@@ -4,7 +4,7 @@ import type { CheckpointState } from "./checkpoint/state.ts";
 import type { PositionedSnapshot } from "./database_snapshot.ts";
 import type { Throttle } from "./checkpoint/pace.ts";
 
-export type SnapshotBytes = Pick<DatabaseView, "size" | "read" | "close">;
+export type SnapshotBytes = Pick<DatabaseView, "size" | "read" | "close"> & { isOfClient?: boolean };
 export type SnapshotState = Pick<
   CheckpointState,
   "revision" | "index" | "term" | "confState" | "v2Store" | "storageVersion"
@@ -42,6 +42,8 @@ export class OpenedSnapshot implements PositionedSnapshot {
     this.#wasRead = true;
     return this.#view.read(target, position);
   }
+
+  readonly leaveToClient = (): void => void (this.#view.isOfClient = true);
 
   readonly paced = (work: () => void): Promise<void> | undefined => {
     this.#throttle.measure(work);

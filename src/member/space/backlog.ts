@@ -1,5 +1,5 @@
 import type { Message } from "../../cluster/raft/mod.ts";
-import { backlogSizeMax, type Core, type FileSizes, mustWaitForRewrite, walBacklogSizeMax } from "../core/mod.ts";
+import { backlogSizeMax, type Core, walBacklogSizeMax } from "../core/mod.ts";
 
 export interface BacklogParts extends Pick<Core, "options" | "raft" | "replica"> {
   /** The memory of the entries that are not durable in the WAL yet, in bytes. */
@@ -13,11 +13,11 @@ export interface BacklogParts extends Pick<Core, "options" | "raft" | "replica">
  * entries that wait to be applied, and values that wait for a checkpoint.
  */
 export class Backlog {
+  /** Whether further values would take the disk space that a rewrite needs. */
+  awaitsRewrite = false;
   readonly #parts: BacklogParts;
   #sizeMax: number;
   #walSizeMax: number;
-  /** Whether further values would take the disk space that a rewrite needs. */
-  #awaitsRewrite = false;
   /** Whether the unapplied entries exceeded `#sizeMax` at the last tick. */
   #hasManyEntries = false;
   #isWalFull = false;
@@ -32,10 +32,6 @@ export class Backlog {
     this.#sizeMax = backlogSizeMax(this.#parts.options);
     this.#walSizeMax = walBacklogSizeMax(this.#parts.options);
     this.#hasManyEntries = this.#areEntriesOver(this.#sizeMax);
-  }
-
-  onDiskMeasured(file: FileSizes): void {
-    this.#awaitsRewrite = mustWaitForRewrite(file);
   }
 
   /** Whether any of the three kinds exceeds its limit. */
@@ -58,7 +54,7 @@ export class Backlog {
 
   /** Whether the values that wait for a checkpoint exceed their limit in memory, or the space that a rewrite leaves. */
   get hasManyValues(): boolean {
-    return this.#valuesSize > this.#sizeMax || (this.#awaitsRewrite && this.#limitsValues);
+    return this.#valuesSize > this.#sizeMax || (this.awaitsRewrite && this.#limitsValues);
   }
 
   /** Whether the backlog has no space for the values of a Raft append message. */

@@ -29,13 +29,14 @@ import {
   type CapacityState,
   type Core,
   diskUse,
-  type FileSizes,
   INITIAL_STATE,
   isTight,
+  type Ledger,
   Level,
   memoryLimitOf,
   type MemorySizes,
   memoryUse,
+  planOf,
   quotaUse,
   SHARE_END_RATIO,
   SNAPSHOT_RETRY_MS,
@@ -84,7 +85,7 @@ export interface CapacityLinks
     Pick<BacklogParts, "walBacklogSize" | "isRepairing">,
     Pick<PeerCapacityParts, "isActive" | "ask">,
     Pick<ReclaimerParts, "revisionBefore"> {
-  readonly fileSizes: () => FileSizes;
+  readonly ledger: () => Ledger;
   readonly walUnusedSize: () => number;
   /** When a checkpoint last wrote something, on the monotonic clock. */
   readonly writtenMs: () => number;
@@ -137,7 +138,7 @@ export class Capacity {
     const parts = this.#parts = { ...core, ...links };
     this.backlog = new Backlog(parts);
     this.#catchUpSize = CATCH_UP_SHARE * links.walUnusedSize();
-    const sizes = { file: links.fileSizes(), memory: this.#memorySizes() };
+    const sizes = { file: links.ledger(), memory: this.#memorySizes() };
     this.#view = { ...INITIAL_STATE, sizes, refusal: undefined, isFallingBehind: false };
     const own = () => {
       const { file, memory } = this.#view.sizes;
@@ -271,18 +272,18 @@ export class Capacity {
   }
 
   onSnapshotRefused(index: number, missingSize: number): void {
-    const { raft: { log: { lastIndex } }, nowMs, fileSizes } = this.#parts;
+    const { raft: { log: { lastIndex } }, nowMs, ledger } = this.#parts;
     if (index <= lastIndex) return;
     this.#droppedAtIndex = lastIndex;
-    this.#refusedSnapshot = { untilMs: nowMs() + SNAPSHOT_PATIENCE_MS, neededSize: fileSizes().capacity + missingSize };
+    this.#refusedSnapshot = { untilMs: nowMs() + SNAPSHOT_PATIENCE_MS, neededSize: ledger().capacity + missingSize };
   }
 
   // --- measuring and acting
 
   #assess(nowMs: number): void {
-    const { log, raft, impairments, keyspace: { quota }, fileSizes } = this.#parts, before = this.#view;
-    const file = fileSizes(), { untilMs, neededSize } = this.#refusedSnapshot;
-    this.backlog.onDiskMeasured(file);
+    const { log, raft, impairments, keyspace: { quota }, ledger } = this.#parts, before = this.#view;
+    const file = ledger(), { untilMs, neededSize } = this.#refusedSnapshot;
+    this.backlog.awaitsRewrite = planOf(file).holdsPuts;
     const lacksSnapshot = nowMs < untilMs && this.#droppedAtIndex === raft.log.lastIndex;
     // After a refused snapshot, the next file that needs space is that snapshot rather than a rewrite.
     const sizes = {

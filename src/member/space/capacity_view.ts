@@ -5,7 +5,7 @@ import { type Condition, conditionOf, statusErrorsOf } from "../../base/conditio
 import type { Logger } from "../../io/log.ts";
 import {
   type CapacityState,
-  type FileSizes,
+  type Ledger,
   Level,
   type MemberError,
   type MemorySizes,
@@ -16,7 +16,7 @@ import {
 export type Refusal = Extract<MemberError, "disk_full" | "memory_full" | "no_quorum_space" | "too_many_requests">;
 
 export interface CapacityView extends CapacityState {
-  readonly sizes: { readonly file: FileSizes; readonly memory: MemorySizes };
+  readonly sizes: { readonly file: Ledger; readonly memory: MemorySizes };
   /** The error that this member's clients get for a put after waiting; undefined if puts are accepted. */
   readonly refusal: Refusal | undefined;
   /** Whether the member drops its leader's puts, and so all later entries. Its clients are sent to other members. */

@@ -19,6 +19,8 @@ export class Pin {
    * client's pace, since the client may never finish.
    */
   mayLapse = false;
+  /** Whether the pin is that of a client's range, which `Pins.breakRanges` ends. */
+  isOfRange = false;
   /** The number of reads under this pin. */
   useCount = 0;
   /** The value of `useCount` when a waiting compaction last checked the pin. */
@@ -77,6 +79,16 @@ export class Pins {
   isBlocked(revision: number): boolean {
     for (const pin of this.#pins) if (pin.revision < revision) return true;
     return false;
+  }
+
+  /** Invalidates the pins of clients' ranges that block a compaction at `revision`, and returns their number. */
+  breakRanges(revision: number): number {
+    const pins = this.#pins.filter((pin) => pin.isOfRange && pin.revision < revision);
+    for (const pin of pins) {
+      pin.invalidate();
+      this.remove(pin);
+    }
+    return pins.length;
   }
 
   /**

@@ -620,6 +620,11 @@ export class Store {
     return this.#state.history.files.retire(this.#state.pins);
   }
 
+  /** Ends the clients' ranges that keep a replaced database file in use, and returns their number. */
+  endClientReads(): number {
+    return this.#state.pins.breakRanges(this.#state.history.files.releaseRevision);
+  }
+
   /** Releases the database files. Reading an evicted value throws CompactedError from now on. */
   closeFiles(): void {
     this.#state.history.files.close();

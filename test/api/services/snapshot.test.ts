@@ -43,6 +43,7 @@ class Database {
         this.readSize += piece.length;
         return piece.length;
       },
+      leaveToClient() {},
       paced: (work: () => void) => void work(),
       close: async () => void this.closed++,
     };

@@ -2,14 +2,12 @@ import { describe, expect, test } from "bun:test";
 import {
   assess,
   diskUse,
-  fitsBesideRewrite,
   INITIAL_STATE,
-  isRewriteDue,
   Level,
-  mustWaitForRewrite,
   sizeToReclaim,
   walGrowthCount,
 } from "../../../src/member/core/capacity_model.ts";
+import { isRewriteDue, planOf } from "../../../src/member/core/ledger.ts";
 
 const MIB = 1 << 20;
 
@@ -24,6 +22,10 @@ const sizes = (size: number, fresh: number, { pending = 0, quota = Infinity, cap
   capacity: capacity * MIB,
   reserveSize: 10 * MIB,
   walGrowthSize: wal * MIB,
+  heldSize: 0,
+  freeingSize: 0,
+  indexSize: 0,
+  overheadSize: 0,
 });
 
 /** In MB, of a limit that leaves 900 for the state and so 600 for what cannot be evicted. */
@@ -78,7 +80,9 @@ describe("a file", () => {
   });
 
   test("is not appended to during a rewrite if the WAL needs that space", () => {
-    expect([0, 64].map((wal) => fitsBesideRewrite(sizes(260, 160, { capacity: 480, wal })))).toEqual([true, false]);
+    const rewrite = { size: 160 * MIB, isPassed: false };
+    const actions = [0, 64].map((wal) => planOf({ ...sizes(260, 160, { capacity: 480, wal }), rewrite }).action);
+    expect(actions).toEqual(["append", "wait"]);
   });
 
   test("leaves the WAL the space of a backlog, or of the segments that --max-wals keeps", () => {
@@ -87,7 +91,7 @@ describe("a file", () => {
 
   test("lets writes wait before their WAL takes the space of a rewrite that is due and fits", () => {
     const waits = (size: number, pending: number, wal: number) =>
-      mustWaitForRewrite(sizes(size, 100, { capacity: 500, pending, wal }));
+      planOf(sizes(size, 100, { capacity: 500, pending, wal })).holdsPuts;
     expect([waits(300, 50, 64), waits(300, 51, 64)]).toEqual([false, true]);
     // The rewrite is not due, it does not fit, or the WAL has its own disk.
     expect([waits(0, 90, 64), waits(450, 90, 64), waits(300, 90, 0)]).toEqual([false, false, false]);
@@ -96,10 +100,10 @@ describe("a file", () => {
   test("lets writes wait for a running rewrite, unless they take none of its space", () => {
     const waits = (size: number, isPassed: boolean, wal: number) =>
       [0, 20, 21].map((pending) =>
-        mustWaitForRewrite({
+        planOf({
           ...sizes(300, 50, { capacity: 500, pending, wal }),
           rewrite: { size: size * MIB, isPassed },
-        })
+        }).holdsPuts
       );
     expect([waits(160, true, 0), waits(160, false, 64)]).toEqual([[false, false, true], [false, false, true]]);
     expect([waits(220, true, 0), waits(160, false, 0)]).toEqual([[false, true, true], [false, false, false]]);

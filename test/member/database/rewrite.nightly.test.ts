@@ -1,7 +1,10 @@
 /** Rewrites on a slow disk, while clients write. */
-import { expect, test } from "bun:test";
+import { create, toBinary } from "@bufbuild/protobuf";
+import { describe, expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { type MessageBody, pathOf, startUnary, type UnaryMethod } from "../../../src/transport/rpc/call/mod.ts";
 import { sleep } from "../../../src/io/clock.ts";
 import type { MemberOptions } from "../../../src/member/core/mod.ts";
 import { VALUE_WINDOW_SIZE } from "../../../src/state/mvcc/mod.ts";
@@ -348,3 +351,65 @@ test("a rewrite waits for the space of the file that the previous one has replac
   expect([log.with("ran out of disk space"), log.with("put off")]).toEqual([[], []]);
   expect(disk.contents().get(OLD_FILE)!.length).toBeLessThan(1_000_000);
 }, 120_000);
+
+describe("a slow reader of a replaced file", () => {
+  /** Updates and compacts 2 MB of keys ten times, and returns the number of puts that were not acknowledged. */
+  async function update(story: Story): Promise<number> {
+    const { server, clock } = story;
+    let failedCount = 0;
+    for (let i = 0; i < 80; i++) {
+      const put = { key: utf8(`key${i % 8}`), value: new Uint8Array(250_000) };
+      if (await server.errorOf(KV.method.put, put) !== "no error") failedCount++;
+      await server.errorOf(KV.method.compact, { revision: BigInt(server.member.keyspace.store.revision) });
+      await clock.advance(200);
+    }
+    return failedCount;
+  }
+
+  async function begin(freeSize: number): Promise<Story> {
+    const story = await Story.begin(8, 250_000);
+    story.server.disk.capacity = story.usedSize + freeSize;
+    await story.clock.advance(2000);
+    return story;
+  }
+
+  test.each([[5e6, "the snapshot was ended"], [20e6, "complete"]])(
+    "with %p bytes free: %s",
+    async (freeSize, outcome) => {
+      const story = await begin(freeSize), download = story.server.stream(Maintenance.method.snapshot, {});
+      await download.next();
+      expect(await update(story)).toBe(0);
+      const readAll = async () => {
+        while (await download.next() !== undefined);
+        return "complete";
+      };
+      expect(await readAll().catch(({ message }) => message)).toContain(outcome);
+    },
+    120_000,
+  );
+
+  test("is ended if it is a range", async () => {
+    const story = await begin(5e6), all = { key: utf8("a"), rangeEnd: utf8("z") };
+    const method = story.server.methods.get(pathOf(KV.method.range)) as UnaryMethod;
+    const request = toBinary(KV.method.range.input, create(KV.method.range.input, all));
+    const body = await story.clock.run(startUnary(method, request).response) as MessageBody;
+    // Reading one byte at a time keeps the compaction waiting.
+    const reading = story.clock.every(
+      1000,
+      () => story.log.with("ended slow reads").length || body.read(new Uint8Array(1)),
+    );
+    expect([await update(story), story.log.with("ended slow reads").length]).toEqual([0, 1]);
+    reading.cancel();
+    expect(() => body.read(new Uint8Array(1_000_000))).toThrow("compacted");
+    body.close();
+  }, 120_000);
+
+  test("is never ended if it is a peer or the backup, and puts resume after it", async () => {
+    const story = await begin(5e6), snapshot = await story.clock.run(story.server.member.openSnapshot());
+    await update(story);
+    expect(await story.clock.run(snapshot.read(new Uint8Array(100_000), 100_000))).toBe(100_000);
+    await snapshot.close();
+    await story.clock.advance(5000);
+    expect(await update(story)).toBe(0);
+  }, 120_000);
+});

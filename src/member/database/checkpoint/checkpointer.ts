@@ -31,10 +31,9 @@ import { isDiskFull, writeAdvice } from "../../../storage/free_space.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
 import {
   exceedsQuota,
-  fitsBesideRewrite,
   fitsRewrite,
   lacksReserve,
-  mustWaitForRewrite,
+  planOf,
   StateBroken,
   StateReplaced,
   type Statistics,
@@ -48,7 +47,7 @@ import type { Capture } from "./file.ts";
 import { type Priority, Throttle } from "./pace.ts";
 import { Schedule } from "./schedule.ts";
 import { addedSizeOf, type CheckpointState } from "./state.ts";
-import { CheckpointWriter, type CheckpointWriterParts, RewritePutOff, type Saved } from "./writer.ts";
+import { CheckpointWriter, type CheckpointWriterParts, RewritePutOff, type Saved, SpaceAwaited } from "./writer.ts";
 
 /** The first pause after a failure, and the time between two measurements of the disk. */
 const PAUSE_MS = 1000;
@@ -268,17 +267,20 @@ export class Checkpointer {
   #considerStarting(nowMs: number): void {
     const { file, space, onReleased } = this.#parts;
     this.#resolveRequests();
-    let cause = this.#requests.at(0)?.cause;
+    // A rewrite that is optional waits for replaced files to be freed, and ends no reader.
+    const mayRewrite = (): boolean => planOf(space.ledger, true).action === "rewrite";
+    let cause = this.#requests.find(({ cause }) => cause !== "defragmentation" || mayRewrite())?.cause;
     const isMeasuring = nowMs >= this.#measureAtMs;
     if (isMeasuring) {
       this.#measureAtMs = Infinity;
+      space.makeWay();
       void space.measure().then(() => this.#measureAtMs = nowMs + PAUSE_MS);
     }
-    if (file.isCompactionHeld && this.#schedule.prefersRewrite(nowMs) && fitsRewrite(space.sizes)) {
+    if (file.isCompactionHeld && this.#schedule.prefersRewrite(nowMs) && fitsRewrite(space.ledger) && mayRewrite()) {
       file.stopRetaining();
       onReleased();
     }
-    if (cause === undefined && nowMs < this.#retryAtMs && (this.#didRewriteFit || !fitsRewrite(space.sizes))) {
+    if (cause === undefined && nowMs < this.#retryAtMs && (this.#didRewriteFit || !fitsRewrite(space.ledger))) {
       // Checkpoints are failing, so stop holding back a compaction, which may free space. A large file is the
       // exception: the compaction would force a rewrite, for which the disk may lack the space.
       if (!file.isCompactionHeld || file.isLarge) return;
@@ -286,9 +288,9 @@ export class Checkpointer {
       return onReleased();
     }
     cause ??= this.#schedule.dueCause(nowMs, file.isCompactionHeld);
-    if (cause === "refresh" && lacksReserve(space.sizes) && !fitsRewrite(space.sizes)) cause = undefined;
+    if (cause === "refresh" && lacksReserve(space.ledger) && !fitsRewrite(space.ledger)) cause = undefined;
     if (isMeasuring && this.#wouldFreeSpace) cause ??= "due";
-    if (cause === undefined) return;
+    if (cause === undefined || !space.makeWay()) return;
     this.#running = this.#guard(cause, this.#checkpoint(cause, ++this.#startCount), () => this.#running = undefined);
   }
 
@@ -308,12 +310,12 @@ export class Checkpointer {
 
   /** Whether a checkpoint would free disk space. While puts wait for space, nothing else makes a checkpoint due. */
   get #wouldFreeSpace(): boolean {
-    const { space: { sizes }, replica: { appliedIndex }, wal, file } = this.#parts;
+    const { space: { ledger }, replica: { appliedIndex }, wal, file } = this.#parts;
     const releasesWal = appliedIndex > file.state.recordedIndex && wal.releasableCount(appliedIndex) > 0;
-    if (releasesWal && lacksReserve(sizes)) return true;
+    if (releasesWal && lacksReserve(ledger)) return true;
     if (appliedIndex <= this.#rewritten.index) return false;
     // A compaction or a fuller disk can make a rewrite due even if the database file is up to date.
-    return this.#writer.wantsRewrite({ ...sizes, pendingSize: 0 }) || mustWaitForRewrite(sizes);
+    return planOf({ ...ledger, pendingSize: 0 }).action === "rewrite" || planOf(ledger).holdsPuts;
   }
 
   /**
@@ -321,8 +323,11 @@ export class Checkpointer {
    * the quota allows, since the alternative is to refuse writes.
    */
   get #mayPass(): boolean {
-    const { file, space: { sizes } } = this.#parts;
-    return file.canAppend && fitsBesideRewrite(sizes) && (!exceedsQuota(sizes) || this.#schedule.hasManyValues);
+    const { file, space: { ledger } } = this.#parts;
+    // A rewrite enters the ledger only once it has prepared its leases.
+    const { action } = planOf({ ...ledger, rewrite: ledger.rewrite ?? { size: ledger.freshSize, isPassed: false } });
+    return file.canAppend && action === "append" &&
+      (!exceedsQuota(ledger) || this.#schedule.hasManyValues);
   }
 
   #request<Result>(cause: Cause, index: number, finish: () => Result): Promise<Result> {
@@ -351,7 +356,7 @@ export class Checkpointer {
     this.#requests = this.#requests.filter((request) => !isAffected(request));
   }
 
-  /** Handles the end of a checkpoint. If a snapshot from the leader has interrupted it, its requests stay queued. */
+  /** Handles the end of a checkpoint. If it was interrupted, as by a snapshot from the leader, its requests stay queued. */
   async #guard(cause: Cause, checkpoint: Promise<unknown>, onEnd: () => void): Promise<void> {
     const served = new Set(this.#requests.filter((request) => request.cause === cause));
     try {
@@ -360,7 +365,8 @@ export class Checkpointer {
       this.#retryAtMs = 0;
     } catch (error) {
       const isPutOff = error instanceof RewritePutOff;
-      if (isPutOff ? cause === "defragmentation" && !this.#writer.isRetry : !(error instanceof StateReplaced)) {
+      const isInterrupted = error instanceof StateReplaced || error instanceof SpaceAwaited;
+      if (isPutOff ? cause === "defragmentation" && !this.#writer.isRetry : !isInterrupted) {
         this.#reject((request) => served.has(request), isPutOff ? error.cause : error);
       }
       if (!(error instanceof WriteGivenUp)) this.#logFailure(error as Error);
@@ -374,7 +380,7 @@ export class Checkpointer {
     const mustRewrite = cause === "defragmentation";
     await this.#writer.prepare(mustRewrite);
     const write = async (capture: Capture): Promise<Saved> =>
-      await this.#writer.choose(capture, mustRewrite) ? this.#rewrite(capture) : this.#writer.append(capture);
+      await this.#writer.choose(mustRewrite) ? this.#rewrite(capture) : this.#writer.append(capture);
     const saved = await this.#save(cause, write);
     this.#doneNumber = number;
     if (saved.isRewrite) this.#rewritten = { number, index: saved.capture.state.index };
@@ -477,7 +483,7 @@ export class Checkpointer {
   #logFailure(error: Error): void {
     const waitMs = this.#backoff.next();
     this.#retryAtMs = this.#nowMs + waitMs;
-    this.#didRewriteFit = fitsRewrite(this.#parts.space.sizes);
+    this.#didRewriteFit = fitsRewrite(this.#parts.space.ledger);
     this.#parts.options.log.error(
       "cannot write a checkpoint; no data is lost, but the WAL grows and a restart takes longer",
       {

@@ -1,41 +1,53 @@
 /**
- * Tracks the database's capacity: the disk space that it already uses plus the space that it can still grow into. The
- * member's own writes do not change that capacity, so it is measured only between checkpoints, and the capacity model
- * uses the last measurement until the next one.
+ * Keeps the ledger of the member's disk, and frees the space that its plan needs. The disk is measured only between
+ * checkpoints, since a write in progress would count as another program's use of it.
  */
 
+import { formatSize } from "../../../base/text/size.ts";
 import { freeSpace } from "../../../storage/free_space.ts";
 import { SEGMENT_SIZE } from "../../../storage/wal/mod.ts";
-import {
-  type Core,
-  type FileSizes,
-  neededCapacity,
-  rewriteCapacity,
-  walGrowthCount,
-  withMargin,
-} from "../../core/mod.ts";
+import { type Core, type Ledger, neededCapacity, planOf, rewriteCapacity, walGrowthCount } from "../../core/mod.ts";
 import type { CheckpointFile } from "./file.ts";
+
+/** A rewrite that ran out of space is tried again once this share of its size has been freed. */
+const REWRITE_RETRY_SHARE = 1 / 32;
 
 export interface DatabaseSpaceParts extends Pick<Core, "options" | "replica" | "directory"> {
   readonly file: CheckpointFile;
   /** Removes released WAL segments beyond this count. Never rejects. */
   readonly purge: (countMax: number) => Promise<void>;
+  /** Pins were released, so jobs that waited for them may continue. */
+  readonly onReleased: () => void;
 }
 
 export class DatabaseSpace {
   readonly #parts: DatabaseSpaceParts;
   #measured = { capacity: Infinity, reserveSize: 0, walGrowthSize: 0 };
   #measureCount = 0;
+  #putOff = { untilMs: 0, overheadSize: 0 };
 
   constructor(parts: DatabaseSpaceParts) {
     this.#parts = parts;
   }
 
-  get sizes(): FileSizes {
-    const { replica: { keyspace: { quota } }, directory: { database: { size } }, file } = this.#parts;
+  get ledger(): Ledger {
+    const { replica: { keyspace: { quota } }, directory: { database, index, nextIndex }, file } = this.#parts;
     const { pendingSize, pendingRowsSize, freshSize, runningRewrite: rewrite } = file;
-    const { grossSize: usedSize, limit: quotaSize } = quota;
-    return { size, pendingSize, pendingRowsSize, freshSize, rewrite, usedSize, quotaSize, ...this.#measured };
+    const files = { size: database.size, ...database.replacedSizes, indexSize: index.size + nextIndex.size, rewrite };
+    const needs = { pendingSize, pendingRowsSize, freshSize, usedSize: quota.grossSize, quotaSize: quota.limit };
+    return { ...this.#measured, ...files, ...needs, overheadSize: this.isPutOff ? this.#putOff.overheadSize : 0 };
+  }
+
+  /** Whether a rewrite has recently run out of space. */
+  get isPutOff(): boolean {
+    return this.#parts.options.clock.monotonicMs() < this.#putOff.untilMs;
+  }
+
+  /** Records that a rewrite does not fit, for `durationMs` or until more space is free. 0 lifts that. */
+  putOff(durationMs: number): void {
+    const { capacity, size, usedSize, freshSize } = this.ledger;
+    const overheadSize = Math.max(0, capacity - size - usedSize) + REWRITE_RETRY_SHARE * freshSize;
+    this.#putOff = { untilMs: this.#parts.options.clock.monotonicMs() + durationMs, overheadSize };
   }
 
   /**
@@ -55,53 +67,42 @@ export class DatabaseSpace {
       reserveSize: space.reserveSize,
       walGrowthSize: isShared ? walGrowthCount(walsMax) * walSegmentSize : 0,
     });
-    const sizes = { ...this.sizes, ...measured() };
-    if (rewriteCapacity(sizes) < neededCapacity(sizes)) {
-      await this.reclaim(sizes);
+    const ledger = { ...this.ledger, ...measured() };
+    if (rewriteCapacity(ledger) < neededCapacity(ledger)) {
+      await this.reclaim(ledger);
       space = await freeSpace(disk, directory.path);
     }
     if (count === this.#measureCount) this.#measured = measured();
   }
 
-  /** Whether the next write lacks space that a replaced file is about to free. */
-  awaitsFreeing(isRewrite: boolean): boolean {
-    const { database: { replacedSize }, index } = this.#parts.directory;
-    return replacedSize > 0 && replacedSize + index.size > this.#spareSize(isRewrite);
-  }
-
-  /** Removes the index file, which is only a cache, if it uses the disk's reserve or the space of the next write. */
-  async makeSpace(isRewrite: boolean): Promise<void> {
-    const { database: { size, replacedSize }, index } = this.#parts.directory,
-      { capacity, reserveSize } = this.#measured;
-    const isInWay = replacedSize + index.size > Math.min(this.#spareSize(isRewrite), capacity - size - reserveSize);
-    // If the removal fails, the following write runs out of space and reports that.
-    if (index.size > 0 && isInWay) await index.remove().catch(() => {});
-  }
-
-  /** The bytes that the index files may still take without using the space of the running rewrite, if there is one. */
-  get indexSpareSize(): number {
-    const { index, nextIndex } = this.#parts.directory, { sizes } = this, { size, rewrite } = sizes;
-    if (rewrite === undefined) return Infinity;
-    return rewriteCapacity(sizes) - size - withMargin(rewrite.size) - index.size - nextIndex.size;
+  /**
+   * Returns whether a checkpoint can begin. If the readers of replaced files are in its way, puts would soon be refused,
+   * so it ends those that are clients.
+   */
+  makeWay(): boolean {
+    const { options: { log }, replica: { keyspace: { store } }, directory: { database }, file, onReleased } =
+      this.#parts;
+    const { action, missingSize } = planOf(this.ledger, !file.canAppend);
+    const readerCount = missingSize > 0 ? database.endClientViews(missingSize) + store.endClientReads() : 0;
+    if (readerCount > 0) {
+      const fields = { "readers": readerCount, "missing": formatSize(missingSize), "advice": "enlarge the volume" };
+      log.warn("ended slow reads of a replaced database file, because puts need its disk space", fields);
+      onReleased();
+    }
+    return action !== "wait";
   }
 
   /** Removes the WAL segments that a restart does not need. Never rejects. */
-  async reclaim({ walGrowthSize }: FileSizes = this.sizes): Promise<void> {
+  async reclaim({ walGrowthSize }: Ledger = this.ledger): Promise<void> {
     const { options: { walsMax }, purge } = this.#parts;
     if (walsMax > 0 && walGrowthSize > 0) await purge(1);
   }
 
-  /** Returns the space that the next write would leave for the index file and for replaced files. */
-  #spareSize(isRewrite: boolean): number {
-    const { sizes } = this, { size, capacity, freshSize, pendingSize } = sizes;
-    return (isRewrite ? rewriteCapacity(sizes) - withMargin(freshSize) : capacity - withMargin(pendingSize)) - size;
-  }
-
   #capacity(freeSize: number): number {
-    const { database, index } = this.#parts.directory;
+    const { database, index } = this.#parts.directory, { heldSize, freeingSize } = database.replacedSizes;
     const capacity = freeSize + database.size + index.size;
-    // A replaced database file is freed gradually. Its space counts as available, but `freeSize` may include all of it,
-    // or none yet. So keep the last measured capacity, clamped between the results for those two cases.
-    return Math.max(capacity, Math.min(this.#measured.capacity, capacity + database.replacedSize));
+    // The space of replaced files counts as available, but `freeSize` may include any part of it: they are freed
+    // gradually, and may be compressed. So keep the last capacity, clamped between the results for all and none.
+    return Math.max(capacity, Math.min(this.#measured.capacity, capacity + heldSize + freeingSize));
   }
 }

@@ -4,17 +4,15 @@
  */
 
 import { formatDuration } from "../../../base/text/duration.ts";
-import { sleep } from "../../../io/clock.ts";
 import { WriteGivenUp, type WritePace, type Written } from "../../../storage/database.ts";
 import { isDiskFull } from "../../../storage/free_space.ts";
 import { Scheduler } from "../../../transport/admission/mod.ts";
 import {
   type Core,
   exceedsQuota,
-  type FileSizes,
   fitsRewrite,
   isNearLimit,
-  isRewriteDue,
+  planOf,
   ProgressLog,
   StateBroken,
   StateReplaced,
@@ -24,18 +22,17 @@ import type { DatabaseSpace } from "./space.ts";
 import type { Capture, CheckpointFile } from "./file.ts";
 import type { Copies, Priority } from "./pace.ts";
 
-/** A rewrite that ran out of space is retried after this time, or once this share of its size has been freed. */
+/** A rewrite that ran out of space is retried after this time. */
 const REWRITE_RETRY_MS = 60_000;
-const REWRITE_RETRY_SHARE = 1 / 32;
-/** For this long after a rewrite, a write that needs the replaced file's space waits until that is freed. */
-const FREEING_WAIT_MS = 60_000;
-const FREEING_POLL_MS = 20;
 
 /** The result of a write of the database file, with the captured state that the file now holds. */
 export type Saved = Written & { readonly capture: Capture };
 
 /** A rewrite ran out of space; the next checkpoint appends or tries again. Its cause is the DiskError. */
 export class RewritePutOff extends WriteGivenUp {}
+
+/** The plan has changed to "wait" since the checkpoint began. A later checkpoint serves its requests. */
+export class SpaceAwaited extends WriteGivenUp {}
 
 /** Coordinates a rewrite with the checkpoints that append to the old file meanwhile. */
 export interface RewriteLinks {
@@ -57,26 +54,16 @@ export interface CheckpointWriterParts extends Pick<Core, "options" | "tasks" | 
 export class CheckpointWriter {
   readonly #parts: CheckpointWriterParts;
   readonly #index: IndexWriter;
-  #putOff = { untilMs: 0, spareSize: 0 };
   #isRetry = false;
-  #freeingEndMs = 0;
 
   constructor(parts: CheckpointWriterParts) {
     this.#parts = parts;
-    this.#index = new IndexWriter(parts.options, parts.directory, () => parts.space.indexSpareSize);
+    this.#index = new IndexWriter(parts.options, parts.directory, () => planOf(parts.space.ledger).indexSpareSize);
   }
 
   /** Whether the next rewrite repeats one that ran out of space. No checkpoint may pass it. */
   get isRetry(): boolean {
     return this.#isRetry;
-  }
-
-  /** Whether a rewrite is due and is estimated to fit. The exact size is known only once its pages are planned. */
-  wantsRewrite(sizes: FileSizes = this.#parts.space.sizes): boolean {
-    const { clock } = this.#parts.options;
-    const { untilMs, spareSize } = this.#putOff;
-    const mayFit = spareSizeOf(sizes) > (clock.monotonicMs() < untilMs ? spareSize : 0);
-    return mayFit && isRewriteDue(sizes);
   }
 
   /** Measures the disk and seals the file if needed, before the capture. */
@@ -85,29 +72,25 @@ export class CheckpointWriter {
     const pace = this.pace(undefined);
     await space.measure();
     // Measuring what a running compaction will free takes time, which is worthwhile only near a limit.
-    while (isNearLimit(space.sizes) && !replica.keyspace.quota.measure()) {
+    while (isNearLimit(space.ledger) && !replica.keyspace.quota.measure()) {
       await pace.turn();
       pace.check();
     }
-    const isPutOff = this.#parts.options.clock.monotonicMs() < this.#putOff.untilMs;
-    if (!mustRewrite && file.canSeal && (file.isLarge || isPutOff)) await this.#seal(pace);
+    if (!mustRewrite && file.canSeal && (file.isLarge || space.isPutOff)) await this.#seal(pace);
   }
 
   /**
    * Returns true if the file is to be rewritten, and makes space for the write. Call it after the capture, which may
-   * have waited for a large transaction, or for a compaction that removed rows that the file lacks.
+   * have waited for a large transaction, or for a compaction that removed rows that the file lacks. Rejects with
+   * SpaceAwaited.
    */
-  async choose(capture: Capture, mustRewrite: boolean): Promise<boolean> {
-    const { options: { clock }, file, space } = this.#parts, pace = this.pace(capture);
-    for (;;) {
-      const isRewrite = mustRewrite || !file.canAppend || this.wantsRewrite();
-      if (clock.monotonicMs() >= this.#freeingEndMs || !space.awaitsFreeing(isRewrite)) {
-        await space.makeSpace(isRewrite);
-        return isRewrite;
-      }
-      await sleep(clock, FREEING_POLL_MS);
-      pace.check();
-    }
+  async choose(mustRewrite: boolean): Promise<boolean> {
+    const { directory: { index }, file, space } = this.#parts;
+    const { action, indexSpareSize } = planOf(space.ledger, mustRewrite || !file.canAppend);
+    if (action === "wait") throw new SpaceAwaited("a replaced file has the space");
+    // If the removal fails, the following write runs out of space and reports that.
+    if (index.size > 0 && indexSpareSize < 0) await index.remove().catch(() => {});
+    return action === "rewrite";
   }
 
   append(capture: Capture): Promise<Saved> {
@@ -136,9 +119,8 @@ export class CheckpointWriter {
       await this.#parts.space.measure();
       throw this.#putRewriteOff(error);
     });
-    this.#putOff.untilMs = 0;
+    this.#parts.space.putOff(0);
     this.#isRetry = false;
-    this.#freeingEndMs = this.#parts.options.clock.monotonicMs() + FREEING_WAIT_MS;
     await this.#index.adoptPrepared();
     await this.#updateIndex(saved.capture, this.pace(first));
     return saved;
@@ -152,7 +134,7 @@ export class CheckpointWriter {
     };
     const pace = { turn: () => this.#turn(), check };
     if (file.canSeal && file.isLarge) await this.#seal(pace);
-    const written = file.canAppend && !(exceedsQuota(space.sizes) && this.wantsRewrite())
+    const written = file.canAppend && !(exceedsQuota(space.ledger) && planOf(space.ledger).action === "rewrite")
       ? await file.append(capture, pace)
       : await file.rewrite(capture, pace, async () => capture);
     await this.#updateIndex(capture, pace);
@@ -185,17 +167,16 @@ export class CheckpointWriter {
   }
 
   #putRewriteOff(error: Error): Error {
-    const { options: { clock, log }, file, space: { sizes } } = this.#parts;
+    const { options: { log }, file, space } = this.#parts;
     if (!file.canAppend && !file.canSeal) return error;
     // Appends could take the last space in which a rewrite fits, so try once more first. The new file will lack the
     // rows that have been compacted since this rewrite began.
-    this.#isRetry = !this.#isRetry && fitsRewrite(sizes);
+    this.#isRetry = !this.#isRetry && fitsRewrite(space.ledger);
     if (this.#isRetry) {
       log.info("a rewrite of the database ran out of disk space, and is tried once more", { "error": error.message });
       return new RewritePutOff("the rewrite is to be retried", { cause: error });
     }
-    const spareSize = Math.max(0, spareSizeOf(sizes)) + REWRITE_RETRY_SHARE * sizes.freshSize;
-    this.#putOff = { untilMs: clock.monotonicMs() + REWRITE_RETRY_MS, spareSize };
+    space.putOff(REWRITE_RETRY_MS);
     log.warn("put off rewriting the database, because disk space is low; checkpoints append to it instead", {
       "error": error.message,
       "advice": "free space on the disk of the data directory; a rewrite needs as much as the retained data takes",
@@ -247,9 +228,4 @@ export class CheckpointWriter {
       },
     };
   }
-}
-
-/** Returns the disk space that would remain during a rewrite if all pages of the new file were completely filled. */
-function spareSizeOf({ size, usedSize, capacity }: FileSizes): number {
-  return capacity - size - usedSize;
 }

@@ -168,7 +168,7 @@ export class RangeJob {
 
   /** Marks the result as streamed at a client's pace. A compaction that waits too long may then remove its records. */
   leaveToClient(): void {
-    this.#pin.mayLapse = true;
+    this.#pin.mayLapse = this.#pin.isOfRange = true;
   }
 
   /**

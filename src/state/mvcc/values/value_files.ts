@@ -87,6 +87,11 @@ export class ValueFiles {
     return this.#isClosed;
   }
 
+  /** The revision of the compaction that releases all replaced files. It is -Infinity if there is none. */
+  get releaseRevision(): number {
+    return Math.max(...this.#files.slice(1).map(({ neededUntil }) => neededUntil));
+  }
+
   /** Bytes of memory that the locations take. */
   get locationsSize(): number {
     return this.#files.reduce((sum, { locations }) => sum + locations.size, 0);
