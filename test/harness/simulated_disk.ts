@@ -429,11 +429,14 @@ export class SimulatedDisk implements Disk {
     return this.#options.laterReadLatency?.() ?? turns(1 + this.#readRandom.below(20));
   }
 
+  /** A file that has lost its name takes space for as long as it is open. */
+  readonly openFiles = new Map<File, Inode>();
+
   /** Bytes that may still be written beyond the present ends of the files. */
   get room(): number {
     if (this.capacity === Infinity) return Infinity;
     let used = this.foreignSize;
-    for (const { content } of filesBelow(this.#root, new Set())) used += content.length;
+    for (const { content } of filesBelow(this.#root, new Set(this.openFiles.values()))) used += content.length;
     return Math.max(0, this.capacity - used);
   }
 
@@ -541,6 +544,7 @@ class SimulatedFile implements File {
     this.#inode = inode;
     this.path = path;
     this.#isWritable = isWritable;
+    disk.openFiles.set(this, inode);
   }
 
   isOn(disk: SimulatedDisk): boolean {
@@ -635,6 +639,7 @@ class SimulatedFile implements File {
     if (this.#isClosed) return;
     await this.#last;
     this.#isClosed = true;
+    this.#disk.openFiles.delete(this);
     if (this.#inode.lockedBy === this) this.#inode.lockedBy = undefined;
   }
 

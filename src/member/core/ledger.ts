@@ -89,7 +89,9 @@ export function planOf(ledger: Ledger, mustRewrite: boolean = false): Plan {
   const isRewrite = rewrite !== undefined || mustRewrite || isLastChance ||
     (mayFit && !isPostponed && isRewriteDue(ledger));
   const leftSize = isRewrite ? besideRewrite : besideAppend;
-  const missingSize = heldSize > 0 && rewrite === undefined ? Math.max(0, -leftSize) : 0;
+  // No reader is ended for the WAL's sake, since `holdsPuts` limits its growth.
+  const lackedSize = isRewrite ? withMargin(newSize) - freeSize : -besideAppend;
+  const missingSize = heldSize > 0 && rewrite === undefined ? Math.max(0, lackedSize) : 0;
   const mustWait = rewrite === undefined
     ? missingSize > 0 || (freeingSize > 0 && freeingSize + indexSize > leftSize)
     : withMargin(pendingSize) > leftSize;

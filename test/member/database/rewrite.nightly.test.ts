@@ -333,9 +333,7 @@ test("a rewrite waits for the space of the file that the previous one has replac
   disk.open = async (...args) => {
     const file = await open(...args);
     const discard = async () => {
-      disk.foreignSize = await file.size();
       await sleep(clock, 3000);
-      disk.foreignSize = 0;
       await file.close();
     };
     return args[0] === NEW_FILE ? Object.assign(file, { discard }) : file;
@@ -359,7 +357,7 @@ describe("a slow reader of a replaced file", () => {
     let failedCount = 0;
     for (let i = 0; i < 80; i++) {
       const put = { key: utf8(`key${i % 8}`), value: new Uint8Array(250_000) };
-      if (await server.errorOf(KV.method.put, put) !== "no error") failedCount++;
+      await clock.run(server.startCall(KV.method.put, put).response).catch(() => failedCount++);
       await server.errorOf(KV.method.compact, { revision: BigInt(server.member.keyspace.store.revision) });
       await clock.advance(200);
     }
@@ -384,6 +382,18 @@ describe("a slow reader of a replaced file", () => {
         return "complete";
       };
       expect(await readAll().catch(({ message }) => message)).toContain(outcome);
+    },
+    120_000,
+  );
+
+  test.each([[5e6, "rewritten"], [2.5e6, "ENOSPC"]])(
+    "is not ended for a defragmentation (%p bytes free)",
+    async (freeSize, outcome) => {
+      const { server, clock } = await begin(freeSize), download = server.stream(Maintenance.method.snapshot, {});
+      await download.next();
+      const defragment = () => clock.run(server.member.defragment().then(() => "rewritten", ({ code }) => code));
+      expect([await defragment(), await defragment()]).toEqual(["rewritten", outcome]);
+      while (await download.next() !== undefined);
     },
     120_000,
   );

@@ -27,7 +27,7 @@ import { formatDuration } from "../../../base/text/duration.ts";
 import { idText } from "../../../cluster/membership/mod.ts";
 import type { ConfState, Snapshot } from "../../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../../storage/database.ts";
-import { isDiskFull, writeAdvice } from "../../../storage/free_space.ts";
+import { isDiskFull, NO_RESERVE, NoSpace, writeAdvice } from "../../../storage/free_space.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
 import {
   exceedsQuota,
@@ -267,16 +267,26 @@ export class Checkpointer {
   #considerStarting(nowMs: number): void {
     const { file, space, onReleased } = this.#parts;
     this.#resolveRequests();
-    // A rewrite that is optional waits for replaced files to be freed, and ends no reader.
-    const mayRewrite = (): boolean => planOf(space.ledger, true).action === "rewrite";
-    let cause = this.#requests.find(({ cause }) => cause !== "defragmentation" || mayRewrite())?.cause;
+    const missingSize = (): number => planOf(space.ledger, true).missingSize;
+    // An operator's rewrite ends no reader.
+    if (this.#requests.at(0)?.cause === "defragmentation" && missingSize() > 0) {
+      const { capacity, size, heldSize } = space.ledger, freeSize = capacity - size - heldSize;
+      const what = "a new database file beside the old one that a slow client still reads";
+      const error = new NoSpace(what, freeSize + missingSize(), freeSize, NO_RESERVE);
+      this.#reject(({ cause }) => cause === "defragmentation", error);
+    }
+    let cause = this.#requests.at(0)?.cause;
     const isMeasuring = nowMs >= this.#measureAtMs;
     if (isMeasuring) {
       this.#measureAtMs = Infinity;
-      space.makeWay();
-      void space.measure().then(() => this.#measureAtMs = nowMs + PAUSE_MS);
+      void space.measure().then(() => {
+        this.#measureAtMs = nowMs + PAUSE_MS;
+        space.endReaders();
+      });
     }
-    if (file.isCompactionHeld && this.#schedule.prefersRewrite(nowMs) && fitsRewrite(space.ledger) && mayRewrite()) {
+    if (
+      file.isCompactionHeld && this.#schedule.prefersRewrite(nowMs) && fitsRewrite(space.ledger) && missingSize() === 0
+    ) {
       file.stopRetaining();
       onReleased();
     }
@@ -290,7 +300,11 @@ export class Checkpointer {
     cause ??= this.#schedule.dueCause(nowMs, file.isCompactionHeld);
     if (cause === "refresh" && lacksReserve(space.ledger) && !fitsRewrite(space.ledger)) cause = undefined;
     if (isMeasuring && this.#wouldFreeSpace) cause ??= "due";
-    if (cause === undefined || !space.makeWay()) return;
+    if (cause === undefined) return;
+    const plan = planOf(space.ledger, cause === "defragmentation" || !file.canAppend);
+    // Readers are ended only after a measurement, so do not wait for the next one.
+    if (plan.missingSize > 0 && this.#measureAtMs !== Infinity) this.#measureAtMs = nowMs;
+    if (plan.action === "wait") return;
     this.#running = this.#guard(cause, this.#checkpoint(cause, ++this.#startCount), () => this.#running = undefined);
   }
 

@@ -68,7 +68,7 @@ export class DatabaseSpace {
       walGrowthSize: isShared ? walGrowthCount(walsMax) * walSegmentSize : 0,
     });
     const ledger = { ...this.ledger, ...measured() };
-    if (rewriteCapacity(ledger) < neededCapacity(ledger)) {
+    if (rewriteCapacity(ledger) - ledger.heldSize < neededCapacity(ledger)) {
       await this.reclaim(ledger);
       space = await freeSpace(disk, directory.path);
     }
@@ -76,20 +76,19 @@ export class DatabaseSpace {
   }
 
   /**
-   * Returns whether a checkpoint can begin. If the readers of replaced files are in its way, puts would soon be refused,
-   * so it ends those that are clients.
+   * Ends the clients that read replaced files, if no checkpoint fits beside those files, since puts would soon be
+   * refused. Call it right after `measure`, which has freed all other space.
    */
-  makeWay(): boolean {
+  endReaders(): void {
     const { options: { log }, replica: { keyspace: { store } }, directory: { database }, file, onReleased } =
       this.#parts;
-    const { action, missingSize } = planOf(this.ledger, !file.canAppend);
+    const { missingSize } = planOf(this.ledger, !file.canAppend);
     const readerCount = missingSize > 0 ? database.endClientViews(missingSize) + store.endClientReads() : 0;
     if (readerCount > 0) {
       const fields = { "readers": readerCount, "missing": formatSize(missingSize), "advice": "enlarge the volume" };
       log.warn("ended slow reads of a replaced database file, because puts need its disk space", fields);
       onReleased();
     }
-    return action !== "wait";
   }
 
   /** Removes the WAL segments that a restart does not need. Never rejects. */
@@ -100,9 +99,9 @@ export class DatabaseSpace {
 
   #capacity(freeSize: number): number {
     const { database, index } = this.#parts.directory, { heldSize, freeingSize } = database.replacedSizes;
-    const capacity = freeSize + database.size + index.size;
-    // The space of replaced files counts as available, but `freeSize` may include any part of it: they are freed
-    // gradually, and may be compressed. So keep the last capacity, clamped between the results for all and none.
-    return Math.max(capacity, Math.min(this.#measured.capacity, capacity + heldSize + freeingSize));
+    const capacity = freeSize + database.size + heldSize + index.size;
+    // A replaced file is freed gradually. Its space counts as available, but `freeSize` may include all of it, or none
+    // yet. So keep the last measured capacity, clamped between the results for those two cases.
+    return Math.max(capacity, Math.min(this.#measured.capacity, capacity + freeingSize));
   }
 }
