@@ -127,13 +127,19 @@ async function expectReadinessTiming(release: Release): Promise<void> {
     [{}, paused, "v1.33.4-gke.100"],
     [{}, {}, "v1.34.0-eks-1"],
     [{ size: 1 }, {}, "1.33.4"],
-    [{ updateStrategy: "OnDelete" }, {}, "1.33.4"],
+    [{ updateStrategy: "OnDelete" }, paused, "1.33.4"],
   ];
   for (const [values, timing, version = "1.34.0"] of [...timings, ...pauses]) {
     const { spec } = await statefulSetOf(release, values, CHART, "--kube-version", version);
     const [{ readinessProbe }] = spec.template.spec.containers;
     deepStrictEqual(readinessProbe, { httpGet: { path: "/readyz", port: "metrics" }, ...CHART_READINESS, ...timing });
   }
+  // The chart's checks take a changed checksum for a restart of the pods, which scaling must not need.
+  const checksums = await Promise.all([[1, "1.33.4"], [3, "1.33.4"], [3, "1.34.0"]].map(async ([size, version]) => {
+    const { metadata } = await statefulSetOf(release, { size }, CHART, "--kube-version", `${version}`);
+    return (metadata as { annotations?: Record<string, string> }).annotations!["keelson/pod-checksum"];
+  }));
+  deepStrictEqual(checksums, Array(3).fill(checksums[0]));
 }
 
 async function jobPodsOf(release: Release, component: string, values: object, ...flags: string[]) {

@@ -97,11 +97,6 @@ spec:
         periodSeconds: {{ $readiness.periodSeconds | default $election }}
         timeoutSeconds: {{ $readiness.timeoutSeconds | default $election }}
         failureThreshold: {{ $readiness.failureThreshold | default 2 }}
-        {{- $isRolling := and (ne (.Values.updateStrategy | default "") "OnDelete") (gt (include "keelson.replicas" . | int) 1) }}
-        {{- if and $isRolling (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
-        # Before 1.34, Kubernetes ignores minReadySeconds for Parallel pods (kubernetes#119234), so readiness has the pause.
-        initialDelaySeconds: {{ include "keelson.pauseSeconds" . }}
-        {{- end }}
       resources: {{ toJson .Values.resources }}
       securityContext:
         allowPrivilegeEscalation: false
@@ -167,6 +162,26 @@ address while DNS caches that, usually for 30 s. If all pods were replaced withi
 */}}
 {{- define "keelson.pauseSeconds" -}}
 35
+{{- end -}}
+
+{{/*
+The pod template of the StatefulSet. Before 1.34, Kubernetes ignores minReadySeconds for Parallel pods
+(kubernetes#119234), so readiness has the pause. That delay changes only together with the rest of the template, because
+scaling must restart no pod.
+*/}}
+{{- define "keelson.pausedPod" -}}
+{{- $pod := include "keelson.pod" . | fromYaml -}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "keelson.name" .) -}}
+{{- $isPaused := and (gt (include "keelson.replicas" . | int) 1) (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) -}}
+{{- if eq (dig "metadata" "annotations" "keelson/pod-checksum" "" $live) (include "keelson.podChecksum" .) -}}
+  {{- $isPaused = dig "spec" "template" "spec" "containers" (list dict) $live | first | dig "readinessProbe" "initialDelaySeconds" 0 -}}
+{{- end -}}
+{{- if $isPaused -}}
+  {{- $_ := set (first $pod.spec.containers).readinessProbe "initialDelaySeconds" (include "keelson.pauseSeconds" . | int) -}}
+  {{- toYaml $pod -}}
+{{- else -}}
+  {{- include "keelson.pod" . -}}
+{{- end -}}
 {{- end -}}
 
 {{/* Changes exactly when the pods would be restarted. */}}

@@ -30,7 +30,7 @@ spec:
   {{- end }}
   selector:
     matchLabels: {{- include "keelson.selector" . | nindent 6 }}
-  template: {{- include "keelson.pod" . | nindent 4 }}
+  template: {{- include "keelson.pausedPod" . | nindent 4 }}
   # This list is atomic, so it states the defaults that the API server would add: volumeMode and status.
   volumeClaimTemplates:
     - apiVersion: v1
