@@ -85,7 +85,9 @@ export function planOf(ledger: Ledger, mustRewrite: boolean = false): Plan {
   // The exact size is known only once a rewrite has planned its pages, so it is tried whenever full pages would fit.
   const mayFit = capacity - size - ledger.usedSize > ledger.overheadSize;
   const isLastChance = mayFit && spareSize >= 0 && pendingSize > spareSize;
-  const isPostponed = heldSize > 0 && besideRewrite < 0 && besideAppend >= 0;
+  // A due rewrite waits for a reader only while it does not fit, and is sure to fit once that reader has ended.
+  const isPostponed = withMargin(newSize) > freeSize && besideAppend >= 0 &&
+    heldSize > 0 && besideRewrite + heldSize >= withMargin(pendingSize);
   const isRewrite = rewrite !== undefined || mustRewrite || isLastChance ||
     (mayFit && !isPostponed && isRewriteDue(ledger));
   const leftSize = isRewrite ? besideRewrite : besideAppend;

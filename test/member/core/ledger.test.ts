@@ -1,6 +1,6 @@
 /** Random lives of a database file under `planOf`, on disks from far too small to ample. Sizes are in bytes. */
 import { expect, test } from "bun:test";
-import { fitsRewrite, type Ledger, planOf } from "../../../src/member/core/ledger.ts";
+import { fitsRewrite, type Ledger, planOf, rewriteCapacity } from "../../../src/member/core/ledger.ts";
 import { seeds } from "../../harness/seeds.ts";
 import { Random } from "../../state/mvcc/support.ts";
 
@@ -66,7 +66,7 @@ test.each(seeds([1, 2, 3]))(
       }
       if (missingSize === 0) continue;
       const takesReserve = size + heldSize + 1.05 * pendingSize + reserveSize > capacity;
-      expect(takesReserve || !fitsRewrite({ ...ledger, size: size + pendingSize })).toBe(true);
+      expect(takesReserve || size + 1.05 * (pendingSize + DATA_SIZE) > rewriteCapacity(ledger)).toBe(true);
     }
   },
 );
