@@ -11,6 +11,8 @@
  *      ignores a snapshot record beyond the commit index
  *   5. segments before it are released, and purged beyond what the operator keeps and followers need
  *
+ * The file is long because these steps, and the decision when to begin them, share the state of the running checkpoint.
+ *
  * A refresh only updates the database: it ends after step 2. Since it frees no WAL, it may not use the reserve of a
  * full disk.
  *
