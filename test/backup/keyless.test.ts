@@ -1,8 +1,10 @@
 import { expect, test } from "bun:test";
 import { Archive, summarizeTimelines } from "../../src/backup/mod.ts";
-import { utf8 } from "../../src/base/bytes.ts";
+import { EMPTY_BYTES, utf8 } from "../../src/base/bytes.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";
+import { ANONYMOUS } from "../../src/member/mod.ts";
+import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { BackupWorld, TOOLS } from "./support.ts";
 
 const put = (world: BackupWorld) => world.server.call(KV.method.put, { key: utf8("key") });
@@ -23,6 +25,13 @@ function damage({ objects: { contents } }: BackupWorld, suffix: string): void {
 
 test.each<[string, boolean, (world: BackupWorld) => unknown]>([
   ["nothing more", true, () => {}],
+  ["a barrier", true, async (world) => {
+    const { server } = world;
+    await server.clock.run(
+      new Promise((resolve) => server.member.facade.propose(ANONYMOUS, RaftOperation.TXN, EMPTY_BYTES, resolve)),
+    );
+    await world.pass(5);
+  }],
   ["a key that was deleted again", false, async (world) => {
     await put(world);
     await world.server.call(KV.method.deleteRange, { key: utf8("key") });

@@ -10,7 +10,7 @@ import { Lock } from "../../src/gen/v3lockpb/lock_pb.ts";
 import { INBOX_SIZE_MAX } from "../../src/member/core/mod.ts";
 import { PROPOSALS_SIZE_MAX } from "../../src/member/loop/requests.ts";
 import { ANONYMOUS, type Caller } from "../../src/member/mod.ts";
-import { RaftOperation } from "../../src/transport/wire/mod.ts";
+import { decodeRaftRequest, RaftOperation } from "../../src/transport/wire/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
 import { enableAccess, permissionOf } from "../harness/users.ts";
@@ -108,6 +108,23 @@ describe("while the leader stays in office", () => {
     deliver(delayed);
     await results(call, write("b"));
     expect([delayed.length, history(), follower.running.statistics.repeatedProposalCount]).toEqual([2, ["a", "b"], 0]);
+  });
+
+  test("a barrier is an empty transaction, which needs neither a user nor space, and creates no revision", async () => {
+    await cluster.wait(propose(ANONYMOUS, { key: utf8("a"), value: new Uint8Array(QUOTA) }));
+    await enableAccess(client as never, {});
+    client.token = (await client.call(Auth.method.authenticate, { name: "root", password: "root" })).token;
+    const release = intercept(({ type }) => type === PROPOSAL);
+    const call = client.begin(Auth.method.roleAdd, { name: "new" });
+    await cluster.clock.advance(1300);
+    const [, barrier] = release(), { keyspace, statistics } = leader.running;
+    expect(decodeRaftRequest(barrier.entries[0].data)).toMatchObject({
+      operation: RaftOperation.TXN,
+      body: { length: 0 },
+    });
+    deliver([barrier]);
+    expect([await results(call), keyspace.alarms.isEmpty, keyspace.store.revision]).toEqual([["done"], false, 2]);
+    expect(statistics.applySeconds.of(RaftOperation.TXN)?.count).toBe(1);
   });
 
   test("a write that the leader holds during a transfer is not appended after its barrier", async () => {

@@ -19,7 +19,7 @@ import {
 } from "../../cluster/membership/mod.ts";
 import { type Entry, EntryType, type RaftLog } from "../../cluster/raft/mod.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
-import { readEntry } from "../../state/apply/mod.ts";
+import { isBarrier, readEntry } from "../../state/apply/mod.ts";
 import type { WalMetadata } from "../../storage/wal/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import { readJsonFile, RecordFile } from "../integrity/mod.ts";
@@ -150,5 +150,6 @@ function ownerOf({ clusterId, memberId }: WalMetadata): string {
 }
 
 function isWrite({ type, data }: Entry): boolean {
-  return type === EntryType.NORMAL && data.length > 0 && !UPKEEP.has(readEntry(data).operation);
+  const request = type === EntryType.NORMAL && data.length > 0 ? readEntry(data) : undefined;
+  return request !== undefined && !UPKEEP.has(request.operation) && !isBarrier(request);
 }

@@ -54,10 +54,15 @@ export function readEntry(data: Uint8Array): RaftRequest {
   }
 }
 
+/** Whether a request is an empty transaction, which members propose as a barrier. It changes nothing. */
+export function isBarrier({ operation, body }: RaftRequest): boolean {
+  return operation === RaftOperation.TXN && body.length === 0;
+}
+
 /** Whether a normal entry could write the first key of an empty keyspace. */
 export function mayCreateKeys(data: Uint8Array): boolean {
-  const { operation } = readEntry(data);
-  return operation === RaftOperation.PUT || operation === RaftOperation.TXN;
+  const request = readEntry(data);
+  return request.operation === RaftOperation.PUT || (request.operation === RaftOperation.TXN && !isBarrier(request));
 }
 
 /** Decodes a committed request. Returns undefined if it is malformed, or if its operation is unknown. */

@@ -75,8 +75,8 @@ export class Barrier {
     // After an election, the new leader's first entry decides the fate of the suspects.
     if (nowMs < this.#dueMs || link.term !== this.#term) return;
     const id = ids.next();
-    // AuthStatus changes nothing, and etcd skips it on every member that has no caller for it.
-    const data = encodeRaftRequest(RaftOperation.AUTH_STATUS, EMPTY_BYTES, id, encodeRequester(NO_USER));
+    // An empty transaction needs no permission and no space, and creates no revision.
+    const data = encodeRaftRequest(RaftOperation.TXN, EMPTY_BYTES, id, encodeRequester(NO_USER));
     if (!link.propose(data, this.fenceIn(link.term))) return;
     this.#ids.push(id.sequence);
     this.#sentMs = nowMs;
