@@ -111,23 +111,18 @@ export class Database {
     return this.#size;
   }
 
-  /**
-   * The bytes of the replaced files that still have a user, and of those whose space is being freed. A file is left out
-   * while it has a view that `endClientViews` would not end.
-   */
-  get replacedSizes(): { readonly heldSize: number; readonly freeingSize: number } {
-    let heldSize = 0, freeingSize = 0;
-    for (const [{ views, isUsed }, size] of this.#replaced) {
-      if (!isUsed) freeingSize += size;
-      else if (views.values().every(({ isOfClient }) => isOfClient)) heldSize += size;
+  /** The bytes of the replaced files: those in use that can be taken back, the other ones in use, and the unused. */
+  get replacedSizes(): Readonly<Record<"heldSize" | "keptSize" | "freeingSize", number>> {
+    const sizes = { heldSize: 0, keptSize: 0, freeingSize: 0 };
+    for (const [file, size] of this.#replaced) {
+      sizes[file.isKept ? "keptSize" : file.isUsed ? "heldSize" : "freeingSize"] += size;
     }
-    return { heldSize, freeingSize };
+    return sizes;
   }
 
   /** Ends the views that hold the files counted in `heldSize`, and returns their number. */
   endClientViews(missingSize: number): number {
-    const views = [...this.#replaced.keys()].map(({ views }) => [...views])
-      .filter((views) => views.every(({ isOfClient }) => isOfClient)).flat();
+    const views = [...this.#replaced.keys()].flatMap((file) => file.isKept ? [] : [...file.views]);
     for (const view of views) view.end(new NoSpace(this.path, missingSize, 0, 0));
     return views.length;
   }
@@ -380,6 +375,11 @@ class SharedFile {
 
   get isUsed(): boolean {
     return this.#users > 0;
+  }
+
+  /** Whether the file has a view that must not be ended. */
+  get isKept(): boolean {
+    return this.views.values().some(({ isOfClient }) => !isOfClient);
   }
 
   retain(): void {

@@ -20,7 +20,8 @@ type Rows = Readonly<Record<string, Row>>;
 
 const DISK = "[: the database has {availableBytes} and needs {neededBytes}]";
 const MEMORY = "[: keys and history take {usedBytes} of {limitBytes}]";
-const DISK_REMEDY = "enlarge the volume of the data directory, or delete keys and compact";
+const KEPT_REMEDY = "[wait until the backup or a peer has read an old database file of {keptBytes}; if it recurs, ]";
+const DISK_REMEDY = `${KEPT_REMEDY}enlarge the volume of the data directory, or delete keys and compact`;
 const MEMORY_REMEDY = "compact the history, delete keys, or raise the memory limit";
 /** This remedy mentions `--archive`, without which `recover` would lose the writes that only the backup has. */
 export const RECOVER = "run `keelson recover` on a survivor, with `--archive URL` if there is a backup";
@@ -62,7 +63,7 @@ export const STATUS_ROWS = {
   FALLING_BEHIND: [
     "refusal",
     `puts are refused, and this member is falling behind for lack of space${DISK}${MEMORY}`,
-    "enlarge the volume or raise the memory limit of this member: deletes do not reach it before that",
+    `${KEPT_REMEDY}enlarge the volume or raise the memory limit of this member: deletes do not reach it before that`,
     "no space",
   ],
   // This is in Status because the CLI reads other conditions on a second connection, which may reach the stalled

@@ -6,7 +6,8 @@
  *
  * A checkpoint either adds the changes to the file (an append), or writes a new file (a rewrite). Only a rewrite frees
  * compacted rows, so no append may take the last space in which a rewrite fits. Replaced files and index files can give
- * way: the former are freed once their readers end, and the latter are only a cache.
+ * way: the former are freed once their readers end, and the latter are only a cache. The exception is a replaced file
+ * that a peer or the backup reads. Such a reader is never ended, so its file joins the capacity only when it is done.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -31,10 +32,7 @@ export interface RunningRewrite {
 }
 
 export interface Ledger {
-  /**
-   * The free space, plus that of the file, the replaced files and the index file. A replaced file that a peer or the
-   * backup reads is left out, like another program's file, because such a reader is never ended.
-   */
+  /** The free space, plus that of the file, the index file, and the replaced files other than `keptSize`. */
   readonly capacity: number;
   /** The free disk space that should stay unused. See storage/free_space.ts. */
   readonly reserveSize: number;
@@ -42,6 +40,8 @@ export interface Ledger {
   readonly size: number;
   /** Replaced files that a client still reads, or from which a running compaction has yet to release the store. */
   readonly heldSize: number;
+  /** Replaced files that a peer or the backup still reads. */
+  readonly keptSize: number;
   /** Replaced files that have no reader, and whose space is being freed. */
   readonly freeingSize: number;
   readonly indexSize: number;
@@ -64,8 +64,10 @@ export interface Ledger {
 export interface Plan {
   /** During a rewrite, this says whether a checkpoint may append beside it. */
   readonly action: "append" | "rewrite" | "wait";
-  /** The bytes that the checkpoint lacks because replaced files are held. Their readers must then end. */
+  /** The bytes that the checkpoint lacks because replaced files are still being read. */
   readonly missingSize: number;
+  /** Whether the clients that read replaced files must be ended, which frees `missingSize`. */
+  readonly endsReaders: boolean;
   /** The bytes that the index files may still take. It is negative if they must be removed. */
   readonly indexSpareSize: number;
   /** Whether puts must wait, so that they do not take the space of a rewrite that is running or planned. */
@@ -74,38 +76,82 @@ export interface Plan {
 
 /** `mustRewrite` is true if the file cannot be appended to, or if an operator has asked for a rewrite. */
 export function planOf(ledger: Ledger, mustRewrite: boolean = false): Plan {
-  const { capacity, reserveSize, size, heldSize, freeingSize, indexSize, rewrite, pendingSize } = ledger;
-  const newSize = rewrite?.size ?? ledger.freshSize, freeSize = capacity - size - heldSize;
-  // A rewrite is expected to leave `spareSize` if nothing else is in its way, and is sure to leave `besideRewrite`.
-  const spareSize = capacity - size - newSize;
-  const besideRewrite = rewriteCapacity(ledger) - size - heldSize - withMargin(newSize);
+  return ledger.rewrite === undefined ? planOfCheckpoint(ledger, mustRewrite) : planBeside(ledger.rewrite, ledger);
+}
+
+function planOfCheckpoint(ledger: Ledger, mustRewrite: boolean): Plan {
+  const { capacity, reserveSize, size, heldSize, keptSize, freeingSize, pendingSize, freshSize } = ledger;
+  const freeSize = capacity - size - heldSize, rewriteLack = withMargin(freshSize) - freeSize;
+  const besideRewrite = sizeBeside(freshSize, ledger);
   // An append may use the reserve only if a rewrite can free it again.
   const besideAppend = freeSize - withMargin(pendingSize) - (besideRewrite < 0 ? reserveSize : 0);
 
-  // The exact size is known only once a rewrite has planned its pages, so it is tried whenever full pages would fit.
-  const mayFit = capacity - size - ledger.usedSize > ledger.overheadSize;
-  const isLastChance = mayFit && spareSize >= 0 && pendingSize > spareSize;
-  // A due rewrite waits for a reader only while it does not fit, and is sure to fit once that reader has ended.
-  const isPostponed = withMargin(newSize) > freeSize && besideAppend >= 0 &&
-    heldSize > 0 && besideRewrite + heldSize >= withMargin(pendingSize);
-  const isRewrite = rewrite !== undefined || mustRewrite || isLastChance ||
-    (mayFit && !isPostponed && isRewriteDue(ledger));
-  const leftSize = isRewrite ? besideRewrite : besideAppend;
-  // No reader is ended for the WAL's sake, since `holdsPuts` limits its growth.
-  const lackedSize = isRewrite ? withMargin(newSize) - freeSize : -besideAppend;
-  const missingSize = heldSize > 0 && rewrite === undefined ? Math.max(0, lackedSize) : 0;
-  const mustWait = rewrite === undefined
-    ? missingSize > 0 || (freeingSize > 0 && freeingSize + indexSize > leftSize)
-    : withMargin(pendingSize) > leftSize;
-  const action = mustWait ? "wait" : isRewrite && rewrite === undefined ? "rewrite" : "append";
-  assert(action !== "append" || !isLastChance, "no append takes the last space in which a rewrite fits");
+  // A rewrite that does not fit beside a client's file is postponed for as long as that is safe.
+  const isPostponed = heldSize > 0 && rewriteLack > 0 && besideAppend >= 0 && canPostpone(ledger);
+  const isRewrite = mustRewrite || (wantsRewrite(ledger) && !isPostponed);
+  const [leftSize, lack] = isRewrite ? [besideRewrite, rewriteLack] : [besideAppend, -besideAppend];
 
-  // Revisions that the file lacks take space in a WAL on the same disk, and in a new file that must catch up. The WAL
-  // grows by whole segments, so they may take only half of the space that the rewrite leaves.
-  const competes = (ledger.walGrowthSize > 0 || rewrite?.isPassed === true) &&
-    (rewrite !== undefined || (action !== "append" && spareSize > 0));
-  const holdsPuts = competes && ledger.pendingRowsSize > Math.max(0, spareSize - heldSize) / 2;
-  return { action, missingSize, indexSpareSize: Math.min(leftSize, freeSize - reserveSize) - indexSize, holdsPuts };
+  // The same holds for the file of a peer or the backup. But then the puts must wait, since that reader is not ended.
+  const later = { ...ledger, capacity: capacity + keptSize };
+  const awaitsKept = keptSize > 0 && !fitsRewrite(ledger) &&
+    (mustRewrite || (wantsRewrite(later) && !canPostpone(later)));
+  const endsReaders = heldSize > 0 && lack > 0 && !awaitsKept;
+  const missingSize = awaitsKept ? rewriteLack : endsReaders ? lack : 0;
+  const mustWait = missingSize > 0 || (freeingSize > 0 && freeingSize + ledger.indexSize > leftSize);
+  const action = mustWait ? "wait" : isRewrite ? "rewrite" : "append";
+  assert(
+    action !== "append" || !(mayFit(ledger) && isLastChance(ledger)),
+    "no append takes the last space in which a rewrite fits",
+  );
+
+  const competes = ledger.walGrowthSize > 0 && action !== "append" && fitsRewrite(ledger);
+  const holdsPuts = awaitsKept || (competes && crowds(freshSize, ledger));
+  return { action, missingSize, endsReaders, indexSpareSize: indexSpareSizeOf(leftSize, ledger), holdsPuts };
+}
+
+function planBeside(rewrite: RunningRewrite, ledger: Ledger): Plan {
+  const leftSize = sizeBeside(rewrite.size, ledger), indexSpareSize = indexSpareSizeOf(leftSize, ledger);
+  const action = withMargin(ledger.pendingSize) > leftSize ? "wait" : "append";
+  const holdsPuts = (ledger.walGrowthSize > 0 || rewrite.isPassed) && crowds(rewrite.size, ledger);
+  return { action, missingSize: 0, endsReaders: false, indexSpareSize, holdsPuts };
+}
+
+function wantsRewrite(ledger: Ledger): boolean {
+  return mayFit(ledger) && (isLastChance(ledger) || isRewriteDue(ledger));
+}
+
+/** The exact size is known only once a rewrite has planned its pages, so it is tried whenever full pages would fit. */
+function mayFit({ capacity, size, usedSize, overheadSize }: Ledger): boolean {
+  return capacity - size - usedSize > overheadSize;
+}
+
+/** Whether a rewrite is expected to fit now, but not after an append. */
+function isLastChance(ledger: Ledger): boolean {
+  return fitsRewrite(ledger) && !fitsRewrite({ ...ledger, size: ledger.size + ledger.pendingSize });
+}
+
+/** Whether a rewrite is sure to fit after an append, once the clients' replaced files are gone. */
+function canPostpone(ledger: Ledger): boolean {
+  return sizeBeside(ledger.freshSize, ledger) + ledger.heldSize >= withMargin(ledger.pendingSize);
+}
+
+/** Returns the bytes that are sure to stay free beside a new file of `newSize` bytes. */
+function sizeBeside(newSize: number, ledger: Ledger): number {
+  return rewriteCapacity(ledger) - ledger.size - ledger.heldSize - withMargin(newSize);
+}
+
+/**
+ * Whether the revisions that the file lacks endanger a new file of `newSize` bytes. They take space in a WAL on the
+ * same disk, and in a new file that must catch up. The WAL grows by whole segments, so they may take only half of the
+ * space that the rewrite leaves.
+ */
+function crowds(newSize: number, { capacity, size, heldSize, pendingRowsSize }: Ledger): boolean {
+  return pendingRowsSize > Math.max(0, capacity - size - heldSize - newSize) / 2;
+}
+
+/** The index files get what the checkpoint leaves, but never the reserve. */
+function indexSpareSizeOf(leftSize: number, { capacity, size, heldSize, reserveSize, indexSize }: Ledger): number {
+  return Math.min(leftSize, capacity - size - heldSize - reserveSize) - indexSize;
 }
 
 export function withMargin(size: number): number {

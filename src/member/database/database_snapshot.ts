@@ -1,5 +1,5 @@
 import type { DatabaseSizes } from "../core/mod.ts";
-import type { ConfState } from "../../cluster/raft/mod.ts";
+import type { CheckpointState } from "./checkpoint/state.ts";
 
 /** Methods of a member that concern its database file. */
 export interface MemberDatabase {
@@ -41,11 +41,10 @@ export interface DatabaseSnapshot {
   close(): Promise<void>;
 }
 
+export type SnapshotState = Pick<
+  CheckpointState,
+  "revision" | "index" | "term" | "confState" | "v2Store" | "storageVersion"
+>;
+
 /** A snapshot with the Raft metadata that is needed to send it to a peer. */
-export interface PositionedSnapshot extends DatabaseSnapshot {
-  /** The term of the snapshot's last entry, and the Raft configuration at that entry. */
-  readonly term: number;
-  readonly confState: ConfState;
-  /** The membership as etcd up to 3.6 reads it. */
-  readonly v2Store: Uint8Array;
-}
+export type PositionedSnapshot = DatabaseSnapshot & SnapshotState;

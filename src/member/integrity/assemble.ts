@@ -121,5 +121,5 @@ async function openGuarded(parts: IntegrityParts, quarantine: Quarantine, damage
     if (isDamage) damage.onFile(file, error.message);
     throw error;
   };
-  return { ...snapshot, read: (target, at) => snapshot.read(target, at).catch(report), close: () => snapshot.close() };
+  return { ...snapshot, read: (target, at) => snapshot.read(target, at).catch(report) };
 }

@@ -31,7 +31,8 @@ const CODES = {
 } as const;
 
 export function capacityConditions({ disk, memory, sizes, refusal, isFallingBehind }: CapacityView): Condition[] {
-  const ofDisk = { availableBytes: sizes.file.capacity, neededBytes: Math.ceil(neededCapacity(sizes.file)) };
+  const { capacity, keptSize } = sizes.file, neededBytes = Math.ceil(neededCapacity(sizes.file));
+  const ofDisk = { availableBytes: capacity, neededBytes, ...keptSize > 0 && { keptBytes: keptSize } };
   const ofMemory = {
     usedBytes: sizes.memory.unevictableSize,
     limitBytes: Math.floor(unevictableSizeMax(sizes.memory)),

@@ -23,6 +23,7 @@ const sizes = (size: number, fresh: number, { pending = 0, quota = Infinity, cap
   reserveSize: 10 * MIB,
   walGrowthSize: wal * MIB,
   heldSize: 0,
+  keptSize: 0,
   freeingSize: 0,
   indexSize: 0,
   overheadSize: 0,

@@ -8,7 +8,7 @@ const DATA_SIZE = 100e6, RECOMMENDED_FACTOR = 3.3;
 
 function ledgerOf(random: Random, factor: number): Ledger {
   const capacity = factor * DATA_SIZE, walGrowthSize = random.pick([0, 256e6]);
-  const files = { size: DATA_SIZE, heldSize: 0, freeingSize: 0, indexSize: 0 };
+  const files = { size: DATA_SIZE, heldSize: 0, keptSize: 0, freeingSize: 0, indexSize: 0 };
   const needs = {
     pendingSize: 0,
     pendingRowsSize: 0,
@@ -28,13 +28,13 @@ test.each(seeds([1, 2, 3]))(
       for (let waitCount = 0, step = 0; step < 100; step++) {
         if (waitCount === 0) ledger = { ...ledger, pendingSize: random.below(0.3 * DATA_SIZE) };
         const { capacity, size, heldSize, freeingSize, pendingSize, freshSize } = ledger;
-        const { action, missingSize, indexSpareSize } = planOf(ledger);
+        const { action, endsReaders, indexSpareSize } = planOf(ledger);
         counts[action]++;
         if (action === "wait") {
           // Ending the readers and freeing their files lifts any wait.
           expect(++waitCount).toBeLessThanOrEqual(2);
-          if (missingSize > 0) counts.ended++;
-          ledger = missingSize > 0 ? { ...ledger, heldSize: 0, freeingSize: heldSize } : { ...ledger, freeingSize: 0 };
+          if (endsReaders) counts.ended++;
+          ledger = endsReaders ? { ...ledger, heldSize: 0, freeingSize: heldSize } : { ...ledger, freeingSize: 0 };
           continue;
         }
         waitCount = 0;
@@ -59,14 +59,35 @@ test.each(seeds([1, 2, 3]))(
     for (let i = 0; i < 10_000; i++) {
       const sizes = { size: DATA_SIZE + upTo(2), heldSize: upTo(2), pendingSize: upTo(0.5), indexSize: upTo(0.2) };
       const ledger = { ...ledgerOf(random, 1 + random.below(70) / 10), ...sizes };
-      const { action, missingSize } = planOf(ledger), { capacity, size, heldSize, pendingSize, reserveSize } = ledger;
+      const { action, endsReaders } = planOf(ledger), { capacity, size, heldSize, pendingSize, reserveSize } = ledger;
       if (action === "append" && fitsRewrite(ledger)) {
         expect(fitsRewrite({ ...ledger, size: size + pendingSize }))
           .toBe(true);
       }
-      if (missingSize === 0) continue;
+      if (!endsReaders) continue;
       const takesReserve = size + heldSize + 1.05 * pendingSize + reserveSize > capacity;
       expect(takesReserve || size + 1.05 * (pendingSize + DATA_SIZE) > rewriteCapacity(ledger)).toBe(true);
     }
+  },
+);
+
+test.each(seeds([1, 2, 3]))(
+  "no append takes the space in which a rewrite fits once a peer or the backup has read its file (seed %p)",
+  (seed) => {
+    const random = new Random(seed), upTo = (factor: number) => random.below(factor * DATA_SIZE);
+    let waitCount = 0;
+    for (let i = 0; i < 10_000; i++) {
+      const sizes = { size: DATA_SIZE + upTo(1), keptSize: upTo(2), pendingSize: upTo(0.5) };
+      const ledger = { ...ledgerOf(random, 1 + random.below(30) / 10), ...sizes };
+      const { action, endsReaders, holdsPuts } = planOf(ledger);
+      const later = { ...ledger, capacity: ledger.capacity + ledger.keptSize, keptSize: 0 };
+      if (action === "append" && fitsRewrite(later)) {
+        expect(fitsRewrite({ ...later, size: later.size + later.pendingSize })).toBe(true);
+      }
+      if (action !== "wait") continue;
+      waitCount++;
+      expect([endsReaders, holdsPuts, planOf(later).action]).toEqual([false, true, "rewrite"]);
+    }
+    expect(waitCount).toBeGreaterThan(100);
   },
 );

@@ -417,9 +417,23 @@ describe("a slow reader of a replaced file", () => {
   test("is never ended if it is a peer or the backup, and puts resume after it", async () => {
     const story = await begin(5e6), snapshot = await story.clock.run(story.server.member.openSnapshot());
     await update(story);
+    expect(story.server.member.conditions.find(({ code }) => code.startsWith("DISK_"))?.remedy).toStartWith("wait");
     expect(await story.clock.run(snapshot.read(new Uint8Array(100_000), 100_000))).toBe(100_000);
     await snapshot.close();
     await story.clock.advance(5000);
+    expect(await update(story)).toBe(0);
+  }, 120_000);
+
+  test("leaves the space for the next rewrite if it is a peer or the backup, although the data grows", async () => {
+    const story = await begin(5.6e6), { clock, server: { member } } = story;
+    const snapshot = await clock.run(member.openSnapshot());
+    await clock.run(member.defragment());
+    for (let i = 0; i < 5; i++) await story.put(`more${i}`, 250_000);
+    expect(await update(story)).toBeGreaterThan(0);
+    expect(member.conditions.map(({ code }) => code)).toContain("REWRITE_AWAITED");
+    await (await clock.run(member.openSnapshot())).close();
+    await snapshot.close();
+    await clock.advance(5000);
     expect(await update(story)).toBe(0);
   }, 120_000);
 });

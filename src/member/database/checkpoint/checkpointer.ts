@@ -41,8 +41,8 @@ import {
   type Statistics,
 } from "../../core/mod.ts";
 import { captureState } from "../buckets.ts";
-import type { PositionedSnapshot } from "../database_snapshot.ts";
-import { OpenedSnapshot, type SnapshotBytes, type SnapshotState } from "../opened_snapshot.ts";
+import type { PositionedSnapshot, SnapshotState } from "../database_snapshot.ts";
+import { openedSnapshot, type SnapshotBytes } from "../opened_snapshot.ts";
 import { streamSnapshot } from "../streamed_snapshot.ts";
 import { encodeV2Store } from "../v2_store.ts";
 import type { Capture } from "./file.ts";
@@ -163,7 +163,7 @@ export class Checkpointer {
     const { options: { clock }, replica, directory: { database }, file, statistics } = this.#parts;
     const opened = (...source: [SnapshotBytes, SnapshotState]): PositionedSnapshot => {
       const startMs = this.#nowMs;
-      return new OpenedSnapshot(...source, new Throttle(clock, replica), () => {
+      return openedSnapshot(...source, new Throttle(clock, replica), () => {
         statistics.databaseReadSeconds.observe((this.#nowMs - startMs) / 1000);
       });
     };
@@ -269,14 +269,6 @@ export class Checkpointer {
   #considerStarting(nowMs: number): void {
     const { file, space, onReleased } = this.#parts;
     this.#resolveRequests();
-    const missingSize = (): number => planOf(space.ledger, true).missingSize;
-    // An operator's rewrite ends no reader.
-    if (this.#requests.at(0)?.cause === "defragmentation" && missingSize() > 0) {
-      const { capacity, size, heldSize } = space.ledger, freeSize = capacity - size - heldSize;
-      const what = "a new database file beside the old one that a slow client still reads";
-      const error = new NoSpace(what, freeSize + missingSize(), freeSize, NO_RESERVE);
-      this.#reject(({ cause }) => cause === "defragmentation", error);
-    }
     let cause = this.#requests.at(0)?.cause;
     const isMeasuring = nowMs >= this.#measureAtMs;
     if (isMeasuring) {
@@ -286,9 +278,8 @@ export class Checkpointer {
         space.endReaders();
       });
     }
-    if (
-      file.isCompactionHeld && this.#schedule.prefersRewrite(nowMs) && fitsRewrite(space.ledger) && missingSize() === 0
-    ) {
+    const prefersRewrite = file.isCompactionHeld && this.#schedule.prefersRewrite(nowMs);
+    if (prefersRewrite && fitsRewrite(space.ledger) && !planOf(space.ledger, true).endsReaders) {
       file.stopRetaining();
       onReleased();
     }
@@ -303,9 +294,16 @@ export class Checkpointer {
     if (cause === "refresh" && lacksReserve(space.ledger) && !fitsRewrite(space.ledger)) cause = undefined;
     if (isMeasuring && this.#wouldFreeSpace) cause ??= "due";
     if (cause === undefined) return;
-    const plan = planOf(space.ledger, cause === "defragmentation" || !file.canAppend);
+    const { ledger } = space, plan = planOf(ledger, cause === "defragmentation" || !file.canAppend);
+    // A request never waits for a reader that is not ended, and an operator's rewrite ends none.
+    if (plan.missingSize > 0 && (!plan.endsReaders || cause === "defragmentation")) {
+      const what = "a new database file beside an old one that is still being read";
+      const freeSize = ledger.capacity - ledger.size - ledger.heldSize;
+      const error = new NoSpace(what, freeSize + plan.missingSize, freeSize, NO_RESERVE);
+      return this.#reject((request) => request.cause === cause, error);
+    }
     // Readers are ended only after a measurement, so do not wait for the next one.
-    if (plan.missingSize > 0 && this.#measureAtMs !== Infinity) this.#measureAtMs = nowMs;
+    if (plan.endsReaders && this.#measureAtMs !== Infinity) this.#measureAtMs = nowMs;
     if (plan.action === "wait") return;
     this.#running = this.#guard(cause, this.#checkpoint(cause, ++this.#startCount), () => this.#running = undefined);
   }
@@ -340,9 +338,7 @@ export class Checkpointer {
    */
   get #mayPass(): boolean {
     const { file, space: { ledger } } = this.#parts;
-    // A rewrite enters the ledger only once it has prepared its leases.
-    const { action } = planOf({ ...ledger, rewrite: ledger.rewrite ?? { size: ledger.freshSize, isPassed: false } });
-    return file.canAppend && action === "append" &&
+    return file.canAppend && planOf(ledger).action === "append" &&
       (!exceedsQuota(ledger) || this.#schedule.hasManyValues);
   }
 

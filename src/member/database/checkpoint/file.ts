@@ -184,8 +184,6 @@ export class CheckpointFile {
   ): Promise<Written & { readonly capture: Capture }> {
     const { options, database, replica: { keyspace: { store } }, eviction } = this.#parts;
     const finished = first.state.compactRevision;
-    const freshSize = this.freshSize;
-    const leases = await prepareLeases(first.state, pace);
     const parts = [KeyBucket.whole(store, first.state)];
     let capture = first;
     let storedSize = 0;
@@ -209,8 +207,9 @@ export class CheckpointFile {
       parts.push(growing);
       return { growing, others: otherBuckets(capture.state, await prepareLeases(capture.state, pace), finished) };
     };
-    this.#rewriting = { first, size: freshSize, isPassed: false };
+    this.#rewriting = { first, size: this.freshSize, isPassed: false };
     try {
+      const leases = await prepareLeases(first.state, pace);
       const written = await database.rewrite([parts[0], ...otherBuckets(first.state, leases, finished)], pace, next);
       this.#onWritten(capture, finished, storedSize);
       this.#isPacked = true;

@@ -22,6 +22,7 @@ export interface DatabaseSpaceParts extends Pick<Core, "options" | "replica" | "
 
 export class DatabaseSpace {
   readonly #parts: DatabaseSpaceParts;
+  /** This capacity includes all replaced files, since a reader may begin or end between two measurements. */
   #measured = { capacity: Infinity, reserveSize: 0, walGrowthSize: 0 };
   #measureCount = 0;
   #putOff = { untilMs: 0, overheadSize: 0 };
@@ -35,7 +36,9 @@ export class DatabaseSpace {
     const { pendingSize, pendingRowsSize, freshSize, runningRewrite: rewrite } = file;
     const files = { size: database.size, ...database.replacedSizes, indexSize: index.size + nextIndex.size, rewrite };
     const needs = { pendingSize, pendingRowsSize, freshSize, usedSize: quota.grossSize, quotaSize: quota.limit };
-    return { ...this.#measured, ...files, ...needs, overheadSize: this.isPutOff ? this.#putOff.overheadSize : 0 };
+    const capacity = this.#measured.capacity - files.keptSize;
+    const overheadSize = this.isPutOff ? this.#putOff.overheadSize : 0;
+    return { ...this.#measured, ...files, ...needs, capacity, overheadSize };
   }
 
   /** Whether a rewrite has recently run out of space. */
@@ -68,7 +71,7 @@ export class DatabaseSpace {
       walGrowthSize: isShared ? walGrowthCount(walsMax) * walSegmentSize : 0,
     });
     const ledger = { ...this.ledger, ...measured() };
-    if (rewriteCapacity(ledger) - ledger.heldSize < neededCapacity(ledger)) {
+    if (rewriteCapacity(ledger) - ledger.heldSize - ledger.keptSize < neededCapacity(ledger)) {
       await this.reclaim(ledger);
       space = await freeSpace(disk, directory.path);
     }
@@ -82,8 +85,8 @@ export class DatabaseSpace {
   endReaders(): void {
     const { options: { log }, replica: { keyspace: { store } }, directory: { database }, file, onReleased } =
       this.#parts;
-    const { missingSize } = planOf(this.ledger, !file.canAppend);
-    const readerCount = missingSize > 0 ? database.endClientViews(missingSize) + store.endClientReads() : 0;
+    const { missingSize, endsReaders } = planOf(this.ledger, !file.canAppend);
+    const readerCount = endsReaders ? database.endClientViews(missingSize) + store.endClientReads() : 0;
     if (readerCount > 0) {
       const fields = { "readers": readerCount, "missing": formatSize(missingSize), "advice": "enlarge the volume" };
       log.warn("ended slow reads of a replaced database file, because puts need its disk space", fields);
@@ -98,8 +101,8 @@ export class DatabaseSpace {
   }
 
   #capacity(freeSize: number): number {
-    const { database, index } = this.#parts.directory, { heldSize, freeingSize } = database.replacedSizes;
-    const capacity = freeSize + database.size + heldSize + index.size;
+    const { database, index } = this.#parts.directory, { heldSize, keptSize, freeingSize } = database.replacedSizes;
+    const capacity = freeSize + database.size + heldSize + keptSize + index.size;
     // A replaced file is freed gradually. Its space counts as available, but `freeSize` may include all of it, or none
     // yet. So keep the last measured capacity, clamped between the results for those two cases.
     return Math.max(capacity, Math.min(this.#measured.capacity, capacity + freeingSize));
