@@ -80,7 +80,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "member/core": memberPart(),
   "member/database": memberPart("core"),
-  "member/space": memberPart("core"),
+  "member/space": memberPart("core", "inspection"),
   "member/integrity": memberPart("core", "database"),
   "member/cluster": memberPart("core", "database", "integrity"),
   "member/leadership": memberPart("core", "cluster"),

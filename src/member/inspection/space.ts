@@ -6,7 +6,7 @@ import type { Reader } from "./reader.ts";
 import { clip, includes, prefixSpan } from "../../base/key_spans.ts";
 
 /** Maximum folders that are tracked. At the limit, the smaller half is forgotten. */
-const SPACE_FOLDERS_MAX = 4096;
+export const SPACE_FOLDERS_MAX = 4096;
 /** Folder names are truncated to this many bytes. */
 const SPACE_NAME_SIZE_MAX = 256;
 
@@ -42,9 +42,13 @@ const ROWS_PER_STEP = JOB_STEP_BUDGET / 8;
 
 /**
  * Measures space in one pass over the history. With too many folders, the smaller half is periodically forgotten, so
- * the sizes are lower bounds.
+ * the sizes are lower bounds. `endOf` returns where the name of a key's folder ends, or undefined if it is in none.
  */
-export function* measureSpace(reader: Reader, query: SpaceQuery): Generator<SpaceProgress, void, undefined> {
+export function* measureSpace(
+  reader: Pick<Reader, "store" | "spans">,
+  query: SpaceQuery,
+  endOf: typeof folderEnd = measuredEnd,
+): Generator<SpaceProgress, void, undefined> {
   const { prefix, delimiter, limit } = query;
   const record = new RecordView();
   const total = counterOf(prefix, true);
@@ -69,7 +73,7 @@ export function* measureSpace(reader: Reader, query: SpaceQuery): Generator<Spac
       store.readHead(row, record);
       const key = record.bytes.subarray(record.keyStart, record.keyEnd);
       if (!includes(readable, key)) continue;
-      const end = measuredEnd(key, prefix.length, delimiter);
+      const end = endOf(key, prefix.length, delimiter);
       const name = key.subarray(prefix.length, end);
       const id = latin1(name);
       let counter = counters.get(id);

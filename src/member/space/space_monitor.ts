@@ -1,8 +1,8 @@
 import { QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { formatSize } from "../../base/text/size.ts";
-import type { JobState } from "../../base/steps.ts";
+import { jobOf, type JobState } from "../../base/steps.ts";
 import { type Core, MARGIN } from "../core/mod.ts";
-import { type PrefixSize, PrefixSurvey } from "./prefix_survey.ts";
+import { type PrefixSize, surveyPrefixes } from "./prefix_survey.ts";
 import type { SpaceAlarm } from "./space_alarm.ts";
 
 /** How many of the largest key prefixes are named in the server log and in metrics. */
@@ -91,13 +91,11 @@ export class SpaceMonitor {
     if (this.#isSurveying) return;
     this.#isSurveying = true;
     const { keyspace, runJob } = this.#parts;
-    runJob(
-      new PrefixSurvey(keyspace.store, SURVEY_NAMED_MAX, (largest) => {
-        this.#isSurveying = false;
-        this.#largestPrefixes = largest;
-        this.#logWarning();
-      }),
-    );
+    runJob(jobOf(surveyPrefixes(keyspace.store, SURVEY_NAMED_MAX), (largest) => {
+      this.#isSurveying = false;
+      this.#largestPrefixes = largest;
+      this.#logWarning();
+    }));
   }
 
   #logWarning(): void {

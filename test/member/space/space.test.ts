@@ -1,5 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { type PrefixSize, PrefixSurvey, SURVEY_PREFIXES_MAX } from "../../../src/member/space/prefix_survey.ts";
+import { jobOf } from "../../../src/base/steps.ts";
+import { SPACE_FOLDERS_MAX } from "../../../src/member/inspection/space.ts";
+import { type PrefixSize, surveyPrefixes } from "../../../src/member/space/prefix_survey.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
@@ -230,7 +232,7 @@ describe("the survey of prefixes", () => {
     const store = new Store();
     for (const key of keys) put(store, key);
     let result: readonly PrefixSize[] = [];
-    const survey = new PrefixSurvey(store, count, (largest) => result = largest);
+    const survey = jobOf(surveyPrefixes(store, count), (largest) => result = largest);
     while (survey.step() !== "done") between(store);
     return [...result];
   }
@@ -255,14 +257,14 @@ describe("the survey of prefixes", () => {
     write.deleteRange(utf8("a/b"), new Uint8Array(0)).step(1);
     write.commit();
     let size = 0;
-    const survey = new PrefixSurvey(store, 1, (largest) => size = largest[0].size);
+    const survey = jobOf(surveyPrefixes(store, 1), (largest) => size = largest[0].size);
     while (survey.step() !== "done");
     expect(size).toBe(store.chargedSize);
   });
 
   test("finds a large prefix among more than it can count", () => {
     function* keys() {
-      for (let i = 0; i < 5 * SURVEY_PREFIXES_MAX; i++) {
+      for (let i = 0; i < 5 * SPACE_FOLDERS_MAX; i++) {
         yield `small${i}/x`;
         if (i % 10 === 0) yield "large/x";
       }
