@@ -213,7 +213,7 @@ export class Lifecycle {
 
   #startDuties(): void {
     const { leaseDuties: duties, revisionTimes } = this.#parts.serving;
-    const { monitor: space, autoCompaction, compactions } = this.#parts.space;
+    const { monitor: space, startAutoCompaction, compactions } = this.#parts.space;
     const { metrics, bootstrapped } = this.#parts;
     this.#parts.integrity.start();
     const { compaction } = bootstrapped;
@@ -221,7 +221,7 @@ export class Lifecycle {
     space.start();
     metrics.start();
     void revisionTimes.start();
-    autoCompaction?.start();
+    startAutoCompaction();
     if (compaction !== undefined) compactions.start(compaction);
   }
 

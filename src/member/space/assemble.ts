@@ -1,7 +1,7 @@
 /** Assembles compaction, the limits on writes by free disk space and memory, and the monitoring of the quota. */
 
 import type { Core } from "../core/mod.ts";
-import { type AutoCompaction, autoCompaction } from "./auto_compaction.ts";
+import { startAutoCompaction } from "./auto_compaction.ts";
 import { Capacity, type CapacityLinks } from "./capacity.ts";
 import { CompactionQueue, type CompactionQueueParts } from "./compaction_queue.ts";
 import { SpaceAlarm } from "./space_alarm.ts";
@@ -13,7 +13,7 @@ export interface SpaceSubsystem {
   readonly alarm: SpaceAlarm;
   readonly monitor: SpaceMonitor;
   readonly compactions: CompactionQueue;
-  readonly autoCompaction: AutoCompaction | undefined;
+  readonly startAutoCompaction: () => void;
   readonly capacity: Capacity;
 }
 
@@ -25,7 +25,7 @@ export function assembleSpace(core: Core, links: SpaceLinks): SpaceSubsystem {
     alarm,
     monitor: new SpaceMonitor({ ...core, alarm, quotaAlarmAutoDisarm }),
     compactions: new CompactionQueue({ ...core, ...links, compactionBatchLimit, compactionSleepMs }),
-    autoCompaction: compactionRetention && autoCompaction(compactionRetention, compacting),
+    startAutoCompaction: () => compactionRetention && startAutoCompaction(compactionRetention, compacting),
     capacity: new Capacity(core, links),
   };
 }

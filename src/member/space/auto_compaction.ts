@@ -19,100 +19,67 @@ export interface AutoCompactionParts extends Pick<Core, "tasks" | "log" | "isLea
   readonly revisionBefore: (ageMs: number) => number;
 }
 
-export interface AutoCompaction {
-  start(): void;
-}
-
-export function autoCompaction(retention: CompactionRetention, parts: AutoCompactionParts): AutoCompaction {
-  return retention.mode === "periodic"
-    ? new PeriodicCompaction(retention.periodMs, parts)
-    : new RevisionCompaction(retention.revisions, parts);
+/** What a mode of retention compacts, and when. */
+interface Policy {
+  /** The minimum time between two successful compactions. */
+  readonly intervalMs: number;
+  /** The time between two checks, each of which is also a chance to retry a failed compaction. */
+  readonly checkMs: number;
+  readonly fields: LogFields;
+  /** Returns the revision to compact to; 0 or less if there is none. */
+  readonly target: () => number;
+  /** Called at the start and after each check. */
+  readonly sample?: () => void;
 }
 
 const HOUR_MS = 3_600_000;
-/** How often per interval the revision is sampled. Each sample is also a chance to retry a failed compaction. */
-const NOTES_PER_INTERVAL = 10;
+const SAMPLES_PER_INTERVAL = 10;
+const REVISION_INTERVAL_MS = 5 * 60_000;
+
+export function startAutoCompaction(retention: CompactionRetention, parts: AutoCompactionParts): void {
+  const { tasks, isLeader } = parts;
+  const { intervalMs, checkMs, fields, target, sample } = retention.mode === "periodic"
+    ? periodicPolicy(retention.periodMs, parts)
+    : revisionPolicy(retention.revisions, parts);
+  let last = { revision: 0, atMs: -Infinity };
+  const wait = (): void => {
+    sample?.();
+    tasks.after(checkMs, check);
+  };
+  const check = (): void => {
+    const revision = isLeader() && tasks.monotonicMs() - last.atMs >= intervalMs ? target() : 0;
+    if (revision <= 0 || revision === last.revision) return wait();
+    compact(parts, retention.mode, revision, fields, checkMs, (isDone) => {
+      if (isDone) last = { revision, atMs: tasks.monotonicMs() };
+      wait();
+    });
+  };
+  wait();
+}
 
 /**
  * Keeps the history of a retention period. Once per interval (the period, but at most an hour), it compacts the store
  * to the revision of one period ago. To know that revision, it samples the store's revision ten times per interval.
  * Until the samples cover a whole period, it asks `revisionBefore` instead.
  */
-class PeriodicCompaction implements AutoCompaction {
-  readonly #parts: AutoCompactionParts;
-  readonly #periodMs: number;
-  readonly #intervalMs: number;
-  readonly #notesMax: number;
-  /** The sampled revisions of the last period, oldest first. */
-  #notes: number[] = [];
-  #startMs = 0;
-  #lastSuccessMs = -Infinity;
-  #lastRevision = 0;
-
-  constructor(periodMs: number, parts: AutoCompactionParts) {
-    this.#parts = parts;
-    this.#periodMs = periodMs;
-    this.#intervalMs = Math.min(periodMs, HOUR_MS);
-    const intervals = periodMs > HOUR_MS ? periodMs / HOUR_MS : 1;
-    this.#notesMax = Math.floor(intervals * NOTES_PER_INTERVAL) + 1;
-  }
-
-  start(): void {
-    this.#startMs = this.#parts.tasks.monotonicMs();
-    this.#note();
-  }
-
-  #note(): void {
-    const { tasks, revision } = this.#parts;
-    this.#notes.push(revision());
-    if (this.#notes.length > this.#notesMax) this.#notes.shift();
-    tasks.after(this.#intervalMs / NOTES_PER_INTERVAL, () => this.#look());
-  }
-
-  #look(): void {
-    const { tasks, isLeader, revisionBefore } = this.#parts, nowMs = tasks.monotonicMs();
-    if (!isLeader() || nowMs - this.#lastSuccessMs < this.#intervalMs) return this.#note();
-    const revision = nowMs - this.#startMs < this.#periodMs ? revisionBefore(this.#periodMs) : this.#notes[0];
-    if (revision === 0 || revision === this.#lastRevision) return this.#note();
-    const fields = { "compact-period": formatDuration(this.#periodMs) };
-    const retryMs = this.#intervalMs / NOTES_PER_INTERVAL;
-    compact(this.#parts, "periodic", revision, fields, retryMs, (isDone) => {
-      if (isDone) {
-        this.#lastRevision = revision;
-        this.#lastSuccessMs = tasks.monotonicMs();
-      }
-      this.#note();
-    });
-  }
+function periodicPolicy(periodMs: number, { tasks, revision, revisionBefore }: AutoCompactionParts): Policy {
+  const intervalMs = Math.min(periodMs, HOUR_MS), startMs = tasks.monotonicMs();
+  const samples: number[] = [], samplesMax = Math.floor(periodMs / intervalMs * SAMPLES_PER_INTERVAL) + 1;
+  return {
+    intervalMs,
+    checkMs: intervalMs / SAMPLES_PER_INTERVAL,
+    fields: { "compact-period": formatDuration(periodMs) },
+    target: () => tasks.monotonicMs() - startMs < periodMs ? revisionBefore(periodMs) : samples[0],
+    sample() {
+      if (samples.push(revision()) > samplesMax) samples.shift();
+    },
+  };
 }
 
-const REVISION_INTERVAL_MS = 5 * 60_000;
-
-/** Keeps a fixed number of revisions, and compacts every five minutes. */
-class RevisionCompaction implements AutoCompaction {
-  readonly #parts: AutoCompactionParts;
-  readonly #revisions: number;
-  #lastRevision = 0;
-
-  constructor(revisions: number, parts: AutoCompactionParts) {
-    this.#parts = parts;
-    this.#revisions = revisions;
-  }
-
-  start(): void {
-    this.#parts.tasks.after(REVISION_INTERVAL_MS, () => this.#look());
-  }
-
-  #look(): void {
-    const { isLeader, revision } = this.#parts;
-    const target = revision() - this.#revisions;
-    if (!isLeader() || target <= 0 || target === this.#lastRevision) return this.start();
-    const fields = { "revision-compaction-retention": this.#revisions };
-    compact(this.#parts, "revision", target, fields, REVISION_INTERVAL_MS, (isDone) => {
-      if (isDone) this.#lastRevision = target;
-      this.start();
-    });
-  }
+/** Keeps a fixed number of revisions, and compacts at every check. */
+function revisionPolicy(revisions: number, { revision }: AutoCompactionParts): Policy {
+  const fields = { "revision-compaction-retention": revisions };
+  return { intervalMs: 0, checkMs: REVISION_INTERVAL_MS, fields, target: () => revision() - revisions };
 }
 
 /** Proposes a compaction and logs it. A revision that is already compacted counts as a success. */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { fromBinary } from "@bufbuild/protobuf";
-import { autoCompaction } from "../../../src/member/space/auto_compaction.ts";
+import { startAutoCompaction } from "../../../src/member/space/auto_compaction.ts";
 import type { CompactionRetention } from "../../../src/member/core/options.ts";
 import { failed, type Outcome, succeeded } from "../../../src/state/apply/mod.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
@@ -26,7 +26,7 @@ class World {
   readonly compactions: string[] = [];
 
   constructor(retention: CompactionRetention) {
-    autoCompaction(retention, {
+    startAutoCompaction(retention, {
       tasks: this.#tasks,
       log: this.log,
       isLeader: () => this.isLeader,
@@ -37,7 +37,7 @@ class World {
         this.compactions.push(`${revision} at ${(this.clock.nowMs - this.#startMs) / MINUTE_MS}`);
         settle(this.outcome(), undefined);
       },
-    }).start();
+    });
   }
 
   stop(): void {
