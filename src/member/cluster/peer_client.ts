@@ -19,29 +19,8 @@ import { type ClusterMember, idText, membersFromJson } from "../../cluster/membe
 import type { PeerRequest, PeerResponse, Transport } from "../../cluster/peer/mod.ts";
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { LeaseTime } from "../core/mod.ts";
-import { hashKvRequest, readHashKv } from "./peer_hash.ts";
-import {
-  BYTES_TYPE,
-  CAPACITY_PATH,
-  DATABASE_PATH,
-  DAY_QUERY,
-  JSON_TYPE,
-  LEASE_BATCH_PATHS,
-  LEASES_INTERNAL_PATH,
-  LEASES_PATH,
-  ORIGIN_PATH,
-  POSITION_PATH,
-  PRIVATE_QUERY,
-  PROMOTE_PATH,
-  PROMOTION_TEXTS,
-  PROTOBUF_TYPE,
-  REPAIR_PATH,
-  REVISION_AT_PATH,
-  ROWS_HASH_PATH,
-  SERIES_PATH,
-  STATE_PATH,
-  TOKENS_PATH,
-} from "./peer_texts.ts";
+import { hashKvBody, readHashKv } from "./peer_hash.ts";
+import { DAY_QUERY, type Endpoint, ENDPOINTS, PRIVATE_QUERY, PROMOTION_TEXTS } from "./peer_texts.ts";
 import { decodeBatch, encodeBatch } from "./lease_batch.ts";
 import {
   asOriginReport,
@@ -63,8 +42,6 @@ const PEER_DATABASE_MS_MAX = 3_600_000;
 /** The timeout for cheap requests, such as those for a peer's `StatePosition` or `OriginReport`. */
 const REPORT_TIMEOUT_MS = 5000;
 
-const NO_BODY = { method: "GET", contentType: "", body: EMPTY_BYTES } as const;
-
 /** The leader's response to a promotion: the members after it, or the reason why it was refused. */
 export type PromotionResponse =
   | readonly ClusterMember[]
@@ -81,7 +58,9 @@ export interface PeerClientParts {
 
 /** Sends requests to peers. No method rejects; most resolve to undefined if the response is missing or invalid. */
 export class PeerClient {
-  readonly watchRelay: WatchRelay = new WatchRelay((to, request) => this.#ask(to, request, REPORT_TIMEOUT_MS));
+  readonly watchRelay: WatchRelay = new WatchRelay((to, body, authorization) =>
+    this.#ask(to, { ...ENDPOINTS.changeWatch, authorization }, REPORT_TIMEOUT_MS, body)
+  );
   readonly #parts: PeerClientParts;
 
   constructor(parts: PeerClientParts) {
@@ -91,10 +70,10 @@ export class PeerClient {
   /** Asks the leader to renew leases or to report their TTLs. etcd and Keelson 0.3.0 do not support the request. */
   async leaseBatch(
     to: bigint,
-    kind: keyof typeof LEASE_BATCH_PATHS,
+    kind: "renewal" | "query",
     ids: readonly bigint[],
   ): Promise<LeaseTime[] | "other_program" | undefined> {
-    const response = await this.#askForLease(to, LEASE_BATCH_PATHS[kind], encodeBatch(ids), BYTES_TYPE);
+    const response = await this.#ask(to, ENDPOINTS[kind], this.#parts.requestTimeoutMs, encodeBatch(ids));
     if (response?.status === 404) return "other_program";
     const numbers = response?.status === 200 ? decodeBatch(response.body) : undefined;
     if (numbers?.length !== 2 * ids.length) return undefined;
@@ -104,7 +83,7 @@ export class PeerClient {
   /** Asks the leader to renew a lease. */
   async renewLease(to: bigint, ID: bigint): Promise<LeaseTime | undefined> {
     const body = toBinary(LeaseKeepAliveRequestSchema, create(LeaseKeepAliveRequestSchema, { ID }));
-    const reply = await this.#askForLease(to, LEASES_PATH, body);
+    const reply = await this.#ask(to, ENDPOINTS.renewLease, this.#parts.requestTimeoutMs, body);
     if (reply?.status === 404) return { ttl: 0 };
     const response = read(LeaseKeepAliveResponseSchema, reply);
     return response?.ID === ID ? { ttl: Number(response.TTL) } : undefined;
@@ -113,7 +92,8 @@ export class PeerClient {
   /** Asks the leader for a lease's remaining TTL in seconds, which is negative if the lease does not exist. */
   async remainingTtl(to: bigint, ID: bigint): Promise<LeaseTime | undefined> {
     const request = create(LeaseInternalRequestSchema, { LeaseTimeToLiveRequest: { ID } });
-    const reply = await this.#askForLease(to, LEASES_INTERNAL_PATH, toBinary(LeaseInternalRequestSchema, request));
+    const body = toBinary(LeaseInternalRequestSchema, request);
+    const reply = await this.#ask(to, ENDPOINTS.timeToLive, this.#parts.requestTimeoutMs, body);
     if (reply?.status === 404) return { ttl: -1 };
     const response = read(LeaseInternalResponseSchema, reply)?.LeaseTimeToLiveResponse;
     return response?.ID === ID ? { ttl: Number(response.TTL), grantedTtl: Number(response.grantedTTL) } : undefined;
@@ -126,8 +106,7 @@ export class PeerClient {
     authorization: string | undefined,
     timeoutMs: number,
   ): Promise<PromotionResponse | undefined> {
-    const request = { method: "POST", path: `${PROMOTE_PATH}${id}`, contentType: "", body: EMPTY_BYTES } as const;
-    const response = await this.#ask(to, { ...request, authorization }, timeoutMs);
+    const response = await this.#ask(to, { ...withSuffix(ENDPOINTS.promote, `${id}`), authorization }, timeoutMs);
     // This member has already authorized the user, so a 401 has one of two causes. Either the user has a certificate
     // and no token to forward, or the leader does not know the token, as after a restart of etcd.
     if (response?.status === 401) return authorization === undefined ? "not_leader" : "invalid_auth_token";
@@ -143,17 +122,17 @@ export class PeerClient {
 
   /** Asks a member for the hash of its revisions up to `revision`. That takes a while for a large store. */
   async hashKv(to: bigint, revision: number): Promise<KvHash | PeerHashError> {
-    return readHashKv(await this.#ask(to, hashKvRequest(revision), this.#parts.requestTimeoutMs));
+    return readHashKv(await this.#ask(to, ENDPOINTS.hashKv, this.#parts.requestTimeoutMs, hashKvBody(revision)));
   }
 
   /** Like `hashKv`, but covers all readable rows (`Store.hashRows`). etcd does not support the request. */
   async hashRows(to: bigint, revision: number): Promise<KvHash | PeerHashError | "other_program"> {
-    const response = await this.#ask(to, hashKvRequest(revision, ROWS_HASH_PATH), PEER_REPAIR_MS_MAX);
+    const response = await this.#ask(to, ENDPOINTS.hashRows, PEER_REPAIR_MS_MAX, hashKvBody(revision));
     return response?.status === 404 ? "other_program" : readHashKv(response);
   }
 
   async position(to: bigint): Promise<StatePosition | undefined> {
-    return asPosition(readJson(await this.#ask(to, { ...NO_BODY, path: POSITION_PATH }, REPORT_TIMEOUT_MS)));
+    return asPosition(readJson(await this.#ask(to, ENDPOINTS.position, REPORT_TIMEOUT_MS)));
   }
 
   /**
@@ -162,24 +141,20 @@ export class PeerClient {
    */
   async origin(to: bigint, invites: boolean): Promise<OriginReport | "other_program" | undefined> {
     const body = invites ? utf8(idText(this.#parts.memberId)) : EMPTY_BYTES;
-    const request = { method: "POST", path: ORIGIN_PATH, contentType: "text/plain", body } as const;
-    const response = await this.#ask(to, request, REPORT_TIMEOUT_MS);
+    const response = await this.#ask(to, ENDPOINTS.origin, REPORT_TIMEOUT_MS, body);
     return response?.status === 404 ? "other_program" : asOriginReport(readJson(response));
   }
 
   /** Tells a member that its data differs from that of the majority. The member verifies that before it responds. */
   async repair(to: bigint): Promise<RepairResponse> {
-    const request = { method: "POST", path: REPAIR_PATH, contentType: "", body: EMPTY_BYTES } as const;
-    const response = await this.#ask(to, request, PEER_REPAIR_MS_MAX);
+    const response = await this.#ask(to, ENDPOINTS.repair, PEER_REPAIR_MS_MAX);
     if (response === undefined || response.status === 503) return "unknown";
     return response.status === 200 ? "accepted" : "refused";
   }
 
   /** Asks a peer to send its database. Returns the database's last log index, or why it did not arrive. */
   async database(to: bigint): Promise<number | string> {
-    const body = utf8(idText(this.#parts.memberId));
-    const request = { method: "POST", path: DATABASE_PATH, contentType: "text/plain", body } as const;
-    const response = await this.#ask(to, request, PEER_DATABASE_MS_MAX);
+    const response = await this.#ask(to, ENDPOINTS.database, PEER_DATABASE_MS_MAX, utf8(idText(this.#parts.memberId)));
     if (response === undefined) return "it did not respond";
     if (response.status === 404) return "it runs etcd, which cannot send its database for a repair";
     const text = utf8Text(response.body.subarray(0, 200)).trim(), index = Number(text);
@@ -188,56 +163,55 @@ export class PeerClient {
 
   /** Asks a member for its state. etcd does not support the request. */
   async state(to: bigint): Promise<MessageShape<typeof MemberStateSchema> | undefined> {
-    const response = await this.#ask(to, { ...NO_BODY, path: STATE_PATH + PRIVATE_QUERY }, PEER_STATE_MS_MAX);
+    const response = await this.#ask(to, withSuffix(ENDPOINTS.state, PRIVATE_QUERY), PEER_STATE_MS_MAX);
     const state = read(MemberStateSchema, response);
     return state?.memberId === to ? state : undefined;
   }
 
   /** Sends this member's capacity report to a peer, and returns the peer's report. */
   capacity(to: bigint, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
-    return this.#exchange(to, CAPACITY_PATH, body);
+    return this.#exchange(to, ENDPOINTS.capacity, body);
   }
 
   /**
    * Asks a member for the changes to its table of auth tokens. etcd and releases up to 0.5.0 do not know the request.
    */
   tokens(to: bigint, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
-    return this.#exchange(to, TOKENS_PATH, body);
+    return this.#exchange(to, ENDPOINTS.tokens, body);
   }
 
-  async #exchange(to: bigint, path: string, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
-    const response = await this.#ask(to, { method: "POST", path, contentType: JSON_TYPE, body }, PEER_STATE_MS_MAX);
+  async #exchange(to: bigint, at: Endpoint, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
+    const response = await this.#ask(to, at, PEER_STATE_MS_MAX, body);
     if (response?.status === 404) return "other_program";
     return response?.status === 200 ? response.body : undefined;
   }
 
   /** Asks a member for its metric series of the last hour, or of the last day. */
   async series(to: bigint, isDay: boolean): Promise<MessageShape<typeof SeriesResponseSchema> | undefined> {
-    const path = isDay ? SERIES_PATH + DAY_QUERY : SERIES_PATH;
-    return read(SeriesResponseSchema, await this.#ask(to, { ...NO_BODY, path }, PEER_STATE_MS_MAX));
+    const endpoint = withSuffix(ENDPOINTS.series, isDay ? DAY_QUERY : "");
+    return read(SeriesResponseSchema, await this.#ask(to, endpoint, PEER_STATE_MS_MAX));
   }
 
   /** Asks a member for the revisions that it has recorded around a time in milliseconds since 1970. */
   async revisionAt(to: bigint, ms: number): Promise<RevisionAtResponse | undefined> {
     const body = toBinary(RevisionAtRequestSchema, create(RevisionAtRequestSchema, { timeMs: BigInt(ms) }));
-    const request = { method: "POST", path: REVISION_AT_PATH, contentType: PROTOBUF_TYPE, body } as const;
-    return read(RevisionAtResponseSchema, await this.#ask(to, request, PEER_STATE_MS_MAX));
+    return read(RevisionAtResponseSchema, await this.#ask(to, ENDPOINTS.revisionAt, PEER_STATE_MS_MAX, body));
   }
 
-  #askForLease(
+  #ask(
     to: bigint,
-    path: string,
-    body: Uint8Array,
-    contentType: string = PROTOBUF_TYPE,
+    head: Omit<PeerRequest, "body">,
+    timeoutMs: number,
+    body: Uint8Array = EMPTY_BYTES,
   ): Promise<PeerResponse | undefined> {
-    return this.#ask(to, { method: "POST", path, contentType, body }, this.#parts.requestTimeoutMs);
-  }
-
-  #ask(to: bigint, request: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
     const { transport, memberId } = this.#parts;
     if (transport === undefined || to === NO_MEMBER || to === memberId) return Promise.resolve(undefined);
-    return transport.ask(to, request, timeoutMs);
+    return transport.ask(to, { ...head, body }, timeoutMs);
   }
+}
+
+function withSuffix(endpoint: Endpoint, suffix: string): Endpoint {
+  return { ...endpoint, path: endpoint.path + suffix };
 }
 
 function read<Desc extends DescMessage>(

@@ -11,8 +11,6 @@ import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
 import type { KvHash, KvHashError, KvHashSettle, PeerHashError } from "../integrity/mod.ts";
 import { textResponse } from "./peer_texts.ts";
 
-export const HASH_KV_PATH = "/members/hashkv";
-
 /**
  * The error texts of a failed hash request. The first two are etcd's and must not change, because the requesting member
  * recognizes those errors by their text. The third is our own.
@@ -27,10 +25,8 @@ const MISMATCH_TEXT = "cluster ID mismatch";
 /** A request whose revision does not fit into an int64 is invalid. */
 const INT64_MAX = 2 ** 63;
 
-/** Builds a hash request. ROWS_HASH_PATH takes the same body, and can be given as `path`. */
-export function hashKvRequest(revision: number, path: string = HASH_KV_PATH): PeerRequest {
-  const body = utf8(JSON.stringify({ revision }));
-  return { method: "GET", path, contentType: "application/json", body };
+export function hashKvBody(revision: number): Uint8Array {
+  return utf8(JSON.stringify({ revision }));
 }
 
 /** Reads another member's response; undefined if it makes no sense. */

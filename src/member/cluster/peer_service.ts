@@ -28,31 +28,18 @@ import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
 import type { KvHashSettle, OriginReport, RepairResponse, StatePosition } from "../integrity/mod.ts";
 import { type Core, type LeaseTime, MEMBER_ERROR_TEXTS } from "../core/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
-import { HASH_KV_PATH, serveHashKv } from "./peer_hash.ts";
+import { serveHashKv } from "./peer_hash.ts";
 import {
   BYTES_TYPE,
-  CAPACITY_PATH,
-  DATABASE_PATH,
   DAY_QUERY,
+  ENDPOINTS,
+  get,
   JSON_TYPE,
-  LEASE_BATCH_PATHS,
   LEASE_TEXTS,
-  LEASES_INTERNAL_PATH,
-  LEASES_PATH,
-  ORIGIN_PATH,
-  POSITION_PATH,
   PRIVATE_QUERY,
-  PROMOTE_PATH,
   PROMOTION_TEXTS,
   PROTOBUF_TYPE,
-  REPAIR_PATH,
-  REVISION_AT_PATH,
-  ROWS_HASH_PATH,
-  SERIES_PATH,
-  STATE_PATH,
   textResponse,
-  TOKENS_PATH,
-  WATCH_CHANGE_PATH,
 } from "./peer_texts.ts";
 import { decodeBatch, encodeBatch } from "./lease_batch.ts";
 
@@ -66,7 +53,7 @@ export const LONG_REQUESTS_MAX = 16;
 /** Keys of a lease copied into a response in one step. */
 export const LEASE_KEYS_PER_STEP = 2048;
 
-type BatchKind = keyof typeof LEASE_BATCH_PATHS;
+type BatchKind = "renewal" | "query";
 
 export interface PeerServiceParts
   extends Pick<Core, "linearizableRead" | "runJob" | "membership" | "keyspace" | "nowMs" | "impairments"> {
@@ -117,50 +104,56 @@ const REPAIR_STATUSES: Readonly<Record<RepairResponse, number>> = { accepted: 20
 const IN_QUARANTINE: PeerResponse = textResponse(503, "this member is in quarantine");
 
 type Handler = (request: PeerRequest) => PeerResponse | Promise<PeerResponse>;
-type Endpoint = readonly [method: PeerRequest["method"], handler: Handler];
+
+/** The served endpoints include those of etcd that `PeerClient` does not call. */
+const SERVED = {
+  ...ENDPOINTS,
+  members: get("/members"),
+  version: get("/version"),
+  downgradeEnabled: get("/downgrade/enabled"),
+};
+type Name = keyof typeof SERVED;
+const NAMES_BY_PATH = new Map(Object.entries(SERVED).map(([name, { path }]) => [path, name as Name]));
 
 export class PeerService {
   readonly #parts: PeerServiceParts;
-  readonly #endpoints: ReadonlyMap<string, Endpoint>;
+  readonly #handlers: Readonly<Record<Name, Handler>>;
   /** Number of requests in progress whose work grows with the size of the store. */
   #longCount = 0;
 
   constructor(parts: PeerServiceParts) {
     this.#parts = parts;
     const position = async () => jsonResponse(JSON.stringify(await parts.position()));
-    this.#endpoints = new Map<string, Endpoint>([
-      ["/members", ["GET", () => jsonResponse(`${membersJson(parts.membership.list())}\n`)]],
-      ["/version", ["GET", () => this.#version()]],
-      ["/downgrade/enabled", ["GET", () => this.#downgradeEnabled()]],
-      [PROMOTE_PATH, ["POST", (request) => this.#promote(request)]],
-      [HASH_KV_PATH, ["GET", (request) => this.#serveData(() => serveHashKv(request, parts.hashKv))]],
-      [ROWS_HASH_PATH, ["GET", (request) => this.#serveData(() => serveHashKv(request, parts.hashRows))]],
-      [POSITION_PATH, ["GET", () => this.#serveData(position)]],
-      [ORIGIN_PATH, ["POST", ({ body }) => jsonResponse(JSON.stringify(parts.origin(idFromText(utf8Text(body)))))]],
+    this.#handlers = {
+      members: () => jsonResponse(`${membersJson(parts.membership.list())}\n`),
+      version: () => this.#version(),
+      downgradeEnabled: () => this.#downgradeEnabled(),
+      promote: (request) => this.#promote(request),
+      hashKv: (request) => this.#serveData(() => serveHashKv(request, parts.hashKv)),
+      hashRows: (request) => this.#serveData(() => serveHashKv(request, parts.hashRows)),
+      position: () => this.#serveData(position),
+      origin: ({ body }) => jsonResponse(JSON.stringify(parts.origin(idFromText(utf8Text(body))))),
       // Concurrent repair requests share one comparison, so their number needs no limit.
-      [REPAIR_PATH, ["POST", () => this.#repair()]],
-      [DATABASE_PATH, ["POST", (request) => this.#serveData(() => this.#sendDatabase(request))]],
-      [STATE_PATH, ["GET", (request) => this.#state(request)]],
-      [SERIES_PATH, [
-        "GET",
-        ({ path }) => protobufResponse(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY))),
-      ]],
-      [REVISION_AT_PATH, ["POST", (request) => this.#revisionAt(request)]],
-      [CAPACITY_PATH, ["POST", ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) })]],
-      [TOKENS_PATH, ["POST", (request) => this.#tokens(request)]],
-      [WATCH_CHANGE_PATH, ["POST", parts.changeWatch]],
-      [LEASE_BATCH_PATHS.renewal, ["POST", (request) => this.#serveBatch("renewal", request)]],
-      [LEASE_BATCH_PATHS.query, ["POST", (request) => this.#serveBatch("query", request)]],
-      [LEASES_PATH, ["POST", (request) => this.#renewLease(request)]],
-      [LEASES_INTERNAL_PATH, ["POST", (request) => this.#timeToLive(request)]],
-    ]);
+      repair: () => this.#repair(),
+      database: (request) => this.#serveData(() => this.#sendDatabase(request)),
+      state: (request) => this.#state(request),
+      series: ({ path }) => protobufResponse(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY))),
+      revisionAt: (request) => this.#revisionAt(request),
+      capacity: ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) }),
+      tokens: (request) => this.#tokens(request),
+      changeWatch: parts.changeWatch,
+      renewal: (request) => this.#serveBatch("renewal", request),
+      query: (request) => this.#serveBatch("query", request),
+      renewLease: (request) => this.#renewLease(request),
+      timeToLive: (request) => this.#timeToLive(request),
+    };
   }
 
   async respond(request: PeerRequest): Promise<PeerResponse> {
-    const path = pathOf(request);
-    const [method, handle] = this.#endpoints.get(path.startsWith(PROMOTE_PATH) ? PROMOTE_PATH : path) ?? [];
-    if (handle === undefined) return textResponse(404, "404 page not found");
-    return method === request.method ? await handle(request) : textResponse(405, "Method Not Allowed");
+    const path = pathOf(request), name = path.startsWith(SERVED.promote.path) ? "promote" : NAMES_BY_PATH.get(path);
+    if (name === undefined) return textResponse(404, "404 page not found");
+    if (SERVED[name].method !== request.method) return textResponse(405, "Method Not Allowed");
+    return await this.#handlers[name](request);
   }
 
   #state({ path }: PeerRequest): PeerResponse {
@@ -220,7 +213,7 @@ export class PeerService {
   }
 
   async #promote(request: PeerRequest): Promise<PeerResponse> {
-    const text = pathOf(request).slice(PROMOTE_PATH.length);
+    const text = pathOf(request).slice(SERVED.promote.path.length);
     const id = parseInteger(text, 10, "Uint");
     if (typeof id !== "bigint") {
       return textResponse(404, `member ${text} not found in cluster`);

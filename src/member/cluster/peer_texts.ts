@@ -1,45 +1,53 @@
 /**
- * Constants shared by PeerClient and PeerService: paths, types and the texts of errors (frozen: the asking member tells
+ * Constants shared by PeerClient and PeerService: endpoints, types and the texts of errors (frozen: the asking member tells
  * some errors apart by their texts). All but the paths under /keelson and their queries are those of etcd 3.7.1.
  */
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
-import type { PeerResponse } from "../../cluster/peer/mod.ts";
-
-export const LEASES_PATH = "/leases";
-export const LEASES_INTERNAL_PATH = "/leases/internal";
-/** This path is followed by the member's id in decimal. */
-export const PROMOTE_PATH = "/members/promote/";
-
-/** The following paths are Keelson's own. etcd does not serve them. */
-export const LEASE_BATCH_PATHS = { renewal: "/keelson/v1/renewals", query: "/keelson/v1/lease-times" } as const;
-export const STATE_PATH = "/keelson/state";
-export const SERIES_PATH = "/keelson/series";
-/** The peer endpoint that looks up the revision at a given time. The request body is a RevisionAtRequest. */
-export const REVISION_AT_PATH = "/keelson/v1/revision-at";
-/** The peer endpoint at which two members exchange their CapacityReports, in the request and in the response. */
-export const CAPACITY_PATH = "/keelson/v1/capacity";
-/** The peer endpoint that returns the changes to a member's table of auth tokens (member/tokens/exchange.ts). */
-export const TOKENS_PATH = "/keelson/v1/tokens";
-/** The peer endpoint that applies a client's WatchChangeRequest on the member that holds the watch stream. */
-export const WATCH_CHANGE_PATH = "/keelson/v1/watch-change";
-export const DAY_QUERY = "?day";
-/** Asks for a state with the private facts of its conditions. Release 0.7.0 would show those to every user. */
-export const PRIVATE_QUERY = "?private";
-/** The paths to hash the current rows, to tell a member that its data differs, and to request a whole database. */
-export const ROWS_HASH_PATH = "/keelson/v1/hash";
-export const REPAIR_PATH = "/keelson/v1/repair";
-export const DATABASE_PATH = "/keelson/v1/database";
-/** The response is the member's `StatePosition`. */
-export const POSITION_PATH = "/keelson/v1/position";
-/**
- * The response is the member's `OriginReport`. The request body is empty, or holds the sender's member ID, which asks
- * the receiver to fetch the sender's report too.
- */
-export const ORIGIN_PATH = "/keelson/v1/origin";
+import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
 
 export const PROTOBUF_TYPE = "application/protobuf";
 export const BYTES_TYPE = "application/octet-stream";
 export const JSON_TYPE = "application/json";
+
+export type Endpoint = Pick<PeerRequest, "method" | "path" | "contentType">;
+
+/** The requests that members send to each other. The content type is that of the request's body. */
+export const ENDPOINTS = {
+  renewLease: post("/leases", PROTOBUF_TYPE),
+  timeToLive: post("/leases/internal", PROTOBUF_TYPE),
+  /** This path is followed by the member's id in decimal. */
+  promote: post("/members/promote/"),
+  hashKv: get("/members/hashkv", JSON_TYPE),
+  renewal: post("/keelson/v1/renewals", BYTES_TYPE),
+  query: post("/keelson/v1/lease-times", BYTES_TYPE),
+  state: get("/keelson/state"),
+  series: get("/keelson/series"),
+  /** Looks up the revision at a given time. The request body is a RevisionAtRequest. */
+  revisionAt: post("/keelson/v1/revision-at", PROTOBUF_TYPE),
+  /** Two members exchange their CapacityReports, in the request and in the response. */
+  capacity: post("/keelson/v1/capacity", JSON_TYPE),
+  /** Returns the changes to a member's table of auth tokens (member/tokens/exchange.ts). */
+  tokens: post("/keelson/v1/tokens", JSON_TYPE),
+  /** Applies a client's WatchChangeRequest on the member that holds the watch stream. */
+  changeWatch: post("/keelson/v1/watch-change", PROTOBUF_TYPE),
+  /** Hashes the current rows. It takes the same body as `hashKv`. */
+  hashRows: get("/keelson/v1/hash", JSON_TYPE),
+  /** Tells a member that its data differs. */
+  repair: post("/keelson/v1/repair"),
+  /** Requests a whole database. The body is the sender's member ID. */
+  database: post("/keelson/v1/database", "text/plain"),
+  /** The response is the member's `StatePosition`. */
+  position: get("/keelson/v1/position"),
+  /**
+   * The response is the member's `OriginReport`. The request body is empty, or holds the sender's member ID, which asks
+   * the receiver to fetch the sender's report too.
+   */
+  origin: post("/keelson/v1/origin", "text/plain"),
+} as const;
+
+export const DAY_QUERY = "?day";
+/** Asks for a state with the private facts of its conditions. Release 0.7.0 would show those to every user. */
+export const PRIVATE_QUERY = "?private";
 
 export const PROMOTION_TEXTS = {
   member_not_found: "membership: ID not found",
@@ -56,4 +64,12 @@ export const LEASE_TEXTS = {
 /** Builds a plain-text response as Go's http.Error does. */
 export function textResponse(status: number, text: string): PeerResponse {
   return { status, contentType: "text/plain; charset=utf-8", body: text === "" ? EMPTY_BYTES : utf8(`${text}\n`) };
+}
+
+export function get(path: string, contentType: string = ""): Endpoint {
+  return { method: "GET", path, contentType };
+}
+
+function post(path: string, contentType: string = ""): Endpoint {
+  return { method: "POST", path, contentType };
 }

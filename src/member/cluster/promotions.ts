@@ -1,6 +1,6 @@
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
-import type { PromotionResponse } from "./peer_client.ts";
+import type { PeerClient } from "./peer_client.ts";
 import { PROMOTION_TEXTS } from "./peer_texts.ts";
 import type { Core } from "../core/mod.ts";
 
@@ -10,12 +10,7 @@ export interface PromotionParts extends Pick<Core, "tasks" | "memberId" | "timeo
   /** Promotes the learner locally. Fails with "not_leader" unless this member is the leader. */
   readonly promote: (id: bigint, settle: ReconfigurationSettle) => void;
   /** Forwards the promotion to the leader. Returns undefined if it should be retried. */
-  readonly ask: (
-    to: bigint,
-    id: bigint,
-    token: string | undefined,
-    timeoutMs: number,
-  ) => Promise<PromotionResponse | undefined>;
+  readonly ask: PeerClient["promote"];
 }
 
 /** A leader that gave no response is asked again after this. (etcd asks again at once.) */

@@ -4,7 +4,7 @@
  */
 
 import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
-import { PROTOBUF_TYPE, textResponse, WATCH_CHANGE_PATH } from "./peer_texts.ts";
+import { textResponse } from "./peer_texts.ts";
 
 /** The statuses of the peer's response (frozen). */
 const STATUSES = { done: 200, invalid_auth_token: 401, gone: 404, busy: 429 } as const;
@@ -13,12 +13,13 @@ export type WatchChangeOutcome = keyof typeof STATUSES;
 
 /** Applies a change to a watch stream on this member. The relay passes both arguments on without decoding them. */
 type Apply = (change: Uint8Array, credentials: string) => Promise<WatchChangeOutcome>;
+type Ask = (to: bigint, change: Uint8Array, credentials: string) => Promise<PeerResponse | undefined>;
 
 export class WatchRelay {
   #apply: Apply = () => Promise.resolve("gone");
-  readonly #ask: (to: bigint, request: PeerRequest) => Promise<PeerResponse | undefined>;
+  readonly #ask: Ask;
 
-  constructor(ask: (to: bigint, request: PeerRequest) => Promise<PeerResponse | undefined>) {
+  constructor(ask: Ask) {
     this.#ask = ask;
   }
 
@@ -30,8 +31,7 @@ export class WatchRelay {
    * Forwards an encoded WatchChangeRequest to the member `to`, which holds the watch stream, and returns the outcome.
    */
   async send(to: bigint, body: Uint8Array, authorization: string): Promise<WatchChangeOutcome> {
-    const path = WATCH_CHANGE_PATH;
-    const response = await this.#ask(to, { method: "POST", path, contentType: PROTOBUF_TYPE, body, authorization });
+    const response = await this.#ask(to, body, authorization);
     return (Object.keys(STATUSES) as WatchChangeOutcome[]).find((name) => STATUSES[name] === response?.status) ??
       "gone";
   }
