@@ -33,6 +33,7 @@ export {
   usersOf,
   type WaitingCall,
 } from "./caller.ts";
+export { alarmRequest } from "./alarm_request.ts";
 export * from "./capacity_model.ts";
 export * from "./ledger.ts";
 export { confStateOf } from "./conf_state.ts";

@@ -1,13 +1,12 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { assert } from "../../base/assert.ts";
 import { MAINTENANCE_QUOTA_RATIO } from "../../base/namespace_limits.ts";
-import { AlarmRequest_AlarmAction as AlarmAction, AlarmRequestSchema } from "../../gen/etcdserverpb/maintenance_pb.ts";
 import { TxnResponseSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import type { Outcome } from "../../state/apply/mod.ts";
 import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Caller, Patience, Settle } from "../core/mod.ts";
+import { alarmRequest, type Caller, type Patience, type Settle } from "../core/mod.ts";
 import type { AdmittedWrite } from "../namespaces/mod.ts";
 
 /** The maximum attempts at one transaction. An attempt fails if another member raises its NOSPACE alarm meanwhile. */
@@ -19,15 +18,8 @@ export interface MaintenanceWritesParts {
   readonly keyspace: Keyspace;
   /** Proposes an operation as the member itself, without a user. */
   readonly proposeOwn: (operation: number, body: Uint8Array, settle: Settle) => void;
-  readonly propose: (
-    caller: Caller,
-    operation: number,
-    body: Uint8Array,
-    settle: Settle,
-    reservation?: Reservation,
-    call?: Patience,
-    tenants?: AdmittedWrite,
-  ) => void;
+  /** This is `StateFacade.propose`. */
+  readonly propose: MaintenanceWrites["propose"];
 }
 
 /**
@@ -85,16 +77,13 @@ export class MaintenanceWrites {
   async #attempt(proposeTxn: (settle: Settle) => void): Promise<Result> {
     const { keyspace, proposeOwn } = this.#parts;
     const alarms = keyspace.alarms.list(AlarmType.NOSPACE);
-    const change = (action: AlarmAction): Promise<unknown>[] =>
-      alarms.map(({ memberId }) => {
-        const request = create(AlarmRequestSchema, { action, memberID: memberId, alarm: AlarmType.NOSPACE });
-        return new Promise((resolve) =>
-          proposeOwn(RaftOperation.ALARM, toBinary(AlarmRequestSchema, request), resolve)
-        );
-      });
-    change(AlarmAction.DEACTIVATE);
+    const change = (action: "ACTIVATE" | "DEACTIVATE"): Promise<unknown>[] =>
+      alarms.map(({ memberId }) =>
+        new Promise((done) => proposeOwn(...alarmRequest(action, "NOSPACE", memberId), done))
+      );
+    change("DEACTIVATE");
     const settled = new Promise<Result>((resolve) => proposeTxn((...result) => resolve(result)));
-    await Promise.all(change(AlarmAction.ACTIVATE));
+    await Promise.all(change("ACTIVATE"));
     return await settled;
   }
 }

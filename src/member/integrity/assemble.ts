@@ -1,12 +1,9 @@
 /** Assembles corruption checks, quarantine and self-repair. */
 
 import { hasServed } from "../../cluster/membership/mod.ts";
-import { create, toBinary } from "@bufbuild/protobuf";
-import { AlarmRequest_AlarmAction, AlarmRequestSchema, AlarmType } from "../../gen/etcdserverpb/maintenance_pb.ts";
 import { DiskError } from "../../io/disk.ts";
 import { BoltError } from "../../storage/bolt/mod.ts";
-import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Core } from "../core/mod.ts";
+import { alarmRequest, type Core } from "../core/mod.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import { agreeWithPeers } from "./agreement.ts";
 import { CorruptionChecks } from "./corruption.ts";
@@ -99,11 +96,10 @@ function sharedParts(core: Core, links: IntegrityLinks, whenStarted: Promise<voi
       new Promise((done) => hashStore(core, store, kind, 0, (hash, revision) => done(hash && { ...hash, revision }))),
     wholeState: () =>
       replica.whenInstalled.then(() => replica.capture(() => positioned(keyspace.store, replica.appliedIndex))),
-    raiseAlarm: (memberID) => {
-      const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, memberID, alarm: AlarmType.CORRUPT };
-      const body = toBinary(AlarmRequestSchema, create(AlarmRequestSchema, alarm));
-      return new Promise((resolve) => propose(RaftOperation.ALARM, body, (_, error) => resolve(error === undefined)));
-    },
+    raiseAlarm: (id) =>
+      new Promise((resolve) =>
+        propose(...alarmRequest("ACTIVATE", "CORRUPT", id), (_, error) => resolve(error === undefined))
+      ),
   };
 }
 

@@ -1,13 +1,6 @@
-import { create, toBinary } from "@bufbuild/protobuf";
 import { formatSize } from "../../base/text/size.ts";
-import {
-  AlarmRequest_AlarmAction as AlarmAction,
-  AlarmRequestSchema,
-  AlarmType as AlarmTypeProto,
-} from "../../gen/etcdserverpb/maintenance_pb.ts";
 import { AlarmType } from "../../state/keyspace/mod.ts";
-import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Core } from "../core/mod.ts";
+import { alarmRequest, type Core } from "../core/mod.ts";
 
 export type SpaceAlarmParts = Pick<Core, "log" | "keyspace" | "memberId" | "membership" | "propose">;
 
@@ -15,7 +8,7 @@ export type SpaceAlarmParts = Pick<Core, "log" | "keyspace" | "memberId" | "memb
 export class SpaceAlarm {
   readonly #parts: SpaceAlarmParts;
   /** The callbacks that wait for the alarm proposal in flight; empty if there is none. */
-  #waiting: (() => void)[] = [];
+  readonly #waiting: (() => void)[] = [];
 
   constructor(parts: SpaceAlarmParts) {
     this.#parts = parts;
@@ -42,10 +35,9 @@ export class SpaceAlarm {
     if (this.isRaised) return done();
     this.#waiting.push(done);
     if (this.#waiting.length > 1) return;
-    this.#propose(AlarmAction.ACTIVATE, this.#parts.memberId, () => {
-      const waiting = this.#waiting;
-      this.#waiting = [];
-      for (const callback of waiting) callback();
+    // A failed proposal leaves the alarm unchanged. The next request that finds no space tries again.
+    this.#parts.propose(...alarmRequest("ACTIVATE", "NOSPACE", this.#parts.memberId), () => {
+      for (const callback of this.#waiting.splice(0)) callback();
     });
   }
 
@@ -66,13 +58,6 @@ export class SpaceAlarm {
   }
 
   clear(memberId: bigint, done: () => void): void {
-    this.#propose(AlarmAction.DEACTIVATE, memberId, done);
-  }
-
-  #propose(action: AlarmAction, memberId: bigint, done: () => void): void {
-    const { propose } = this.#parts;
-    const request = create(AlarmRequestSchema, { action, memberID: memberId, alarm: AlarmTypeProto.NOSPACE });
-    // A failed proposal leaves the alarm unchanged. The next request that finds no space tries again.
-    propose(RaftOperation.ALARM, toBinary(AlarmRequestSchema, request), done);
+    this.#parts.propose(...alarmRequest("DEACTIVATE", "NOSPACE", memberId), done);
   }
 }
