@@ -5,6 +5,7 @@ import { MessageType } from "../../src/cluster/raft/mod.ts";
 import { type MemberOptions, newestRevisionTime } from "../../src/member/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 import { ClusterClient } from "../harness/cluster_client.ts";
+import type { Operation } from "../harness/simulated_disk.ts";
 import { beginPut, beginRead, put, read, untilEqual, valueAt } from "./cluster_support.ts";
 
 /** Three members. `stall` stops the writes to the first one's WAL, and returns the function that resumes them. */
@@ -116,6 +117,44 @@ test("no checkpoint passes a stalled WAL, so the member starts after a power los
   await put(cluster, leader, "last", "value");
   await untilEqual(cluster);
   expect([valueAt(slow, "key49"), slow.fatal]).toEqual(["value", []]);
+  await cluster.stopAll();
+});
+
+test("a member restarts at the commit index of its database, if the WAL has a lower one", async () => {
+  const { cluster, slow, stall } = await start("follower");
+  await longestOf(cluster, slow, 1);
+  stall();
+  await cluster.clock.advance(15_000);
+  const { commitIndex } = slow.running.raftStatus;
+  cluster.isolate(slow);
+  cluster.crash(slow);
+  await cluster.restart(slow);
+  expect(slow.running.raftStatus).toMatchObject({ commitIndex, appliedIndex: commitIndex });
+  await cluster.stopAll();
+});
+
+test("a received snapshot replaces the database only after a stalled checkpoint has ended", async () => {
+  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 }), leader = await cluster.untilLeader();
+  const [slow] = cluster.others(leader), { promise: stalled, resolve: resume } = Promise.withResolvers<void>();
+  let isStalling = false;
+  const latency = ({ kind, path }: Operation) =>
+    isStalling && kind === "rename" && path.endsWith("/tmp-db") ? stalled : Promise.resolve();
+  cluster.crash(slow, { seed: 1, latency });
+  await cluster.restart(slow);
+  await cluster.healthy();
+  isStalling = true;
+  slow.running.defragment().catch(() => {});
+  cluster.isolate(slow);
+  await longestOf(cluster, leader, 150);
+  cluster.network.heal();
+  await cluster.until(() => slow.running.impairments.has("INSTALLING_SNAPSHOT"));
+  await cluster.clock.advance(1000);
+  expect(valueAt(slow, "key149")).toBeUndefined();
+  resume();
+  await untilEqual(cluster);
+  cluster.crash(slow);
+  await cluster.restart(slow);
+  expect([valueAt(slow, "key149"), slow.fatal]).toEqual(["value", []]);
   await cluster.stopAll();
 });
 

@@ -106,6 +106,36 @@ describe("a follower", () => {
     expect(indexes(raft.ready().committedEntries)).toEqual([11, 12]);
   });
 
+  test("does not take an entry for durable because the one that it replaces was", () => {
+    const raft = member([1, 1]);
+    raft.step(append(2n, 2, 1, 11, [entry(2, 12)]));
+    expect(raft.durableIndex).toBe(11);
+    settle(raft);
+    expect(raft.durableIndex).toBe(12);
+  });
+
+  test("ignores a storage response for an entry that was replaced within the same term", () => {
+    const raft = member([]);
+    raft.step(append(2n, 1, 1, FIRST, [entry(1, 11)]));
+    raft.ready();
+    raft.step(append(3n, 2, 1, FIRST, []));
+    const beforeReplacement = raft.ready();
+    raft.step(append(3n, 2, 1, FIRST, [entry(2, 11)]));
+    const replacement = raft.ready();
+    finishAppends(raft, beforeReplacement);
+    expect(raft.durableIndex).toBe(FIRST);
+    finishAppends(raft, replacement);
+    expect(raft.durableIndex).toBe(11);
+  });
+
+  test("takes nothing for durable while a received snapshot is being saved", () => {
+    const raft = member([1]), snapshot = { index: 20, term: 1, confState: THREE, data: new Uint8Array(0) };
+    raft.step(message(MessageType.SNAPSHOT, 2n, 1, { snapshot }));
+    expect(raft.durableIndex).toBe(0);
+    settle(raft);
+    expect(raft.durableIndex).toBe(20);
+  });
+
   test("keeps entries behind those of a late append, as the leader may have sent them before", () => {
     const raft = member([]);
     raft.step(append(2n, 1, 1, FIRST, [entry(1, 11), entry(1, 12)]));
@@ -264,6 +294,28 @@ describe("a leader", () => {
     expect(raft.commitIndex).toBe(FIRST);
     finishAppends(raft, ready);
     expect(raft.commitIndex).toBe(11);
+  });
+
+  test("does not count a receipt toward a commit", () => {
+    const raft = member([], { usesReceipts: true });
+    elect(raft);
+    const ready = raft.ready();
+    raft.step(message(MessageType.HEARTBEAT_RESPONSE, 2n, raft.term, { index: 11 }));
+    finishAppends(raft, ready);
+    expect(raft.commitIndex).toBe(FIRST);
+    raft.step(message(MessageType.APPEND_RESPONSE, 2n, raft.term, { index: 11 }));
+    expect(raft.commitIndex).toBe(11);
+  });
+
+  test("commits nothing by a heartbeat that its follower has only in memory", () => {
+    const raft = member([], { usesReceipts: true });
+    elect(raft);
+    raft.step(message(MessageType.APPEND_RESPONSE, 2n, raft.term, { index: 11 }));
+    raft.step(message(MessageType.HEARTBEAT_RESPONSE, 3n, raft.term, { index: 11 }));
+    settle(raft);
+    raft.tick();
+    const heartbeats = settle(raft).filter(({ type }) => type === MessageType.HEARTBEAT);
+    expect(heartbeats).toMatchObject([{ to: 2n, commit: 11 }, { to: 3n, commit: 0 }]);
   });
 
   test("sends proposals that come together in one message", () => {

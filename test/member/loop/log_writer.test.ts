@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import { EMPTY_CONF_STATE, type Entry, type HardState, type Ready } from "../../../src/cluster/raft/mod.ts";
 import { silentLogger } from "../../../src/io/log.ts";
+import { StateReplaced } from "../../../src/member/core/mod.ts";
 import { LogWriter, type LogWriterParts } from "../../../src/member/loop/log_writer.ts";
-import { findSnapshot, Wal } from "../../../src/storage/wal/mod.ts";
+import { findSnapshot, Wal, type WalSnapshot } from "../../../src/storage/wal/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { type Operation, SimulatedDisk } from "../../harness/simulated_disk.ts";
 
@@ -75,4 +76,63 @@ test("a checkpoint's record that overtakes queued writes stays committed, and ta
   while (writer.unwrittenSize > 0) await Promise.resolve(writer.start());
   await recorded;
   expect(states).toEqual(["1/0", "1/1", "1/1", "2/3"]);
+});
+
+/** A member has applied entry 2, which still waits for the WAL. `events` lists what the writer has finished or begun. */
+function writerBehindState() {
+  const events: string[] = [], ignore = (): void => {}, hardState = { term: 1, vote: 0n, commit: 1 };
+  const raft = { hardState, durableIndex: 1 }, replica = { appliedIndex: 2, phase: "whole" };
+  const written = Promise.withResolvers<void>();
+  const finish = (event: string) => Promise.resolve().then(() => void events.push(event));
+  const writer = new LogWriter({
+    ...{ raft, replica, timeline: { onWriteBegun: ignore, onWritten: ignore }, saveSnapshot: ignore },
+    wal: {
+      append: ({ commit }: HardState) => finish(`commit ${commit}`),
+      saveSnapshot: ({ index }: WalSnapshot) => finish(`record ${index}`),
+      releaseTo: ignore,
+    },
+    onReplacing: () => replica.phase = "installing",
+    onReplaced: () => events.push("install"),
+    onWritten: written.resolve,
+  } as unknown as LogWriterParts);
+  writer.add({ entries: entries(2, 2, 1), mustSync: true } as unknown as Ready);
+  const receiveSnapshot = (): void => {
+    raft.durableIndex = 0;
+    writer.add({ snapshot, entries: [], hardState: { term: 3, vote: 0n, commit: 10 } } as unknown as Ready);
+  };
+  const record = () => writer.record({ ...snapshot, index: 1, term: 1 }).catch((error) => error);
+  return { writer, events, receiveSnapshot, record, written: written.promise };
+}
+
+test("a received snapshot is installed only after the WAL has committed its record", async () => {
+  const { writer, events, receiveSnapshot, written } = writerBehindState();
+  receiveSnapshot();
+  writer.start();
+  await written;
+  expect(events).toEqual(["record 10", "commit 10", "install"]);
+});
+
+test("a received snapshot drops a checkpoint's record that waits", async () => {
+  const { writer, receiveSnapshot, record } = writerBehindState(), recorded = record();
+  receiveSnapshot();
+  writer.start();
+  expect(await recorded).toBeInstanceOf(StateReplaced);
+});
+
+test("a checkpoint's record is refused while a received snapshot is queued or being installed", async () => {
+  const { writer, receiveSnapshot, record, written } = writerBehindState();
+  receiveSnapshot();
+  const whileQueued = record();
+  writer.start();
+  await written;
+  const whileInstalling = record();
+  writer.start();
+  expect([await whileQueued, await whileInstalling]).toEqual([expect.any(StateReplaced), expect.any(StateReplaced)]);
+});
+
+test("a stop reports that the WAL lacks applied entries that a received snapshot has superseded", async () => {
+  const { writer, events, receiveSnapshot } = writerBehindState();
+  receiveSnapshot();
+  await writer.stop();
+  expect([await writer.writeApplied(), events]).toEqual([false, []]);
 });
