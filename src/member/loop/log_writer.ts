@@ -198,8 +198,10 @@ export class LogWriter {
    * index must stay, because a restart would otherwise ignore the record, whose segments may already be purged.
    */
   #takeAppend(): Append {
-    const append = this.#queue.shift(), { commit } = this.#logged;
+    const append = this.#queue.shift(), { term, commit } = this.#logged;
+    assert(append.entries.length === 0 || append.entries[0].index > commit, "no write replaces a committed entry");
     if (append.hardState === undefined) return append;
+    assert(append.hardState.term >= term, "the term in the WAL never decreases");
     if (append.hardState.commit < commit) append.hardState = { ...append.hardState, commit };
     this.#logged = append.hardState;
     return append;
