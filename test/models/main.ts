@@ -27,7 +27,7 @@ interface Search {
 const run = promisify(execFile);
 
 /** Generates, compiles and runs the verifier. A search that is expected to end early is not worth optimizing. */
-async function search(path: string, definitions: readonly string[], optimization: "-O1" | "-O2"): Promise<Search> {
+async function search(path: string, definitions: readonly string[], optimization: "-O0" | "-O2"): Promise<Search> {
   const cwd = mkdtempSync(join(tmpdir(), "keelson-model-"));
   try {
     await run("spin", [...definitions, "-a", path], { cwd });
@@ -59,7 +59,7 @@ async function checkWhole(path: string, configuration: readonly string[]): Promi
 
 async function checkWithout(path: string, configurations: readonly string[][], rule: string): Promise<void> {
   for (const configuration of configurations) {
-    const { violation } = await search(path, [...configuration, `-D${rule}`], "-O1");
+    const { violation } = await search(path, [...configuration, `-D${rule}`], "-O0");
     if (violation !== undefined) return report(true, `${basename(path)} ${rule}: violates ${violation}`);
   }
   report(false, `${basename(path)} ${rule}: no assertion fails`);

@@ -1,14 +1,7 @@
 /**
  * Receipts keep entries flowing to a follower whose disk is stalled, so that it can still apply what the others commit.
- *
- * An acknowledgement says that entries are durable. A receipt says only that they are in the follower's memory. It ends
- * probing and makes space for further appends, but it never moves `match`, so it commits nothing.
- *
- * Receipts use fields that etcd leaves empty (frozen: on the wire):
- *
- * - `index` of a HEARTBEAT is the leader's commit index. A value other than 0 asks for receipts. etcd and releases up
- *   to 0.7.0 send 0, and so never get one. It also confirms that the leader checks epochs (proposal.ts).
- * - `index` of a HEARTBEAT_RESPONSE is the receipt: the last entry that the follower has received from this leader.
+ * A receipt never moves `match`, so it commits nothing. It travels in `index` of a HEARTBEAT_RESPONSE, if `index` of the
+ * HEARTBEAT was not 0 (frozen: on the wire). docs/reference/raft-extensions.md specifies both fields.
  */
 
 import { type Progress, ProgressState } from "./tracker/mod.ts";

@@ -3,8 +3,8 @@
  *
  * It knows nothing of clients or of what entries mean.
  *
- * A committed entry is applied even if this member's WAL does not have it yet, so one slow disk delays no call. Until
- * it is durable it stays in memory (`AppendQueue`), and no checkpoint may contain it (`LogWriter.whenDurable`).
+ * Committed entries are applied without waiting for this member's WAL, by the rules in
+ * docs/reference/raft-extensions.md.
  *
  * The commit index is written with the next append, or after an idle tick. A membership change is applied only once its
  * commit index is durable. A follower acknowledges the same log index at most once per tick, and heartbeats once per
