@@ -14,6 +14,7 @@ import { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { execute, executeOrThrow } from "../processes/execute.ts";
 import { writeCertificates } from "../interop/cluster/certificates.ts";
+import { wantsHttpPort } from "./cluster.ts";
 import { atMost, bound, cpu, type Group, latency, type Row, type Scale } from "./definitions.ts";
 import { cpuMicroseconds, type Figures, memory, perSecond } from "./measure.ts";
 
@@ -162,15 +163,19 @@ interface Started {
 }
 
 async function startMember({ kind, command }: Server, load: Load, port: number, parent: string): Promise<Started> {
+  const hasHttpPort = load.isTls && wantsHttpPort(command);
   const server = new Server({
     kind,
     command,
     directory: mkdtempSync(join(parent, "browsers-")),
-    clientPort: port,
+    clientPort: hasHttpPort ? port + 3 : port,
     peerPort: port + 1,
     environment: { KEELSON_HTTP_KEYS: "true", KEELSON_FRONT_THREADS: String(load.frontCount ?? 0) },
     flags: [
-      ...["--listen-client-urls", `http://127.0.0.1:${port},https://127.0.0.1:${port + 2}`],
+      ...[
+        hasHttpPort ? "--listen-client-http-urls" : "--listen-client-urls",
+        `http://127.0.0.1:${port},https://127.0.0.1:${port + 2}`,
+      ],
       ...["--cert-file", join(parent, "server.crt"), "--key-file", join(parent, "server.key")],
     ],
   });

@@ -4,6 +4,7 @@ import { Cluster, type ClusterOptions, THREE } from "../interop/cluster/cluster.
 import type { Host } from "../interop/cluster/host.ts";
 import type { Machines } from "../interop/cluster/machines.ts";
 import type { Member, MemberPlan } from "../interop/cluster/member.ts";
+import { etcdCommand } from "../interop/process.ts";
 import type { ClusterGroup } from "./definitions.ts";
 
 /** A member that joins is ready when it has received the whole state; a slow machine takes its time with a million keys. */
@@ -13,6 +14,14 @@ const STOP_TIMEOUT_MS = 60_000;
 
 interface Placement extends Partial<ClusterGroup>, Pick<ClusterOptions, "filePrefix"> {
   readonly machines?: Machines | undefined;
+}
+
+/**
+ * Whether this program gets `--listen-client-http-urls` with TLS. On a TLS port that also serves HTTP, etcd passes gRPC
+ * through Go's HTTP server, which is slower. That includes the calls of its own gateway.
+ */
+export function wantsHttpPort(command: string | undefined): boolean {
+  return command === etcdCommand();
 }
 
 /** The members are not started yet. */
@@ -30,6 +39,7 @@ export function placeCluster(
     defaults: { ...defaults, readyTimeoutMs: READY_TIMEOUT_MS, stopTimeoutMs: STOP_TIMEOUT_MS },
     filePrefix,
     tls: isSecure ? "mutual" : undefined,
+    hasHttpPorts: isSecure && wantsHttpPort(defaults.command?.[0]),
     flags: ["--log-level", "warn", ...memberFlags],
   });
 }

@@ -207,7 +207,7 @@ export interface Group {
 /** Rows that share a cluster of three: as above. */
 export interface ClusterGroup {
   readonly rows: string[];
-  /** Peers use mTLS, and so do clients at `secureUrl`. */
+  /** Peers use mTLS, and so do clients: with gRPC at `secureUrl`, and with HTTP at `secureHttpEndpoint`. */
   readonly isSecure?: boolean;
   readonly memberFlags?: readonly string[];
   /** A proxy delays each direction between peers by this time. */

@@ -182,7 +182,7 @@ async function behindHaproxy(cluster: Cluster): Promise<Figures> {
 }
 
 async function judge({ members, token }: Cluster, load: Load): Promise<Figures> {
-  await load.verify(grpc({ url: members.find(({ isRunning }) => isRunning)!.url, token }));
+  await load.verify(grpc({ url: `http://${members.find(({ isRunning }) => isRunning)!.endpoint}`, token }));
   for (const line of describeFailures(load.calls)) console.error(`  ${line}`);
   return { failed: load.calls.filter(({ error }) => error !== undefined).length, longest: longestMs(load.calls) };
 }

@@ -13,6 +13,7 @@ import { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { executeOrThrow } from "../processes/execute.ts";
 import { writeCertificates } from "../interop/cluster/certificates.ts";
+import { wantsHttpPort } from "./cluster.ts";
 import { atMost, cpu, type Group, latency, type Row, type Scale } from "./definitions.ts";
 import { cpuMicroseconds, type Figures } from "./measure.ts";
 
@@ -75,7 +76,8 @@ async function measure({ kind, command, port, dataDirectory }: Server, load: Loa
   const flags = load.isGuest ? ["--auth-guest-role", GUEST_ROLE] : [];
   if (load.isTls) {
     await writeCertificates(directory);
-    flags.push("--listen-client-urls", `http://${endpoint},https://${tlsEndpoint}`);
+    if (wantsHttpPort(command)) flags.push("--listen-client-http-urls", `https://${tlsEndpoint}`);
+    else flags.push("--listen-client-urls", `http://${endpoint},https://${tlsEndpoint}`);
     flags.push("--cert-file", join(directory, "server.crt"), "--key-file", join(directory, "server.key"));
   }
   const server = new Server({

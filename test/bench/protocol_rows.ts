@@ -141,7 +141,7 @@ async function onSecureCluster(cluster: Cluster, { protocolSeconds: seconds }: S
   const members = [leader, ...cluster.members.filter((member) => member !== leader)];
   const flags = ["-cacert", join(cluster.directory, "ca.crt"), "-user", USER];
   const load = { call: "get", protocol: isEtcd ? "gateway" : "connect", http: "2", flags };
-  const urls = members.map((member) => member.secureUrl);
+  const urls = members.map((member) => `https://${member.secureHttpEndpoint}`);
   return await measure(members, urls, load, isEtcd ? WARM_UPS.usual : WARM_UPS.newMember, seconds);
 }
 

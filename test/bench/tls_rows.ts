@@ -23,6 +23,7 @@ export const TLS_GROUPS: Group[] = [{
     await writeCertificates(directory);
     return [
       ...["--listen-client-urls", `http://127.0.0.1:${port},https://127.0.0.1:${port + 2}`],
+      ...["--listen-client-http-urls", `http://127.0.0.1:${port + 3}`],
       ...serverTlsFlags(directory),
     ];
   },

@@ -64,6 +64,8 @@ export interface ClusterOptions {
    * Default: cleartext.
    */
   readonly tls?: "secret" | "mutual" | "by flags";
+  /** With "mutual", HTTP gets two ports of its own, by `--listen-client-http-urls`. */
+  readonly hasHttpPorts?: boolean | undefined;
   /** The arguments of `addUser`, such as `{ "app:word": ["read --prefix app/"] }`. It needs a secret. */
   readonly users?: Readonly<Record<string, readonly string[]>>;
   /** The members reach each other by Unix sockets. */
@@ -147,18 +149,20 @@ export class Cluster {
   /** Gives another member its name, ports and directory, without starting it. */
   place(given: Kind | MemberPlan): Member {
     const plan = { ...this.#options.defaults, ...typeof given === "string" ? { kind: given } : given };
-    const { tls, bootstrap = "static", hasUnixSockets, filePrefix = "" } = this.#options;
+    const { tls, bootstrap = "static", hasHttpPorts, hasUnixSockets, filePrefix = "" } = this.#options;
     const address = (host = "127.0.0.1") => `${host}:${this.#host.takePort()}`;
     const name = plan.name ?? `m${this.#host.takePort()}`;
     // A self-managing member serves clients at the port below its peer port, so the client port is taken first.
     const { endpoint = address(), peerAddress = address() } = plan;
+    const [ip] = endpoint.split(":");
     const member: Member = new Member({
       dataDirectory: this.path(filePrefix + name),
       ...plan,
       name,
       endpoint,
       peerAddress,
-      secureEndpoint: tls === "mutual" || tls === "by flags" ? address(endpoint.split(":")[0]) : undefined,
+      secureEndpoint: tls === "mutual" || tls === "by flags" ? address(ip) : undefined,
+      httpEndpoints: hasHttpPorts ? [address(ip), address(ip)] : undefined,
       logPath: this.path(`${filePrefix}${name}.log`),
       socketDirectory: hasUnixSockets ? this.directory : undefined,
       subject: this.#subject,
@@ -342,7 +346,7 @@ export class Cluster {
   ): Promise<{ readonly endpoint: string; readonly process: Process }> {
     const port = this.#host.takePort(), directory = mkdtempSync(this.path("balancer-"));
     await program.provide();
-    const args = configure(directory, port, this.endpoints);
+    const args = configure(directory, port, this.members.map((member) => member.secureHttpEndpoint));
     const process = this.#host.adopt(new Process(`${directory}.log`));
     await process.launch([program.path, ...args], { directory: this.directory }).listensAt(port);
     return { endpoint: `127.0.0.1:${port}`, process };

@@ -56,6 +56,8 @@ interface Place extends MemberPlan {
   readonly peerAddress: string;
   /** A second client port, with TLS. Peers then use TLS too. */
   readonly secureEndpoint: string | undefined;
+  /** The ports for HTTP, in cleartext and with TLS, if the two client ports serve only gRPC. */
+  readonly httpEndpoints: readonly [cleartext: string, secure: string] | undefined;
   /** Peers reach it by a Unix socket in this directory, where its process then runs. */
   readonly socketDirectory: string | undefined;
   /** The command of the server under test. */
@@ -86,8 +88,9 @@ export class Member extends MemberProcess {
     return this.#place.endpoint;
   }
 
+  /** The URL for HTTP requests. */
   override get url(): string {
-    return `${this.schemes[0]}://${this.endpoint}`;
+    return `${this.schemes[0]}://${this.#place.httpEndpoints?.[0] ?? this.endpoint}`;
   }
 
   /** The second client port, which has TLS. Without one, this is `endpoint`. */
@@ -97,6 +100,11 @@ export class Member extends MemberProcess {
 
   get secureUrl(): string {
     return `https://${this.secureEndpoint}`;
+  }
+
+  /** The port for HTTP with TLS. Unless HTTP has ports of its own, this is `secureEndpoint`. */
+  get secureHttpEndpoint(): string {
+    return this.#place.httpEndpoints?.[1] ?? this.secureEndpoint;
   }
 
   get peerAddress(): string {
@@ -154,11 +162,12 @@ export class Member extends MemberProcess {
   }
 
   #urlFlags(): string[] {
-    const { secureEndpoint, moreClientUrls = [], listenPeerAddress = this.peerAddress } = this.#place;
+    const { secureEndpoint, httpEndpoints, moreClientUrls = [], listenPeerAddress = this.peerAddress } = this.#place;
     const urls = this.schemes.map((scheme) => `${scheme}://${this.endpoint}`);
     if (secureEndpoint !== undefined) urls.push(this.secureUrl);
     return [
       ...["--listen-client-urls", [...urls, ...moreClientUrls].join(), "--advertise-client-urls", urls.join()],
+      ...httpEndpoints ? ["--listen-client-http-urls", `${this.url},https://${this.secureHttpEndpoint}`] : [],
       ...["--listen-peer-urls", this.#peerUrls(listenPeerAddress).join()],
       ...["--initial-advertise-peer-urls", this.peerUrl],
     ];
