@@ -30,7 +30,7 @@ export const clientInNode: Case = {
 export const clientInDeno: Case = {
   name: "client_deno",
   about: "the same in Deno",
-  release: "repeats client_node",
+  release: "needs the packaged client, and its runtime is rare",
   run: (context) => runAll(context, [deno, "run", "-A"]),
 };
 

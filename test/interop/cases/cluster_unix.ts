@@ -4,7 +4,7 @@ import { Cluster, HASTY } from "../cluster/cluster.ts";
 export const clusterUnix: Case = {
   name: "cluster_unix",
   about: "members of both programs that reach each other by unix:// URLs; one is killed, and one joins",
-  release: "repeats the cases of mixed clusters on Unix sockets",
+  release: "its environment is rare",
   async run(context) {
     const flags = [HASTY];
     const cluster = await Cluster.start(context, ["etcd", "subject", "subject"], { flags, hasUnixSockets: true });

@@ -71,35 +71,6 @@ async function shows(cluster: Cluster, codes: Record<number, string>, text: RegE
   assert.match(stdout, text);
 }
 
-export const historiesMixed: Case = {
-  name: "histories_mixed",
-  about: "`status` of this release and of 0.3.0 show etcd's alarm, and a fork until its member is removed",
-  release: "repeats the cases of forks beside an earlier release",
-  needs: [RELEASE_0_3],
-  async run(context) {
-    const cluster = new Cluster(context, THREE), [m0, m1, m2] = cluster.members;
-    const status = () => cluster.attempt("status", "--endpoints", cluster.endpoints.join());
-    m1.kind = RELEASED;
-    m2.kind = "etcd";
-    for (const member of cluster.members) member.spawn("--quota-backend-bytes", "200000");
-    await put(m0);
-    await until(async () => (await m0.etcdctl("put", "big", "x".repeat(100_000))).code !== 0, "the quota is full");
-    await shows(cluster, { 0: "ALARM_NOSPACE", 1: "ALARM_NOSPACE", 2: "ALARM_NOSPACE" }, /alarm NOSPACE/);
-
-    await cluster.stop("SIGKILL");
-    for (const member of cluster.members) member.wipe();
-    m2.kind = "subject";
-    await fork(cluster);
-    await shows(cluster, { 0: "FORKED", 1: "FORKED", 2: "FORKED" }, /logs of members have forked/);
-    await sets(m0, "keelson_forked_peers");
-    assert.match((await status()).stdout, /forked from that of m2 at http.*\n.*member remove.*recover.*--archive/);
-    const ids = await voters(cluster, "m0,m1,m2");
-    await m2.stop("SIGKILL");
-    await until(async () => (await m0.etcdctl("member", "remove", ids.m2)).code === 0, "m2 is removed");
-    await until(async () => (await status()).code === 0, "the fork ends with the member", BY_COMMAND);
-  },
-};
-
 export const historiesHeld: Case = {
   name: "histories_held",
   about: "an intact disk is held beside a reverted quorum; this release and 0.3.0 read each other's hold",

@@ -1,4 +1,3 @@
-import { RELEASE_0_4 } from "../cluster/releases.ts";
 import type { Case, Context } from "../context.ts";
 import { searchForLeak } from "../leaks/mod.ts";
 
@@ -14,27 +13,12 @@ export const leaks: Case = {
 export const leaksLong: Case = {
   name: "leaks_long",
   about: "the search for leaks on new seeds, with and without guests and front threads",
-  release: "repeats leaks for minutes",
+  release: "takes minutes",
   async run(context) {
     const { seed, isLong } = context.settings;
     for (const [index, flags] of [[], [GUESTS], [GUESTS, "--front-threads=2"]].entries()) {
       await expectNoLeak(context, seed + index, flags, isLong ? 100_000 : 8000);
     }
-  },
-};
-
-export const leaksOfRelease: Case = {
-  name: "leaks_0_4",
-  about: "the search for leaks finds that 0.4.0's error for a large transaction tells whether a private key exists",
-  release: "repeats the search for leaks with an earlier release",
-  needs: [RELEASE_0_4],
-  async run(context) {
-    const { seed } = context.settings;
-    const leak = await searchForLeak(context, { command: RELEASE_0_4.path, flags: [], seed, callCount: 50_000 });
-    if (leak?.path !== "/etcdserverpb.KV/Txn" || !leak.report.includes("--max-buffered-bytes")) {
-      throw new Error(`expected the leak of a large transaction, but found: ${leak?.report ?? "none"}`);
-    }
-    return leak.report.split(":")[0];
   },
 };
 

@@ -51,7 +51,7 @@ export const bareMachine: Case = {
 export const sandboxedMachine: Case = {
   name: "sandboxed_machine",
   about: "the same where the files of /proc are empty, and the calls are forbidden",
-  release: "repeats bare_machine",
+  release: "its environment is rare",
   needs: [ROOT_USER, onPath("python3")],
   run: (context) => doMainJob(context, bare(context, EPERM, EMPTY_FILES)),
 };
@@ -64,7 +64,7 @@ function withCommitLimit(context: Context, megabytes: number): string[] {
 export const strictOvercommit: Case = {
   name: "strict_overcommit",
   about: "where reserved memory counts, a member and the tools that lock files work in 900 MB",
-  release: "repeats other cases in a rare environment",
+  release: "its environment is rare",
   async run(context) {
     const [program, ...words] = withCommitLimit(context, 900), { flags, client } = memberFlags(context);
     const member = new Program(context, [program, ...words, ...flags, `--data-dir=${context.directory}/data`]);

@@ -82,7 +82,7 @@ os.execvp(sys.argv[2], sys.argv[2:])
 export const hardenedUnits: Case = {
   name: "hardened_units",
   about: "under the restrictions of hardened systemd units a member works, or names the setting in its way",
-  release: "repeats other cases in a rare environment",
+  release: "its environment is rare",
   needs: [onPath("python3")],
   async run(context) {
     if (process.arch !== "x64") throw new MissingRequirement("the filters are written for x86-64");

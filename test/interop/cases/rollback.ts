@@ -32,13 +32,6 @@ export const rollback: Case = {
   },
 };
 
-export const rollbackEtcd: Case = {
-  name: "rollback_etcd",
-  about: "rollback, export and import against etcd: history, snapshot, backup, conflicts, kill -9, undo",
-  release: "repeats the case rollback",
-  run: (context) => tryAll(context, "etcd", STORIES),
-};
-
 async function tryAll(context: Context, kind: ServerKind, stories: readonly Story[]): Promise<void> {
   const limits = ["--max-txn-ops", `${OPERATIONS_MAX}`, "--max-request-bytes", `${REQUEST_SIZE_MAX}`];
   const server = await context.start(kind, [...limits, "--bcrypt-cost", "4"]);

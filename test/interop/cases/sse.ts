@@ -20,7 +20,7 @@ const WAITING = { timeoutMs: 60_000, pollMs: 500 };
 export const sseLibraries: Case = {
   name: "sse_libraries",
   about: "eight libraries for Server-Sent Events follow 3,000 keys through a restart and a crash",
-  release: "repeats sse_example with other libraries",
+  release: "installs eight libraries",
   needs: SSE_LIBRARIES,
   async run(context) {
     const member = await context.start("subject", FLAGS), url = `${member.url}/kv?prefix=app/&watch`;

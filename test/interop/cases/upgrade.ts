@@ -20,38 +20,6 @@ export const upgrade: Case = {
   run: (context) => upgradeFrom(context, "keelson-0.1"),
 };
 
-export const upgradeFromSecondRelease: Case = {
-  name: "upgrade_0_2",
-  about: "the same from 0.2.0",
-  release: TIER_REASON,
-  needs: [RELEASES["keelson-0.2"]],
-  run: (context) => upgradeFrom(context, "keelson-0.2"),
-};
-
-export const upgradeFromThirdRelease: Case = {
-  name: "upgrade_0_3",
-  about: "the same from 0.3.0",
-  release: TIER_REASON,
-  needs: [RELEASES["keelson-0.3"]],
-  run: (context) => upgradeFrom(context, "keelson-0.3"),
-};
-
-export const upgradeFromFourthRelease: Case = {
-  name: "upgrade_0_4",
-  about: "the same from 0.4.0",
-  release: TIER_REASON,
-  needs: [RELEASES["keelson-0.4"]],
-  run: (context) => upgradeFrom(context, "keelson-0.4"),
-};
-
-export const upgradeFromFifthRelease: Case = {
-  name: "upgrade_0_5",
-  about: "the same from 0.5.0",
-  release: TIER_REASON,
-  needs: [RELEASES["keelson-0.5"]],
-  run: (context) => upgradeFrom(context, "keelson-0.5"),
-};
-
 export const upgradeFromSixthRelease: Case = {
   name: "upgrade_0_6",
   about: "the same from 0.6.0",

@@ -15,7 +15,7 @@ const VALUE_SIZE = 1e6, VALUE_COUNT = 300, DISK_SIZE = 1.3e9;
 export const xfs: Case = {
   name: "xfs",
   about: "on XFS, which allocates beyond the end of a growing file, the database takes its size and a copy fits",
-  release: "repeats the cases of disk space on another file system",
+  release: "installs xfsprogs, and writes 1 GB",
   needs: [ROOT_USER, MKFS],
   async run(context) {
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE, MKFS.path);
