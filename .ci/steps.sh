@@ -116,10 +116,11 @@ step() {
 
 indent() { sed 's/^/    /'; }
 
-# The last lines name every retry, inconclusive case and failure, and count the steps.
+# The last lines name every retry, expected failure, inconclusive case and failure, and count the steps.
 summarize() {
   echo "--- $((SECONDS / 60)) min $((SECONDS % 60)) s, seed $CI_SEED, logs in $logs"
   (cd "$logs" && grep -aH '^retried set-up: ' -- *.log) || echo "no retries"
+  (cd "$logs" && grep -aHo 'expected failure: .*' -- *.log | sort -u)
   (cd "$logs" && grep -aH '^inconclusive ' -- *.log) | cut -c 1-200 |
     awk '{ print } END { print NR " inconclusive" }'
   for name in "${failed[@]}"; do echo "failed: $name; to repeat it: CI_SEED=$CI_SEED .ci/${script##*/} $name"; done

@@ -3,6 +3,7 @@ import { Buffer } from "node:buffer";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Authority } from "../../harness/certificates.ts";
+import { expectFailure } from "../../harness/known_limits.ts";
 import { delay, until } from "../../harness/until.ts";
 import { Bystander } from "../bystander_process.ts";
 import { type Case, check, type Context, megabytes } from "../context.ts";
@@ -28,11 +29,7 @@ const SHAPES = {
   "Connect uploads": http2Upload("application/proto"),
 };
 type Shape = keyof typeof SHAPES;
-/**
- * Refused HTTP requests on HTTP/2 stay open for 10 s, and use up the open calls of their address (see "Thousands of
- * stalled uploads from one address" in docs/reference/known-limits.md). Every other shape shares the user's address.
- */
-const ADDRESSES: Partial<Record<Shape, string>> = { "Connect uploads": "127.0.0.2" };
+const USER_ADDRESS = "127.0.0.1";
 
 export const unfinishedRequests: Case = {
   name: "unfinished_requests",
@@ -53,14 +50,36 @@ export const unfinishedShapes: Case = {
   isTimed: true,
   async run(context) {
     const results: string[] = [];
+    // `unfinished_one_address` sends the Connect uploads from the user's address.
     for (const scheme of ["http", "https"] as const) {
-      for (const shape of Object.keys(SHAPES) as Shape[]) results.push(await flood(context, shape, scheme));
+      for (const shape of Object.keys(SHAPES) as Shape[]) {
+        results.push(await flood(context, shape, scheme, shape === "Connect uploads" ? "127.0.0.2" : USER_ADDRESS));
+      }
     }
     return results.join("; ");
   },
 };
 
-async function flood(context: Context, shape: Shape, scheme: "http" | "https"): Promise<string> {
+export const unfinishedOneAddress: Case = {
+  name: "unfinished_one_address",
+  about: "a user is served beside unfinished Connect uploads from its own address",
+  nightly: "opens 10,000 connections",
+  isTimed: true,
+  run: (context) =>
+    expectFailure(
+      "Thousands of stalled uploads from one address",
+      /too many requests at once|reset with code 7/,
+      () => flood(context, "Connect uploads", "http"),
+      { isIntermittent: true },
+    ),
+};
+
+async function flood(
+  context: Context,
+  shape: Shape,
+  scheme: "http" | "https",
+  from = USER_ADDRESS,
+): Promise<string> {
   const [userPort, port] = [context.takePort(), context.takePort()], isSecure = scheme === "https";
   const urls = `http://127.0.0.1:${userPort},${scheme}://127.0.0.1:${port}`;
   const flags = [`--listen-client-urls=${urls}`, `--advertise-client-urls=${urls}`, "--http-keys"];
@@ -76,7 +95,6 @@ async function flood(context: Context, shape: Shape, scheme: "http" | "https"): 
   const before = server.memory().now, sockets: Bun.Socket[] = [], bytes = Buffer.from(SHAPES[shape], "latin1");
   const closeAll = () => sockets.splice(0).forEach((socket) => socket.terminate());
   context.onEnd(closeAll);
-  const from = ADDRESSES[shape] ?? "127.0.0.1";
   await together(CONNECTION_COUNT, async () => void sockets.push(await send(from, port, isSecure, bytes)), 100);
   await delay(1000);
   await server.put("a", "a new connection");

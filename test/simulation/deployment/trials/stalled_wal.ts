@@ -3,6 +3,7 @@
  * and the backup loses nothing and stays on its timeline, also if the power then goes.
  */
 
+import { expectedFailureOf } from "../../../harness/known_limits.ts";
 import { startCommand } from "../../os/mod.ts";
 import { DATA_DIRECTORY, WAL_PATHS } from "../machine.ts";
 import { Archive, URL } from "./archive.ts";
@@ -12,6 +13,8 @@ import { makeLeader } from "./small_members.ts";
 /** An archiver waits for 30 s. */
 const STALL_MS = 36_000;
 const PAUSE_MS = 2000;
+/** A restore chooses between two timelines once one of them has continued for this long. */
+const CHOICE_MS = 120_000;
 
 export async function stalledWal(rig: Rig): Promise<void> {
   const { site, random } = rig, archive = new Archive(rig), hasSidecar = random.chance(0.6);
@@ -24,10 +27,14 @@ export async function stalledWal(rig: Rig): Promise<void> {
     const flags = [`--to=${URL}`, `--data-dir=${DATA_DIRECTORY}`, `--endpoints=${computer.address}:2379`];
     if (hasSidecar) startCommand(computer, ["backup", "run", ...flags, "--backup-interval=1s"]);
   };
-  // If the leader changed during the first base, two archivers would each begin a timeline.
-  if (!hasSidecar) await archive.syncTimeline();
   await makeLeader(rig, random.pick(rig.members));
   startSidecar();
+  await archive.sync();
+  // The leader may have changed during the first base, so that two archivers have each begun a timeline.
+  if (archive.timelineCount > 1 && typeof await archive.restore([]) === "string") {
+    site.coverage.count(expectedFailureOf("A restore cannot choose a timeline"));
+    await site.sleep(CHOICE_MS);
+  }
   await archive.syncTimeline();
   const { timelineCount } = archive, endMs = site.nowMs + STALL_MS;
   computer.stalledPaths = WAL_PATHS;
