@@ -265,6 +265,17 @@ describe("a repeated write passes the checks of its namespace again", () => {
     await client.call(Namespaces.method.create, { ...namespace, limits: { keys: 2n, requestsPerSecond: 2n } });
     expect(await repeatAfter(() => Promise.resolve(), () => [write("a1"), write("a2")])).toEqual(["done", "done"]);
   });
+
+  test.each([1, 2])("it leaves nothing reserved after %d repetitions", async (count) => {
+    await client.call(Namespaces.method.create, { ...namespace, limits: { keys: 2n } });
+    await cluster.clock.advance(200);
+    let lostCount = 0;
+    intercept(({ type, entries }) =>
+      type === PROPOSAL && decodeRaftRequest(entries[0].data).operation === RaftOperation.PUT && ++lostCount <= count
+    );
+    expect([await results(write("a1")), follower.running.statistics.repeatedProposalCount]).toEqual([["done"], count]);
+    expect(await results(write("a2"))).toEqual(["done"]);
+  });
 });
 
 describe("after a failover", () => {
@@ -373,6 +384,22 @@ describe("after a failover", () => {
     await results(write("b"));
     await moveLeader(leader, third);
     expect([await results(lost), history()]).toEqual([[UNKNOWN], ["b"]]);
+  });
+
+  test("a lost write is not applied behind a later one that was in flight when the connection broke again", async () => {
+    await leadWithoutEpochs();
+    cluster.network.cut(follower.running.id, leader.running.id);
+    const lost = write("a");
+    await cluster.clock.advance(20);
+    cluster.network.heal();
+    await cluster.clock.advance(20);
+    const release = intercept(({ to }) => to === follower.running.id), later = write("b");
+    await cluster.until(() => valueAt(leader, "b") !== undefined, 200);
+    cluster.network.endpoints.get(follower.running.id)!.handler.reportUnreachable(leader.running.id);
+    await cluster.clock.advance(5);
+    deliver(release().filter(({ type }) => type === APPEND));
+    await moveLeader(leader, third);
+    expect([await results(lost, later), history()]).toEqual([[UNKNOWN, "done"], ["b"]]);
   });
 });
 

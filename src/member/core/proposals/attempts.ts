@@ -24,11 +24,6 @@ export class Attempts {
   /** Proposal attempts up to this number may never have reached the leader, so newer writes do not wait for them. */
   #interrupted = 0;
   /**
-   * Unapplied proposal attempts up to this number were lost on the way to the leader, and a later attempt was applied.
-   * They are not repeated after a failover, because that would reverse the order of the writes.
-   */
-  #overtaken = 0;
-  /**
    * The proposals that may have to be repeated, and that newer writes therefore wait for. The list is rebuilt when the
    * term, the leader's support for fencing or the auth revision differs from `#selectedIn`.
    */
@@ -52,7 +47,6 @@ export class Attempts {
 
   onApplied(attempt: number): void {
     if (attempt > this.#applied) this.#applied = attempt;
-    if (attempt > this.#interrupted) this.#overtaken = this.#interrupted;
   }
 
   /** Records that this member skips committed entries, which may include any attempt so far. */
@@ -74,8 +68,12 @@ export class Attempts {
     return stage === "fenced" && attempt > this.#skipped;
   }
 
+  /**
+   * Whether an attempt was lost on the way to the leader, and a later one was applied. It is then not repeated after a
+   * failover, because that would reverse the order of the writes.
+   */
   isOvertaken({ attempt }: Proposal): boolean {
-    return attempt <= this.#overtaken;
+    return attempt <= this.#interrupted && attempt < this.#applied;
   }
 
   /** Whether new proposals must wait, so that they do not overtake an earlier one that may have to be repeated. */
