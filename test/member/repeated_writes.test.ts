@@ -266,7 +266,7 @@ describe("a repeated write passes the checks of its namespace again", () => {
     expect(await repeatAfter(() => Promise.resolve(), () => [write("a1"), write("a2")])).toEqual(["done", "done"]);
   });
 
-  test.each([1, 2])("it leaves nothing reserved after %d repetitions", async (count) => {
+  test.each([1, 2])("it leaves nothing reserved, with %d lost attempts", async (count) => {
     await client.call(Namespaces.method.create, { ...namespace, limits: { keys: 2n } });
     await cluster.clock.advance(200);
     let lostCount = 0;
@@ -288,13 +288,13 @@ describe("after a failover", () => {
     expect([history(), follower.running.statistics.repeatedProposalCount]).toEqual([["a", "b", "c"], 2]);
   });
 
-  test("a write that the successor has committed is not repeated", async () => {
+  test("writes that the successor has committed are not repeated", async () => {
     intercept(({ type }) => type === MessageType.APPEND_RESPONSE);
-    const call = write("a");
+    const calls = [write("a"), write("b")];
     await cluster.clock.advance(20);
     cluster.isolate(leader);
     cluster.network.filter = () => true;
-    expect([await results(call), history()]).toEqual([["done"], ["a"]]);
+    expect([await results(...calls), history()]).toEqual([["done", "done"], ["a", "b"]]);
     expect(follower.running.statistics.repeatedProposalCount).toBe(0);
   });
 

@@ -1,15 +1,9 @@
 /**
- * Finds out whether writes were lost between this follower and a leader that stays in office.
- *
- * Each fenced proposal carries this member's epoch, and the leader drops those of an epoch lower than the highest that
- * it has appended (see raft/proposal.ts). When attempts may have been lost, the follower raises its epoch, and proposes
- * a barrier: an entry without effect. Every earlier attempt is then either before the barrier in the log, or will never
- * be appended, even if an old connection still delivers it. So those that are unseen when the barrier is applied can be
- * repeated.
- *
- * After messages were lost, newer writes wait for the barrier, so that they do not overtake the lost ones. They do not
- * wait for a barrier that only a timeout has caused: commits may just be slow, and each write would then wait for two.
+ * Finds out whether writes were lost between this follower and a leader that stays in office. The follower raises its
+ * epoch, which voids its earlier attempts, and proposes a barrier: an entry without effect. The attempts that are unseen
+ * when the barrier is applied can be repeated. docs/reference/raft-extensions.md states the rules.
  */
+import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Fence } from "../../../cluster/raft/mod.ts";
 import { NO_USER } from "../../../state/auth/mod.ts";
@@ -28,13 +22,20 @@ interface Suspect {
   readonly attempt: number;
 }
 
+/**
+ * - "idle": no suspect is left.
+ * - "probing": an attempt has stayed unseen for long. Newer writes continue, because commits may just be slow, and each
+ *   write would then wait for two.
+ * - "holding": messages were lost. Newer writes wait, so that they do not overtake the lost ones.
+ */
+type BarrierState = "idle" | "probing" | "holding";
+
 export class Barrier {
   readonly #parts: BarrierParts;
   #fence: Fence;
-  /** The attempts that were in flight when the epoch was raised, and their term. */
+  /** The attempts that were in flight when the epoch was raised. They have the term of `#fence`. */
   #suspects: Suspect[] = [];
-  #term = 0;
-  #wasInterrupted = false;
+  #stateWithSuspects: Exclude<BarrierState, "idle"> = "probing";
   /** The request IDs of the barriers of this epoch. A barrier can be lost too, and any one of them suffices. */
   #ids: number[] = [];
   #sentMs = -Infinity;
@@ -48,36 +49,38 @@ export class Barrier {
 
   /** Whether newer writes must wait, because messages were lost and the fate of earlier attempts is not known yet. */
   get holdsWrites(): boolean {
-    return this.#wasInterrupted && this.#isPending;
+    return this.#state === "holding";
   }
 
   /** The fence for a proposal that is made now. */
   fenceIn(term: number): Fence {
-    return this.#fence.term === term ? this.#fence : this.#fence = { ...this.#fence, term };
+    if (this.#fence.term === term) return this.#fence;
+    assert(this.#state === "idle", "nothing is proposed in a later term while a suspect is left");
+    return this.#fence = { ...this.#fence, term };
   }
 
   /**
    * Raises the epoch if attempts may have been lost, and proposes a barrier if one is due. `wasInterrupted` says that
    * messages to the leader were lost. The leader can also drop a proposal silently, so an attempt that stays unseen for
-   * an election timeout counts as well. The leader must have confirmed that it checks epochs.
+   * an election timeout counts as well.
    */
   review(nowMs: number, link: LeaderLink, proposals: readonly Proposal[], wasInterrupted: boolean): void {
     const { ids, options: { tickMs, electionTicks } } = this.#parts, timeoutMs = electionTicks * tickMs;
-    const isHolding = this.holdsWrites;
-    // If newer writes did not wait for the pending barrier, an interruption may have lost them too.
-    if (wasInterrupted ? !isHolding : !this.#isPending) {
+    assert(link.checksEpochs, "a barrier proves nothing unless the leader checks epochs");
+    // Newer writes have not waited while probing, so an interruption may have lost them too.
+    if (this.#state === "idle" || (this.#state === "probing" && wasInterrupted)) {
       const inFlight = proposals.filter(({ stage, term }) => stage === "fenced" && term === link.term);
       if (!inFlight.some(({ attemptMs }) => wasInterrupted || nowMs - attemptMs >= timeoutMs)) return;
-      this.#fence = { ...this.#fence, epoch: this.#fence.epoch + 1 };
+      this.#fence = { ...this.#fence, term: link.term, epoch: this.#fence.epoch + 1 };
       this.#suspects = inFlight.map((proposal) => ({ proposal, attempt: proposal.attempt }));
-      [this.#term, this.#wasInterrupted, this.#ids, this.#dueMs] = [link.term, wasInterrupted, [], nowMs];
+      [this.#stateWithSuspects, this.#ids, this.#dueMs] = [wasInterrupted ? "holding" : "probing", [], nowMs];
     } else if (wasInterrupted) this.#dueMs = Math.min(this.#dueMs, this.#sentMs + tickMs);
     // After an election, the new leader's first entry decides the fate of the suspects.
-    if (nowMs < this.#dueMs || link.term !== this.#term) return;
+    if (nowMs < this.#dueMs || link.term !== this.#fence.term) return;
     const id = ids.next();
     // An empty transaction needs no permission and no space, and creates no revision.
     const data = encodeRaftRequest(RaftOperation.TXN, EMPTY_BYTES, id, encodeRequester(NO_USER));
-    if (!link.propose(data, this.fenceIn(link.term))) return;
+    if (!link.propose(data, this.#fence)) return;
     this.#ids.push(id.sequence);
     this.#sentMs = nowMs;
     this.#dueMs = nowMs + timeoutMs / 2;
@@ -90,10 +93,10 @@ export class Barrier {
     return this.#suspects.splice(0).filter(isUnseen).map(({ proposal }) => proposal);
   }
 
-  get #isPending(): boolean {
+  get #state(): BarrierState {
     const suspects = this.#suspects;
     while (suspects.length > 0 && !isUnseen(suspects[suspects.length - 1])) suspects.pop();
-    return suspects.length > 0;
+    return suspects.length > 0 ? this.#stateWithSuspects : "idle";
   }
 }
 

@@ -13,7 +13,7 @@ function setUp(seed = 1) {
   const propose: LeaderLink["propose"] = (data, fence) =>
     sent.push({ id: decodeRaftRequest(data).sequence, epoch: fence!.epoch }) > 0;
   const review = (nowMs: number, wasInterrupted = false, term = 2) => {
-    barrier.review(nowMs, { term, propose } as LeaderLink, [proposal], wasInterrupted);
+    barrier.review(nowMs, { term, checksEpochs: true, propose } as LeaderLink, [proposal], wasInterrupted);
     return sent.length;
   };
   return { barrier, proposal, sent, review };
