@@ -107,6 +107,7 @@ const MEMBERS: Minimums = {
   "late proposals": 40,
   "failovers: repeated writes": 450,
   "failovers: writes in order": 3000,
+  "failovers: writes repeated in order across a broken link": 40,
   "judged: committed requests": 10_000,
   // Stalls.
   "entries applied ahead of the WAL": 15_000,

@@ -119,6 +119,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ],
   // The rules by which a write that was lost on the way to its leader is repeated.
   ["send-no-barrier", "proposer", "isFenced && raft.leaderChecksEpochs", "false"],
+  ["repeat-an-overtaken-write", "raft_messages", "proposals.onInterrupted();", ";"],
   ["send-no-epoch", "raft/proposal", "message.logTerm = fence.epoch;", ""],
   ["send-no-run", "raft/proposal", "message.index = fence.run;", ""],
   [

@@ -188,6 +188,9 @@ class Failovers {
       if (previous !== undefined && previous.revision > revision) fail(`was applied before ${previous.write.key}`);
       previous = { write, revision };
       world.coverage.count("failovers: writes in order");
+      if (repeatedMs.length > 0 && this.#excusesDuring(write, end!.ms).length > 0) {
+        world.coverage.count("failovers: writes repeated in order across a broken link");
+      }
     }
   }
 
@@ -210,7 +213,7 @@ class Failovers {
     if (process.installedMs.some(isDuring)) return "its member installed a snapshot";
     const hasLeaderChanged = this.#world.leaders.some(({ sinceMs }) => isDuring(sinceMs));
     if (hasLeaderChanged && this.#meets("etcd", write, endMs)) return "it met an older program";
-    const lacksEpochs = this.#meets("etcd", write, endMs) || this.#meets("0.7.0", write, endMs);
+    const lacksEpochs = this.#lacksEpochs(write, endMs);
     const excuse = this.#excusesDuring(write, endMs).find(({ reason }) => reason !== LOST_LINK || lacksEpochs);
     if (excuse !== undefined) return excuse.reason;
     if (endMs - beganMs <= 5000) return undefined;
@@ -234,14 +237,21 @@ class Failovers {
       leaders.slice(Math.max(first, 0)).some((leader) => leader.sinceMs <= endMs && leader.process.program === program);
   }
 
+  /** Whether the write's member or its leader runs a program without epochs. */
+  #lacksEpochs(write: Write, endMs: number): boolean {
+    return this.#meets("etcd", write, endMs) || this.#meets("0.7.0", write, endMs);
+  }
+
   /**
-   * Order holds for acknowledged writes, unless etcd passes them on, they are posted without a stream, or their
-   * member's link to the leader breaks.
+   * Order holds for acknowledged writes, unless etcd passes them on. Across a broken link it needs a leader that has
+   * confirmed epochs, which one that has just been elected may not have done.
    */
   #isOrdered(write: Write): boolean {
     const { process, beganMs, end } = write;
-    if (end === undefined || end.error !== undefined) return false;
-    const wasPosted = process.postedMs.some((ms) => ms >= beganMs && ms <= end.ms);
-    return !wasPosted && !this.#meets("etcd", write, end.ms) && this.#excusesDuring(write, end.ms).length === 0;
+    if (end === undefined || end.error !== undefined || this.#meets("etcd", write, end.ms)) return false;
+    const excuses = this.#excusesDuring(write, end.ms);
+    if (excuses.length === 0 && !process.postedMs.some((ms) => ms >= beganMs && ms <= end.ms)) return true;
+    const isLeaderNew = this.#world.leaders.some(({ sinceMs }) => sinceMs > beganMs - RECOVERY_MS && sinceMs <= end.ms);
+    return !isLeaderNew && !this.#lacksEpochs(write, end.ms) && excuses.every(({ reason }) => reason === LOST_LINK);
   }
 }

@@ -96,10 +96,10 @@ export class Process {
   /** When it was told so, and when it replaced its state by a snapshot. */
   stoppedMs = Infinity;
   readonly installedMs: number[] = [];
-  /** When it posted proposals, for lack of a stream. Posts may overtake each other. */
+  /** When it posted proposals, for lack of a stream. Unfenced posts may overtake each other. */
   readonly postedMs: number[] = [];
   program: Program = "this release";
-  /** While this is set, the proposals that other members send to it arrive only at that time. */
+  /** While this is set, the proposals that other members stream to it arrive only at that time. */
   proposalsArriveMs: number | undefined;
   /** A disk operation was made to fail: the member may end itself. */
   hasFailedDisk = false;

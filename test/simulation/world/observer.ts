@@ -21,6 +21,7 @@ import { Loads } from "../../../src/state/mvcc/values/loads.ts";
 import { PeerTransport, type SnapshotView } from "../../../src/cluster/peer/mod.ts";
 import { HandlerGate } from "../../../src/cluster/peer/handler_gate.ts";
 import { Pipeline } from "../../../src/cluster/peer/pipeline.ts";
+import { StreamReader } from "../../../src/cluster/peer/stream_reader.ts";
 import { type Entry, EntryType, type Message, MessageType, Raft } from "../../../src/cluster/raft/mod.ts";
 import { WatchHub } from "../../../src/state/watch/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
@@ -356,10 +357,21 @@ function wrapDoors(): void {
     process?.observer.onSendSnapshot(message);
     return sendSnapshot.call(this, message, view);
   };
+  // Only a stream can deliver late. A posted proposal has reached the member when its sender gets the response.
+  let isStreamed = false;
+  const { onData } = StreamReader.prototype;
+  StreamReader.prototype.onData = function (this: StreamReader, chunk) {
+    isStreamed = true;
+    try {
+      onData.call(this, chunk);
+    } finally {
+      isStreamed = false;
+    }
+  };
   const { receive } = HandlerGate.prototype;
   HandlerGate.prototype.receive = function (this: HandlerGate, message) {
     const process = current?.entered;
-    if (message.type !== MessageType.PROPOSAL || process?.proposalsArriveMs === undefined) {
+    if (!isStreamed || message.type !== MessageType.PROPOSAL || process?.proposalsArriveMs === undefined) {
       return receive.call(this, message);
     }
     const late = structuredClone(message);
