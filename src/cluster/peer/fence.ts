@@ -1,10 +1,6 @@
 /**
- * The transport of fenced proposals, which may be appended in one term only (see raft/proposal.ts). etcd panics if it
- * has to forward one. Releases up to 0.6.0 may pass one on to the next leader, and it would then be applied twice.
- *
- * A peer that announced support for fences may restart as etcd or an old release while a proposal is queued for it. So
- * a fenced proposal is sent only by routes that those programs never read: a stream that the peer requested with
- * FENCE_FIELD, or a POST to FENCED_PROPOSAL_PATH, which they refuse.
+ * The routes of fenced proposals, which etcd and releases up to 0.6.0 must never get: a stream that the peer requested
+ * with FENCE_FIELD, or a POST to FENCED_PROPOSAL_PATH. docs/reference/raft-extensions.md explains why.
  */
 
 import type { HttpField } from "../../io/net.ts";

@@ -1,15 +1,8 @@
 /**
  * Proposals: a leader appends them, a follower passes them on, everyone else drops them.
  *
- * A PROPOSAL message that has a term is _fenced_: it can be appended only in that term. It is sent to the leader of
- * that term. That member could forward it only to the leader of a later term, but by then it ignores the message, like
- * every message of an earlier term.
- *
- * A fenced message also has its sender's run in `index`, and an epoch in `logTerm` (frozen: on the wire). For its term,
- * the leader remembers the highest epoch of each run, and drops proposals of lower ones. So a follower can void its
- * earlier proposals without an election. The check is made at the moment of appending, because a proposal may wait
- * anywhere before that. Release 0.7.0 ignores both fields, so a follower relies on epochs only after a heartbeat that
- * asks for receipts (receipts.ts).
+ * A PROPOSAL message that has a term is _fenced_: it can be appended only in that term. It also has its sender's run in
+ * `index`, and an epoch in `logTerm` (frozen: on the wire). docs/reference/raft-extensions.md states the rules.
  */
 
 import { EMPTY_BYTES } from "../../base/bytes.ts";

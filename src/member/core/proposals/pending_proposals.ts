@@ -1,15 +1,9 @@
 /**
  * The writes of this member's callers, from their arrival until their outcome is known.
  *
- * A write is proposed again only if its earlier attempt is known to have had no effect:
- *
- * 1. **It was lost with its leader.** A fenced proposal can be appended only in the term in which it was made, and the
- *    terms in a log never decrease. So once this member has applied an entry of a later term without having seen the
- *    proposal, the proposal will never be applied. That conclusion fails if this member has skipped entries, or if the
- *    proposal had no fence because the leader was etcd or an earlier release. The outcome is then reported as unknown.
- * 2. **It was lost on its way to a leader that stays in office.** A barrier proves that in the same way (barrier.ts).
- * 3. **Users or roles changed on its way.** Every member refuses an entry whose auth revision is old. The caller is
- *    then identified again, and the write becomes a new request.
+ * A write is proposed again only if its earlier attempt is known to have had no effect. A later term or a barrier proves
+ * that an attempt was lost (docs/reference/raft-extensions.md). An attempt whose auth revision is old is refused by
+ * every member. Its caller is then identified again, and the write becomes a new request.
  *
  * Writes leave the queue in the order of their arrival, so one that has to wait holds back those behind it. The
  * administration of users and roles waits often, and holds back only its own kind: a write of keys right behind a
