@@ -1,7 +1,7 @@
 /** The moment that a restore asks for, and how users spell times. */
 
 import { parseDuration } from "../base/text/duration.ts";
-import { timeText } from "../base/text/time_text.ts";
+import { msFromTimestamp, timestampOf, timeText } from "../base/text/time_text.ts";
 import { BackupError } from "./error.ts";
 
 export type Target =
@@ -17,9 +17,6 @@ export function isLastReadable(target: Target): boolean {
 
 /** How far ahead of this machine's clock a time may be: the archiver has another clock. */
 const CLOCK_SKEW_MS = 2000;
-
-/** Days from 1 March of the year 0 to 1970. */
-const EPOCH_DAYS = 719_468;
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   s: 1000,
@@ -50,7 +47,7 @@ export function parseMoment(text: string, nowMs: number): number {
 
 /** Like `timeText`, but includes the milliseconds unless they are zero. */
 export function exactTimeText(ms: number): string {
-  return ms % 1000 === 0 ? timeText(ms) : timeText(ms).replace("Z", `.${String(ms % 1000).padStart(3, "0")}Z`);
+  return ms % 1000 === 0 ? timeText(ms) : timestampOf(ms);
 }
 
 function relativeMs(text: string, nowMs: number): number | undefined {
@@ -80,23 +77,11 @@ function absoluteMs(text: string, nowMs: number): number {
     throw new BackupError(`${quoted} has no time zone\nAppend Z for UTC, or an offset such as +01:00.`);
   }
   const plain = `${date}T${time}:${seconds}Z`;
-  const ms = utcMs(plain);
+  const ms = msFromTimestamp(plain) ?? NaN;
   // Formatting the time again detects invalid input such as 30 February or 24:00, which comes back as another text.
   if (!(ms >= 0) || timeText(ms) !== plain || Number(hours) > 14 || Number(minutes) > 59) {
     throw new BackupError(`${quoted} is not a valid time`);
   }
   const offsetMs = sign === undefined ? 0 : Number(`${sign}1`) * (Number(hours) * 60 + Number(minutes)) * 60_000;
   return ms + Number(fraction.padEnd(3, "0").slice(0, 3)) - offsetMs;
-}
-
-/**
- * Converts a UTC date and time to milliseconds since 1970, to the whole second. The calculation lets years begin in
- * March, so that the leap day is their last day.
- */
-function utcMs(text: string): number {
-  const [year, month, day, hours, minutes, seconds] = text.match(/\d+/g)!.map(Number);
-  const years = month <= 2 ? year - 1 : year;
-  const leapDays = Math.floor(years / 4) - Math.floor(years / 100) + Math.floor(years / 400);
-  const days = 365 * years + leapDays + Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 1 - EPOCH_DAYS;
-  return (((days * 24 + hours) * 60 + minutes) * 60 + seconds) * 1000;
 }

@@ -4,6 +4,7 @@ import { concatBytes, latin1 } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { rawBytes } from "../../base/text/raw_text.ts";
 import { formatSize } from "../../base/text/size.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import { type Change, Inspect, type Item, type KeyValue, KV } from "../../client/messages/mod.ts";
 import { Entry, EtcdError } from "../../client/mod.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
@@ -93,7 +94,7 @@ export async function history(invocation: Invocation): Promise<number> {
   const listed = changes.map(({ kv, is_delete, time_ms }) => ({
     type: is_delete ? "DELETE" : "PUT",
     revision: Number(kv!.mod_revision),
-    time: time_ms === 0n ? null : new Date(Number(time_ms)).toISOString().replace(/\.\d+Z$/, "Z"),
+    time: time_ms === 0n ? null : timeText(Number(time_ms)),
     ...is_delete ? isPrefix && keyField(kv!) : new Entry(kv!).toJSON(),
   }));
   const rows = listed.map(({ type, revision, time }, i) => [

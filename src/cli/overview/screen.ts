@@ -2,6 +2,7 @@
 
 import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import { type Finding, findingsOf, nameOf, summaryOf } from "../../cluster/membership/mod.ts";
 import type { Survey, SurveyedMember } from "./survey.ts";
 
@@ -51,7 +52,7 @@ export function screenOf(survey: Survey, style: Style): string {
 function autopilotLines({ autopilotEvents = [] }: Survey, style: Style): string[] {
   if (autopilotEvents.length === 0) return [];
   const lines = autopilotEvents.slice(0, AUTOPILOT_EVENTS_SHOWN).reverse().map(({ time_ms: timeMs, text, severity }) =>
-    `${new Date(Number(timeMs)).toISOString().slice(0, 19)}Z  ${severity === 0 ? text : style.warn(text)}`
+    `${timeText(Number(timeMs))}  ${severity === 0 ? text : style.warn(text)}`
   );
   return ["", style.bold("AUTOPILOT"), ...lines];
 }

@@ -1,5 +1,6 @@
 import { existsSync, lstatSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { timeText } from "../../base/text/time_text.ts";
 import { readSecretFile } from "../../connection/mod.ts";
 import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../transport/tls/mod.ts";
@@ -49,7 +50,7 @@ export async function issueCertificate(invocation: Invocation): Promise<number> 
   } catch (error) {
     throw new CommandError(ExitCode.ERROR, (error as Error).message);
   }
-  const until = new Date(nowMs + lifetimeMs).toISOString().replace(/\.\d+Z$/, "Z");
+  const until = timeText(nowMs + lifetimeMs);
   console.out(
     `Issued a certificate for user ${JSON.stringify(user)}, valid until ${until}. Use it with:\n` +
       `  --cacert ${ca.path} --cert ${certificate.path} --key ${key.path}\n`,

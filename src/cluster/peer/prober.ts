@@ -1,10 +1,10 @@
 import { utf8Text } from "../../base/bytes.ts";
+import { msFromTimestamp } from "../../base/text/time_text.ts";
 import { TaskGroup } from "../../io/tasks.ts";
 import { PEER_REPLY_SIZE_MAX } from "./limits.ts";
 import { idText } from "../membership/mod.ts";
 import type { PeerContext } from "./context.ts";
 import type { PeerMetrics } from "./peer_statistics.ts";
-import { msFromTimestamp } from "./timestamp.ts";
 import type { UrlPicker } from "./url_picker.ts";
 
 export const PROBING_PATH = "/raft/probing";

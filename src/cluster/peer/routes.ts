@@ -1,6 +1,7 @@
 /** Routes requests on the peer port and decides who may make them, with etcd's codes and texts. */
 
 import { utf8 } from "../../base/bytes.ts";
+import { timestampOf } from "../../base/text/time_text.ts";
 import { PEER_LOGGED_TEXT_MAX, PEER_MESSAGE_SIZE_MAX } from "./limits.ts";
 import type { BackgroundCompression } from "../../io/compression.ts";
 import type { HttpExchange, HttpField } from "../../io/net.ts";
@@ -33,7 +34,6 @@ import {
 } from "./snapshots/encoding.ts";
 import { receiveSnapshot } from "./snapshots/intake.ts";
 import { STREAM_KINDS } from "./stream_kind.ts";
-import { timestampOf } from "./timestamp.ts";
 
 const PIPELINE_PATH = "/raft";
 const STREAM_PATH = "/raft/stream/";
