@@ -19,10 +19,7 @@ export class MissingObjectError extends DamagedObjectError {
 
 /** The request cannot be served; the message says what is available instead. */
 export class BackupError extends Error {
-  constructor(message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = "BackupError";
-  }
+  override name = "BackupError";
 }
 
 /** The store can be read, and has no archive at that address. */

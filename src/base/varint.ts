@@ -13,10 +13,7 @@ export const CLAMP_MAX = Number.MAX_SAFE_INTEGER;
 
 /** Input that is not valid protobuf. The text is for logs; the caller decides what to tell a client. */
 export class WireError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "WireError";
-  }
+  override name = "WireError";
 }
 
 /** Wire types (frozen). */

@@ -15,10 +15,7 @@ export type { Config };
 
 /** An invalid configuration. The message is etcd's if etcd would refuse it too. */
 export class ConfigError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "ConfigError";
-  }
+  override name = "ConfigError";
 }
 
 /**

@@ -16,10 +16,7 @@ const DEFAULT_DATA_DIRECTORY = "default.etcd";
  * machine.
  */
 export class UnplacedError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "UnplacedError";
-  }
+  override name = "UnplacedError";
 }
 
 /** What placement needs to know of the machine. */

@@ -25,10 +25,7 @@ export interface DerValue {
 
 /** Thrown for invalid DER. The message says what is wrong and where. */
 export class DerError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "DerError";
-  }
+  override name = "DerError";
 }
 
 /** Reads the consecutive DER values in `bytes`. */

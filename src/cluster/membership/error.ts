@@ -1,7 +1,4 @@
 /** Thrown for a database record or a log entry whose membership data cannot be used. */
 export class MembershipError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "MembershipError";
-  }
+  override name = "MembershipError";
 }

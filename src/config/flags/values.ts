@@ -9,10 +9,7 @@ import { parseUrls } from "../../cluster/membership/mod.ts";
 
 /** Why a value was refused, as Go words it: "parse error", "value out of range", ... */
 export class ValueError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "ValueError";
-  }
+  override name = "ValueError";
 }
 
 export function readBool(text: string): boolean {

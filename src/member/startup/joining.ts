@@ -42,10 +42,7 @@ export interface JoiningParts {
 
 /** The member must not start as configured. The message gives the reason, in etcd's words if it has any, and advice. */
 export class JoiningError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "JoiningError";
-  }
+  override name = "JoiningError";
 }
 
 /** How long to wait for a peer, and which responses cause a retry. */

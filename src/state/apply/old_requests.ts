@@ -10,10 +10,7 @@ import { isKeptV2Request } from "./cluster.ts";
 import { readRequest } from "./request.ts";
 
 export class OldRequestError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "OldRequestError";
-  }
+  override name = "OldRequestError";
 }
 
 type OperationOfEntry = Pick<RaftRequest, "operation" | "body">;

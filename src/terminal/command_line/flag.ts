@@ -37,10 +37,7 @@ export interface Flag {
 
 /** An invalid flag value, with Go's error text. */
 export class FlagError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "FlagError";
-  }
+  override name = "FlagError";
 }
 
 export const NOT_UTF8 = "it is not valid UTF-8; only keys and values may hold other bytes";

@@ -12,10 +12,7 @@ import { flagNameIn, flagNamesInside, slipIn, slipInList, SLIPS, swallowingText 
 
 /** The error for an invalid command line. Its message is worded as in etcd's Go tools. */
 export class UsageError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "UsageError";
-  }
+  override name = "UsageError";
 }
 
 export class UnknownFlagError extends UsageError {

@@ -15,10 +15,7 @@ export interface KeyPair {
 
 /** An unusable PEM file. The message tells the operator what to fix, in Go's wording if Go has the same error. */
 export class PemError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "PemError";
-  }
+  override name = "PemError";
 }
 
 export function watchKeyPair(certificatePath: string, keyPath: string, onBroken: OnBroken): WatchedFiles<KeyPair> {

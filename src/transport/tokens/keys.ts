@@ -19,10 +19,7 @@ export interface JwtKeys {
 
 /** A key that cannot be used, with the reason. */
 export class JwtKeyError extends Error {
-  constructor(message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = "JwtKeyError";
-  }
+  override name = "JwtKeyError";
 }
 
 interface KeyKind {

@@ -11,10 +11,7 @@ const GATEWAY_JSON_DEPTH_MAX = 3001;
 
 /** Thrown for input that is not JSON, with the error message of Go's decoder. */
 export class JsonSyntaxError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "JsonSyntaxError";
-  }
+  override name = "JsonSyntaxError";
 }
 
 // The scanner's states. Each says what kind of input may come next.

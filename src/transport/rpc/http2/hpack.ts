@@ -23,10 +23,7 @@ const HPACK_CACHED_FIELDS_MAX = 128;
 
 /** Thrown for a block that cannot be decoded: a connection error COMPRESSION_ERROR, as the table's state is lost. */
 export class HpackError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "HpackError";
-  }
+  override name = "HpackError";
 }
 
 /** The buffer for Huffman decoding. All decoders share it, since it holds nothing between two strings. */
