@@ -141,7 +141,7 @@ async function printVersion({ console }: Invocation): Promise<number> {
 const SHORT_VERSION: Command = {
   name: "keelson",
   summary: "Prints the version of keelson",
-  flags: [{ name: "version", shorthand: "v", kind: "bool", defaultValue: false, usage: "print the version" }],
+  flags: [{ name: "version", shorthand: "v", kind: "bool", usage: "print the version" }],
   run: printVersion,
 };
 

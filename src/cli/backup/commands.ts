@@ -9,7 +9,6 @@ const HOUR_MS = 3_600_000;
 const KEY_FILE: Flag = {
   name: "backup-key-file",
   kind: "string",
-  defaultValue: "",
   usage: "file with the encryption key: 32 bytes in hexadecimal",
   completes: "file",
 };
@@ -18,7 +17,6 @@ const FROM: Flag = {
   name: "from",
   kind: "string",
   isSelector: true,
-  defaultValue: "",
   usage: "URL of the backup: s3://bucket/folder, azblob://container/folder or file:///directory",
 };
 
@@ -26,7 +24,6 @@ const CLUSTER: Flag = {
   name: "cluster",
   kind: "string",
   isSelector: true,
-  defaultValue: "",
   usage: "cluster ID, if several clusters were backed up to the URL at the same time",
 };
 
@@ -34,7 +31,6 @@ const TIMELINE: Flag = {
   name: "timeline",
   kind: "string",
   isSelector: true,
-  defaultValue: "",
   usage: "use only this timeline of 'backup list'",
 };
 
@@ -50,28 +46,24 @@ const RUN: Command = {
       name: "to",
       kind: "string",
       isSelector: true,
-      defaultValue: "",
       usage: "URL of the backup: s3://bucket/folder, azblob://container/folder or file:///directory",
     },
     {
       name: "data-dir",
       kind: "string",
       isSelector: true,
-      defaultValue: "",
       usage: "data directory of the running member",
       completes: "file",
     },
     {
       name: "wal-dir",
       kind: "string",
-      defaultValue: "",
       usage: "WAL directory of the member (default: inside --data-dir)",
       completes: "file",
     },
     {
       name: "work-dir",
       kind: "string",
-      defaultValue: "",
       usage:
         "directory for held WAL segments and database copies, on the WAL's file system (default: <data-dir>/backup)",
       completes: "file",
@@ -104,7 +96,6 @@ const RUN: Command = {
     {
       name: "for-parent",
       kind: "bool",
-      defaultValue: false,
       usage: "query the parent process instead of an endpoint",
       isHidden: true,
     },
@@ -123,7 +114,6 @@ const LIST: Command = {
   flags: [FROM, KEY_FILE, {
     name: "for-parent",
     kind: "bool",
-    defaultValue: false,
     usage: "print the identity and the end of each timeline as JSON, for a member",
     isHidden: true,
   }],
@@ -135,15 +125,24 @@ const LIST: Command = {
 const TEMPORARY: Flag = {
   name: "work-dir",
   kind: "string",
-  defaultValue: "",
   usage: "directory with space for a copy of the database and of the WAL after it (default: the temporary directory)",
   completes: "file",
 };
 
+/** The flags that `readTarget` reads, besides `--to-last-readable`. */
+export const TARGET_FLAGS: readonly Flag[] = [
+  { name: "to-revision", kind: "uint64", usage: "the state after this revision" },
+  {
+    name: "to-time",
+    kind: "string",
+    isSelector: true,
+    usage: 'the state at this time: "2026-12-17T10:41:00Z", "2026-12-17 11:41+01:00" or "10m ago"',
+  },
+];
+
 export const LAST_READABLE: Flag = {
   name: "to-last-readable",
   kind: "bool",
-  defaultValue: false,
   usage: "all that is readable in an incomplete backup",
 };
 
@@ -167,34 +166,24 @@ const RESTORE: Command = {
     FROM,
     CLUSTER,
     TIMELINE,
-    { name: "to-revision", kind: "uint64", defaultValue: 0n, usage: "the state after this revision" },
-    {
-      name: "to-time",
-      kind: "string",
-      isSelector: true,
-      defaultValue: "",
-      usage: 'the state at this time: "2026-12-17T10:41:00Z", "2026-12-17 11:41+01:00" or "10m ago"',
-    },
+    ...TARGET_FLAGS,
     LAST_READABLE,
     {
       name: "require-whole",
       kind: "bool",
-      defaultValue: false,
       usage: "refuse a backup that ends early, because a member restores its own cluster",
       isHidden: true,
     },
-    { name: "for-parent", kind: "bool", defaultValue: false, usage: "print the result as JSON", isHidden: true },
+    { name: "for-parent", kind: "bool", usage: "print the result as JSON", isHidden: true },
     {
       name: "output",
       kind: "string",
-      defaultValue: "",
       usage: "snapshot file to write, instead of a data directory",
       completes: "file",
     },
     {
       name: "dry-run",
       kind: "bool",
-      defaultValue: false,
       usage: "report which state would be restored, and write nothing",
     },
     {
@@ -207,7 +196,6 @@ const RESTORE: Command = {
     {
       name: "initial-cluster-token",
       kind: "string",
-      defaultValue: "",
       usage: "token from which the new cluster's ID is derived (default: a random one)",
     },
     TEMPORARY,

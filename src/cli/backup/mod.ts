@@ -11,7 +11,7 @@
  * verify.
  */
 
-export { ARCHIVE_FLAGS, BACKUP, LAST_READABLE } from "./commands.ts";
+export { ARCHIVE_FLAGS, BACKUP, LAST_READABLE, TARGET_FLAGS } from "./commands.ts";
 
 /** Imports the functions with which other commands read a backup. */
 export const archives = () => import("./clusters.ts");

@@ -25,8 +25,8 @@ export const CONSOLE: Command = {
     "It reaches the cluster as every other command does, so it also works with mTLS.",
   argumentCount: 0,
   flags: [
-    { name: "port", kind: "int", defaultValue: 0n, usage: "local port (default: a free one)" },
-    { name: "read-only", kind: "bool", defaultValue: false, usage: "reject every change" },
+    { name: "port", kind: "int", usage: "local port (default: a free one)" },
+    { name: "read-only", kind: "bool", usage: "reject every change" },
   ],
   run: async (invocation) => (await import("./serve.ts")).serveConsole(invocation),
 };

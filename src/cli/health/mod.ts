@@ -18,7 +18,7 @@ export const HEALTH_COMMANDS: readonly Command[] = [{
   description: "Shows each member's role, lag and data size, and any problem with its remedy.\n" +
     "If the cluster has an autopilot, also shows its last actions and refusals.\n" +
     "The exit code is 1 if the cluster has no leader, refuses puts, or has data in conflict.",
-  flags: [{ name: "watch", kind: "bool", defaultValue: false, usage: "refresh every second until Ctrl-C" }],
+  flags: [{ name: "watch", kind: "bool", usage: "refresh every second until Ctrl-C" }],
   run: async (invocation) => (await import("./status.ts")).showStatus(invocation),
 }, {
   name: "doctor",
@@ -32,7 +32,6 @@ export const HEALTH_COMMANDS: readonly Command[] = [{
   flags: [{
     name: "data-dir",
     kind: "string",
-    defaultValue: "",
     usage: "directory whose disk is tested (default: default.etcd, or the working directory)",
     completes: "file",
   }],

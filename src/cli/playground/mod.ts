@@ -24,7 +24,7 @@ export const PLAYGROUND_COMMANDS: readonly Command[] = [{
   examples: ["dev", "dev --port 12379 --empty", "dev --cors https://app.test"],
   flags: [
     portFlag("client port, on loopback"),
-    { name: "empty", kind: "bool", defaultValue: false, usage: "start without sample data" },
+    { name: "empty", kind: "bool", usage: "start without sample data" },
     { name: "cors", kind: "strings", defaultValue: [], usage: "origins allowed besides those of localhost (*: all)" },
   ],
   run: async (invocation) => (await import("./dev.ts")).runDev(invocation),

@@ -17,6 +17,6 @@ export const PROTO: Command = {
   description: "Writes the API's .proto files, from which protoc or Buf generates a client in any language.\n" +
     "Creates <directory> if needed, and keeps other files in it.",
   argumentCount: 1,
-  flags: [{ name: "force", kind: "bool", defaultValue: false, usage: "replace files that have other contents" }],
+  flags: [{ name: "force", kind: "bool", usage: "replace files that have other contents" }],
   run: async (invocation) => (await import("./write.ts")).writeProtoFiles(invocation),
 };

@@ -14,23 +14,21 @@ function duration(name: string, usage: string, defaultValue = 0): Flag {
 }
 
 function bool(name: string, usage: string): Flag {
-  return { name, kind: "bool", defaultValue: false, usage };
+  return { name, kind: "bool", usage };
 }
 
 /** The flags that the TCP gateway and the gRPC proxy share. */
 const ENDPOINT_FLAGS: readonly Flag[] = [
   { name: "endpoints", kind: "strings", defaultValue: ["127.0.0.1:2379"], usage: "members of the cluster" },
-  { name: "discovery-srv", kind: "string", defaultValue: "", usage: "domain whose DNS SRV records list the members" },
+  { name: "discovery-srv", kind: "string", usage: "domain whose DNS SRV records list the members" },
   {
     name: "discovery-srv-name",
     kind: "string",
-    defaultValue: "",
     usage: "suffix of the service name in the SRV records of --discovery-srv",
   },
   {
     name: "insecure-discovery",
     kind: "bool",
-    defaultValue: false,
     usage: "accept members from DNS that have no TLS, or no certificate for the domain",
   },
 ];
@@ -50,7 +48,7 @@ export const GRPC_PROXY_FLAGS: readonly Flag[] = [
   text("namespace", "prefix added to every key, hidden from clients"),
   text("advertise-client-url", "where clients reach this proxy", "127.0.0.1:23790"),
   text("resolver-prefix", "key under which all proxies of a cluster register themselves"),
-  { name: "resolver-ttl", kind: "int", defaultValue: 0n, usage: "seconds for which a proxy stays registered" },
+  { name: "resolver-ttl", kind: "int", usage: "seconds for which a proxy stays registered" },
   text("data-dir", "directory for the certificate of --auto-tls", "default.proxy"),
 
   text("cert", "client certificate for connections to members"),
@@ -84,14 +82,12 @@ export const GRPC_PROXY_FLAGS: readonly Flag[] = [
   {
     name: "max-connections",
     kind: "uint64",
-    defaultValue: 0n,
     usage: "maximum client connections (0: as many as file descriptors allow)",
     isOwn: true,
   },
   {
     name: "max-buffered-bytes",
     kind: "uint64",
-    defaultValue: 0n,
     usage: "maximum memory for requests, responses and open RPCs (0: 256 MiB)",
     isOwn: true,
   },

@@ -1,31 +1,22 @@
 /** Declares `rollback`, `export` and `import` with their flags. Each implementation is imported when it runs. */
 
 import type { Command, Flag } from "../../terminal/command_line/mod.ts";
-import { ARCHIVE_FLAGS } from "../backup/mod.ts";
+import { ARCHIVE_FLAGS, TARGET_FLAGS } from "../backup/mod.ts";
 
 const SELECTION_FLAGS: readonly Flag[] = [
   {
     name: "prefix",
     kind: "string",
     isSelector: true,
-    defaultValue: "",
     usage: "the keys with this prefix; write any byte as \\xNN, and a backslash as \\\\",
     completes: "key",
   },
-  { name: "all", kind: "bool", defaultValue: false, usage: "all keys except Keelson's own, instead of --prefix" },
-  { name: "to-revision", kind: "uint64", defaultValue: 0n, usage: "the state after this revision" },
-  {
-    name: "to-time",
-    kind: "string",
-    isSelector: true,
-    defaultValue: "",
-    usage: 'the state at this time: "2026-12-17T10:41:00Z", "2026-12-17 11:41+01:00" or "10m ago"',
-  },
+  { name: "all", kind: "bool", usage: "all keys except Keelson's own, instead of --prefix" },
+  ...TARGET_FLAGS,
   {
     name: "from",
     kind: "string",
     isSelector: true,
-    defaultValue: "",
     usage: "read the state from a backup URL or a snapshot file, instead of the cluster's history",
     completes: "file",
   },
@@ -33,25 +24,22 @@ const SELECTION_FLAGS: readonly Flag[] = [
 ];
 
 const WRITE_FLAGS: readonly Flag[] = [
-  { name: "dry-run", kind: "bool", defaultValue: false, usage: "list every difference, and write nothing" },
-  { name: "yes", kind: "bool", defaultValue: false, usage: "do not ask for confirmation" },
+  { name: "dry-run", kind: "bool", usage: "list every difference, and write nothing" },
+  { name: "yes", kind: "bool", usage: "do not ask for confirmation" },
   {
     name: "force",
     kind: "bool",
-    defaultValue: false,
     usage: "accept arguments that look like a mistake, such as a prefix that covers several tenants",
   },
   {
     name: "skip-checks",
     kind: "bool",
-    defaultValue: false,
     usage: "begin even if the server expects to refuse a write, or to stop other tenants",
   },
   {
     name: "plan-file",
     kind: "string",
     isSelector: true,
-    defaultValue: "",
     usage: "new file for the old and new values, which continuing and undoing need (default: in $TMPDIR or /var/tmp)",
     completes: "file",
   },
@@ -79,7 +67,6 @@ const WRITE_FLAGS: readonly Flag[] = [
   {
     name: "base-revision",
     kind: "uint64",
-    defaultValue: 0n,
     usage: "leave keys alone that changed after this revision (default: the current one)",
   },
 ];
@@ -104,20 +91,17 @@ const ROLLBACK: Command = {
     name: "continue",
     kind: "string",
     isSelector: true,
-    defaultValue: "",
     usage: "finish the rollback or import of this plan file",
     completes: "file",
   }, {
     name: "undo",
     kind: "string",
     isSelector: true,
-    defaultValue: "",
     usage: "undo the rollback or import of this plan file",
     completes: "file",
   }, {
     name: "overwrite",
     kind: "bool",
-    defaultValue: false,
     usage: "with --continue or --undo: also write the keys that other clients have changed",
   }],
   run: async (invocation) => (await import("./rollback.ts")).rollBack(invocation),
@@ -141,7 +125,6 @@ const EXPORT: Command = {
   flags: [...SELECTION_FLAGS, {
     name: "force",
     kind: "bool",
-    defaultValue: false,
     usage: "replace the export of another cluster, or a newer one",
   }],
   run: async (invocation) => (await import("./export.ts")).exportPrefix(invocation),
@@ -168,11 +151,10 @@ const IMPORT: Command = {
       name: "prefix",
       kind: "string",
       isSelector: true,
-      defaultValue: "",
       usage: "replace the exported prefix with this one, or prepend it if the file has none; write any byte as \\xNN",
       completes: "key",
     },
-    { name: "prune", kind: "bool", defaultValue: false, usage: "delete the keys of the prefix that the file lacks" },
+    { name: "prune", kind: "bool", usage: "delete the keys of the prefix that the file lacks" },
     ...WRITE_FLAGS,
   ],
   run: async (invocation) => (await import("./import.ts")).importFile(invocation),

@@ -44,7 +44,7 @@ const CERT: Command = {
       description: "Prints the CA certificate of each secret in --secret-file. A client that logs in with\n" +
         "a password or a token needs nothing else.",
       argumentCount: 0,
-      flags: [{ name: "peer", kind: "bool", defaultValue: false, usage: "print the CAs of the peer port instead" }],
+      flags: [{ name: "peer", kind: "bool", usage: "print the CAs of the peer port instead" }],
       run: async (invocation) => (await import("./cert.ts")).printCa(invocation),
     },
     {
@@ -59,7 +59,7 @@ const CERT: Command = {
       flags: [
         { name: "out", kind: "string", defaultValue: ".", usage: "directory for the files", completes: "file" },
         { name: "lifetime", kind: "duration", defaultValue: YEAR_MS, usage: "how long the certificate is valid" },
-        { name: "force", kind: "bool", defaultValue: false, usage: "replace existing files" },
+        { name: "force", kind: "bool", usage: "replace existing files" },
       ],
       run: async (invocation) => (await import("./cert.ts")).issueCertificate(invocation),
     },

@@ -23,7 +23,6 @@ export const FILE_FLAGS: readonly Flag[] = [
 export const DATA_DIRECTORY_FLAG: Flag = {
   name: "data-dir",
   kind: "string",
-  defaultValue: "",
   usage: "data directory of a stopped member",
   completes: "file",
 };
@@ -32,14 +31,12 @@ export const OFFLINE_COMPACTION_FLAGS: readonly Flag[] = [
   {
     name: "compact",
     kind: "bool",
-    defaultValue: false,
     usage: "with --data-dir: also discard the history of all keys",
     isOwn: true,
   },
   {
     name: "wal-dir",
     kind: "string",
-    defaultValue: "",
     usage: "WAL directory, for --compact (default: inside --data-dir)",
     isOwn: true,
   },
@@ -66,7 +63,6 @@ export const HASH_KV: Command = {
   flags: [{
     name: "rev",
     kind: "int64",
-    defaultValue: 0n,
     usage: "revision up to which to hash (default: the newest)",
   }],
   run: async (invocation) => (await import("./hashkv.ts")).hashFile(invocation),
@@ -78,11 +74,10 @@ export const MIGRATE: Command = {
   examples: ["migrate --data-dir default.etcd --target-version 3.6"],
   flags: [
     DATA_DIRECTORY_FLAG,
-    { name: "target-version", kind: "string", defaultValue: "", usage: 'version to migrate to, "X.Y", at least 3.5' },
+    { name: "target-version", kind: "string", usage: 'version to migrate to, "X.Y", at least 3.5' },
     {
       name: "force",
       kind: "bool",
-      defaultValue: false,
       usage: "write the version even if the data is incompatible with it",
     },
   ],
@@ -115,8 +110,8 @@ export const SNAPSHOT_RESTORE: Command = {
     "With --skip-hash-check the file can be member/snap/db of a stopped member. The WAL\n" +
     "beside it is then applied too, because it holds the most recent writes.",
   flags: [
-    { name: "data-dir", kind: "string", defaultValue: "", usage: "directory to restore to (default: <name>.etcd)" },
-    { name: "wal-dir", kind: "string", defaultValue: "", usage: "WAL directory (default: inside --data-dir)" },
+    { name: "data-dir", kind: "string", usage: "directory to restore to (default: <name>.etcd)" },
+    { name: "wal-dir", kind: "string", usage: "WAL directory (default: inside --data-dir)" },
     { name: "name", kind: "string", defaultValue: "default", usage: "name of the member" },
     {
       name: "initial-cluster",
@@ -139,14 +134,12 @@ export const SNAPSHOT_RESTORE: Command = {
     {
       name: "skip-hash-check",
       kind: "bool",
-      defaultValue: false,
       usage: "skip the SHA-256 check (for a database file copied from a data directory, which has none)",
     },
     {
       name: "source-wal-dir",
       isOwn: true,
       kind: "string",
-      defaultValue: "",
       usage: "WAL to apply to a database file (default: member/wal beside member/snap/db)",
       completes: "file",
     },
@@ -154,13 +147,11 @@ export const SNAPSHOT_RESTORE: Command = {
       name: "skip-wal",
       isOwn: true,
       kind: "bool",
-      defaultValue: false,
       usage: "restore a database file without applying its WAL",
     },
     {
       name: "drop-damaged",
       kind: "bool",
-      defaultValue: false,
       usage: "restore a damaged database file: delete the keys whose values are damaged, and compact the history",
     },
     {
@@ -172,13 +163,11 @@ export const SNAPSHOT_RESTORE: Command = {
     {
       name: "bump-revision",
       kind: "uint64",
-      defaultValue: 0n,
       usage: "amount to raise the revision by, so that it never decreases for clients",
     },
     {
       name: "mark-compacted",
       kind: "bool",
-      defaultValue: false,
       usage: "compact at the raised revision, so that watchers resynchronize (required with --bump-revision)",
     },
   ],

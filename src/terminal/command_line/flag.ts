@@ -11,6 +11,17 @@ export type FlagKind = "bool" | "duration" | "int" | "int64" | "uint64" | "strin
 /** The parsed value of a flag. Integers lose no precision, and durations are in milliseconds. */
 export type FlagValue = boolean | number | bigint | string | readonly string[];
 
+/** The value of a flag that is not given and declares no default. */
+export const ZERO_VALUES: Readonly<Record<FlagKind, FlagValue>> = {
+  bool: false,
+  duration: 0,
+  int: 0n,
+  int64: 0n,
+  uint64: 0n,
+  string: "",
+  strings: [],
+};
+
 /** The shell completion of a value: names that are fetched from a member, file names, or a fixed list. */
 export type Completed = "file" | "key" | "lease" | "member" | "namespace" | "role" | "user" | readonly string[];
 
@@ -19,7 +30,8 @@ export interface Flag {
   /** One letter: "w" for -w. */
   readonly shorthand?: string;
   readonly kind: FlagKind;
-  readonly defaultValue: FlagValue;
+  /** Absent if the default is the zero value of the flag's kind. */
+  readonly defaultValue?: FlagValue;
   readonly usage: string;
   readonly completes?: Completed;
   /** The flag's value is a key, so it need not be UTF-8. The command reads it with `rawBytes`. */

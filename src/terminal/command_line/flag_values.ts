@@ -1,4 +1,4 @@
-import type { Flag, FlagValue } from "./flag.ts";
+import { type Flag, type FlagValue, ZERO_VALUES } from "./flag.ts";
 
 /** The flags of a command with what they were set to. */
 export class FlagValues {
@@ -63,6 +63,6 @@ export class FlagValues {
   value(name: string): FlagValue {
     const flag = this.#flags.get(name);
     if (flag === undefined) throw new Error(`this command has no flag ${name}`);
-    return this.#values.get(name) ?? flag.defaultValue;
+    return this.#values.get(name) ?? flag.defaultValue ?? ZERO_VALUES[flag.kind];
   }
 }

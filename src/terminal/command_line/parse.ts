@@ -31,7 +31,7 @@ export interface Found {
   readonly args: readonly string[];
 }
 
-const HELP_FLAG: Flag = { name: "help", shorthand: "h", kind: "bool", defaultValue: false, usage: "" };
+const HELP_FLAG: Flag = { name: "help", shorthand: "h", kind: "bool", usage: "" };
 
 /** Finds the subcommand that `args` name. The remaining arguments are returned unparsed. */
 export function findCommand(root: Command, args: readonly string[]): Found {

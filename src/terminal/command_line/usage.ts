@@ -33,7 +33,6 @@ function usageText(path: readonly Command[]): string {
     name: "help",
     shorthand: "h",
     kind: "bool",
-    defaultValue: false,
     usage: `help for ${command.name}`,
   };
   const isRoot = path.length === 1;
@@ -113,7 +112,7 @@ const KIND_NAMES: Record<Flag["kind"], string> = {
 };
 
 function defaultText({ kind, defaultValue: value }: Flag): string {
-  if (value === "" || value === false || value === 0 || value === 0n) return "";
+  if (!value) return "";
   if (kind === "string") return ` (default ${JSON.stringify(value)})`;
   if (kind === "strings") return ` (default [${(value as string[]).join(",")}])`;
   return ` (default ${kind === "duration" ? formatDuration(value as number) : value})`;

@@ -12,8 +12,8 @@ const INTERACTIVE: Flag = {
 };
 
 const RANGE_FLAGS: readonly Flag[] = [
-  { name: "prefix", kind: "bool", defaultValue: false, usage: "all keys with this prefix" },
-  { name: "from-key", kind: "bool", defaultValue: false, usage: "all keys greater than or equal to this one" },
+  { name: "prefix", kind: "bool", usage: "all keys with this prefix" },
+  { name: "from-key", kind: "bool", usage: "all keys greater than or equal to this one" },
 ];
 
 export const ACCESS_COMMANDS: readonly Command[] = [{
@@ -53,11 +53,10 @@ export const ACCESS_COMMANDS: readonly Command[] = [{
     examples: ["user add alice", "user add alice --interactive=false < password.txt"],
     flags: [
       INTERACTIVE,
-      { name: "new-user-password", kind: "string", defaultValue: "", usage: "password of the new user" },
+      { name: "new-user-password", kind: "string", usage: "password of the new user" },
       {
         name: "no-password",
         kind: "bool",
-        defaultValue: false,
         usage: "allow authentication by client certificate only",
       },
     ],
@@ -75,7 +74,7 @@ export const ACCESS_COMMANDS: readonly Command[] = [{
     completes: ["user"],
     summary: "Shows the roles of a user",
     examples: ["user get alice --detail"],
-    flags: [{ name: "detail", kind: "bool", defaultValue: false, usage: "include the permissions of each role" }],
+    flags: [{ name: "detail", kind: "bool", usage: "include the permissions of each role" }],
     run: async (invocation) => (await import("../access.ts")).getUser(invocation),
   }, {
     name: "grant-role",

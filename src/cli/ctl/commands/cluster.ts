@@ -7,7 +7,6 @@ const CLUSTER = "Cluster";
 const PEER_URLS: Flag = {
   name: "peer-urls",
   kind: "string",
-  defaultValue: "",
   usage: "comma-separated peer URLs of the member",
 };
 
@@ -20,7 +19,6 @@ export const DEFRAG: Command = {
   flags: [{
     name: "cluster",
     kind: "bool",
-    defaultValue: false,
     usage: "use all members of the cluster instead of --endpoints",
   }],
   run: async (invocation) => (await import("../defrag.ts")).defragmentMembers(invocation),
@@ -50,7 +48,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [{
     completes: [],
     summary: "Adds a member, and prints the settings to start it with",
     examples: ["member add d --peer-urls=http://10.0.0.4:2380 --learner"],
-    flags: [PEER_URLS, { name: "learner", kind: "bool", defaultValue: false, usage: "add it as a non-voting learner" }],
+    flags: [PEER_URLS, { name: "learner", kind: "bool", usage: "add it as a non-voting learner" }],
     run: async (invocation) => (await import("../members.ts")).addMember(invocation),
   }, {
     name: "list",
@@ -97,7 +95,6 @@ export const CLUSTER_COMMANDS: readonly Command[] = [{
   persistentFlags: [{
     name: "cluster",
     kind: "bool",
-    defaultValue: false,
     usage: "use all members of the cluster instead of --endpoints",
   }],
   subcommands: [{
@@ -105,7 +102,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [{
     completes: [],
     summary: "Prints each member's KV history hash, to compare their data",
     examples: ["endpoint hashkv --cluster"],
-    flags: [{ name: "rev", kind: "int64", defaultValue: 0n, usage: "hash up to this revision" }],
+    flags: [{ name: "rev", kind: "int64", usage: "hash up to this revision" }],
     run: async (invocation) => (await import("../endpoints.ts")).endpointHashKv(invocation),
   }, {
     name: "health",

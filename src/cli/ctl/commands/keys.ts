@@ -29,7 +29,6 @@ export const KEY_COMMANDS: readonly Command[] = [{
   flags: [...PUT_FLAGS, {
     name: "ttl",
     kind: "int",
-    defaultValue: 0n,
     usage: "delete the key after this time: seconds, or a duration such as 5m",
     isOwn: true,
   }],
@@ -51,7 +50,7 @@ export const KEY_COMMANDS: readonly Command[] = [{
   completes: [],
   summary: "Runs a conditional, atomic transaction",
   examples: ["txn --interactive"],
-  flags: [{ name: "interactive", shorthand: "i", kind: "bool", defaultValue: false, usage: "prompt for each part" }],
+  flags: [{ name: "interactive", shorthand: "i", kind: "bool", usage: "prompt for each part" }],
   description: "Reads three lists from standard input, each ended by an empty line: conditions,\n" +
     "what to do if all are true, and what to do otherwise:\n\n" +
     '  mod("greeting") > "0"\n\n  put greeting "hello again"\n\n  put greeting hello\n\n' +
@@ -77,7 +76,6 @@ export const KEY_COMMANDS: readonly Command[] = [{
   flags: [{
     name: "physical",
     kind: "bool",
-    defaultValue: false,
     usage: "wait until the old revisions are physically removed",
   }],
   run: async (invocation) => (await import("../keys.ts")).compaction(invocation),
@@ -100,7 +98,7 @@ export const KEY_COMMANDS: readonly Command[] = [{
     completes: ["lease"],
     summary: "Keeps a lease alive",
     examples: ["lease keep-alive 694d71ddacfda227"],
-    flags: [{ name: "once", kind: "bool", defaultValue: false, usage: "renew it once and exit" }],
+    flags: [{ name: "once", kind: "bool", usage: "renew it once and exit" }],
     run: async (invocation) => (await import("../leases.ts")).keepAlive(invocation),
   }, {
     name: "list",
@@ -121,7 +119,7 @@ export const KEY_COMMANDS: readonly Command[] = [{
     completes: ["lease"],
     summary: "Shows the remaining TTL of a lease",
     examples: ["lease timetolive 694d71ddacfda227 --keys"],
-    flags: [{ name: "keys", kind: "bool", defaultValue: false, usage: "also list its keys" }],
+    flags: [{ name: "keys", kind: "bool", usage: "also list its keys" }],
     run: async (invocation) => (await import("../leases.ts")).timeToLive(invocation),
   }],
 }, {
@@ -141,7 +139,6 @@ export const KEY_COMMANDS: readonly Command[] = [{
   }, {
     name: "timeout",
     kind: "duration",
-    defaultValue: 0,
     usage: "fail if the lock is not acquired within this time (0: wait without a limit)",
     isOwn: true,
   }],
@@ -153,7 +150,7 @@ export const KEY_COMMANDS: readonly Command[] = [{
   bytesFrom: 0,
   summary: "Campaigns in a leader election, or observes one",
   examples: ["elect api host-1", "elect api --listen"],
-  flags: [{ name: "listen", shorthand: "l", kind: "bool", defaultValue: false, usage: "only observe the leader" }],
+  flags: [{ name: "listen", shorthand: "l", kind: "bool", usage: "only observe the leader" }],
   run: async (invocation) => (await import("../locks.ts")).elect(invocation),
 }];
 
@@ -173,7 +170,6 @@ export const BROWSE_COMMANDS: readonly Command[] = [{
     name: "recursive",
     shorthand: "r",
     kind: "bool",
-    defaultValue: false,
     usage: "list every key below the prefix, instead of folders",
   }],
   run: async (invocation) => (await import("../browse.ts")).ls(invocation),
@@ -189,7 +185,6 @@ export const BROWSE_COMMANDS: readonly Command[] = [{
   flags: [{ name: "limit", kind: "uint64", defaultValue: 20n, usage: "maximum number of changes (0: all)" }, {
     name: "prefix",
     kind: "bool",
-    defaultValue: false,
     usage: "show the changes of all keys with this prefix, including deleted ones",
   }],
   run: async (invocation) => (await import("../browse.ts")).history(invocation),

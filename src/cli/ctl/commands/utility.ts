@@ -19,8 +19,8 @@ function checkFlags(prefix: string): readonly Flag[] {
       defaultValue: prefix,
       usage: "prefix of the test keys, which are deleted afterwards",
     },
-    { name: "auto-compact", kind: "bool", defaultValue: false, usage: "compact afterwards" },
-    { name: "auto-defrag", kind: "bool", defaultValue: false, usage: "defragment afterwards" },
+    { name: "auto-compact", kind: "bool", usage: "compact afterwards" },
+    { name: "auto-defrag", kind: "bool", usage: "defragment afterwards" },
   ];
 }
 
@@ -60,16 +60,15 @@ export const UTILITY_COMMANDS: readonly Command[] = [{
   description: "Copies keys to another cluster, and then every change as it happens, until Ctrl-C. It then\n" +
     "prints the --rev from which to resume.",
   flags: [
-    { name: "prefix", kind: "string", defaultValue: "", usage: "only keys with this prefix", takesBytes: true },
+    { name: "prefix", kind: "string", usage: "only keys with this prefix", takesBytes: true },
     {
       name: "dest-prefix",
       kind: "string",
-      defaultValue: "",
       usage: "replace --prefix with this at the destination",
       takesBytes: true,
     },
-    { name: "no-dest-prefix", kind: "bool", defaultValue: false, usage: "strip --prefix at the destination" },
-    { name: "rev", kind: "int64", defaultValue: 0n, usage: "copy only changes, from this revision on" },
+    { name: "no-dest-prefix", kind: "bool", usage: "strip --prefix at the destination" },
+    { name: "rev", kind: "int64", usage: "copy only changes, from this revision on" },
     {
       name: "max-txn-ops",
       kind: "uint64",
@@ -79,18 +78,16 @@ export const UTILITY_COMMANDS: readonly Command[] = [{
     {
       name: "dest-cacert",
       kind: "string",
-      defaultValue: "",
       usage: "CA bundle that verifies the destination",
       completes: "file",
     },
     {
       name: "dest-cert",
       kind: "string",
-      defaultValue: "",
       usage: "client certificate for the destination",
       completes: "file",
     },
-    { name: "dest-key", kind: "string", defaultValue: "", usage: "private key for --dest-cert", completes: "file" },
+    { name: "dest-key", kind: "string", usage: "private key for --dest-cert", completes: "file" },
     {
       name: "dest-insecure-transport",
       kind: "bool",
@@ -100,10 +97,9 @@ export const UTILITY_COMMANDS: readonly Command[] = [{
     {
       name: "dest-user",
       kind: "string",
-      defaultValue: "",
       usage: "name[:password] at the destination; prompts for a missing password",
     },
-    { name: "dest-password", kind: "string", defaultValue: "", usage: "password of --dest-user" },
+    { name: "dest-password", kind: "string", usage: "password of --dest-user" },
   ],
   run: async (invocation) => (await import("../mirror.ts")).makeMirror(invocation),
 }];

@@ -3,16 +3,13 @@ import type { Command, Flag } from "../../../terminal/command_line/mod.ts";
 
 const LIMIT_FLAGS: readonly Flag[] = NAMESPACE_LIMITS.map((limit): Flag => {
   const name = flagOf(limit), usage = `${limit.help} (0: unlimited)`;
-  if (limit.kind === "switch") return { name, kind: "bool", defaultValue: false, usage: limit.help };
-  return limit.kind === "size"
-    ? { name, kind: "string", defaultValue: "", usage }
-    : { name, kind: "uint64", defaultValue: 0n, usage };
+  if (limit.kind === "switch") return { name, kind: "bool", usage: limit.help };
+  return limit.kind === "size" ? { name, kind: "string", usage } : { name, kind: "uint64", usage };
 });
 
 const FORCE: Flag = {
   name: "force",
   kind: "bool",
-  defaultValue: false,
   usage: "accept a prefix that looks like a mistake, such as /, without a warning",
 };
 
@@ -39,7 +36,6 @@ export const NAMESPACE: Command = {
         name: "prefix",
         kind: "string",
         isSelector: true,
-        defaultValue: "",
         usage: "prefix of its keys; \\xNN stands for any byte",
         completes: "key",
       },
@@ -47,13 +43,11 @@ export const NAMESPACE: Command = {
       {
         name: "each",
         kind: "bool",
-        defaultValue: false,
         usage: "apply the limits separately to every child (up to the next /) of the prefix, present or future",
       },
       {
         name: "role",
         kind: "bool",
-        defaultValue: false,
         usage: "also create a role of the same name that can read and write the prefix",
       },
       FORCE,
@@ -66,8 +60,8 @@ export const NAMESPACE: Command = {
     summary: "Deletes a namespace, and keeps its keys unless asked",
     examples: ["namespace delete acme", "namespace delete acme --delete-keys"],
     flags: [
-      { name: "delete-keys", kind: "bool", defaultValue: false, usage: "also delete every key with its prefix" },
-      { name: "yes", kind: "bool", defaultValue: false, usage: "do not ask before deleting keys" },
+      { name: "delete-keys", kind: "bool", usage: "also delete every key with its prefix" },
+      { name: "yes", kind: "bool", usage: "do not ask before deleting keys" },
       FORCE,
     ],
     run: async (invocation) => (await import("./change.ts")).deleteNamespace(invocation),
@@ -102,10 +96,9 @@ export const NAMESPACE: Command = {
         name: "child",
         kind: "string",
         isSelector: true,
-        defaultValue: "",
         usage: "change only this child of a namespace with --each",
       },
-      { name: "reset", kind: "bool", defaultValue: false, usage: "with --child: return to the namespace's limits" },
+      { name: "reset", kind: "bool", usage: "with --child: return to the namespace's limits" },
     ],
     run: async (invocation) => (await import("./change.ts")).updateNamespace(invocation),
   }, {
