@@ -6,10 +6,10 @@
  * Invariants
  * 1. A command loads only its own code: tables name commands, and their implementations are imported when they run.
  *
- * Read: limits, run, raw_arguments, process_signals, orphan, tool_root, tools, run_tool; ctl/ (etcdctl's commands, with
- * snapshot_file); utl/, recover/ and backup/ (tools that work on files, with file_progress); rollback/ (with target);
- * health/ and overview/ (status, doctor); proxy/; playground/ (dev, demo); trust/ (secret, cert); proto/ (with
- * output_files); console/; pod/; completion/.
+ * Read: limits, run, raw_arguments, process_signals, orphan, tool_root, tools, expected_failures, run_tool; ctl/
+ * (etcdctl's commands, with snapshot_file); utl/, recover/ and backup/ (tools that work on files, with file_progress);
+ * rollback/ (with target); health/ and overview/ (status, doctor); proxy/; playground/ (dev, demo); trust/ (secret,
+ * cert); proto/ (with output_files); console/; pod/; completion/.
  *
  * Differences from etcd:
  * - Unreachable endpoints fail at once where waiting cannot help, such as an unknown host or rejected certificate.

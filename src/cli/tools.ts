@@ -70,6 +70,11 @@ function versionCommand(program: string): Command {
   };
 }
 
+/** Imports the error classes on demand, so that a command that succeeds loads only the modules that it uses. */
+async function isExpected(error: unknown): Promise<boolean> {
+  return (await import("./expected_failures.ts")).isExpectedFailure(error);
+}
+
 /** etcdctl 3.6 dropped `restore` and `status`. They are kept here, because many runbooks still use them. */
 const SNAPSHOT: Command = {
   name: "snapshot",
@@ -81,6 +86,7 @@ const SNAPSHOT: Command = {
 
 const ETCDCTL: Command = {
   ...toolRoot("etcdctl"),
+  isExpected,
   summary: "Command-line client for a cluster",
   examples: ["put greeting hello", "watch greeting", "endpoint status --cluster -w table"],
   subcommands: [
@@ -98,6 +104,7 @@ const ETCDUTL: Command = {
   summary: "Offline tools for data directories and snapshots",
   examples: ["snapshot status backup.db -w table", "snapshot restore backup.db --initial-cluster-token NEW_TOKEN"],
   persistentFlags: FILE_FLAGS,
+  isExpected,
   subcommands: [
     ...completionCommands("etcdutl", () => ETCDUTL),
     DEFRAG_FILE,
@@ -150,6 +157,7 @@ const LIST_KEYS = 'To list keys, run `keelson ls`, or `keelson get "" --prefix -
 
 const KEELSON: Command = {
   ...toolRoot("keelson"),
+  isExpected,
   guesses: {
     ...Object.fromEntries(["serve", "server", "start", "run", "up"].map((word) => [word, RUN_A_MEMBER])),
     ...Object.fromEntries(["list", "keys"].map((word) => [word, LIST_KEYS])),

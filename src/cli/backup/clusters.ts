@@ -8,7 +8,6 @@ import {
   type ArchivedTimeline,
   BackupError,
   currentRecordings,
-  DamagedObjectError,
   type LoadParts,
   NoReadableBaseError,
   readRecordings,
@@ -18,11 +17,8 @@ import {
   summarizeTimelines,
   type Target,
 } from "../../backup/mod.ts";
-import { DiskError } from "../../io/disk.ts";
-import { ObjectsError } from "../../io/objects.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemCrypto, systemDisk } from "../../io/system/mod.ts";
-import { OldRequestError } from "../../state/apply/mod.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
 import {
   CommandError,
@@ -169,11 +165,4 @@ export async function loadParts(flags: FlagValues, console: Console): Promise<Lo
     temporaryPath: join(directory, `keelson-backup-${randomUUID()}.db`),
     progress: new FileProgress(console),
   };
-}
-
-/** Converts expected errors of the object store, the archive and the disk to a CommandError. */
-export function asCommandError(error: unknown): unknown {
-  const isExpected = [BackupError, DamagedObjectError, ObjectsError, DiskError, OldRequestError]
-    .some((kind) => error instanceof kind);
-  return isExpected ? new CommandError(ExitCode.ERROR, (error as Error).message) : error;
 }

@@ -13,7 +13,7 @@ import {
 } from "../../backup/mod.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { asCommandError, openArchive, recordingsIn } from "./clusters.ts";
+import { openArchive, recordingsIn } from "./clusters.ts";
 
 const ORIGINS: Readonly<Record<Origin["reason"], string>> = {
   first: "",
@@ -24,28 +24,24 @@ const ORIGINS: Readonly<Record<Origin["reason"], string>> = {
 };
 
 export async function listBackups({ flags, console }: Invocation): Promise<number> {
-  try {
-    const isForParent = flags.boolean("for-parent");
-    const opening = openArchive(flags.string("from"), flags.string("backup-key-file"), console, !isForParent);
-    if (isForParent) {
-      console.out(`${JSON.stringify({ timelines: await summariesOf(opening) })}\n`);
-      return ExitCode.SUCCESS;
-    }
-    const recordings = await recordingsIn(await opening);
-    if (recordings.length === 0) console.out(`${flags.string("from")} holds no backup yet\n`);
-    const clusters = [...Map.groupBy(recordings, ({ timeline }) => timeline.name.cluster)];
-    const startOf = (own: Recording[]) => own.find(({ bases }) => bases.length > 0)?.bases[0].ms ?? 0;
-    for (const [cluster, own] of clusters.sort((a, b) => startOf(a[1]) - startOf(b[1]))) {
-      console.out(`cluster ${cluster}\n`);
-      for (const recording of own) {
-        const lines = linesOf(recording, new Set(await recording.timeline.verified()), recording === own[0]);
-        console.out(lines.map((line) => `  ${line}\n`).join(""));
-      }
-    }
+  const isForParent = flags.boolean("for-parent");
+  const opening = openArchive(flags.string("from"), flags.string("backup-key-file"), console, !isForParent);
+  if (isForParent) {
+    console.out(`${JSON.stringify({ timelines: await summariesOf(opening) })}\n`);
     return ExitCode.SUCCESS;
-  } catch (error) {
-    throw asCommandError(error);
   }
+  const recordings = await recordingsIn(await opening);
+  if (recordings.length === 0) console.out(`${flags.string("from")} holds no backup yet\n`);
+  const clusters = [...Map.groupBy(recordings, ({ timeline }) => timeline.name.cluster)];
+  const startOf = (own: Recording[]) => own.find(({ bases }) => bases.length > 0)?.bases[0].ms ?? 0;
+  for (const [cluster, own] of clusters.sort((a, b) => startOf(a[1]) - startOf(b[1]))) {
+    console.out(`cluster ${cluster}\n`);
+    for (const recording of own) {
+      const lines = linesOf(recording, new Set(await recording.timeline.verified()), recording === own[0]);
+      console.out(lines.map((line) => `  ${line}\n`).join(""));
+    }
+  }
+  return ExitCode.SUCCESS;
 }
 
 /** Returns no timelines if there is no backup yet. Other errors reject, since they do not prove an empty backup. */

@@ -9,7 +9,7 @@ import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { readTarget } from "../moment.ts";
 import { writeStateDirectory, writeStateFile } from "../utl/mod.ts";
-import { asCommandError, backupEnds, loadParts, selectedRecordings, selectedState } from "./clusters.ts";
+import { backupEnds, loadParts, selectedRecordings, selectedState } from "./clusters.ts";
 import { recordRestoredFrom } from "./lineage.ts";
 
 export async function restoreBackup(invocation: Invocation): Promise<number> {
@@ -88,8 +88,6 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
       console.out(`The cluster continues at revision ${BigInt(state.revision) + bump()}.\n`);
     }
     return ExitCode.SUCCESS;
-  } catch (error) {
-    throw asCommandError(error);
   } finally {
     line.clear();
     await found?.state.close();

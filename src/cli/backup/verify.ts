@@ -14,7 +14,7 @@ import { formatDuration } from "../../base/text/duration.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
 import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
-import { asCommandError, backupEnds, chooseState, isChosenBy, loadParts, selectedRecordings } from "./clusters.ts";
+import { backupEnds, chooseState, isChosenBy, loadParts, selectedRecordings } from "./clusters.ts";
 
 const LABELS = { ok: "ok      ", note: "note    ", warning: "warning ", early: "MISSING ", problem: "PROBLEM " };
 /** The worst finding decides the verdict. */
@@ -56,8 +56,6 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
     const took = formatDuration(Math.round(performance.now() - beganMs));
     console.out(`The backup ${verdict}; reading all of it took ${took}.\n`);
     return kinds.has("problem") || kinds.has("early") ? ExitCode.ERROR : ExitCode.SUCCESS;
-  } catch (error) {
-    throw asCommandError(error);
   } finally {
     line.clear();
   }

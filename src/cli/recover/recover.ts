@@ -1,12 +1,9 @@
 import { join } from "node:path";
 import { type Archive, completeLog, type End, hasForked, readRecordings } from "../../backup/mod.ts";
 import { timeText } from "../../base/text/time_text.ts";
-import { DiskError } from "../../io/disk.ts";
 import { CAN_RENAME_BUSY_DIRECTORY, canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
 import { IncarnationFile, type OfflineState } from "../../member/mod.ts";
 import { type ClusterMember, hasServed, idText, nameOf, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
-import { DataDirectoryError } from "../../storage/data_directory.ts";
-import { WalError } from "../../storage/wal/mod.ts";
 import { archives } from "../backup/mod.ts";
 import {
   badArguments,
@@ -43,36 +40,30 @@ export async function recover(invocation: Invocation): Promise<number> {
   const dataDirectory = await canonicalPath(flags.string("data-dir"));
   const walPath = flags.string("wal-dir");
   const walDirectory = walPath === "" ? "" : await walDirectoryAt(walPath, dataDirectory);
-  const { asCommandError } = await archives();
+  const log = await console.log();
+  const run = await readRun(dataDirectory, walDirectory);
+  if (run !== undefined) await settleExchanges(run.places);
+  // The lock is held until the directories are swapped, so that no member starts on the old data.
+  const directory = await openStopped(dataDirectory, walDirectory, log);
+  let stopped: StoppedMember | undefined;
   try {
-    const log = await console.log();
-    const run = await readRun(dataDirectory, walDirectory);
-    if (run !== undefined) await settleExchanges(run.places);
-    // The lock is held until the directories are swapped, so that no member starts on the old data.
-    const directory = await openStopped(dataDirectory, walDirectory, log);
-    let stopped: StoppedMember | undefined;
-    try {
-      stopped = await readStopped(directory, log, new FileProgress(console));
-      // Resume an interrupted run only if it has swapped the WAL and the member has not served since. Otherwise start
-      // over.
-      if (run?.memberId === idText(stopped.memberId) && !hasServed(stopped.last.term)) {
-        return await finish(run, stopped, invocation);
-      }
-      if (stopped.last.index < stopped.state.index) {
-        throw new CommandError(
-          ExitCode.ERROR,
-          `the WAL of ${dataDirectory} ends before its database: they do not belong together\n` +
-            "Use another survivor, or `keelson backup restore`. If `recover` was interrupted, repeat it with the same release and flags.",
-        );
-      }
-      return await recoverFrom(stopped, { dataDirectory, walDirectory, earlier: run }, invocation);
-    } finally {
-      await stopped?.state.close();
-      await directory.close();
+    stopped = await readStopped(directory, log, new FileProgress(console));
+    // Resume an interrupted run only if it has swapped the WAL and the member has not served since. Otherwise start
+    // over.
+    if (run?.memberId === idText(stopped.memberId) && !hasServed(stopped.last.term)) {
+      return await finish(run, stopped, invocation);
     }
-  } catch (error) {
-    const isExpected = [DataDirectoryError, WalError, DiskError].some((kind) => error instanceof kind);
-    throw isExpected ? new CommandError(ExitCode.ERROR, (error as Error).message) : asCommandError(error);
+    if (stopped.last.index < stopped.state.index) {
+      throw new CommandError(
+        ExitCode.ERROR,
+        `the WAL of ${dataDirectory} ends before its database: they do not belong together\n` +
+          "Use another survivor, or `keelson backup restore`. If `recover` was interrupted, repeat it with the same release and flags.",
+      );
+    }
+    return await recoverFrom(stopped, { dataDirectory, walDirectory, earlier: run }, invocation);
+  } finally {
+    await stopped?.state.close();
+    await directory.close();
   }
 }
 

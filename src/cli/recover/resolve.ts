@@ -1,4 +1,3 @@
-import { DiskError } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { IncarnationFile } from "../../member/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -18,22 +17,18 @@ export async function resolve({ flags, console }: Invocation): Promise<number> {
   }
   const resolution = flags.boolean("keep") ? "keep" : "discard";
   const directory = flags.string("data-dir");
-  try {
-    if (await systemDisk.stat(`${directory}/member`) === undefined) {
-      throw new CommandError(ExitCode.ERROR, `there is no member in ${directory}: pass the member's own --data-dir`);
-    }
-    const file = await IncarnationFile.open(systemDisk, directory);
-    if (file.record.supersededBy === undefined) {
-      throw new CommandError(
-        ExitCode.ERROR,
-        `the member in ${directory} is not held; \`keelson status\` names those that are\n` +
-          "If it names this one, its disk is too full to record the hold: make space, and run this again.",
-      );
-    }
-    await file.resolve(resolution);
-  } catch (error) {
-    throw error instanceof DiskError ? new CommandError(ExitCode.ERROR, error.message) : error;
+  if (await systemDisk.stat(`${directory}/member`) === undefined) {
+    throw new CommandError(ExitCode.ERROR, `there is no member in ${directory}: pass the member's own --data-dir`);
   }
+  const file = await IncarnationFile.open(systemDisk, directory);
+  if (file.record.supersededBy === undefined) {
+    throw new CommandError(
+      ExitCode.ERROR,
+      `the member in ${directory} is not held; \`keelson status\` names those that are\n` +
+        "If it names this one, its disk is too full to record the hold: make space, and run this again.",
+    );
+  }
+  await file.resolve(resolution);
   console.out(`${RESULTS[resolution]}\nThat happens within seconds if it runs, and otherwise at its next start.\n`);
   return ExitCode.SUCCESS;
 }

@@ -31,7 +31,7 @@ export async function asCommandError(error: unknown, settings: ClientSettings | 
   if (error instanceof EtcdError && settings !== undefined) {
     return new CommandError(ExitCode.ERROR, await explain(error, settings));
   }
-  return error instanceof DiskError ? new CommandError(ExitCode.ERROR, error.message) : error;
+  return error;
 }
 
 /** Resolves to undefined if the file is missing, damaged, of another kind or in use. */

@@ -39,7 +39,7 @@ export interface Origin {
 
 export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, target: Target): Promise<Origin> {
   const { flags, console } = invocation;
-  const { asCommandError, backupEnds, loadParts, selectedRecordings, selectedState } = await archives();
+  const { backupEnds, loadParts, selectedRecordings, selectedState } = await archives();
   const line = new LiveLine(console);
   try {
     const { archive, selected } = await selectedRecordings(invocation);
@@ -66,8 +66,6 @@ export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, t
       relatives: relatives.map(({ history }) => history.clusterId),
       close: () => state.close(),
     };
-  } catch (error) {
-    throw asCommandError(error);
   } finally {
     line.clear();
   }

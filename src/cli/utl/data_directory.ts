@@ -6,7 +6,6 @@ import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { canonicalPath, copyOwnerAndMode, systemDisk } from "../../io/system/mod.ts";
 import { indexFilesOf } from "../../storage/index_file.ts";
 import type { FileProgress } from "../file_progress.ts";
-import { asCommandError } from "./database.ts";
 import type { Buckets } from "./rewrite.ts";
 
 export function databasePath(dataDirectory: string): string {
@@ -43,6 +42,6 @@ export async function replaceDatabase(
     return written;
   } catch (error) {
     await systemDisk.remove(temporary);
-    throw asCommandError(error);
+    throw error;
   }
 }

@@ -12,17 +12,13 @@ const FILE_LOCK_RETRY_MS = 50;
 
 /** Throws a CommandError with Go's error text if `path` does not exist. */
 export async function requireFile(path: string): Promise<void> {
-  try {
-    if (await systemDisk.stat(path) !== undefined) return;
-  } catch (error) {
-    throw asCommandError(error);
-  }
+  if (await systemDisk.stat(path) !== undefined) return;
   throw new CommandError(ExitCode.ERROR, `stat ${path}: no such file or directory`);
 }
 
 /**
  * Runs `work` on a database file while holding its lock. `lockTimeoutMs` limits the wait for the lock, and 0 means no
- * limit. Throws a CommandError.
+ * limit.
  */
 export async function withDatabase<T>(
   path: string,
@@ -30,15 +26,11 @@ export async function withDatabase<T>(
   progress: FileProgress,
   work: (database: BoltDatabase) => Promise<T>,
 ): Promise<T> {
+  const file = await openLocked(path, lockTimeoutMs);
   try {
-    const file = await openLocked(path, lockTimeoutMs);
-    try {
-      return await work(await openDatabase(progress.watch(file)));
-    } finally {
-      await file.close();
-    }
-  } catch (error) {
-    throw asCommandError(error);
+    return await work(await openDatabase(progress.watch(file)));
+  } finally {
+    await file.close();
   }
 }
 
@@ -83,10 +75,4 @@ async function openForLock(path: string): Promise<File | undefined> {
     if (error instanceof DiskError && ["EACCES", "EPERM", "EROFS"].includes(error.code)) return undefined;
     throw error;
   }
-}
-
-/** Converts a DiskError or BoltError to a CommandError. */
-export function asCommandError(error: unknown): unknown {
-  const isExpected = error instanceof DiskError || error instanceof BoltError;
-  return isExpected ? new CommandError(ExitCode.ERROR, error.message) : error;
 }

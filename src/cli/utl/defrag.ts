@@ -13,6 +13,7 @@ import { oldestRevisionRead } from "../../state/apply/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { Wal } from "../../storage/wal/mod.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { isExpectedFailure } from "../expected_failures.ts";
 import { FileProgress } from "../file_progress.ts";
 import { databasePath, replaceDatabase, walPath } from "./data_directory.ts";
 import { requireFile, withDatabase } from "./database.ts";
@@ -54,8 +55,8 @@ export async function defragmentDirectory({ flags, console }: Invocation): Promi
     });
     return ExitCode.SUCCESS;
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
-    throw new CommandError(error.code, `Failed to defragment etcd data[${directory}] (${error.message})`);
+    if (!(error instanceof CommandError || isExpectedFailure(error))) throw error;
+    throw new CommandError(ExitCode.ERROR, `Failed to defragment etcd data[${directory}] (${error.message})`);
   }
 }
 

@@ -2,7 +2,6 @@
 
 import { dirname } from "node:path";
 import type { Parent } from "../../cluster/membership/mod.ts";
-import { DiskError } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import type { InitialMember } from "../../member/mod.ts";
 import type { BucketSource } from "../../storage/bolt/mod.ts";
@@ -33,7 +32,7 @@ export interface StateTarget {
   readonly parent: () => Parent;
 }
 
-/** Makes the data directory that the flags of `snapshot restore` ask for. Returns its path. Throws a CommandError. */
+/** Makes the data directory that the flags of `snapshot restore` ask for. Returns its path. */
 export async function writeStateDirectory(
   readState: ReadState,
   { flags, console, bump, parent }: StateTarget,
@@ -53,7 +52,7 @@ export async function writeStateDirectory(
   }
 }
 
-/** Makes the data directory of the only member of a new cluster. Throws a CommandError. */
+/** Makes the data directory of the only member of a new cluster. */
 export async function writeLoneMember(
   sources: readonly BucketSource[],
   member: InitialMember,
@@ -73,7 +72,7 @@ export async function writeLoneMember(
   }
 }
 
-/** Writes a snapshot file as members send it, with its digest at the end. Throws a CommandError. */
+/** Writes a snapshot file as members send it, with its digest at the end. */
 export async function writeStateFile(
   path: string,
   readState: ReadState,
@@ -96,7 +95,7 @@ export async function writeStateFile(
     await systemDisk.syncDirectory(dirname(path));
   } catch (error) {
     await systemDisk.remove(part).catch(() => {});
-    throw error instanceof DiskError || !(error instanceof CommandError) ? asRestoreError(error) : error;
+    throw asRestoreError(error);
   } finally {
     interruption.release();
   }

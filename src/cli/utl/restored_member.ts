@@ -46,7 +46,6 @@ import {
   type FlagValues,
 } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
-import { asCommandError } from "./database.ts";
 import { readInitialCluster } from "./initial_cluster.ts";
 import { hasSameFounders, KEPT_ID_WARNING } from "./kept_id.ts";
 import type { Buckets } from "./rewrite.ts";
@@ -221,7 +220,6 @@ export async function writeMember(
 export function asRestoreError(reason: unknown): unknown {
   // A WalError's text is written for a member that starts, and would mislead here.
   const error = reason instanceof WalError && reason.cause instanceof DiskError ? reason.cause : reason;
-  if (error instanceof WalError) return new CommandError(ExitCode.ERROR, error.message);
   if (error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT")) {
     return new CommandError(
       ExitCode.ERROR,
@@ -229,7 +227,7 @@ export function asRestoreError(reason: unknown): unknown {
         "A run that was killed leaves a copy named *.restore-* or *.part-*, which you can remove.",
     );
   }
-  return asCommandError(error);
+  return error;
 }
 
 /** Whether the new cluster gets the old cluster's ID. Call it before `changeBuckets` replaces the member list. */

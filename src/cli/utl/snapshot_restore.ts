@@ -50,10 +50,7 @@ export async function restoreSnapshot({ flags, arguments: paths, console }: Invo
       source,
       flags.duration("timeout"),
       interruption.progress,
-      (database) =>
-        restoreFrom(database, plan, flags, console, interruption).catch((error) => {
-          throw asRestoreError(error);
-        }),
+      (database) => restoreFrom(database, plan, flags, console, interruption),
     );
     (await console.log()).info("restored snapshot", fields);
     return ExitCode.SUCCESS;

@@ -3,10 +3,9 @@
 import { silentLogger } from "../../io/log.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { OfflineState } from "../../member/mod.ts";
-import { DataDirectoryError } from "../../storage/error.ts";
 import { CommandError, type Console, ExitCode } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
-import { asCommandError, openDatabase, openLocked, requireFile } from "./database.ts";
+import { openDatabase, openLocked, requireFile } from "./database.ts";
 import { checkDigest, hasDigest } from "./digest.ts";
 import { applyWal } from "./source_wal.ts";
 
@@ -15,37 +14,33 @@ const LOCK_WAIT_MS = 1000;
 
 /**
  * Loads a snapshot after checking its digest, or a database file with its WAL applied. The file stays locked until
- * `close`. Throws a CommandError.
+ * `close`.
  */
 export async function loadSnapshot(
   path: string,
   console: Console,
 ): Promise<{ state: OfflineState; close(): Promise<void> }> {
   await requireFile(path);
+  if ((await systemDisk.stat(path))?.isDirectory) {
+    throw new CommandError(
+      ExitCode.ERROR,
+      `${path} is a directory\nName a snapshot file, or a backup as file:///path.`,
+    );
+  }
+  const progress = new FileProgress(console);
+  const file = progress.watch(await openLocked(path, LOCK_WAIT_MS));
   try {
-    if ((await systemDisk.stat(path))?.isDirectory) {
-      throw new CommandError(
-        ExitCode.ERROR,
-        `${path} is a directory\nName a snapshot file, or a backup as file:///path.`,
-      );
-    }
-    const progress = new FileProgress(console);
-    const file = progress.watch(await openLocked(path, LOCK_WAIT_MS));
-    try {
-      await checkDigest(file, progress);
-      const database = await openDatabase(file);
-      const load = () => progress.reading("loading", database.size, () => OfflineState.load(database, silentLogger));
-      // Only a saved snapshot has a digest. Any other file comes from a data directory.
-      const replayed = hasDigest(await file.size())
-        ? undefined
-        : await applyWal(database, load, { log: await console.log(), verb: "reading" });
-      const state = replayed ?? await load();
-      return { state, close: () => state.close().finally(() => file.close()) };
-    } catch (error) {
-      await file.close();
-      throw error;
-    }
+    await checkDigest(file, progress);
+    const database = await openDatabase(file);
+    const load = () => progress.reading("loading", database.size, () => OfflineState.load(database, silentLogger));
+    // Only a saved snapshot has a digest. Any other file comes from a data directory.
+    const replayed = hasDigest(await file.size())
+      ? undefined
+      : await applyWal(database, load, { log: await console.log(), verb: "reading" });
+    const state = replayed ?? await load();
+    return { state, close: () => state.close().finally(() => file.close()) };
   } catch (error) {
-    throw error instanceof DataDirectoryError ? new CommandError(ExitCode.ERROR, error.message) : asCommandError(error);
+    await file.close();
+    throw error;
   }
 }

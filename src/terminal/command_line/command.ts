@@ -95,6 +95,8 @@ export interface Command {
   readonly guesses?: Readonly<Record<string, string>>;
   /** Text under the list of commands. */
   readonly note?: string;
+  /** On a root: whether an error other than a CommandError is printed as a failure, instead of passed on as a bug. */
+  isExpected?(error: unknown): Promise<boolean>;
   /** Returns the exit code, or throws a CommandError. It is absent if the command only has subcommands. */
   run?(invocation: Invocation): Promise<number>;
 }

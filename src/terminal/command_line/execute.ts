@@ -26,7 +26,11 @@ export async function execute(root: Command, args: readonly string[], console: C
       console.error(`Error: ${error.message}\n${isExplained ? "" : `See '${name} --help'.\n`}`);
       return error.code;
     }
-    if (!(error instanceof UsageError)) throw error;
+    if (!(error instanceof UsageError)) {
+      if (!await root.isExpected?.(error)) throw error;
+      console.error(`Error: ${(error as Error).message}\n`);
+      return ExitCode.ERROR;
+    }
     const known = flagsOf(found.path).flags().map((flag) => flag.name);
     const near = error instanceof UnknownFlagError ? flagAdvice(error.flagName, known) : "";
     console.error(
