@@ -50,7 +50,6 @@ const OPTIONS: Command = {
   examples: ["options"],
   run: async ({ console }) => {
     console.out(`The following options can be passed to any command:\n\n${flagsText(CLIENT_FLAGS)}`);
-    return 0;
   },
 };
 
@@ -65,7 +64,6 @@ function versionCommand(program: string): Command {
     examples: ["version"],
     run: async ({ console }) => {
       console.out(`${program} version: ${ETCD_VERSION}\nAPI version: ${apiVersion}\n`);
-      return 0;
     },
   };
 }
@@ -139,9 +137,8 @@ const CONFIG: Command = {
   run: () => Promise.reject(badArguments('write "keelson config" in full, followed by the flags of a member')),
 };
 
-async function printVersion({ console }: Invocation): Promise<number> {
+async function printVersion({ console }: Invocation): Promise<void> {
   console.out((await import("../server/mod.ts")).versionText());
-  return 0;
 }
 
 /** `keelson -v` prints the version. With a value, -v is instead a server flag that both etcd and Keelson ignore. */

@@ -12,7 +12,7 @@ import {
   summarizeTimelines,
 } from "../../backup/mod.ts";
 import { formatSize } from "../../base/text/size.ts";
-import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import type { Invocation } from "../../terminal/command_line/mod.ts";
 import { openArchive, recordingsIn } from "./clusters.ts";
 
 const ORIGINS: Readonly<Record<Origin["reason"], string>> = {
@@ -23,12 +23,12 @@ const ORIGINS: Readonly<Record<Origin["reason"], string>> = {
   damage: "the previous timeline was damaged",
 };
 
-export async function listBackups({ flags, console }: Invocation): Promise<number> {
+export async function listBackups({ flags, console }: Invocation): Promise<void> {
   const isForParent = flags.boolean("for-parent");
   const opening = openArchive(flags.string("from"), flags.string("backup-key-file"), console, !isForParent);
   if (isForParent) {
     console.out(`${JSON.stringify({ timelines: await summariesOf(opening) })}\n`);
-    return ExitCode.SUCCESS;
+    return;
   }
   const recordings = await recordingsIn(await opening);
   if (recordings.length === 0) console.out(`${flags.string("from")} holds no backup yet\n`);
@@ -41,7 +41,6 @@ export async function listBackups({ flags, console }: Invocation): Promise<numbe
       console.out(lines.map((line) => `  ${line}\n`).join(""));
     }
   }
-  return ExitCode.SUCCESS;
 }
 
 /** Returns no timelines if there is no backup yet. Other errors reject, since they do not prove an empty backup. */

@@ -12,7 +12,7 @@ import { writeStateDirectory, writeStateFile } from "../utl/mod.ts";
 import { backupEnds, loadParts, selectedRecordings, selectedState } from "./clusters.ts";
 import { recordRestoredFrom } from "./lineage.ts";
 
-export async function restoreBackup(invocation: Invocation): Promise<number> {
+export async function restoreBackup(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
   const target: Target = flags.boolean("require-whole") ? { kind: "newest" } : readTarget(flags);
   const output = flags.string("output");
@@ -67,7 +67,7 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
     const took = formatDuration(Math.round(performance.now() - beganMs));
     if (flags.boolean("for-parent")) {
       console.out(`${JSON.stringify({ result: `Restored ${text} in ${took}`, caveats: caveatsOf(found!) })}\n`);
-      return ExitCode.SUCCESS;
+      return;
     }
     console.out(isDry ? `It would be ${text}\n` : `Restored ${text} to ${place} in ${took}\n`);
     console.out(detailsOf(found!));
@@ -87,7 +87,6 @@ export async function restoreBackup(invocation: Invocation): Promise<number> {
     if (!isDry && bump() > 0n) {
       console.out(`The cluster continues at revision ${BigInt(state.revision) + bump()}.\n`);
     }
-    return ExitCode.SUCCESS;
   } finally {
     line.clear();
     await found?.state.close();

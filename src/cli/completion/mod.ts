@@ -39,7 +39,6 @@ export function completionCommands(program: string, root: () => Command): readon
     argumentCount: 1,
     run: async ({ console, arguments: [shell] }) => {
       console.out((await import("./scripts.ts")).scriptFor(shell, program));
-      return 0;
     },
   }, {
     name: "__complete",

@@ -11,7 +11,7 @@ import { candidatesFor } from "./candidates.ts";
 import { namesFrom } from "./names.ts";
 
 /** Prints the candidates, one a line, for the shell that the first argument names. */
-export async function respond(root: Command, { arguments: args, console }: Invocation): Promise<number> {
+export async function respond(root: Command, { arguments: args, console }: Invocation): Promise<void> {
   const [shell, dotted = ".", ...words] = args;
   const typed = dotted.slice(1);
   const line = shell === "bash" ? readBashLine(typed, words[0] ?? "") : undefined;
@@ -24,7 +24,6 @@ export async function respond(root: Command, { arguments: args, console }: Invoc
   } else {
     console.out(found.map(({ text, about }) => `${text}${about === undefined ? "" : `\t${about}`}\n`).join(""));
   }
-  return 0;
 }
 
 /** Returns a console that neither prompts nor prints, since either would disturb the line that is being completed. */

@@ -18,7 +18,7 @@ const REQUEST_SIZE_MAX = 16 * 1024 * 1024;
 /** How long calls in progress may continue after Ctrl-C. */
 const DRAIN_MS = 500;
 
-export async function serveConsole(invocation: Invocation): Promise<number> {
+export async function serveConsole(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
   const commandPrefix = commandPrefixOf(flags, console.environment);
   const session = await openSession(invocation);
@@ -58,7 +58,6 @@ export async function serveConsole(invocation: Invocation): Promise<number> {
   release();
   await server.stop(DRAIN_MS);
   session.caller.close();
-  return ExitCode.SUCCESS;
 }
 
 /** Throws a CommandError if the console cannot work: the endpoint is not Keelson, or a required login is missing. */

@@ -7,7 +7,6 @@ import {
   badArguments,
   CommandError,
   type Console,
-  ExitCode,
   type FlagValues,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
@@ -44,14 +43,13 @@ async function change<Request>(
   request: Init<Request>,
   sentence: string,
   hasFields = true,
-): Promise<number> {
+): Promise<void> {
   const session = await openSession(invocation);
   session.show("done", { response: await session.call(method, request, {}), sentence, hasFields });
-  return ExitCode.SUCCESS;
 }
 
 /** Enables authentication. If the user root lacks the role root, this first creates and grants that role. */
-export async function enableAuth(invocation: Invocation): Promise<number> {
+export async function enableAuth(invocation: Invocation): Promise<void> {
   expectArguments(invocation, 0, "auth enable command does not accept any arguments");
   const session = await openSession(invocation);
   const { caller } = session;
@@ -68,25 +66,22 @@ export async function enableAuth(invocation: Invocation): Promise<number> {
   };
   await session.checked(enable());
   invocation.console.out("Authentication Enabled\n");
-  return ExitCode.SUCCESS;
 }
 
-export async function disableAuth(invocation: Invocation): Promise<number> {
+export async function disableAuth(invocation: Invocation): Promise<void> {
   expectArguments(invocation, 0, "auth disable command does not accept any arguments");
   const session = await openSession(invocation);
   await session.call(Auth.disable, {});
   invocation.console.out("Authentication Disabled\n");
-  return ExitCode.SUCCESS;
 }
 
-export async function authStatus(invocation: Invocation): Promise<number> {
+export async function authStatus(invocation: Invocation): Promise<void> {
   expectArguments(invocation, 0, "auth status command does not accept any arguments");
   const session = await openSession(invocation);
   session.show("authStatus", { response: await session.call(Auth.status, {}) });
-  return ExitCode.SUCCESS;
 }
 
-export async function addUser(invocation: Invocation): Promise<number> {
+export async function addUser(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
   const [text] = expectArguments(invocation, 1, "user add command requires user name as its argument");
   const given = flags.string("new-user-password");
@@ -102,7 +97,7 @@ export async function addUser(invocation: Invocation): Promise<number> {
     ? text.slice(colon + 1)
     : await ask(name, flags, console);
   const request = { name, password, options: { no_password: hasNone } };
-  return await change(invocation, Auth.userAdd, request, `User ${name} created`);
+  await change(invocation, Auth.userAdd, request, `User ${name} created`);
 }
 
 /** Prompts twice for a new password. With --interactive=false, reads the first word of standard input instead. */
@@ -127,78 +122,74 @@ async function ask(name: string, flags: FlagValues, console: Console): Promise<s
   return password;
 }
 
-export async function deleteUser(invocation: Invocation): Promise<number> {
+export async function deleteUser(invocation: Invocation): Promise<void> {
   const [name] = expectArguments(invocation, 1, "user delete command requires user name as its argument");
-  return await change(invocation, Auth.userDelete, { name }, `User ${name} deleted`);
+  await change(invocation, Auth.userDelete, { name }, `User ${name} deleted`);
 }
 
-export async function getUser(invocation: Invocation): Promise<number> {
+export async function getUser(invocation: Invocation): Promise<void> {
   const [name] = expectArguments(invocation, 1, "user get command requires user name as its argument");
   const session = await openSession(invocation);
   const response = await session.call(Auth.userGet, { name }, {});
   if (!invocation.flags.boolean("detail")) {
     session.show("userGet", { response, name });
-    return ExitCode.SUCCESS;
+    return;
   }
   invocation.console.out(`User: ${name}\n`);
   for (const role of response.roles) {
     invocation.console.out("\n");
     session.show("roleGet", { response: await session.call(Auth.roleGet, { role }, {}), name: role });
   }
-  return ExitCode.SUCCESS;
 }
 
-export async function listUsers(invocation: Invocation): Promise<number> {
+export async function listUsers(invocation: Invocation): Promise<void> {
   expectArguments(invocation, 0, "user list command requires no arguments");
   const session = await openSession(invocation);
   session.show("userList", { response: await session.call(Auth.userList, {}, {}) });
-  return ExitCode.SUCCESS;
 }
 
-export async function changePassword(invocation: Invocation): Promise<number> {
+export async function changePassword(invocation: Invocation): Promise<void> {
   const [name] = expectArguments(invocation, 1, "user passwd command requires user name as its argument");
   const password = await ask(name, invocation.flags, invocation.console);
-  return await change(invocation, Auth.userChangePassword, { name, password }, "Password updated");
+  await change(invocation, Auth.userChangePassword, { name, password }, "Password updated");
 }
 
-export async function grantRole(invocation: Invocation): Promise<number> {
+export async function grantRole(invocation: Invocation): Promise<void> {
   const usage = "user grant command requires user name and role name as its argument";
   const [user, role] = expectArguments(invocation, 2, usage);
   const sentence = `Role ${role} is granted to user ${user}`;
-  return await aboutRole(role, change(invocation, Auth.userGrantRole, { user, role }, sentence));
+  await aboutRole(role, change(invocation, Auth.userGrantRole, { user, role }, sentence));
 }
 
-export async function revokeRole(invocation: Invocation): Promise<number> {
+export async function revokeRole(invocation: Invocation): Promise<void> {
   const usage = "user revoke-role requires user name and role name as its argument";
   const [name, role] = expectArguments(invocation, 2, usage);
-  return await change(invocation, Auth.userRevokeRole, { name, role }, `Role ${role} is revoked from user ${name}`);
+  await change(invocation, Auth.userRevokeRole, { name, role }, `Role ${role} is revoked from user ${name}`);
 }
 
-export async function addRole(invocation: Invocation): Promise<number> {
+export async function addRole(invocation: Invocation): Promise<void> {
   const [name] = expectArguments(invocation, 1, "role add command requires role name as its argument");
-  return await change(invocation, Auth.roleAdd, { name }, `Role ${name} created`);
+  await change(invocation, Auth.roleAdd, { name }, `Role ${name} created`);
 }
 
-export async function deleteRole(invocation: Invocation): Promise<number> {
+export async function deleteRole(invocation: Invocation): Promise<void> {
   const [role] = expectArguments(invocation, 1, "role delete command requires role name as its argument");
-  return await aboutRole(role, change(invocation, Auth.roleDelete, { role }, `Role ${role} deleted`));
+  await aboutRole(role, change(invocation, Auth.roleDelete, { role }, `Role ${role} deleted`));
 }
 
-export async function getRole(invocation: Invocation): Promise<number> {
+export async function getRole(invocation: Invocation): Promise<void> {
   const [role] = expectArguments(invocation, 1, "role get command requires role name as its argument");
   const session = await openSession(invocation);
   session.show("roleGet", { response: await aboutRole(role, session.call(Auth.roleGet, { role }, {})), name: role });
-  return ExitCode.SUCCESS;
 }
 
-export async function listRoles(invocation: Invocation): Promise<number> {
+export async function listRoles(invocation: Invocation): Promise<void> {
   expectArguments(invocation, 0, "role list command requires no arguments");
   const session = await openSession(invocation);
   session.show("roleList", { response: await session.call(Auth.roleList, {}, {}) });
-  return ExitCode.SUCCESS;
 }
 
-export async function grantPermission(invocation: Invocation): Promise<number> {
+export async function grantPermission(invocation: Invocation): Promise<void> {
   const { arguments: [name, type, ...keys], flags, console } = invocation;
   if (keys.length < 1) {
     throw badArguments("role grant command requires role name, permission type, and key [endkey] as its argument");
@@ -212,10 +203,9 @@ export async function grantPermission(invocation: Invocation): Promise<number> {
       `This covers only the key ${JSON.stringify(keys[0])}. For all keys that begin with it, add --prefix.\n`,
     );
   }
-  return ExitCode.SUCCESS;
 }
 
-export async function revokePermission(invocation: Invocation): Promise<number> {
+export async function revokePermission(invocation: Invocation): Promise<void> {
   const { arguments: [role, ...keys], flags } = invocation;
   if (keys.length < 1) {
     throw badArguments("role revoke-permission command requires role name and key [endkey] as its argument");
@@ -224,7 +214,7 @@ export async function revokePermission(invocation: Invocation): Promise<number> 
   const end = rawText(range.range_end);
   const what = end === "" ? `key ${keys[0]}` : `range [${keys[0]}, ${end === "\0" ? "<open ended>" : `${end})`}`;
   const sentence = `Permission of ${what} is revoked from role ${role}`;
-  return await aboutRole(role, change(invocation, Auth.roleRevokePermission, { role, ...range }, sentence));
+  await aboutRole(role, change(invocation, Auth.roleRevokePermission, { role, ...range }, sentence));
 }
 
 /** Returns the key range of a permission. A `range_end` of one zero byte means all keys from `key` on. */

@@ -23,7 +23,7 @@ const PAGE_MAX = 1000n;
 /** Bytes of a value that a line of `history` shows. */
 const EXCERPT_SIZE = 200;
 
-export async function ls(invocation: Invocation): Promise<number> {
+export async function ls(invocation: Invocation): Promise<void> {
   const { arguments: args, console, flags } = invocation;
   if (args.length > 1) throw badArguments("ls takes one prefix");
   const prefix = rawBytes(args[0] ?? "");
@@ -56,7 +56,6 @@ export async function ls(invocation: Invocation): Promise<number> {
   ]);
   show(session, console, listed, ["keys", "size", "name"], rows);
   if (items.length === 0 && console.isOutputTerminal) console.error(`No key begins with ${quotedBytes(prefix)}.\n`);
-  return ExitCode.SUCCESS;
 }
 
 /**
@@ -83,7 +82,7 @@ async function folderSizes(
   return undefined;
 }
 
-export async function history(invocation: Invocation): Promise<number> {
+export async function history(invocation: Invocation): Promise<void> {
   const { arguments: [text], flags, console } = invocation;
   const key = rawBytes(text), limit = Number(flags.integer("limit")) || Infinity;
   const isPrefix = flags.boolean("prefix");
@@ -111,7 +110,6 @@ export async function history(invocation: Invocation): Promise<number> {
   }
   if (more) console.error("There are older changes; --limit 0 shows all.\n");
   else if (compact_revision > 0n) console.error(`Changes before revision ${compact_revision} have been compacted.\n`);
-  return ExitCode.SUCCESS;
 }
 
 async function keyChanges(session: Session, key: Uint8Array, limit: number): Promise<Changes> {

@@ -24,7 +24,7 @@ export async function endpointsOf(session: Session, isWholeCluster: boolean): Pr
   }
 }
 
-export async function endpointHealth(invocation: Invocation): Promise<number> {
+export async function endpointHealth(invocation: Invocation): Promise<void> {
   // Each endpoint gets its own connection and login, so that an unhealthy member cannot fail the others' checks.
   const session = await openSession(invocation, false);
   const endpoints = await endpointsOf(session, invocation.flags.boolean("cluster"));
@@ -37,7 +37,7 @@ export async function endpointHealth(invocation: Invocation): Promise<number> {
     }
   }
   session.show("endpointHealth", list);
-  if (ill.length === 0) return ExitCode.SUCCESS;
+  if (ill.length === 0) return;
   // Causes are diagnosed only on a terminal, because that takes time, and a scripted probe may have a deadline.
   const causes = invocation.console.isTerminal ? await Promise.all(checks.map(({ findCause }) => findCause())) : [];
   throw new CommandError(ExitCode.ERROR, ["unhealthy cluster", ...new Set(causes.flat())].join("\n"));
@@ -92,13 +92,12 @@ export async function endpointStatus(invocation: Invocation): Promise<number> {
   return failure === undefined ? ExitCode.SUCCESS : ExitCode.ERROR;
 }
 
-export async function endpointHashKv(invocation: Invocation): Promise<number> {
+export async function endpointHashKv(invocation: Invocation): Promise<void> {
   const session = await openSession(invocation);
   const revision = invocation.flags.integer("rev");
   const { responses, failure } = await askEach(session, invocation, Maintenance.hashKv, { revision }, "hash");
   session.show("endpointHashKv", responses);
   if (failure !== undefined) throw new CommandError(ExitCode.ERROR, failure);
-  return ExitCode.SUCCESS;
 }
 
 async function askEach<Request, Response>(
@@ -126,7 +125,7 @@ async function askEach<Request, Response>(
   return { responses, failure };
 }
 
-export async function moveLeader(invocation: Invocation): Promise<number> {
+export async function moveLeader(invocation: Invocation): Promise<void> {
   expectArguments(invocation, 1, "move-leader command needs 1 argument");
   const findId = memberNamed(invocation, badArguments);
   const session = await openSession(invocation);
@@ -137,7 +136,7 @@ export async function moveLeader(invocation: Invocation): Promise<number> {
     const { header, leader } = await at.call(Maintenance.status, {});
     if (header?.member_id !== leader) continue;
     session.show("moveLeader", { response: await at.call(Maintenance.moveLeader, { targetID: to }), from: leader, to });
-    return ExitCode.SUCCESS;
+    return;
   }
   throw badArguments(`no leader endpoint given at [${endpoints.join(" ")}]`);
 }

@@ -32,7 +32,7 @@ const ZERO = new Uint8Array(1);
 const ORDERS: Readonly<Record<string, number>> = { "": 0, ASCEND: 1, DESCEND: 2 };
 const TARGETS: Readonly<Record<string, number>> = { "": 0, KEY: 0, VERSION: 1, CREATE: 2, MODIFY: 3, VALUE: 4 };
 
-export async function get(invocation: Invocation): Promise<number> {
+export async function get(invocation: Invocation): Promise<void> {
   const { flags } = invocation;
   const request = rangeRequest(invocation.arguments, flags);
   const session = await openSession(invocation);
@@ -52,7 +52,6 @@ export async function get(invocation: Invocation): Promise<number> {
   if (isMissing && console.isOutputTerminal && console.program === "keelson") {
     await notePrefix(session, request, console);
   }
-  return ExitCode.SUCCESS;
 }
 
 /** Tells the user if a missing key is a prefix of others. It is only a hint, so errors are ignored. */
@@ -150,7 +149,7 @@ function rangeOf(args: readonly string[], flags: FlagValues): { key: Uint8Array;
   return isFromKey ? { key: key.length === 0 ? ZERO : key, range_end: ZERO } : { key };
 }
 
-export async function put(invocation: Invocation): Promise<number> {
+export async function put(invocation: Invocation): Promise<void> {
   const { flags } = invocation;
   const TTL = flags.integer("ttl");
   if (flags.isSet("ttl")) {
@@ -164,7 +163,6 @@ export async function put(invocation: Invocation): Promise<number> {
   const session = await openSession(invocation);
   const lease = TTL > 0n ? (await session.call(Lease.grant, { TTL })).ID : request.lease;
   session.show("put", { response: await session.call(KV.put, { ...request, lease }) });
-  return ExitCode.SUCCESS;
 }
 
 /** Builds the request of `put`. Throws a CommandError for invalid arguments or flags. */
@@ -191,11 +189,10 @@ export async function putRequest(
   return { key: rawBytes(args[0]), value, lease, prev_kv, ignore_value, ignore_lease };
 }
 
-export async function del(invocation: Invocation): Promise<number> {
+export async function del(invocation: Invocation): Promise<void> {
   const request = await deleteRequest(invocation.arguments, invocation.flags, invocation.console);
   const session = await openSession(invocation);
   session.show("del", { response: await session.call(KV.deleteRange, request) });
-  return ExitCode.SUCCESS;
 }
 
 /** A range end without `--range` may be a mistake, so this warns and waits briefly. Throws a CommandError. */
@@ -220,13 +217,12 @@ export async function deleteRequest(
   return { ...range, prev_kv: flags.boolean("prev-kv") };
 }
 
-export async function compaction(invocation: Invocation): Promise<number> {
+export async function compaction(invocation: Invocation): Promise<void> {
   expectArguments(invocation, 1, "compaction command needs 1 argument");
   const revision = parseDecimal(invocation.arguments[0], (reason) => new CommandError(ExitCode.ERROR, reason));
   const session = await openSession(invocation);
   await session.call(KV.compact, { revision, physical: invocation.flags.boolean("physical") });
   invocation.console.out(`compacted revision ${revision}\n`);
-  return ExitCode.SUCCESS;
 }
 
 function badFeature(message: string): CommandError {

@@ -9,7 +9,7 @@ import { leaseIdText } from "../../terminal/output/mod.ts";
 import { expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
 import { openSession } from "../../connection/mod.ts";
 
-export async function grantLease(invocation: Invocation): Promise<number> {
+export async function grantLease(invocation: Invocation): Promise<void> {
   const [ttl] = expectArguments(invocation, 1, "lease grant command needs TTL argument");
   // Only `keelson` accepts a duration such as "5m". etcdctl takes only a number of seconds.
   const durationMs = invocation.console.program === "keelson" && /[a-z]$/.test(ttl) ? parseDuration(ttl) : undefined;
@@ -19,35 +19,31 @@ export async function grantLease(invocation: Invocation): Promise<number> {
   const session = await openSession(invocation);
   const call = session.caller.call(Lease.grant, { TTL }, session.deadline());
   session.show("grant", { response: await session.checked(call, ExitCode.ERROR, "failed to grant lease") });
-  return ExitCode.SUCCESS;
 }
 
-export async function revokeLease(invocation: Invocation): Promise<number> {
+export async function revokeLease(invocation: Invocation): Promise<void> {
   const [text] = expectArguments(invocation, 1, "lease revoke command needs 1 argument");
   const id = parseLeaseId(text);
   const session = await openSession(invocation);
   const call = session.caller.call(Lease.revoke, { ID: id }, session.deadline());
   session.show("revoke", { response: await session.checked(call, ExitCode.ERROR, "failed to revoke lease"), id });
-  return ExitCode.SUCCESS;
 }
 
-export async function timeToLive(invocation: Invocation): Promise<number> {
+export async function timeToLive(invocation: Invocation): Promise<void> {
   const [text] = expectArguments(invocation, 1, "lease timetolive command needs lease ID as argument");
   const ID = parseLeaseId(text);
   const keys = invocation.flags.boolean("keys");
   const session = await openSession(invocation);
   const response = await session.call(Lease.timeToLive, { ID, keys }, {}, ExitCode.BAD_CONNECTION);
   session.show("timeToLive", { response, hasKeys: keys });
-  return ExitCode.SUCCESS;
 }
 
-export async function listLeases(invocation: Invocation): Promise<number> {
+export async function listLeases(invocation: Invocation): Promise<void> {
   const session = await openSession(invocation);
   session.show("leases", { response: await session.call(Lease.leases, {}, {}, ExitCode.BAD_CONNECTION) });
-  return ExitCode.SUCCESS;
 }
 
-export async function keepAlive(invocation: Invocation): Promise<number> {
+export async function keepAlive(invocation: Invocation): Promise<void> {
   const [text] = expectArguments(invocation, 1, "lease keep-alive command needs lease ID as argument");
   const id = parseLeaseId(text);
   const session = await openSession(invocation);
@@ -59,11 +55,10 @@ export async function keepAlive(invocation: Invocation): Promise<number> {
     }
     if (response.TTL <= 0n) break;
     session.show("keepAlive", { response });
-    if (isOnce) return ExitCode.SUCCESS;
+    if (isOnce) return;
     await sleep(Number(response.TTL) * 1000 / 3);
   }
   if (session.display.format === "simple") {
     invocation.console.out(`lease ${leaseIdText(id)} expired or revoked.\n`);
   }
-  return ExitCode.SUCCESS;
 }

@@ -1,7 +1,7 @@
 /** Implements the `alarm` and `downgrade` commands. */
 
 import { Maintenance } from "../../client/messages/mod.ts";
-import { badArguments, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, type Invocation } from "../../terminal/command_line/mod.ts";
 import { expectArguments } from "./numbers.ts";
 import { openSession } from "../../connection/mod.ts";
 
@@ -9,15 +9,14 @@ import { openSession } from "../../connection/mod.ts";
 const GET = 0, DEACTIVATE = 2;
 const ACTIONS = ["validate", "enable", "cancel"] as const;
 
-export async function listAlarms(invocation: Invocation): Promise<number> {
+export async function listAlarms(invocation: Invocation): Promise<void> {
   expectArguments(invocation, 0, "alarm list command accepts no arguments");
   const session = await openSession(invocation);
   session.show("alarm", { response: await session.call(Maintenance.alarm, { action: GET }) });
-  return ExitCode.SUCCESS;
 }
 
 /** Disarms all active alarms, and prints them. */
-export async function disarmAlarms(invocation: Invocation): Promise<number> {
+export async function disarmAlarms(invocation: Invocation): Promise<void> {
   expectArguments(invocation, 0, "alarm disarm command accepts no arguments");
   const session = await openSession(invocation);
   const { alarms } = await session.call(Maintenance.alarm, { action: GET });
@@ -26,10 +25,9 @@ export async function disarmAlarms(invocation: Invocation): Promise<number> {
     disarmed.push(...(await session.call(Maintenance.alarm, { action: DEACTIVATE, memberID, alarm })).alarms);
   }
   session.show("alarm", { response: { header: undefined, alarms: disarmed } });
-  return ExitCode.SUCCESS;
 }
 
-export async function downgrade(invocation: Invocation, action: typeof ACTIONS[number]): Promise<number> {
+export async function downgrade(invocation: Invocation, action: typeof ACTIONS[number]): Promise<void> {
   const { arguments: args } = invocation;
   if (action !== "cancel") {
     if (args.length < 1) throw badArguments("TARGET_VERSION not provided");
@@ -40,5 +38,4 @@ export async function downgrade(invocation: Invocation, action: typeof ACTIONS[n
   const version = action === "cancel" ? "" : args[0];
   const response = await session.call(Maintenance.downgrade, { action: ACTIONS.indexOf(action), version });
   session.show("downgrade", { response, action });
-  return ExitCode.SUCCESS;
 }

@@ -8,7 +8,7 @@ import { isSerializable } from "./keys.ts";
 import { memberNamed } from "./member_names.ts";
 import { openSession } from "../../connection/mod.ts";
 
-export async function addMember(invocation: Invocation): Promise<number> {
+export async function addMember(invocation: Invocation): Promise<void> {
   const { arguments: args, flags, console } = invocation;
   if (args.length < 1) throw badArguments("member name not provided");
   if (args.length > 1) {
@@ -34,19 +34,17 @@ export async function addMember(invocation: Invocation): Promise<number> {
         `ETCD_INITIAL_CLUSTER_STATE="existing"\n`,
     );
   }
-  return ExitCode.SUCCESS;
 }
 
-export async function removeMember(invocation: Invocation): Promise<number> {
+export async function removeMember(invocation: Invocation): Promise<void> {
   const findId = memberOf(invocation);
   const session = await openSession(invocation);
   const id = await findId(session);
   const response = await session.call(Cluster.memberRemove, { ID: id });
   session.show("memberChange", { response, id, verb: "removed from" });
-  return ExitCode.SUCCESS;
 }
 
-export async function updateMember(invocation: Invocation): Promise<number> {
+export async function updateMember(invocation: Invocation): Promise<void> {
   const findId = memberOf(invocation);
   const urls = invocation.flags.string("peer-urls");
   if (urls === "") throw badArguments("member peer urls not provided");
@@ -55,23 +53,20 @@ export async function updateMember(invocation: Invocation): Promise<number> {
   const id = await findId(session);
   const response = await session.call(Cluster.memberUpdate, { ID: id, peerURLs });
   session.show("memberChange", { response, id, verb: "updated in" });
-  return ExitCode.SUCCESS;
 }
 
-export async function promoteMember(invocation: Invocation): Promise<number> {
+export async function promoteMember(invocation: Invocation): Promise<void> {
   const findId = memberOf(invocation);
   const session = await openSession(invocation);
   const id = await findId(session);
   const response = await session.call(Cluster.memberPromote, { ID: id });
   session.show("memberChange", { response, id, verb: "promoted in" });
-  return ExitCode.SUCCESS;
 }
 
-export async function listMembers(invocation: Invocation): Promise<number> {
+export async function listMembers(invocation: Invocation): Promise<void> {
   const linearizable = !isSerializable(invocation.flags.string("consistency"));
   const session = await openSession(invocation);
   session.show("memberList", { response: await session.call(Cluster.memberList, { linearizable }) });
-  return ExitCode.SUCCESS;
 }
 
 function memberOf(invocation: Invocation): ReturnType<typeof memberNamed> {

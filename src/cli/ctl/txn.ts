@@ -32,7 +32,7 @@ const REQUESTS: Command = {
 /** The values of etcd's enum CompareResult. */
 const RESULTS: Readonly<Record<string, number>> = { "=": 0, ">": 1, "<": 2, "!=": 3 };
 
-export async function txn(invocation: Invocation): Promise<number> {
+export async function txn(invocation: Invocation): Promise<void> {
   const { console, flags } = invocation;
   expectArguments(invocation, 0, "txn command does not accept argument");
   const session = await openSession(invocation);
@@ -61,7 +61,6 @@ export async function txn(invocation: Invocation): Promise<number> {
   session.show("txn", {
     response: await session.call(KV.txn, { compare, success, failure }, { isPatient: isInputTerminal }),
   });
-  return ExitCode.SUCCESS;
 }
 
 async function parseRequest(line: string, console: Console): Promise<Init<RequestOp>> {

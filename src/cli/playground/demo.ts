@@ -8,7 +8,7 @@ import { STATUS_INTERVAL_MS } from "../limits.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { KV } from "../../client/messages/mod.ts";
-import { type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import type { Console, Invocation } from "../../terminal/command_line/mod.ts";
 import { typedClientCommand } from "../../io/system/mod.ts";
 import { putDemoData } from "./demo_data.ts";
 import type { LocalMember } from "../../package/local/mod.ts";
@@ -21,7 +21,7 @@ const NAMES = ["a", "b", "c"];
 const PORT_STEP = 10;
 const DEMO_WRITE_INTERVAL_MS = 50;
 
-export async function runDemo({ flags, console }: Invocation): Promise<number> {
+export async function runDemo({ flags, console }: Invocation): Promise<void> {
   const port = firstPort(flags, (NAMES.length - 1) * PORT_STEP + 1);
   const addresses = NAMES.map((name, index) => ({
     name,
@@ -36,10 +36,9 @@ export async function runDemo({ flags, console }: Invocation): Promise<number> {
   const caller = openCaller(settings);
   const demo = new Demo(members, settings, caller, console);
   try {
-    if (!await startAll(members, interrupted)) return ExitCode.SUCCESS;
+    if (!await startAll(members, interrupted)) return;
     await putDemoData(caller);
     await Promise.race([demo.run(), interrupted]);
-    return ExitCode.SUCCESS;
   } finally {
     demo.end();
     caller.close();

@@ -11,7 +11,7 @@ import { caBundleOf } from "../trust/mod.ts";
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 const REQUEST_MS_MAX = 30_000;
 
-export async function publishCa(invocation: Invocation): Promise<number> {
+export async function publishCa(invocation: Invocation): Promise<void> {
   const { console, arguments: [name] } = invocation;
   const bundle = await caBundleOf(invocation);
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = console.environment;
@@ -31,5 +31,4 @@ export async function publishCa(invocation: Invocation): Promise<number> {
     throw new CommandError(ExitCode.ERROR, `cannot update the ConfigMap ${name}: ${(error as Error).message}`);
   }
   console.out(`Wrote ca.crt to the ConfigMap ${name}.\n`);
-  return ExitCode.SUCCESS;
 }

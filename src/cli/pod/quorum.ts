@@ -27,13 +27,13 @@ interface Verdict {
   readonly text: string;
 }
 
-export async function checkUpgrade(invocation: Invocation): Promise<number> {
+export async function checkUpgrade(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
   // Succeed before reading the settings if there are no pods. Argo CD also runs this hook before the first sync, when
   // not even the cluster secret exists.
   if (!(await Promise.all(flags.strings("endpoints").map(mayExist))).includes(true)) {
     console.out("The upgrade may begin: no member has a pod.\n");
-    return ExitCode.SUCCESS;
+    return;
   }
   const settings = await readSettings(flags, console).catch((error: unknown) => {
     throw error instanceof CommandError ? new CommandError(error.code, `${error.message}\n${REMEDY}`) : error;
@@ -41,14 +41,13 @@ export async function checkUpgrade(invocation: Invocation): Promise<number> {
   const { canSpare, text } = await awaitSpare(settings, () => judgeCluster(settings));
   if (!canSpare) throw new CommandError(ExitCode.ERROR, `the cluster cannot spare a member: ${text}\n${REMEDY}`);
   console.out(`The upgrade may begin: ${text}.\n`);
-  return ExitCode.SUCCESS;
 }
 
 /**
  * Waits, for a limited time, until the cluster can spare this member. The Helm chart of 0.2.0 runs this as its preStop
  * hook, even with a newer image.
  */
-export async function delayStop({ flags, console }: Invocation): Promise<number> {
+export async function delayStop({ flags, console }: Invocation): Promise<void> {
   const settings = await readSettings(flags, console);
   const { canSpare, text } = await awaitSpare(settings, async () => {
     const view = await readPeers(settings, settings.endpoints[0]);
@@ -60,7 +59,6 @@ export async function delayStop({ flags, console }: Invocation): Promise<number>
     };
   });
   console.out(`The member ${canSpare ? "may stop" : "stops although the quorum needs it"}: ${text}.\n`);
-  return ExitCode.SUCCESS;
 }
 
 /** Polls `judge` until the cluster can spare a member or the time limit expires, and returns the last verdict. */

@@ -4,7 +4,7 @@ import { PROTO_FILES } from "../../gen/proto_files.ts";
 import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
 
-export function writeProtoFiles({ flags, console, arguments: [directory] }: Invocation): number {
+export function writeProtoFiles({ flags, console, arguments: [directory] }: Invocation): void {
   if (directory === "") throw badArguments("the directory's name is empty; pass . for the working directory");
   const files = Object.entries(PROTO_FILES).map(([name, text]) => ({ path: join(directory, name), text, mode: 0o666 }));
   try {
@@ -21,7 +21,6 @@ export function writeProtoFiles({ flags, console, arguments: [directory] }: Invo
   } catch (error) {
     throw new CommandError(ExitCode.ERROR, `cannot write to ${directory}: ${(error as Error).message}`);
   }
-  return ExitCode.SUCCESS;
 }
 
 /** Compares the file on disk with `text`. Throws if the file could not be written even with --force. */

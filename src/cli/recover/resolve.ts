@@ -11,7 +11,7 @@ const RESULTS = {
  * `keelson resolve` records whether to keep or discard a member's data that conflicts with its cluster's. It writes
  * that decision to the data directory, where the member finds it.
  */
-export async function resolve({ flags, console }: Invocation): Promise<number> {
+export async function resolve({ flags, console }: Invocation): Promise<void> {
   if (flags.boolean("keep") === flags.boolean("discard")) {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, "pass either --discard or --keep");
   }
@@ -30,5 +30,4 @@ export async function resolve({ flags, console }: Invocation): Promise<number> {
   }
   await file.resolve(resolution);
   console.out(`${RESULTS[resolution]}\nThat happens within seconds if it runs, and otherwise at its next start.\n`);
-  return ExitCode.SUCCESS;
 }

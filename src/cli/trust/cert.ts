@@ -10,17 +10,16 @@ import { type OutputFile, replaceAll } from "../output_files.ts";
 const NAME_LENGTH_MAX = 64;
 const LIFETIME_MS_MIN = 1000;
 
-export async function printCa(invocation: Invocation): Promise<number> {
+export async function printCa(invocation: Invocation): Promise<void> {
   const realm = invocation.flags.boolean("peer") ? "peer" : "client";
   invocation.console.out(await bundleOf(invocation, realm));
-  return ExitCode.SUCCESS;
 }
 
 export async function bundleOf(invocation: Invocation, realm: "client" | "peer"): Promise<string> {
   return await derivedBundle(await secretsOf(invocation), realm);
 }
 
-export async function issueCertificate(invocation: Invocation): Promise<number> {
+export async function issueCertificate(invocation: Invocation): Promise<void> {
   const { flags, console, arguments: [user] } = invocation;
   if (user === "" || [...user].length > NAME_LENGTH_MAX || /\p{Cc}/u.test(user)) {
     throw badArguments(`a user name in a certificate has 1 to ${NAME_LENGTH_MAX} characters, and no control character`);
@@ -55,7 +54,6 @@ export async function issueCertificate(invocation: Invocation): Promise<number> 
     `Issued a certificate for user ${JSON.stringify(user)}, valid until ${until}. Use it with:\n` +
       `  --cacert ${ca.path} --cert ${certificate.path} --key ${key.path}\n`,
   );
-  return ExitCode.SUCCESS;
 }
 
 async function secretsOf({ flags, console }: Invocation): Promise<Secrets> {

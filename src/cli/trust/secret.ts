@@ -1,10 +1,10 @@
 import { fchmodSync, fstatSync } from "node:fs";
-import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import type { Invocation } from "../../terminal/command_line/mod.ts";
 import { newSecret } from "../../transport/tls/mod.ts";
 
 const STANDARD_OUTPUT = 1;
 
-export async function printNewSecret({ console }: Invocation): Promise<number> {
+export async function printNewSecret({ console }: Invocation): Promise<void> {
   try {
     // With `> secret`, the shell creates a file that all users can read, so restrict it to its owner. A file that
     // already has contents keeps the mode that its owner chose.
@@ -15,5 +15,4 @@ export async function printNewSecret({ console }: Invocation): Promise<number> {
     // exposed.
   }
   console.out(`${newSecret()}\n`);
-  return ExitCode.SUCCESS;
 }

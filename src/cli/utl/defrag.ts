@@ -21,7 +21,7 @@ import { Buckets } from "./rewrite.ts";
 import { mainRevision } from "./schema.ts";
 import { readRemainder } from "./source_wal.ts";
 
-export async function defragmentDirectory({ flags, console }: Invocation): Promise<number> {
+export async function defragmentDirectory({ flags, console }: Invocation): Promise<void> {
   const directory = flags.string("data-dir");
   if (!flags.isSet("data-dir")) {
     throw new CommandError(ExitCode.ERROR, "--compact needs --data-dir; on running members use `compaction`");
@@ -53,7 +53,6 @@ export async function defragmentDirectory({ flags, console }: Invocation): Promi
         took: formatDuration(performance.now() - beganMs),
       });
     });
-    return ExitCode.SUCCESS;
   } catch (error) {
     if (!(error instanceof CommandError || isExpectedFailure(error))) throw error;
     throw new CommandError(ExitCode.ERROR, `Failed to defragment etcd data[${directory}] (${error.message})`);

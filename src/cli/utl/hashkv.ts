@@ -15,7 +15,7 @@ import { warnOfWal } from "./source_wal.ts";
 /** Initial capacity for rows and keys; it doubles when full. */
 const HASHED_ROWS_MIN = 65536;
 
-export async function hashFile({ flags, arguments: paths, console }: Invocation): Promise<number> {
+export async function hashFile({ flags, arguments: paths, console }: Invocation): Promise<void> {
   const printer = printerOf(flags);
   await requireFile(paths[0]);
   const revision = flags.integer("rev");
@@ -31,7 +31,6 @@ export async function hashFile({ flags, arguments: paths, console }: Invocation)
     },
   );
   console.out(printer.hashKv(hash));
-  return ExitCode.SUCCESS;
 }
 
 /**

@@ -21,7 +21,7 @@ const OLDEST: SchemaVersion = { major: 3, minor: 5 };
 const FIRST_NAMED: SchemaVersion = { major: 3, minor: 6 };
 const NEWEST: SchemaVersion = { major: 3, minor: 7 };
 
-export async function migrateDirectory({ flags, console }: Invocation): Promise<number> {
+export async function migrateDirectory({ flags, console }: Invocation): Promise<void> {
   const target = readTarget(flags.string("target-version"));
   const directory = flags.string("data-dir");
   const path = databasePath(directory);
@@ -33,7 +33,6 @@ export async function migrateDirectory({ flags, console }: Invocation): Promise<
     progress,
     (database) => migrate(database, directory, target, flags.boolean("force"), console, progress),
   );
-  return ExitCode.SUCCESS;
 }
 
 function readTarget(text: string): SchemaVersion {

@@ -13,7 +13,7 @@ import { checkDigest } from "./digest.ts";
 import { findKey, isTombstoneKey, mainRevision, readStorageVersion } from "./schema.ts";
 import { warnOfWal } from "./source_wal.ts";
 
-export async function showSnapshotStatus({ flags, arguments: paths, console }: Invocation): Promise<number> {
+export async function showSnapshotStatus({ flags, arguments: paths, console }: Invocation): Promise<void> {
   if (paths.length !== 1) {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, "snapshot status requires exactly one argument");
   }
@@ -26,7 +26,6 @@ export async function showSnapshotStatus({ flags, arguments: paths, console }: I
     return await progress.reading("hashing", database.size, () => readStatus(database));
   });
   console.out(printer.status(status));
-  return ExitCode.SUCCESS;
 }
 
 async function checkFile(database: BoltDatabase, progress: FileProgress): Promise<void> {

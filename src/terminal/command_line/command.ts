@@ -97,8 +97,11 @@ export interface Command {
   readonly note?: string;
   /** On a root: whether an error other than a CommandError is printed as a failure, instead of passed on as a bug. */
   isExpected?(error: unknown): Promise<boolean>;
-  /** Returns the exit code, or throws a CommandError. It is absent if the command only has subcommands. */
-  run?(invocation: Invocation): Promise<number>;
+  /**
+   * Returns the exit code, or nothing for success, or throws a CommandError. It is absent if the command only has
+   * subcommands.
+   */
+  run?(invocation: Invocation): Promise<number | void>;
 }
 
 export function badArguments(message: string): CommandError {

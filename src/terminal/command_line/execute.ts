@@ -19,7 +19,7 @@ export async function execute(root: Command, args: readonly string[], console: C
   const found = findCommand(root, args.slice(isHelp ? 1 : 0));
   const name = found.path.map((command) => command.name).join(" ");
   try {
-    return await (isHelp ? help : run)(found, console);
+    return await (isHelp ? help : run)(found, console) ?? ExitCode.SUCCESS;
   } catch (error) {
     if (error instanceof CommandError) {
       const isExplained = error.code !== ExitCode.BAD_ARGUMENTS || error.message.includes("\n");
@@ -44,14 +44,13 @@ async function helpOf(path: readonly Command[]): Promise<string> {
   return (await import("./usage.ts")).helpText(path);
 }
 
-async function help({ path, args }: Found, console: Console): Promise<number> {
+async function help({ path, args }: Found, console: Console): Promise<void> {
   const unknown = args[firstPlain(args, flagsOf(path))];
   if (unknown !== undefined && path.at(-1)!.run === undefined) throw unknownCommand(path, unknown);
   console.out(await helpOf(path));
-  return ExitCode.SUCCESS;
 }
 
-async function run({ path, args }: Found, console: Console): Promise<number> {
+async function run({ path, args }: Found, console: Console): Promise<number | void> {
   const command = path[path.length - 1];
   const flags = flagsOf(path);
   // If no subcommand has matched, report the unknown command before any error in its flags.
@@ -62,7 +61,7 @@ async function run({ path, args }: Found, console: Console): Promise<number> {
   if (command.run === undefined && plain.length > 0 && !flags.boolean("help")) throw unknownCommand(path, plain[0]);
   if (flags.boolean("help") || command.run === undefined) {
     console.out(await helpOf(path));
-    return ExitCode.SUCCESS;
+    return;
   }
   if (command.argumentCount !== undefined && plain.length !== command.argumentCount) {
     throw new UsageError(`accepts ${command.argumentCount} arg(s), received ${plain.length}`);

@@ -28,7 +28,7 @@ import { namespaceJson, tenantJson, warningsText } from "./report.ts";
 import { addRole, hasRole, readGrants, roleName, rolesDoubt } from "./role.ts";
 import { callService } from "./service.ts";
 
-export async function createNamespace(invocation: Invocation): Promise<number> {
+export async function createNamespace(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
   const name = readName(invocation, "create"), limits = readLimits(flags);
   const prefix = readPrefix(flags, "A namespace requires --prefix, such as --prefix /acme/."),
@@ -58,7 +58,6 @@ export async function createNamespace(invocation: Invocation): Promise<number> {
   console.out(`Namespace ${keyText(name)} created\n`);
   if (role !== undefined) console.out(`Role ${keyText(name)} can read and write ${keyText(prefix)}\n`);
   if (!namespace.is_counting) console.error(warningsText(namespace));
-  return ExitCode.SUCCESS;
 }
 
 /** Returns a warning if the prefix looks wrong for deleting all its keys. */
@@ -74,7 +73,7 @@ function maintenance(session: Session): CallOptions {
   return { ...session.deadline(), isMaintenance: true };
 }
 
-export async function updateNamespace(invocation: Invocation): Promise<number> {
+export async function updateNamespace(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
   const name = readName(invocation, "update"), limits = readLimits(flags);
   const child = flags.isSet("child") ? readBytes(flags.string("child")) : undefined, reset = flags.boolean("reset");
@@ -95,7 +94,6 @@ export async function updateNamespace(invocation: Invocation): Promise<number> {
   if (asJson) return printJson(console, tenant === undefined ? namespaceJson(namespace) : tenantJson(tenant));
   console.out(`Namespace ${keyText(name)} updated${tenant === undefined ? "" : ` for ${keyText(tenant.prefix)}`}\n`);
   console.error(warningsText(namespace));
-  return ExitCode.SUCCESS;
 }
 
 function serverWarnings({ warnings }: NamespaceResponse): string {
@@ -112,7 +110,7 @@ function requireLimits({ limits }: Pick<Namespace, "limits">, wanted: Partial<Na
   );
 }
 
-export async function deleteNamespace(invocation: Invocation): Promise<number> {
+export async function deleteNamespace(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
   const name = readName(invocation, "delete");
   const session = await openSession(invocation);
@@ -128,7 +126,6 @@ export async function deleteNamespace(invocation: Invocation): Promise<number> {
   }
   const keys = deletedKeys === undefined ? "; its keys were kept" : ` with ${keyCountText(deletedKeys)}`;
   console.out(`Namespace ${keyText(name)} deleted${keys}\n`);
-  return ExitCode.SUCCESS;
 }
 
 /** Deletes the keys of the namespace `name`, and returns their number. Without --yes, it asks the user first. */
@@ -156,7 +153,6 @@ async function confirm(console: Console, { prefix, each }: Namespace, count: num
   if (!await readConfirmation(console)) throw new CommandError(ExitCode.ERROR, "nothing was deleted");
 }
 
-function printJson(console: Console, value: object): number {
+function printJson(console: Console, value: object): void {
   console.out(`${JSON.stringify(value)}\n`);
-  return ExitCode.SUCCESS;
 }

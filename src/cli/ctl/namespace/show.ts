@@ -12,7 +12,7 @@ import { readName } from "./arguments.ts";
 import { listText, namespaceJson, namespaceText, tenantJson, tenantsText, warningsText } from "./report.ts";
 import { callService } from "./service.ts";
 
-export async function listNamespaces(invocation: Invocation): Promise<number> {
+export async function listNamespaces(invocation: Invocation): Promise<void> {
   const { console } = invocation;
   expectArguments(invocation, 0, "namespace list does not accept any arguments");
   const session = await openSession(invocation);
@@ -22,17 +22,16 @@ export async function listNamespaces(invocation: Invocation): Promise<number> {
   const ignored = response.ignored.map(({ name, reason }) => ({ name: keyText(name), reason }));
   if (asJson) {
     console.out(`${JSON.stringify({ namespaces: namespaces.map((one) => namespaceJson(one)), ignored })}\n`);
-    return ExitCode.SUCCESS;
+    return;
   }
   console.out(namespaces.length === 0 ? "No namespaces\n" : listText(namespaces));
   console.error(namespaces.map(warningsText).join(""));
   for (const { name, reason } of ignored) {
     console.error(`Warning: the definition of ${name} is ignored (${reason}); "namespace delete" removes it\n`);
   }
-  return ExitCode.SUCCESS;
 }
 
-export async function getNamespace(invocation: Invocation): Promise<number> {
+export async function getNamespace(invocation: Invocation): Promise<void> {
   const { console } = invocation;
   const name = readName(invocation, "get");
   const session = await openSession(invocation);
@@ -45,7 +44,7 @@ export async function getNamespace(invocation: Invocation): Promise<number> {
   }
   const namespace = page.namespace!;
   console.out(asJson ? `${JSON.stringify(namespaceJson(namespace, children))}\n` : namespaceText(namespace, children));
-  if (asJson) return ExitCode.SUCCESS;
+  if (asJson) return;
   console.error(warningsText(namespace));
   const tenants = await readTenants((request) => callService(session, Namespaces.usage, request), new Uint8Array())
     .catch((error) => {
@@ -55,10 +54,9 @@ export async function getNamespace(invocation: Invocation): Promise<number> {
   for (const { text, remedy } of tenants ? shareConditions(tenants, namespace.name) : []) {
     console.error(`Warning: ${text}\nTo make room, ${remedy}.\n`);
   }
-  return ExitCode.SUCCESS;
 }
 
-export async function showUsage(invocation: Invocation): Promise<number> {
+export async function showUsage(invocation: Invocation): Promise<void> {
   const { console, arguments: [prefix = "", ...others] } = invocation;
   if (others.length > 0) throw badArguments("namespace usage takes at most one prefix");
   const session = await openSession(invocation);
@@ -69,5 +67,4 @@ export async function showUsage(invocation: Invocation): Promise<number> {
     const named = tenants.map((tenant) => ({ name: keyText(tenant.name), ...tenantJson(tenant) }));
     console.out(`${JSON.stringify({ tenants: named })}\n`);
   } else console.out(tenants.length === 0 ? "No tenant whose keys you may all read\n" : tenantsText(tenants));
-  return ExitCode.SUCCESS;
 }
