@@ -6,7 +6,7 @@
 import { Backoff } from "../../base/backoff.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { type Objects, ObjectsError, type StoredObject } from "../../io/objects.ts";
-import { CommandError, type Console } from "../../terminal/command_line/mod.ts";
+import { type Console, Interruption } from "../../terminal/command_line/mod.ts";
 import { pause } from "./keeper.ts";
 
 const OUTAGE_MS_MAX = 900_000;
@@ -67,12 +67,11 @@ export class PatientObjects implements Objects {
   }
 
   async #wait(ms: number): Promise<void> {
-    const interrupted = new AbortController();
-    const release = this.#console.onInterrupt((code) => interrupted.abort(new CommandError(code, "interrupted")));
+    const interruption = new Interruption(this.#console);
     this.#waitingCount++;
-    await pause(ms, interrupted.signal);
+    await pause(ms, interruption.signal);
     this.#waitingCount--;
-    release();
-    interrupted.signal.throwIfAborted();
+    interruption.release();
+    interruption.check();
   }
 }

@@ -7,7 +7,7 @@ import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { ownError } from "../../transport/rpc/call/mod.ts";
 import { consoleFiles } from "../../server/mod.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { CommandError, ExitCode, Interruption, type Invocation } from "../../terminal/command_line/mod.ts";
 import { commandPrefixOf } from "./command_prefix.ts";
 import { forwardedMethods } from "./forward.ts";
 import { Links } from "./links.ts";
@@ -51,10 +51,9 @@ export async function serveConsole(invocation: Invocation): Promise<void> {
       cookie: `keelson-console-${address.split(":")[1]}`,
     },
   });
-  const { promise: interrupted, resolve } = Promise.withResolvers<number>();
-  const release = console.onInterrupt(resolve);
+  const { happened, release } = new Interruption(console);
   printLink("Serving the console until Ctrl-C. Open this one-time link:");
-  await interrupted;
+  await happened;
   release();
   await server.stop(DRAIN_MS);
   session.caller.close();

@@ -8,11 +8,11 @@ import { STATUS_INTERVAL_MS } from "../limits.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { KV } from "../../client/messages/mod.ts";
-import type { Console, Invocation } from "../../terminal/command_line/mod.ts";
+import { type Console, Interruption, type Invocation } from "../../terminal/command_line/mod.ts";
 import { typedClientCommand } from "../../io/system/mod.ts";
 import { putDemoData } from "./demo_data.ts";
 import type { LocalMember } from "../../package/local/mod.ts";
-import { firstPort, interruption, ownMembers, startAll, temporaryDirectory } from "./members.ts";
+import { firstPort, ownMembers, startAll, temporaryDirectory } from "./members.ts";
 import { type ClientSettings, openCaller, readSettings } from "../../connection/mod.ts";
 import { inPlace, screenOf, type Style, styleOf, survey } from "../overview/mod.ts";
 
@@ -32,7 +32,7 @@ export async function runDemo({ flags, console }: Invocation): Promise<void> {
   const settings = { ...await readSettings(flags, console), endpoints, login: undefined, tls: undefined };
   const directory = temporaryDirectory("keelson-demo-", console);
   const members = ownMembers(directory, addresses, []);
-  const interrupted = interruption(console);
+  const interrupted = new Interruption(console).happened;
   const caller = openCaller(settings);
   const demo = new Demo(members, settings, caller, console);
   try {

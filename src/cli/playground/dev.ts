@@ -3,9 +3,9 @@
 import { rmSync } from "node:fs";
 import { connect } from "../../client/grpc/mod.ts";
 import { privateListenUrl, typedClientCommand } from "../../io/system/mod.ts";
-import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { ExitCode, Interruption, type Invocation } from "../../terminal/command_line/mod.ts";
 import { putDemoData } from "./demo_data.ts";
-import { firstPort, interruption, ownMembers, startAll, temporaryDirectory } from "./members.ts";
+import { firstPort, ownMembers, startAll, temporaryDirectory } from "./members.ts";
 
 export async function runDev({ flags, console }: Invocation): Promise<number> {
   const address = `127.0.0.1:${firstPort(flags, 0)}`;
@@ -16,7 +16,7 @@ export async function runDev({ flags, console }: Invocation): Promise<number> {
     [{ name: "dev", clientUrl: `http://${address}`, peerUrl: privateListenUrl(directory) }],
     ["--quota-auto-compaction", "--http-keys", "--cors", origins.join(",")],
   );
-  const interrupted = interruption(console);
+  const interrupted = new Interruption(console).happened;
   try {
     if (!await startAll([member], interrupted)) return ExitCode.SUCCESS;
     if (!flags.boolean("empty")) {

@@ -63,8 +63,3 @@ export async function startAll(members: readonly LocalMember[], interrupted: Pro
     throw new CommandError(ExitCode.ERROR, message + advice);
   }
 }
-
-/** Resolves with the exit code when the process is asked to end. */
-export function interruption(console: Console): Promise<number> {
-  return new Promise((resolve) => void console.onInterrupt(resolve));
-}

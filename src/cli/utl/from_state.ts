@@ -12,11 +12,11 @@ import { digestOf } from "./digest.ts";
 import {
   asRestoreError,
   bumpRevision,
-  Interruption,
   type MemberPlan,
   planLoneMember,
   planMember,
   requireVacant,
+  RestoreInterruption,
   writeMember,
 } from "./restored_member.ts";
 import { Buckets } from "./rewrite.ts";
@@ -38,7 +38,7 @@ export async function writeStateDirectory(
   { flags, console, bump, parent }: StateTarget,
 ): Promise<string> {
   const plan = await planMember(flags, 0n);
-  const interruption = new Interruption(console);
+  const interruption = new RestoreInterruption(console);
   try {
     // Check the target directories first, because loading the state takes long.
     await requireVacant(plan.dataDirectory, plan.walDirectory);
@@ -59,7 +59,7 @@ export async function writeLoneMember(
   target: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump" | "parent">,
   console: Console,
 ): Promise<bigint> {
-  const interruption = new Interruption(console);
+  const interruption = new RestoreInterruption(console);
   try {
     await requireVacant(target.dataDirectory, target.walDirectory);
     const plan = planLoneMember(member, randomSuffix(), target);
@@ -79,7 +79,7 @@ export async function writeStateFile(
   { console, bump }: Omit<StateTarget, "flags" | "parent">,
 ): Promise<void> {
   const part = `${path}.part-${randomSuffix()}`;
-  const interruption = new Interruption(console);
+  const interruption = new RestoreInterruption(console);
   try {
     if (await systemDisk.stat(path) !== undefined) throw new CommandError(ExitCode.ERROR, `${path} exists`);
     if (await systemDisk.stat(dirname(path)) === undefined) {

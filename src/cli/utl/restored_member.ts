@@ -44,6 +44,7 @@ import {
   type Console,
   ExitCode,
   type FlagValues,
+  Interruption,
 } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { readInitialCluster } from "./initial_cluster.ts";
@@ -95,33 +96,23 @@ export async function planMember(flags: FlagValues, bump: bigint): Promise<Membe
   };
 }
 
-/** Records an interrupt such as Ctrl-C, so that a restore can check for it between steps. */
-export class Interruption {
-  exitCode: number | undefined;
-  readonly release: () => void;
+/** An interruption for a restore, which checks for it between steps. */
+export class RestoreInterruption extends Interruption {
   /** A progress display whose reads and writes throw after an interrupt. */
   readonly progress: FileProgress;
-  readonly #happened = Promise.withResolvers<void>();
 
   constructor(console: Console) {
+    super(console);
     this.progress = new FileProgress(console, () => this.check());
-    this.release = console.onInterrupt((exitCode) => {
-      this.exitCode = exitCode;
-      this.#happened.resolve();
-    });
   }
 
   /**
    * Abandons `work` at an interrupt, even while it waits for an object store. So `work` must leave nothing on the disk.
    */
   async race<T>(work: Promise<T>): Promise<T> {
-    await Promise.race([work, this.#happened.promise]);
+    await Promise.race([work, this.happened]);
     this.check();
     return await work;
-  }
-
-  check(): void {
-    if (this.exitCode !== undefined) throw new CommandError(this.exitCode, "interrupted");
   }
 }
 
@@ -179,7 +170,7 @@ export async function writeMember(
   plan: MemberPlan,
   buckets: Buckets,
   console: Console,
-  interruption: Interruption,
+  interruption: RestoreInterruption,
 ): Promise<void> {
   const ancestors = await ancestorsOf(buckets, plan);
   if (keepsClusterId(buckets, plan)) {

@@ -21,10 +21,10 @@ import { DIGEST_SIZE } from "../snapshot_file.ts";
 import { checkDigest, hasDigest } from "./digest.ts";
 import {
   asRestoreError,
-  Interruption,
   type MemberPlan,
   planMember,
   requireVacant,
+  RestoreInterruption,
   writeMember,
 } from "./restored_member.ts";
 import { Buckets } from "./rewrite.ts";
@@ -41,7 +41,7 @@ export async function restoreSnapshot({ flags, arguments: paths, console }: Invo
     "snap-dir": join(plan.dataDirectory, "member", "snap"),
     "initial-memory-map-size": flags.integer("initial-memory-map-size"),
   };
-  const interruption = new Interruption(console);
+  const interruption = new RestoreInterruption(console);
   try {
     await requireVacant(plan.dataDirectory, plan.walDirectory);
     (await console.log()).info("restoring snapshot", fields);
@@ -92,7 +92,7 @@ async function restoreFrom(
   plan: MemberPlan,
   flags: FlagValues,
   console: Console,
-  interruption: Interruption,
+  interruption: RestoreInterruption,
 ): Promise<void> {
   if (!flags.boolean("skip-hash-check")) await checkDigest(database.file, interruption.progress);
   if (!flags.boolean("drop-damaged")) await refuseRecordedDamage(database);

@@ -26,13 +26,13 @@ import {
   type FlagValues,
 } from "../../terminal/command_line/mod.ts";
 import { randomSuffix } from "./data_directory.ts";
-import type { Interruption, MemberPlan } from "./restored_member.ts";
+import type { MemberPlan, RestoreInterruption } from "./restored_member.ts";
 import { readUint64 } from "./schema.ts";
 
 export interface SourceWalOptions {
   readonly flags: FlagValues;
   readonly log: CommandLog;
-  readonly interruption: Interruption;
+  readonly interruption: RestoreInterruption;
   readonly plan: MemberPlan;
 }
 

@@ -1,7 +1,7 @@
 /** How a running command hears from its user: by an interrupt, or by the reply to a prompt. */
 
 import { utf8Text } from "../../base/bytes.ts";
-import type { Console } from "./command.ts";
+import { CommandError, type Console } from "./command.ts";
 
 /** Turns an interrupt, such as Ctrl-C, into an abort signal, so that a command can clean up before it exits. */
 export class Interruption {
@@ -11,12 +11,22 @@ export class Interruption {
   exitCode: number | undefined = undefined;
   /** Stops listening. An interrupt then ends the process again. */
   readonly release: () => void;
+  /** Resolves with `exitCode` at the first interrupt. */
+  readonly happened: Promise<number>;
 
-  constructor(console: Console) {
+  constructor(console: Pick<Console, "onInterrupt">) {
+    const { promise, resolve } = Promise.withResolvers<number>();
+    this.happened = promise;
     this.release = console.onInterrupt((exitCode) => {
       this.exitCode = exitCode;
       this.#abort.abort();
+      resolve(exitCode);
     });
+  }
+
+  /** Throws a CommandError with the interrupt's exit code, if there has been an interrupt. */
+  check(): void {
+    if (this.exitCode !== undefined) throw new CommandError(this.exitCode, "interrupted");
   }
 }
 
