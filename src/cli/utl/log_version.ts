@@ -3,15 +3,7 @@
  * version that introduced it.
  */
 
-import {
-  type DescEnum,
-  type DescEnumValue,
-  type DescField,
-  type DescMessage,
-  fromBinary,
-  getOption,
-  hasOption,
-} from "@bufbuild/protobuf";
+import { fromBinary, getOption } from "@bufbuild/protobuf";
 import { reflect, type ReflectMessage } from "@bufbuild/protobuf/reflect";
 import { InternalRaftRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
 import {
@@ -48,32 +40,16 @@ function visitRequest(data: Uint8Array, newest: MinimalVersion): void {
 
 /** Visits a message and, recursively, the fields that are set. As in etcd, the elements of lists are skipped. */
 function visitMessage(message: ReflectMessage, newest: MinimalVersion): void {
-  newest.take(messageVersion(message.desc));
+  newest.take(getOption(message.desc, etcd_version_msg));
   for (const field of message.fields) {
     if (!message.isSet(field)) continue;
-    newest.take(fieldVersion(field));
+    newest.take(getOption(field, etcd_version_field));
     if (field.fieldKind === "message") {
       visitMessage(message.get(field), newest);
     } else if (field.fieldKind === "enum") {
-      newest.take(enumVersion(field.enum));
+      newest.take(getOption(field.enum, etcd_version_enum));
       const value = field.enum.value[message.get(field) as number];
-      if (value !== undefined) newest.take(enumValueVersion(value));
+      if (value !== undefined) newest.take(getOption(value, etcd_version_enum_value));
     }
   }
-}
-
-function messageVersion(message: DescMessage): string {
-  return hasOption(message, etcd_version_msg) ? getOption(message, etcd_version_msg) : "";
-}
-
-function fieldVersion(field: DescField): string {
-  return hasOption(field, etcd_version_field) ? getOption(field, etcd_version_field) : "";
-}
-
-function enumVersion(type: DescEnum): string {
-  return hasOption(type, etcd_version_enum) ? getOption(type, etcd_version_enum) : "";
-}
-
-function enumValueVersion(value: DescEnumValue): string {
-  return hasOption(value, etcd_version_enum_value) ? getOption(value, etcd_version_enum_value) : "";
 }
