@@ -8,7 +8,7 @@ import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { readTarget } from "../moment.ts";
-import { writeStateDirectory, writeStateFile } from "../utl/mod.ts";
+import { stateWriters } from "../utl/mod.ts";
 import { backupEnds, loadParts, selectedRecordings, selectedState } from "./clusters.ts";
 import { recordRestoredFrom } from "./lineage.ts";
 
@@ -56,6 +56,7 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
         backupEndMs: ends.endMsOf(timeline.name.cluster),
       };
     };
+    const { writeStateDirectory, writeStateFile } = await stateWriters();
     let place = output;
     if (isDry) await readState(new FileProgress(console));
     else if (output === "") place = await writeStateDirectory(readState, { flags, console, bump, parent });

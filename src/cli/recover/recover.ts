@@ -14,7 +14,7 @@ import {
   readConfirmation,
 } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
-import { writeLoneMember } from "../utl/mod.ts";
+import { stateWriters } from "../utl/mod.ts";
 import { warnOfOmitted } from "./omitted.ts";
 import { reachableOf } from "./others.ts";
 import { exchange, exchangeData, placesOf, settleExchanges, walDirectoryAt } from "./places.ts";
@@ -178,6 +178,7 @@ async function recoverFrom(
     backupEndMs: ends.endMsOf(cluster) || undefined,
     commitWithoutArchive: hasArchive ? undefined : stopped.log.commit,
   };
+  const { writeLoneMember } = await stateWriters();
   const memberId = await writeLoneMember(
     state.buckets(),
     self,

@@ -12,7 +12,7 @@ import type { Source } from "../../client/rollback/mod.ts";
 import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { archives } from "../backup/mod.ts";
-import { loadSnapshot } from "../utl/mod.ts";
+import { snapshotLoader } from "../utl/mod.ts";
 import { earlierExport } from "./export_file.ts";
 
 /** Keys that are copied out of the state at once. */
@@ -80,6 +80,7 @@ export async function snapshotOrigin(
   if (target.kind === "time") {
     throw badArguments("a snapshot records no times\nOmit --to-time for its newest state, or use --to-revision.");
   }
+  const { loadSnapshot } = await snapshotLoader();
   const { state, close } = await loadSnapshot(path, console).catch(async (error) => {
     if (!await earlierExport(systemDisk, path).catch(() => false)) throw error;
     throw badArguments(`${path} is an export file, not a snapshot\nUse \`keelson import FILE --prune\`.`);

@@ -3,23 +3,19 @@
  * next rewrite, and a copy must not keep what the operator has deleted and compacted.
  */
 
-import { latin1, utf8 } from "../../base/bytes.ts";
-import { Bucket, MetaKey } from "../../member/mod.ts";
+import { latin1 } from "../../base/bytes.ts";
+import { MetaKey } from "../../member/mod.ts";
 import type { BoltDatabase, BucketSource, RowCursor, RowVisitor } from "../../storage/bolt/mod.ts";
-import { findKey, isTombstoneKey, mainRevision } from "./schema.ts";
+import { findKey, isTombstoneKey, mainRevision, readMetaRevision } from "./schema.ts";
 
 /**
  * Returns the revision to which the database still has to be compacted: the later of its scheduled compaction and
  * `wanted`. Returns undefined if it is already compacted that far. Rejects with BoltError.
  */
 export async function pendingCompaction(database: BoltDatabase, wanted = -1n): Promise<bigint | undefined> {
-  const read = async (name: string): Promise<bigint> => {
-    const key = await database.get(utf8(Bucket.META), utf8(name));
-    return (key && mainRevision(key, 0, key.length)) ?? -1n;
-  };
-  const scheduled = await read(MetaKey.SCHEDULED_COMPACT_REVISION);
+  const scheduled = await readMetaRevision(database, MetaKey.SCHEDULED_COMPACT_REVISION);
   const revision = wanted > scheduled ? wanted : scheduled;
-  return revision > await read(MetaKey.FINISHED_COMPACT_REVISION) ? revision : undefined;
+  return revision > await readMetaRevision(database, MetaKey.FINISHED_COMPACT_REVISION) ? revision : undefined;
 }
 
 /**

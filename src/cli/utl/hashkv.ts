@@ -9,7 +9,7 @@ import { CommandError, ExitCode, type Invocation } from "../../terminal/command_
 import { type HashKv, printerOf } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { requireFile, withDatabase } from "./database.ts";
-import { findKey, isTombstoneKey, mainRevision } from "./schema.ts";
+import { findKey, isTombstoneKey, mainRevision, readMetaRevision } from "./schema.ts";
 import { warnOfWal } from "./source_wal.ts";
 
 /** Initial capacity for rows and keys; it doubles when full. */
@@ -39,8 +39,8 @@ export async function hashFile({ flags, arguments: paths, console }: Invocation)
  */
 async function hashHistory(database: BoltDatabase, asked: bigint): Promise<HashKv> {
   const compactRevision = maxOf(
-    await readRevision(database, MetaKey.FINISHED_COMPACT_REVISION),
-    await readRevision(database, MetaKey.SCHEDULED_COMPACT_REVISION),
+    await readMetaRevision(database, MetaKey.FINISHED_COMPACT_REVISION),
+    await readMetaRevision(database, MetaKey.SCHEDULED_COMPACT_REVISION),
   );
   if (asked > 0n && asked < compactRevision) {
     throw new CommandError(ExitCode.ERROR, "mvcc: required revision has been compacted");
@@ -132,12 +132,6 @@ async function visitRows(database: BoltDatabase, visit: RevisionVisitor): Promis
     visit(bytes, keyStart, keySize, valueStart, valueSize, main);
   };
   while (await scan.step(check));
-}
-
-/** Reads a compact revision from the meta bucket. Returns -1 if there was no compaction, as etcd does. */
-async function readRevision(database: BoltDatabase, key: string): Promise<bigint> {
-  const bytes = await database.get(utf8(Bucket.META), utf8(key));
-  return bytes === undefined ? -1n : mainRevision(bytes, 0, bytes.length) ?? -1n;
 }
 
 function maxOf(...values: bigint[]): bigint {

@@ -18,8 +18,6 @@
  * snapshot_restore, defrag, schema_version, log_version, migrate; for other commands from_state, snapshot_state.
  */
 
-import type { Console } from "../../terminal/command_line/mod.ts";
-
 export {
   DATA_DIRECTORY_FLAG,
   DEFRAG_FILE,
@@ -31,15 +29,6 @@ export {
   SNAPSHOT_STATUS,
 } from "./commands.ts";
 
-/** These wrappers let other commands write and load states. Each imports its implementation when it is called. */
-export const writeStateDirectory = async (...parameters: Parameters<FromState["writeStateDirectory"]>) =>
-  await (await import("./from_state.ts")).writeStateDirectory(...parameters);
-export const writeStateFile = async (...parameters: Parameters<FromState["writeStateFile"]>) =>
-  await (await import("./from_state.ts")).writeStateFile(...parameters);
-export const writeLoneMember = async (...parameters: Parameters<FromState["writeLoneMember"]>) =>
-  await (await import("./from_state.ts")).writeLoneMember(...parameters);
-
-export const loadSnapshot = async (path: string, console: Console) =>
-  await (await import("./snapshot_state.ts")).loadSnapshot(path, console);
-
-type FromState = typeof import("./from_state.ts");
+/** Other commands write and load states with these modules, which are imported on demand. */
+export const stateWriters = () => import("./from_state.ts");
+export const snapshotLoader = () => import("./snapshot_state.ts");

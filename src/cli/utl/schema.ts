@@ -67,3 +67,9 @@ export function findKey(bytes: Uint8Array, start: number, size: number, place: K
   place.end = at + length;
   return true;
 }
+
+/** Reads a revision from the bucket "meta". Returns -1 if it is missing or malformed. */
+export async function readMetaRevision(database: BoltDatabase, key: string): Promise<bigint> {
+  const bytes = await database.get(utf8(Bucket.META), utf8(key));
+  return (bytes && mainRevision(bytes, 0, bytes.length)) ?? -1n;
+}

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeStateFile } from "../../../src/cli/utl/mod.ts";
+import { writeStateFile } from "../../../src/cli/utl/from_state.ts";
 import type { Console } from "../../../src/terminal/command_line/mod.ts";
 
 test("an interrupt ends a restore whose source does not respond", async () => {
