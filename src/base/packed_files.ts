@@ -6,6 +6,7 @@
 import { concatBytes, utf8, utf8Text } from "./bytes.ts";
 
 export interface PackedFile {
+  /** "index.html", or a name with a hash of its contents, so that it may be cached forever. */
   readonly name: string;
   /** Its media type. */
   readonly type: string;

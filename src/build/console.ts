@@ -2,6 +2,7 @@
 
 import { basename, extname, join } from "node:path";
 import { gzipSync } from "node:zlib";
+import type { PackedFile } from "../base/packed_files.ts";
 
 const PAGE = join(import.meta.dirname, "../console/index.html");
 
@@ -14,13 +15,6 @@ const TYPES: Readonly<Record<string, string>> = {
   ".svg": "image/svg+xml",
 };
 
-export interface ConsoleFile {
-  /** "index.html", or a name with a hash of its contents, so that it may be cached forever. */
-  readonly name: string;
-  readonly type: string;
-  readonly gzip: Uint8Array;
-}
-
 /** Gzipped sizes in bytes. */
 export interface ConsoleSizes {
   /** The size of the files that the browser loads before it shows anything. */
@@ -29,7 +23,7 @@ export interface ConsoleSizes {
 }
 
 export interface BuiltConsole {
-  readonly files: readonly ConsoleFile[];
+  readonly files: readonly PackedFile[];
   readonly sizes: ConsoleSizes;
 }
 
@@ -45,7 +39,7 @@ export async function buildConsole(): Promise<BuiltConsole> {
     define: { "process.env.NODE_ENV": '"production"' },
     naming: { entry: "[name].[ext]", chunk: "[name]-[hash].[ext]", asset: "[name]-[hash].[ext]" },
   });
-  const files: ConsoleFile[] = [];
+  const files: PackedFile[] = [];
   let firstScreen = 0, total = 0;
   for (const output of outputs) {
     const name = basename(output.path);

@@ -32,7 +32,6 @@ export type { Outage, Page } from "./app/mod.ts";
 export { methodNotAllowed, textError, textResponse } from "./exchange/mod.ts";
 export {
   type Central,
-  type ConsoleFile,
   type ConsoleFiles,
   type DebugOptions,
   GATEWAY_ROUTES,

@@ -2,8 +2,8 @@
 
 import { isLoopbackHost } from "../base/addresses.ts";
 import type { ConsoleSetting } from "../api/mod.ts";
-import { packedFiles } from "../base/packed_files.ts";
-import type { ConsoleFile, ConsoleFiles } from "../http/mod.ts";
+import { type PackedFile, packedFiles } from "../base/packed_files.ts";
+import type { ConsoleFiles } from "../http/mod.ts";
 import type { Member } from "../member/mod.ts";
 import type { Config } from "../config/mod.ts";
 
@@ -31,7 +31,7 @@ export async function consoleFiles(): Promise<ConsoleFiles> {
   if (packed !== undefined) return packedFiles(new Uint8Array(await packed.arrayBuffer()));
   // The path is computed, because a literal import would bundle the builder into the executable.
   const { buildConsole } = await import(new URL("../build/console.ts", import.meta.url).href) as {
-    buildConsole: () => Promise<{ readonly files: readonly ConsoleFile[] }>;
+    buildConsole: () => Promise<{ readonly files: readonly PackedFile[] }>;
   };
   return (await buildConsole()).files;
 }

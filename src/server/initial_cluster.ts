@@ -1,17 +1,13 @@
 /** Determines a new member's cluster. It validates the flags as etcd does, and then asks the other members. */
 
-import type { Clock } from "../io/clock.ts";
-import type { Crypto } from "../io/crypto.ts";
-import type { Logger } from "../io/log.ts";
-import type { Network } from "../io/net.ts";
 import {
   beginNewCluster,
   type ClusterOrigin,
   type InitialMember,
   joinExistingCluster,
+  type JoiningParts,
   PeerUrlComparison,
 } from "../member/mod.ts";
-import type { AskUrl } from "../cluster/peer/mod.ts";
 import { bootstrapMemberId, idText } from "../cluster/membership/mod.ts";
 import {
   advertisedProblem,
@@ -24,15 +20,7 @@ import {
 } from "../config/mod.ts";
 import { joinCluster } from "./join/mod.ts";
 
-export interface ClusterParts {
-  readonly clock: Clock;
-  readonly crypto: Crypto;
-  readonly log: Logger;
-  readonly network: Pick<Network, "resolve">;
-  readonly ask: AskUrl;
-  /** The timeout for asking other members for their version. */
-  readonly requestTimeoutMs: number;
-}
+export type ClusterParts = Omit<JoiningParts, "name" | "initial" | "clusterToken" | "learnersMax">;
 
 /**
  * Returns the cluster that a member without a WAL founds or joins. As in etcd, a restart does not call this, and so

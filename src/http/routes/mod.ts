@@ -17,7 +17,7 @@
 
 export { type Central, type CentralClient, type Credentials, OwnCentral, SeenRequests } from "./central/mod.ts";
 export { connectErrorContent, connectRoutes, envelopedError, serveOnce } from "./connect/mod.ts";
-export { type ConsoleFile, type ConsoleFiles, type ConsoleOptions, consoleRoutes } from "./console/mod.ts";
+export { type ConsoleFiles, type ConsoleOptions, consoleRoutes } from "./console/mod.ts";
 export {
   GATEWAY_ROUTES,
   gatewayErrorContent,

@@ -1,19 +1,12 @@
 import { createHash } from "node:crypto";
 import { gunzipSync } from "node:zlib";
+import type { PackedFile } from "../../../base/packed_files.ts";
 import { accepts, listOf } from "../../../base/text/header_values.ts";
 import type { HttpField } from "../../../io/net.ts";
 import { methodNotAllowed, notFound, textError } from "../../exchange/mod.ts";
 
-/** A file of the page, as the build makes it. */
-export interface ConsoleFile {
-  /** "index.html", or a name with a hash of its contents. */
-  readonly name: string;
-  readonly type: string;
-  readonly gzip: Uint8Array;
-}
-
 /** The console's files, or a message that says why they are unavailable. */
-export type ConsoleFiles = readonly ConsoleFile[] | string;
+export type ConsoleFiles = readonly PackedFile[] | string;
 
 const PAGE = "index.html";
 
@@ -41,7 +34,7 @@ export const CONSOLE_FIELDS: readonly HttpField[] = Object.entries({
   "x-frame-options": "DENY",
 });
 
-interface Served extends ConsoleFile {
+interface Served extends PackedFile {
   readonly tag: string;
 }
 

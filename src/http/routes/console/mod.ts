@@ -11,4 +11,4 @@
  * Read: files (the page), session (the cookie), routes.
  */
 export { type ConsoleOptions, consoleRoutes } from "./routes.ts";
-export type { ConsoleFile, ConsoleFiles } from "./files.ts";
+export type { ConsoleFiles } from "./files.ts";

@@ -5,13 +5,10 @@ import { promisify } from "node:util";
 import { Hono, type HonoRequest } from "hono";
 import { accepts } from "../../../base/text/header_values.ts";
 import type { Clock } from "../../../io/clock.ts";
-import type { Logger } from "../../../io/log.ts";
-import { CHECK_ROOTS, checkResponse, healthResponse, type ServerStatus } from "./health.ts";
-import type { OperationsMetrics } from "./metrics.ts";
+import { CHECK_ROOTS, checkResponse, type HealthOptions, healthResponse } from "./health.ts";
 
-export interface OperationsOptions {
+export interface OperationsOptions extends HealthOptions {
   readonly clock: Clock;
-  readonly status: ServerStatus;
   /** The page of /metrics, in Prometheus' text format. */
   metrics(): Promise<Uint8Array<ArrayBuffer>>;
   /**
@@ -19,9 +16,6 @@ export interface OperationsOptions {
    * `metrics`.
    */
   readonly operatorMetrics?: () => Promise<Uint8Array<ArrayBuffer>>;
-  /** The counters of health check results, which /metrics exports. */
-  readonly statistics: OperationsMetrics;
-  readonly log: Logger;
 }
 
 const METRICS_TYPE = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
