@@ -89,14 +89,12 @@ export interface LoadParts {
    * directory.
    */
   readonly temporaryPath: string;
-  /** The bytes of values in memory at which they are moved to a temporary file. See `SpillPlace.size`. */
-  readonly spillSize?: number;
   readonly progress?: LoadProgress;
 }
 
 /** Downloads and loads a base. The caller closes it. Rejects with DamagedObjectError if it contradicts its manifest. */
 export async function loadBase(timeline: Timeline, manifest: Manifest, parts: LoadParts): Promise<OfflineState> {
-  const { disk, log, temporaryPath: path, spillSize, progress = NO_PROGRESS } = parts;
+  const { disk, log, temporaryPath: path, progress = NO_PROGRESS } = parts;
   const file = progress.watch(await openNameless(disk, path, manifest.size));
   try {
     await progress.writing("fetching the base", manifest.size, async () => {
@@ -111,7 +109,7 @@ export async function loadBase(timeline: Timeline, manifest: Manifest, parts: Lo
     if (index !== manifest.index || term !== manifest.term) {
       throw new BoltError(path, undefined, `it holds the state after entry ${index}`);
     }
-    const spill = { disk, path, size: spillSize };
+    const spill = { disk, path };
     return await progress.reading("loading the base", database.size, () => OfflineState.adopt(database, log, spill));
   } catch (error) {
     await file.close();

@@ -2,12 +2,9 @@ import { ObjectsError } from "../io/objects.ts";
 
 /** An object of the archive is missing, or fails its checks. */
 export class DamagedObjectError extends Error {
-  readonly object: string;
-
   constructor(object: string, found: string, options?: ErrorOptions) {
     super(`${object} is damaged: ${found}`, options);
     this.name = "DamagedObjectError";
-    this.object = object;
   }
 }
 

@@ -73,11 +73,6 @@ export class PeerPort {
     return new PeerPort(opened, transport);
   }
 
-  /** The addresses of the listeners, including any ports that the system chose. */
-  get addresses(): string[] {
-    return this.#listeners.map(({ address }) => address);
-  }
-
   /** Stops accepting connections, and closes the open ones. */
   async close(): Promise<void> {
     for (const listener of this.#listeners) listener.close();

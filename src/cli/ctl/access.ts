@@ -42,10 +42,9 @@ async function change<Request>(
   method: Method<Request, HeaderResponse>,
   request: Init<Request>,
   sentence: string,
-  hasFields = true,
 ): Promise<void> {
   const session = await openSession(invocation);
-  session.show("done", { response: await session.call(method, request, {}), sentence, hasFields });
+  session.show("done", { response: await session.call(method, request, {}), sentence });
 }
 
 /** Enables authentication. If the user root lacks the role root, this first creates and grants that role. */

@@ -73,8 +73,6 @@ interface Started {
   readonly checkpoint: CheckpointState;
   /** A compaction that was scheduled and is still to be executed. */
   readonly compaction: CompactionJob | undefined;
-  /** Entries of the log that were executed again; 0 for a new member. */
-  readonly replayedCount: number;
   /** The damaged value that prevented an entry from being replayed. See Replica.isBroken. */
   readonly breakage?: DamagedValueError | undefined;
   /** Whether the member has resumed from an existing WAL. */
@@ -191,7 +189,7 @@ async function begin(
     "local-member-id": idText(memberId),
     "cluster-id": idText(clusterId),
   });
-  const identity = { memberId, clusterId, wal, replayedCount: 0, isRestart: false };
+  const identity = { memberId, clusterId, wal, isRestart: false };
   if ("initial" in origin) {
     const raft = await beginCluster(options, wal, memberId, initialMembers(options, origin.initial));
     return { ...opened, ...identity, raft, others: [] };
@@ -303,7 +301,7 @@ async function resume(
 ): Promise<Started> {
   const { memberId, clusterId } = metadata;
   const { forcesNewCluster = false, log } = options;
-  const { count: replayedCount, breakage } = replay;
+  const { breakage } = replay;
   if (breakage !== undefined && forcesNewCluster) throw breakage;
   // The commit index in the log is a hint and may be behind; what is in the database was committed.
   const applied = Math.max(hardState.commit, state.checkpoint.index);
@@ -332,7 +330,7 @@ async function resume(
     ...(forcesNewCluster && { "wal-commit-index": hardState.commit }),
     "commit-index": commit,
   });
-  return { memberId, clusterId, raft, wal, ...state, replayedCount, breakage, isRestart: true, others: [] };
+  return { memberId, clusterId, raft, wal, ...state, breakage, isRestart: true, others: [] };
 }
 
 function logDiscarded({ log }: MemberOptions, count: number, commit: number): void {

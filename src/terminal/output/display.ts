@@ -34,8 +34,7 @@ export async function displayOf(flags: FlagValues, { program, isOutputTerminal }
     format: name,
     show(kind, shown) {
       const print = format[kind] as ((shown: unknown, of: typeof options) => (string | Uint8Array)[]) | undefined;
-      const isSilent = name === "fields" && kind === "done" && !(shown as Responses["done"]).hasFields;
-      if (print === undefined || isSilent) {
+      if (print === undefined) {
         throw new CommandError(ExitCode.BAD_FEATURE, `${name} not supported as output format`);
       }
       const bytes = concatBytes(print(shown, options).map((piece) => typeof piece === "string" ? utf8(piece) : piece));

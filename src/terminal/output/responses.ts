@@ -64,7 +64,7 @@ export interface Responses {
   downgrade: { readonly response: DowngradeResponse; readonly action: string };
 
   /** The result of a change to a user or a role, which is shown as just a sentence. */
-  done: { readonly response: HeaderResponse; readonly sentence: string; readonly hasFields: boolean };
+  done: { readonly response: HeaderResponse; readonly sentence: string };
   userGet: { readonly response: AuthUserGetResponse; readonly name: string };
   userList: { readonly response: AuthUserListResponse };
   roleGet: { readonly response: AuthRoleGetResponse; readonly name: string };
