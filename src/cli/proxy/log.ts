@@ -1,6 +1,7 @@
 import { endOnFault } from "../../io/system/mod.ts";
 import type { Console } from "../../terminal/command_line/mod.ts";
 import { openLog, type ProcessLogger } from "../../observability/log/mod.ts";
+import { stackOf } from "../../terminal/mod.ts";
 
 /** Opens the proxy's log. It is in JSON like the logs of etcd's proxies, except on a terminal. */
 export function openProxyLog({ environment }: Console, level: "debug" | "info"): ProcessLogger {
@@ -10,8 +11,5 @@ export function openProxyLog({ environment }: Console, level: "debug" | "info"):
 
 /** Makes an uncaught error end the process, with the error as the last line of the log. */
 export function logFaults(log: ProcessLogger): void {
-  endOnFault((fault) => {
-    const stacktrace = fault instanceof Error ? fault.stack : undefined;
-    log.fatal("a fault in this program; ending", { error: fault, stacktrace });
-  });
+  endOnFault((fault) => log.fatal("a fault in this program; ending", { error: fault, stacktrace: stackOf(fault) }));
 }

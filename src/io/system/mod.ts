@@ -23,7 +23,7 @@ export { systemEntropy } from "./entropy.ts";
 export { endOnFault } from "./faults.ts";
 export { notifyInitDaemon } from "./init_daemon.ts";
 export { dropStartupCode, lockMemory, residentSize } from "./memory.ts";
-export { cpuLimit, memoryLimit, reservableSize } from "./process_limits.ts";
+export { cpuLimit, memoryLimit, readOrEmpty, reservableSize } from "./process_limits.ts";
 export { openJournal, type SendToJournal } from "./journal.ts";
 export { bunNetwork, nodeNetwork, systemNetwork } from "./net/mod.ts";
 export {

@@ -1,6 +1,6 @@
 /** Compares the grants that users and roles have with those that are declared, and describes them. */
 
-import { compareBytes, equalBytes, latin1, prefixEnd, successor, utf8 } from "../../base/bytes.ts";
+import { compareBytes, equalBytes, isFromKey, latin1, prefixEnd, successor, utf8 } from "../../base/bytes.ts";
 import { keyText, shellWord } from "../../base/text/key_text.ts";
 import { type AuthStore, type Permission, ROOT } from "../../state/auth/mod.ts";
 import type { Declarations } from "./declarations.ts";
@@ -36,7 +36,7 @@ export function undeclaredGrants(auth: AuthStore, { roles, users }: Declarations
 function covers(wide: Permission, held: Permission): boolean {
   const end = held.rangeEnd.length === 0 ? successor(held.key) : held.rangeEnd;
   return wide.type === held.type && compareBytes(wide.key, held.key) <= 0 &&
-    (isZero(wide.rangeEnd) || (!isZero(end) && compareBytes(end, wide.rangeEnd) <= 0));
+    (isFromKey(wide.rangeEnd) || (!isFromKey(end) && compareBytes(end, wide.rangeEnd) <= 0));
 }
 
 /** All permissions are compared after each change of a user or role. Making their IDs would take most of that time. */
@@ -49,16 +49,16 @@ export function rangeId(permission: Permission): string {
 }
 
 export function rangeText({ key, rangeEnd }: Permission): string {
-  if (isZero(key) && isZero(rangeEnd)) return "all keys";
+  if (isFromKey(key) && isFromKey(rangeEnd)) return "all keys";
   const quoted = (bytes: Uint8Array): string => JSON.stringify(new TextDecoder().decode(bytes));
   return rangeEnd.length === 0 ? quoted(key) : `[${quoted(key)}, ${quoted(rangeEnd)})`;
 }
 
 function revokeCommand(role: string, { key, rangeEnd }: Permission): string {
-  const flag = isZero(rangeEnd) ? "--from-key " : equalBytes(rangeEnd, prefixEnd(key)) ? "--prefix " : "";
+  const flag = isFromKey(rangeEnd) ? "--from-key " : equalBytes(rangeEnd, prefixEnd(key)) ? "--prefix " : "";
   const end = flag === "" && rangeEnd.length > 0 ? [rangeEnd] : [];
   // No argument can hold a zero byte, so the command takes an empty key for that one.
-  return `role revoke-permission ${flag}${operands(utf8(role), isZero(key) ? utf8("") : key, ...end)}`;
+  return `role revoke-permission ${flag}${operands(utf8(role), isFromKey(key) ? utf8("") : key, ...end)}`;
 }
 
 /** Quotes arguments for a shell. One that needs escapes gets the form `$'\xff'`. */
@@ -66,8 +66,4 @@ function operands(...values: Uint8Array[]): string {
   const texts = values.map(keyText);
   const words = texts.map((text) => text.includes("\\") ? `$'${text.replaceAll("'", "\\'")}'` : shellWord(text));
   return (texts.some((text) => text.startsWith("-")) ? ["--", ...words] : words).join(" ");
-}
-
-function isZero(bytes: Uint8Array): boolean {
-  return bytes.length === 1 && bytes[0] === 0;
 }

@@ -1,9 +1,9 @@
 /** The standard process metrics of Prometheus' client libraries. On Linux they are read from /proc. */
 
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import process from "node:process";
-import { descriptorLimit, residentSize } from "../../io/system/mod.ts";
+import { descriptorLimit, readOrEmpty, residentSize } from "../../io/system/mod.ts";
 import { counter, gauge, type Metric } from "../prometheus/mod.ts";
 
 /** Linux reports times in /proc in hundredths of a second (USER_HZ), on every machine. */
@@ -73,7 +73,7 @@ export class ProcessMetrics {
 
 function startSeconds(): number {
   // Prefer the kernel's start time of the process, which is not reset by an exec.
-  const bootSeconds = Number(/^btime (\d+)$/m.exec(readProc("stat"))?.[1]);
+  const bootSeconds = Number(/^btime (\d+)$/m.exec(readOrEmpty("/proc/stat"))?.[1]);
   const ticks = statFields()[19];
   return Number.isNaN(bootSeconds) || ticks === undefined
     ? (Date.now() - performance.now()) / 1000
@@ -83,7 +83,7 @@ function startSeconds(): number {
 function memoryMetrics(): Metric[] {
   const size = statFields()[20];
   if (size === undefined) return [];
-  const limit = /^Max address space\s+(\d+)/m.exec(readProc("self/limits"));
+  const limit = /^Max address space\s+(\d+)/m.exec(readOrEmpty("/proc/self/limits"));
   return [
     gauge("process_virtual_memory_bytes", "Virtual memory size in bytes.", Number(size)),
     gauge(
@@ -96,7 +96,7 @@ function memoryMetrics(): Metric[] {
 
 /** Reports the traffic of the whole network namespace, as Go's client library does. */
 function networkMetrics(): Metric[] {
-  const [names, values] = readProc("self/net/netstat").split("\n").filter((line) => line.startsWith("IpExt:"))
+  const [names, values] = readOrEmpty("/proc/self/net/netstat").split("\n").filter((line) => line.startsWith("IpExt:"))
     .map((line) => line.split(" "));
   const valueOf = (name: string) => Number(values?.[names.indexOf(name)]);
   if (Number.isNaN(valueOf("InOctets"))) return [];
@@ -116,15 +116,6 @@ function networkMetrics(): Metric[] {
 
 /** The fields of /proc/self/stat after the name of the program, which may hold blanks and brackets. */
 function statFields(): string[] {
-  const text = readProc("self/stat");
+  const text = readOrEmpty("/proc/self/stat");
   return text.slice(text.lastIndexOf(")") + 2).split(" ");
-}
-
-/** Empty where there is no such file, as on other systems than Linux. */
-function readProc(path: string): string {
-  try {
-    return readFileSync(`/proc/${path}`, "utf8");
-  } catch {
-    return "";
-  }
 }
