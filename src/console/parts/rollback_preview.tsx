@@ -14,7 +14,7 @@ import {
 import { etcd } from "../session.ts";
 import { Diff } from "./diff.tsx";
 import { count, counted, size } from "./format.ts";
-import { Problem } from "./screen.tsx";
+import { Fact, Problem } from "./screen.tsx";
 
 /** The maximum number of changes that a preview lists. */
 const SAMPLE_COUNT_MAX = 50;
@@ -66,12 +66,7 @@ export function PreviewView({ preview: { revision, plan, sample, findings } }: {
   return (
     <>
       <dl class="facts">
-        {facts.map(([name, value]) => (
-          <div key={name}>
-            <dt>{name}</dt>
-            <dd>{value}</dd>
-          </div>
-        ))}
+        {facts.map(([name, value]) => <Fact key={name} name={name}>{value}</Fact>)}
       </dl>
       {planNotes(summary, LEASE_ADVICE).map((note) => <p key={note}>{note}</p>)}
       {[...findings.doubts, ...findings.guesses, ...findings.warnings].map((text) => <p key={text}>{text}</p>)}

@@ -84,3 +84,21 @@ export function Meter({ label, parts }: MeterProps) {
 export function PasswordOwner({ name }: { readonly name: string }) {
   return <input class="hidden" autocomplete="username" value={name} readOnly tabIndex={-1} aria-hidden="true" />;
 }
+
+export interface FactProps {
+  readonly name: string;
+  /** A smaller line below the value. */
+  readonly note?: ComponentChildren;
+  readonly children: ComponentChildren;
+}
+
+/** A named value in a description list. */
+export function Fact({ name, note, children }: FactProps) {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+      {note && <dd class="small quiet">{note}</dd>}
+    </div>
+  );
+}

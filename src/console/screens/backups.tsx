@@ -5,7 +5,7 @@ import { overview, overviewProblem } from "../cluster.ts";
 import { word } from "../parts/command.tsx";
 import { ago, counted, duration, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
-import { Empty, Head } from "../parts/screen.tsx";
+import { Empty, Fact, Head } from "../parts/screen.tsx";
 
 /** The restore form suggests a time this far in the past. */
 const SUGGESTED_AGE_MS = 600_000;
@@ -106,13 +106,11 @@ function BackupView({ backup }: { readonly backup: Backup }) {
       {firstMs > 0n && (
         <>
           <dl class="figures">
-            <Moment title="Restorable up to" text={ago(restorableMs)} timeMs={restorableMs} />
-            <Moment
-              title="Timeline reaches back"
-              text={duration((Date.now() - Number(firstMs)) / 1000)}
-              timeMs={firstMs}
-            />
-            <Moment title="Last base" text={ago(baseMs)} timeMs={baseMs} />
+            <Fact name="Restorable up to" note={time(restorableMs)}>{ago(restorableMs)}</Fact>
+            <Fact name="Timeline reaches back" note={time(firstMs)}>
+              {duration((Date.now() - Number(firstMs)) / 1000)}
+            </Fact>
+            <Fact name="Last base" note={time(baseMs)}>{ago(baseMs)}</Fact>
             <div>
               <dt>Verified</dt>
               <dd>{verifiedMs === 0n ? "Never" : ago(verifiedMs)}</dd>
@@ -146,22 +144,6 @@ function verdictOf(backup: Backup, isLate: boolean): string {
   if (!isOnDuty) return "No member is storing the backup";
   if (firstMs === 0n) return "Waiting for the base of a new timeline";
   return lagMs < 1000n ? "Every change is stored" : `Every change is stored, except for the last ${lag}`;
-}
-
-interface MomentProps {
-  readonly title: string;
-  readonly text: string;
-  readonly timeMs: bigint;
-}
-
-function Moment({ title, text, timeMs }: MomentProps) {
-  return (
-    <div>
-      <dt>{title}</dt>
-      <dd>{text}</dd>
-      <dd class="small quiet">{time(timeMs)}</dd>
-    </div>
-  );
 }
 
 /** Shows the restore command for a local time that the user picks. */

@@ -10,7 +10,7 @@ import { overview, overviewProblem } from "../cluster.ts";
 import { type Commands, gateway, keelson, typescript } from "../parts/command.tsx";
 import { count, counted, duration, id, ms, size, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
-import { Head, Meter } from "../parts/screen.tsx";
+import { Fact, Head, Meter } from "../parts/screen.tsx";
 import { Spark } from "../parts/charts/spark.tsx";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { href } from "../route.ts";
@@ -100,16 +100,10 @@ function State({ state }: { readonly state: OverviewResponse }) {
         </ul>
       )}
       <dl class="figures">
-        <div>
-          <dt>{who.value?.is_admin ? "Keys" : "Keys you can read"}</dt>
-          <dd>
-            <a href={href("keys")}>{count(state.key_count)}</a>
-          </dd>
-        </div>
-        <div>
-          <dt>Revision</dt>
-          <dd>{count(state.revision)}</dd>
-        </div>
+        <Fact name={who.value?.is_admin ? "Keys" : "Keys you can read"}>
+          <a href={href("keys")}>{count(state.key_count)}</a>
+        </Fact>
+        <Fact name="Revision">{count(state.revision)}</Fact>
         <div>
           <dt>Requests per second</dt>
           <dd>{count(Math.round(calls))}</dd>

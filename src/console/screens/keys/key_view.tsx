@@ -9,7 +9,7 @@ import { findDraft } from "../../drafts.ts";
 import { ago, count, id, size, time } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
-import { Empty, Problem } from "../../parts/screen.tsx";
+import { Empty, Fact, Problem } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useChangesOf } from "../../parts/use_changes.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
@@ -158,29 +158,16 @@ function Facts(
 ) {
   return (
     <dl class="facts">
-      <div>
-        <dt>Changed</dt>
-        <dd>{change.time_ms === 0n ? "unknown" : <time title={time(change.time_ms)}>{ago(change.time_ms)}</time>}</dd>
-      </div>
-      <div>
-        <dt>Revision</dt>
-        <dd>{count(kv.mod_revision)}</dd>
-      </div>
-      <div>
-        <dt>Version</dt>
-        <dd>{count(kv.version)}</dd>
-      </div>
-      <div>
-        <dt>Size</dt>
-        <dd>{size(valueSize)}</dd>
-      </div>
+      <Fact name="Changed">
+        {change.time_ms === 0n ? "unknown" : <time title={time(change.time_ms)}>{ago(change.time_ms)}</time>}
+      </Fact>
+      <Fact name="Revision">{count(kv.mod_revision)}</Fact>
+      <Fact name="Version">{count(kv.version)}</Fact>
+      <Fact name="Size">{size(valueSize)}</Fact>
       {kv.lease !== 0n && (
-        <div>
-          <dt>Lease</dt>
-          <dd>
-            <a class="mono" href={href("leases", { lease: id(kv.lease) })}>{id(kv.lease)}</a>
-          </dd>
-        </div>
+        <Fact name="Lease">
+          <a class="mono" href={href("leases", { lease: id(kv.lease) })}>{id(kv.lease)}</a>
+        </Fact>
       )}
     </dl>
   );

@@ -5,7 +5,7 @@ import { keyText } from "../../../base/text/key_text.ts";
 import type { NamespaceChild, NamespaceLimits, NamespaceUsage } from "../../../client/messages/mod.ts";
 import { count, size } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
-import { Meter } from "../../parts/screen.tsx";
+import { Fact, Meter } from "../../parts/screen.tsx";
 import { href } from "../../route.ts";
 
 export const REFRESH_MS = 5000;
@@ -140,11 +140,9 @@ export function UsageMetrics(props: UsageProps) {
           </dd>
         </div>
       ))}
-      <div>
-        <dt>Of the cluster's quota</dt>
-        <dd>{size(props.usage?.stored_bytes ?? 0n)}</dd>
-        {share > 0n && <dd class="small quiet">fair share: {size(share)}</dd>}
-      </div>
+      <Fact name="Of the cluster's quota" note={share > 0n && `fair share: ${size(share)}`}>
+        {size(props.usage?.stored_bytes ?? 0n)}
+      </Fact>
     </dl>
   );
 }
