@@ -5,22 +5,14 @@ import {
   ForwardedUnaryCall,
   type MessageBody,
   type RpcError,
-  statusOf,
   type StreamCall,
   tryLater,
   type UnaryCall,
 } from "../../../transport/rpc/call/mod.ts";
 import type { Caller } from "../../../member/mod.ts";
 import { Parts, responseRevision } from "../../../transport/wire/mod.ts";
-import type { DeclaredMethod, ServiceMethod } from "../../service.ts";
-import { type AuditOptions, AuditRecord, isRefusal } from "./record.ts";
-import { subjectText } from "./subject.ts";
-
-/**
- * A read request up to this size is kept until its response, and formatted only if it is refused. A larger request is
- * formatted immediately.
- */
-const AUDIT_REQUEST_KEPT_SIZE_MAX = 4 * 1024;
+import type { ServiceMethod } from "../../service.ts";
+import { type AuditOptions, AuditRecord } from "./record.ts";
 
 const NO_AUDIT = tryLater("AUDIT_LOG_UNAVAILABLE");
 
@@ -34,75 +26,26 @@ export function withAudit(methods: readonly ServiceMethod[], options: AuditOptio
     if (method.kind === "unary") {
       const handle = (call: UnaryCall, request: Uint8Array, caller: Caller) => {
         checkLog(call);
-        const subject = new Subject(method, request),
-          record = new AuditRecord(options, method, call, caller, subject.isChange);
-        const audited = new AuditedUnaryCall(call, record, subject, method);
-        return runAudited(audited, () => method.handle(audited, request, caller));
+        const audited = new AuditedUnaryCall(call, new AuditRecord(options, method, call, caller, request));
+        return runAudited(audited.record, () => method.handle(audited, request, caller));
       };
       return { ...method, handle };
     }
     const handle = (call: StreamCall, request: Uint8Array, caller: Caller) => {
       checkLog(call);
-      const subject = new Subject(method, request),
-        record = new AuditRecord(options, method, call, caller, subject.isChange);
-      const audited = new AuditedStreamCall(call, record, subject, method);
-      return runAudited(audited, () => method.handle(audited, request, caller));
+      const audited = new AuditedStreamCall(call, new AuditRecord(options, method, call, caller, request));
+      return runAudited(audited.record, () => method.handle(audited, request, caller));
     };
     return { ...method, handle };
   });
 }
 
-/**
- * The keys and names in a request, as the audit log records them. Most reads are never recorded, so a small read
- * request is kept as bytes, and is formatted only if the call is refused.
- */
-class Subject {
-  readonly isChange: boolean;
-  readonly #method: DeclaredMethod;
-  readonly #kept: Uint8Array | string;
-
-  constructor(method: DeclaredMethod, request: Uint8Array) {
-    this.#method = method;
-    this.isChange = isChange(method, request);
-    const isKept = !this.isChange && request.length <= AUDIT_REQUEST_KEPT_SIZE_MAX;
-    this.#kept = isKept ? request.slice() : describe(method, request);
-  }
-
-  get fields(): string {
-    return typeof this.#kept === "string" ? this.#kept : describe(this.#method, this.#kept);
-  }
-}
-
-/**
- * Whether the request is a write. One that cannot be decoded to find out counts as a write; the audit log records its
- * refusal either way.
- */
-function isChange({ effect }: DeclaredMethod, request: Uint8Array): boolean {
-  try {
-    return (typeof effect === "function" ? effect(request) : effect) === "write";
-  } catch {
-    return true;
-  }
-}
-
-/** Returns the audit fields of a request, or an empty string if it is malformed. */
-function describe({ audit }: DeclaredMethod, request: Uint8Array): string {
-  try {
-    return audit === undefined ? "" : subjectText(audit(request));
-  } catch {
-    return "";
-  }
-}
-
 /** Runs a handler. If it throws or rejects, the error is recorded before it reaches the transport. */
-function runAudited(
-  call: AuditedUnaryCall | AuditedStreamCall,
-  handle: () => void | Promise<void>,
-): void | Promise<void> {
+function runAudited(record: AuditRecord, handle: () => void | Promise<void>): void | Promise<void> {
   try {
-    return handle()?.catch((reason) => call.rethrow(reason));
+    return handle()?.catch((reason) => record.rethrow(reason));
   } catch (reason) {
-    call.rethrow(reason);
+    record.rethrow(reason);
   }
 }
 
@@ -111,90 +54,50 @@ function runAudited(
  * handler eventually responds whether or not the client is still there.
  */
 class AuditedUnaryCall extends ForwardedUnaryCall {
-  readonly #record: AuditRecord;
-  readonly #subject: Subject;
-  readonly #method: DeclaredMethod;
-  #isWritten = false;
+  readonly record: AuditRecord;
 
-  constructor(call: UnaryCall, record: AuditRecord, subject: Subject, method: DeclaredMethod) {
+  constructor(call: UnaryCall, record: AuditRecord) {
     super(call);
-    this.#record = record;
-    this.#subject = subject;
-    this.#method = method;
-  }
-
-  rethrow(reason: unknown): never {
-    const { code, message } = statusOf(reason);
-    this.#end(code, message);
-    throw reason;
+    this.record = record;
   }
 
   override reply(message: Uint8Array): void {
-    if (this.#subject.isChange) {
-      const chosen = this.#method.auditResponse?.(message);
-      this.#end(Code.OK, "", responseRevision(message), chosen && subjectText(chosen));
-    }
+    this.record.endWithResponse(message);
     super.reply(message);
   }
 
   override replyBody(body: MessageBody): void {
     const head = body instanceof Parts ? body.head : undefined;
-    this.#end(Code.OK, "", head && responseRevision(head));
+    this.record.end(Code.OK, "", head && responseRevision(head));
     super.replyBody(body);
   }
 
   override fail(code: Code, message: string, details?: Uint8Array): void {
-    this.#end(code, message);
+    this.record.end(code, message);
     super.fail(code, message, details);
-  }
-
-  #end(code: Code, error: string, revision = 0, fields?: string): void {
-    if (this.#isWritten) return;
-    this.#isWritten = true;
-    if (!this.#subject.isChange && !isRefusal(code)) return;
-    const isHeard = !this.target.isClosed;
-    this.#record.write(fields ?? this.#subject.fields, { code, error, revision, isHeard });
   }
 }
 
 class AuditedStreamCall extends ForwardedStreamCall {
-  readonly #record: AuditRecord;
-  readonly #subject: Subject;
-  readonly #method: DeclaredMethod;
-  #isWritten = false;
+  readonly record: AuditRecord;
 
-  constructor(call: StreamCall, record: AuditRecord, subject: Subject, method: DeclaredMethod) {
+  constructor(call: StreamCall, record: AuditRecord) {
     super(call);
-    this.#record = record;
-    this.#subject = subject;
-    this.#method = method;
-    this.onCancel(({ code, message }) => this.#end(code, message));
-  }
-
-  rethrow(reason: unknown): never {
-    const { code, message } = statusOf(reason);
-    this.#end(code, message);
-    throw reason;
+    this.record = record;
+    this.onCancel(({ code, message }) => record.end(code, message));
   }
 
   override end(): void {
-    this.#end(Code.OK, "");
+    this.record.end(Code.OK, "");
     super.end();
   }
 
   override fail(code: Code, message: string, details?: Uint8Array): void {
-    this.#end(code, message);
+    this.record.end(code, message);
     super.fail(code, message, details);
   }
 
-  override refused(request: Uint8Array, { code, message }: RpcError): void {
-    this.#record.write(describe(this.#method, request), { code, error: message, revision: 0, isHeard: true });
-  }
-
-  #end(code: Code, error: string): void {
-    if (this.#isWritten) return;
-    this.#isWritten = true;
-    if (!this.#subject.isChange && !isRefusal(code)) return;
-    this.#record.write(this.#subject.fields, { code, error, revision: 0, isHeard: true });
+  override refused(request: Uint8Array, error: RpcError): void {
+    this.record.writeRefused(request, error);
   }
 }

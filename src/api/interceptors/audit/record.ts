@@ -4,10 +4,11 @@
  */
 import type { AuditLog, SampledKind } from "../../../io/audit.ts";
 import type { Clock } from "../../../io/clock.ts";
-import { type Call, Code } from "../../../transport/rpc/call/mod.ts";
+import { type Call, Code, type RpcError, statusOf } from "../../../transport/rpc/call/mod.ts";
 import type { Caller, StateFacade } from "../../../member/mod.ts";
-import type { DeclaredMethod } from "../../service.ts";
-import { nameText } from "./subject.ts";
+import { responseRevision } from "../../../transport/wire/mod.ts";
+import type { DeclaredMethod, ServiceMethod } from "../../service.ts";
+import { nameText, subjectText } from "./subject.ts";
 
 export interface AuditOptions {
   readonly log: AuditLog;
@@ -16,7 +17,7 @@ export interface AuditOptions {
 }
 
 /** The outcome of a call. */
-export interface Ending {
+interface Ending {
   readonly code: Code;
   /** The error message, or empty if the call succeeded. */
   readonly error: string;
@@ -25,6 +26,12 @@ export interface Ending {
   /** False if the client left before the response. */
   readonly isHeard: boolean;
 }
+
+/**
+ * A read request up to this size is kept until its response, and formatted only if it is refused. A larger request is
+ * formatted immediately.
+ */
+const AUDIT_REQUEST_KEPT_SIZE_MAX = 4 * 1024;
 
 const CODE_NAMES = Object.fromEntries(Object.entries(Code).map(([name, code]) => [code, name]));
 
@@ -38,32 +45,67 @@ const NO_REFUSALS: ReadonlySet<Code> = new Set([
   Code.UNAVAILABLE,
 ]);
 
-export function isRefusal(code: Code): boolean {
-  return !NO_REFUSALS.has(code);
-}
-
 /** The pending audit log line of one call. */
 export class AuditRecord {
   readonly #options: AuditOptions;
-  readonly #method: DeclaredMethod;
+  readonly #method: ServiceMethod;
   readonly #call: Call;
   readonly #caller: Caller;
   readonly #startMs: number;
+  /** True for a write, which is recorded whatever its outcome. */
+  readonly #isChange: boolean;
+  /**
+   * The keys and names in the request, as the audit log records them. Most reads are never recorded, so a small read
+   * request is kept as bytes, and is formatted only if the call is refused.
+   */
+  readonly #subject: Uint8Array | string;
   /** The user's name at the start of the call. It is saved because a write may delete its own user. */
   readonly #username: string | undefined;
+  #isEnded = false;
 
-  /** `isChange` is true for a write, which is recorded whatever its outcome. */
-  constructor(options: AuditOptions, method: DeclaredMethod, call: Call, caller: Caller, isChange: boolean) {
+  constructor(options: AuditOptions, method: ServiceMethod, call: Call, caller: Caller, request: Uint8Array) {
     this.#options = options;
     this.#method = method;
     this.#call = call;
     this.#caller = caller;
+    this.#isChange = isChange(method, request);
+    const isKept = !this.#isChange && request.length <= AUDIT_REQUEST_KEPT_SIZE_MAX;
+    this.#subject = isKept ? request.slice() : describe(method, request);
     this.#startMs = options.clock.monotonicMs();
-    this.#username = isChange ? usernameOf(caller) : undefined;
+    this.#username = this.#isChange ? usernameOf(caller) : undefined;
+  }
+
+  /** Records the call's first outcome, if the call is a write or was refused. `fields` replaces the request's. */
+  end(code: Code, error: string, revision = 0, fields?: string): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    if (!this.#isChange && NO_REFUSALS.has(code)) return;
+    const isHeard = this.#method.kind !== "unary" || !this.#call.isClosed;
+    fields ??= typeof this.#subject === "string" ? this.#subject : describe(this.#method, this.#subject);
+    this.#write(fields, { code, error, revision, isHeard });
+  }
+
+  /** Records the success of a unary call, if it is a write. */
+  endWithResponse(message: Uint8Array): void {
+    if (!this.#isChange) return;
+    const chosen = this.#method.auditResponse?.(message);
+    this.end(Code.OK, "", responseRevision(message), chosen && subjectText(chosen));
+  }
+
+  /** Records the error that a handler has thrown. The transport then fails the call. */
+  rethrow(reason: unknown): never {
+    const { code, message } = statusOf(reason);
+    this.end(code, message);
+    throw reason;
+  }
+
+  /** Records one refused request of a stream that stays open. */
+  writeRefused(request: Uint8Array, { code, message }: RpcError): void {
+    this.#write(describe(this.#method, request), { code, error: message, revision: 0, isHeard: true });
   }
 
   /** Writes the call's line to the audit log. `fields` says what the request is about, as JSON without braces. */
-  write(fields: string, { code, error, revision, isHeard }: Ending): void {
+  #write(fields: string, { code, error, revision, isHeard }: Ending): void {
     const { log, clock } = this.#options;
     // An OIDC caller may map to several users, and which one acts depends on the request. So resolve the name again.
     const username = usernameOf(this.#caller) || this.#username || "";
@@ -99,4 +141,25 @@ export class AuditRecord {
 function usernameOf(caller: Caller): string {
   const requester = caller.identify();
   return typeof requester === "string" ? "" : requester.username;
+}
+
+/**
+ * Whether the request is a write. One that cannot be decoded to find out counts as a write; the audit log records its
+ * refusal either way.
+ */
+function isChange({ effect }: DeclaredMethod, request: Uint8Array): boolean {
+  try {
+    return (typeof effect === "function" ? effect(request) : effect) === "write";
+  } catch {
+    return true;
+  }
+}
+
+/** Returns the audit fields of a request, or an empty string if it is malformed. */
+function describe({ audit }: DeclaredMethod, request: Uint8Array): string {
+  try {
+    return audit === undefined ? "" : subjectText(audit(request));
+  } catch {
+    return "";
+  }
 }
