@@ -1,3 +1,4 @@
+import { reading } from "../base/errors/reading.ts";
 import type { AuditSettings } from "../observability/mod.ts";
 import type { Settings } from "./flags/mod.ts";
 import { parseRotation } from "../observability/log/mod.ts";
@@ -10,9 +11,6 @@ export function readAudit(settings: Settings): AuditSettings | undefined {
     if (isStrict) throw new Error("--audit-strict needs --audit-log");
     return undefined;
   }
-  try {
-    return { target, isStrict, rotation: parseRotation(settings.string("audit-log-rotation-config-json")) };
-  } catch (error) {
-    throw new Error(`--audit-log-rotation-config-json: ${(error as Error).message}`);
-  }
+  const json = settings.string("audit-log-rotation-config-json");
+  return { target, isStrict, rotation: reading("--audit-log-rotation-config-json", () => parseRotation(json)) };
 }

@@ -1,6 +1,7 @@
 /** Builds a member's authentication options from the flags `--auth-*`, `--bcrypt-cost` and `--client-cert-auth`. */
 
 import type { Condition } from "../base/conditions/condition.ts";
+import { reading } from "../base/errors/reading.ts";
 import { durationProblem, parseDuration } from "../base/text/duration.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
@@ -76,12 +77,8 @@ function signedTokens(text: string, log: Logger): { tokens: JwtTokens; keys: Wat
   const ttl = options.get("ttl") ?? "";
   const ttlMs = ttl === "" ? JWT_TTL_MS : parseDuration(ttl);
   if (ttlMs === undefined) throw new Error(`--auth-token: ttl: ${durationProblem(ttl)}`);
-  try {
-    const keys = watchKeys(method, options, log);
-    return { tokens: new JwtTokens(() => keys.current, ttlMs, systemClock), keys };
-  } catch (error) {
-    throw new Error(`--auth-token: ${(error as Error).message}`, { cause: error });
-  }
+  const keys = reading("--auth-token", () => watchKeys(method, options, log));
+  return { tokens: new JwtTokens(() => keys.current, ttlMs, systemClock), keys };
 }
 
 function watchKeys(method: string, options: ReadonlyMap<string, string>, log: Logger): WatchedFiles<JwtKeys> {

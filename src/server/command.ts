@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import process from "node:process";
 import { retentionCondition } from "../base/conditions/condition.ts";
+import { reading } from "../base/errors/reading.ts";
 import { formatDuration } from "../base/text/duration.ts";
 import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
@@ -162,11 +163,7 @@ async function readConfigFile(path: string, settings: Settings): Promise<void> {
   } catch (error) {
     throw new ConfigError(`--config-file cannot be read: ${(error as Error).message}`);
   }
-  try {
-    readFileSettings(text, settings);
-  } catch (error) {
-    throw new ConfigError(`--config-file ${path}: ${(error as Error).message}`);
-  }
+  reading(`--config-file ${path}`, () => readFileSettings(text, settings));
   settings.verdicts.log(
     "info",
     "loaded server configuration, other configuration command line flags and environment variables will be ignored if provided",

@@ -3,6 +3,7 @@
  * without a unit counts nanoseconds, and lists of URLs are comma-separated texts.
  */
 
+import { reading } from "../../base/errors/reading.ts";
 import { invisibleCharacterIn, strayQuotesIn, withCause } from "../../base/text/pasted.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
 import { HIDDEN } from "./environment.ts";
@@ -162,13 +163,8 @@ function setFromFile(flag: Flag, key: string, value: YamlValue, settings: Settin
   }
   if (text === "" && (flag.kind === "urls" || flag.kind === "set" || flag.kind === "origins")) return;
   if (text === AS_DEFAULT[flag.name]) return;
-  try {
-    settings.set(flag, text, "file");
-  } catch (error) {
-    throw new Error(
-      `${key}: invalid value ${flag.isSecret ? HIDDEN : JSON.stringify(text)}: ${(error as Error).message}`,
-    );
-  }
+  const shown = flag.isSecret ? HIDDEN : JSON.stringify(text);
+  reading(`${key}: invalid value ${shown}`, () => settings.set(flag, text, "file"));
 }
 
 /** Converts a YAML value to the flag's command-line syntax. A duration without a unit stays in nanoseconds. */

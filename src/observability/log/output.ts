@@ -1,6 +1,7 @@
 /** Where lines of the log go: standard error, standard output, a file or the system's journal. */
 
 import { fileURLToPath } from "node:url";
+import { reading } from "../../base/errors/reading.ts";
 import type { LogLevel } from "../../io/log.ts";
 import { type SendToJournal, StreamWriter } from "../../io/system/mod.ts";
 import { isTerminal } from "../../terminal/mod.ts";
@@ -37,11 +38,7 @@ export function openOutput(target: string, { rotation, isServer = false }: Outpu
   if (target === "default" || target === "stderr") return new DescriptorOutput(2, isServer);
   if (target === "stdout") return new DescriptorOutput(1, isServer);
   const path = target.startsWith("file:") ? fileURLToPath(target) : target;
-  try {
-    return new DescriptorOutput(new LogFile(path, rotation), true);
-  } catch (error) {
-    throw new Error(`open sink ${JSON.stringify(target)}: ${(error as Error).message}`);
-  }
+  return reading(`open sink ${JSON.stringify(target)}`, () => new DescriptorOutput(new LogFile(path, rotation), true));
 }
 
 /**

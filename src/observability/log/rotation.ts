@@ -1,5 +1,7 @@
 /** How log files are rotated: the JSON of `--log-rotation-config-json`. */
 
+import { reading } from "../../base/errors/reading.ts";
+
 /** The suffix of a rotated file that has been compressed. */
 export const COMPRESSED = ".gz";
 
@@ -27,12 +29,7 @@ const KINDS = { maxsize: "int", maxage: "int", maxbackups: "int", localtime: "bo
  * unknown fields are ignored.
  */
 export function parseRotation(text: string): Rotation {
-  let document: unknown;
-  try {
-    document = JSON.parse(text);
-  } catch (error) {
-    throw new Error(`improperly formatted log rotation config: ${(error as Error).message}`);
-  }
+  const document: unknown = reading("improperly formatted log rotation config", () => JSON.parse(text));
   if (typeof document !== "object" || document === null || Array.isArray(document)) {
     throw new Error(`invalid log rotation config: ${text} is not an object`);
   }
