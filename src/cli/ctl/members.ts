@@ -2,7 +2,7 @@
 
 import { Cluster } from "../../client/messages/mod.ts";
 import { parseUrls } from "../../cluster/membership/mod.ts";
-import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
 import { quotedText } from "../../terminal/output/mod.ts";
 import { isSerializable } from "./keys.ts";
 import { memberNamed } from "./member_names.ts";
@@ -77,10 +77,6 @@ function memberOf(invocation: Invocation): ReturnType<typeof memberNamed> {
 /** Splits a list of peer URLs. Throws a CommandError if one is invalid. */
 function peerUrlsOf(text: string): string[] {
   const urls = text.split(",");
-  try {
-    parseUrls(urls);
-  } catch (error) {
-    throw new CommandError(ExitCode.ERROR, (error as Error).message);
-  }
+  readInput(() => parseUrls(urls));
   return urls;
 }

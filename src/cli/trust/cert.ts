@@ -2,7 +2,7 @@ import { existsSync, lstatSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { timeText } from "../../base/text/time_text.ts";
 import { readSecretFile } from "../../connection/mod.ts";
-import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, ExitCode, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
 import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../transport/tls/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
 
@@ -59,11 +59,7 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
 async function secretsOf({ flags, console }: Invocation): Promise<Secrets> {
   const file = await readSecretFile(flags, console);
   if (file === "") throw badArguments("pass the cluster's secret with --secret-file or KEELSON_SECRET_FILE");
-  try {
-    return watchSecrets(file, () => {}).loaded;
-  } catch (error) {
-    throw badArguments((error as Error).message);
-  }
+  return readInput(() => watchSecrets(file, () => {}).loaded, ExitCode.BAD_ARGUMENTS);
 }
 
 /** Derives a file name from a user name. It cannot escape the directory on any system, or collide with ca.crt. */

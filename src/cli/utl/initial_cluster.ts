@@ -4,7 +4,7 @@ import { silentLogger } from "../../io/log.ts";
 import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { type InitialMember, PeerUrlComparison } from "../../member/mod.ts";
 import { parseUrls } from "../../cluster/membership/mod.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { CommandError, ExitCode, readInput } from "../../terminal/command_line/mod.ts";
 import { advertisedProblem, duplicateProblem, nameProblem, readInitialMembers } from "../../config/mod.ts";
 
 /** Rejects with a CommandError with etcdutl's text. Failed DNS lookups are not retried. */
@@ -13,19 +13,11 @@ export async function readInitialCluster(
   initialCluster: string,
   advertisedUrls: string,
 ): Promise<readonly InitialMember[]> {
-  const advertised = read(() => parseUrls(advertisedUrls.split(","))).map((url) => url.text);
-  const members = read(() => readInitialMembers(initialCluster));
+  const advertised = readInput(() => parseUrls(advertisedUrls.split(","))).map((url) => url.text);
+  const members = readInput(() => readInitialMembers(initialCluster));
   const comparison = new PeerUrlComparison({ clock: systemClock, log: silentLogger, network: systemNetwork }, 0);
   const problem = nameProblem(name, members) ?? await advertisedProblem(name, advertised, members, comparison) ??
     duplicateProblem(members);
   if (problem !== undefined) throw new CommandError(ExitCode.ERROR, problem);
   return members;
-}
-
-function read<T>(action: () => T): T {
-  try {
-    return action();
-  } catch (error) {
-    throw new CommandError(ExitCode.ERROR, (error as Error).message);
-  }
 }

@@ -107,3 +107,12 @@ export interface Command {
 export function badArguments(message: string): CommandError {
   return new CommandError(ExitCode.BAD_ARGUMENTS, message);
 }
+
+/** Runs `read` on something that the user gave. Its error is no bug, so the command ends with the message alone. */
+export function readInput<T>(read: () => T, exitCode: number = ExitCode.ERROR): T {
+  try {
+    return read();
+  } catch (error) {
+    throw new CommandError(exitCode, (error as Error).message);
+  }
+}

@@ -19,6 +19,7 @@ export {
   type Console,
   ExitCode,
   type Invocation,
+  readInput,
 } from "./command.ts";
 export { execute, flagAdvice, namesNear } from "./execute.ts";
 export { type Completed, type Flag, FlagError, NOT_UTF8, readFlagValue } from "./flag.ts";
