@@ -14,7 +14,6 @@ import {
   readStringSet,
   readUnsigned,
   readUrls,
-  ValueError,
 } from "./values.ts";
 
 /** Determines how a flag's value is parsed. */
@@ -100,7 +99,7 @@ export function defaultValue(flag: Flag): FlagValue {
   return isEmptyList ? [] : readValue(flag, flag.defaultText);
 }
 
-/** Parses a flag's value. Throws a ValueError with Go's error message and a hint at the accepted format. */
+/** Parses a flag's value. Throws with Go's error message and a hint at the accepted format. */
 export function readValue(flag: Flag, text: string): FlagValue {
   try {
     return readKind(flag, text);
@@ -109,7 +108,7 @@ export function readValue(flag: Flag, text: string): FlagValue {
     if (amount !== undefined) return amount;
     const form = formOf(flag);
     const advice = pastingMistakeIn("the value", text) ?? (form && `use ${form}`);
-    throw new ValueError(withCause((error as Error).message, advice));
+    throw new Error(withCause((error as Error).message, advice));
   }
 }
 
@@ -152,12 +151,12 @@ function readKind(flag: Flag, text: string): FlagValue {
     case "list":
       return text === "" ? [] : entriesOf(flag, text.split(","));
     case "choice":
-      if (!flag.choices!.includes(text)) throw new ValueError("invalid value");
+      if (!flag.choices!.includes(text)) throw new Error("invalid value");
       return text;
     case "choices": {
       const values = text.split(",");
       for (const value of values) {
-        if (!flag.choices!.includes(value)) throw new ValueError(`invalid value ${JSON.stringify(value)}`);
+        if (!flag.choices!.includes(value)) throw new Error(`invalid value ${JSON.stringify(value)}`);
       }
       return values;
     }
@@ -179,12 +178,12 @@ function readUint32(text: string): number {
   const value = parseInteger(text, 0, "Uint");
   if (typeof value === "bigint" && value < 2 ** 32) return Number(value);
   const reason = typeof value === "string" ? value : "value out of range";
-  throw new ValueError(`strconv.ParseUint: parsing ${JSON.stringify(text)}: ${reason}`);
+  throw new Error(`strconv.ParseUint: parsing ${JSON.stringify(text)}: ${reason}`);
 }
 
 function readSize(text: string): number {
   const size = parseSize(text);
-  if (size === undefined) throw new ValueError("parse error");
+  if (size === undefined) throw new Error("parse error");
   return size;
 }
 

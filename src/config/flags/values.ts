@@ -1,26 +1,21 @@
 /**
- * Values of flags as Go's `flag` and `strconv` packages read them. Each reader returns the value or throws a
- * `ValueError` with Go's text.
+ * Values of flags as Go's `flag` and `strconv` packages read them. Each reader returns the value or throws an
+ * error with Go's text, such as "parse error" or "value out of range".
  */
 
 import { parseDuration } from "../../base/text/duration.ts";
 import { parseBool, parseInteger } from "../../base/text/scalars.ts";
 import { parseUrls } from "../../cluster/membership/mod.ts";
 
-/** Why a value was refused, as Go words it: "parse error", "value out of range", ... */
-export class ValueError extends Error {
-  override name = "ValueError";
-}
-
 export function readBool(text: string): boolean {
   const value = parseBool(text);
-  if (value === undefined) throw new ValueError("parse error");
+  if (value === undefined) throw new Error("parse error");
   return value;
 }
 
 function readInteger(text: string, type: "Int" | "Uint"): bigint {
   const value = parseInteger(text, 0, type);
-  if (typeof value === "string") throw new ValueError(value === "invalid syntax" ? "parse error" : value);
+  if (typeof value === "string") throw new Error(value === "invalid syntax" ? "parse error" : value);
   return value;
 }
 
@@ -44,7 +39,7 @@ function clamp(value: bigint): number {
 /** Returns the duration in milliseconds. */
 export function readDuration(text: string): number {
   const milliseconds = parseDuration(text);
-  if (milliseconds === undefined) throw new ValueError("parse error");
+  if (milliseconds === undefined) throw new Error("parse error");
   return milliseconds;
 }
 
@@ -80,17 +75,17 @@ export function readFeatureGates(text: string): Map<string, boolean> {
     if (part === "") continue;
     const equals = part.indexOf("=");
     const name = (equals < 0 ? part : part.slice(0, equals)).trim();
-    if (equals < 0) throw new ValueError(`missing bool value for ${name}`);
+    if (equals < 0) throw new Error(`missing bool value for ${name}`);
     const value = part.slice(equals + 1).trim();
     if (parseBool(value) === undefined) {
-      throw new ValueError(
+      throw new Error(
         `invalid value of ${name}=${value}, err: strconv.ParseBool: parsing ${JSON.stringify(value)}: invalid syntax`,
       );
     }
     gates.set(name, readBool(value));
   }
   for (const name of gates.keys()) {
-    if (!Object.hasOwn(FEATURE_GATES, name)) throw new ValueError(`unrecognized feature gate: ${name}`);
+    if (!Object.hasOwn(FEATURE_GATES, name)) throw new Error(`unrecognized feature gate: ${name}`);
   }
   return gates;
 }
