@@ -2,6 +2,7 @@
  * Every error a client can see, with etcd's codes and texts. Clients compare the whole text, so it is never decorated.
  * Source: etcd 3.7.1, rpctypes.
  */
+import { goName } from "../base/text/go_syntax.ts";
 import type { ApplyError } from "../state/apply/mod.ts";
 import {
   Code,
@@ -110,20 +111,13 @@ const FROM_APPLY: Record<ApplyError, RpcError> = {
   invalid_auth_management: etcdError(Code.INVALID_ARGUMENT, "invalid auth management"),
 };
 
-/** grpc-go's names for the status codes of authentication and permission errors. */
-const GO_CODE_NAMES: Partial<Record<Code, string>> = {
-  [Code.INVALID_ARGUMENT]: "InvalidArgument",
-  [Code.PERMISSION_DENIED]: "PermissionDenied",
-  [Code.UNAUTHENTICATED]: "Unauthenticated",
-};
-
 /**
  * The cancel reason of a watcher that is denied access. etcd's clients compare this exact text to decide to log in
  * again.
  */
 export function denialText(denied: ApplyError): string {
   const { code, message } = FROM_APPLY[denied];
-  return `rpc error: code = ${GO_CODE_NAMES[code]} desc = ${message}`;
+  return `rpc error: code = ${goName(Object.keys(Code)[code])} desc = ${message}`;
 }
 
 const FROM_MEMBER: Record<MemberError, RpcError> = {

@@ -25,5 +25,6 @@ export { ClusterEvents, type ConsoleSetting } from "./inspect/mod.ts";
 export { AUDIT_NAME_SIZE_MAX, withoutChanges } from "./interceptors/mod.ts";
 export { RenewedTokens } from "./renewed_tokens.ts";
 export { decode, decodeStreamed } from "./request.ts";
+export { fail } from "./response.ts";
 export { calledBy } from "./service.ts";
 export { positionAt, SELF_CONTAINED_METADATA } from "./services/mod.ts";

@@ -88,4 +88,4 @@ export {
   type Standing,
 } from "./standing.ts";
 export { canAddVoter, canPromoteLearner, canRemoveVoter, quorumOf, votersOf } from "./strict_check.ts";
-export { compareVersions, parseVersion, type Version } from "./version.ts";
+export { compareVersions, parseVersion, type Version, versionText } from "./version.ts";

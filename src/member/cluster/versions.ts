@@ -8,7 +8,14 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { ClusterVersionSetRequestSchema, DowngradeInfoSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
-import { compareVersions, idText, type Membership, parseVersion, type Version } from "../../cluster/membership/mod.ts";
+import {
+  compareVersions,
+  idText,
+  type Membership,
+  parseVersion,
+  type Version,
+  versionText,
+} from "../../cluster/membership/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Core, MemberError } from "../core/mod.ts";
 
@@ -235,10 +242,6 @@ function minorVersion(text: string): Version | undefined {
 /** Like `minorVersion`, but also accepts a version without a patch number. */
 function parseTarget(text: string): Version | undefined {
   return minorVersion(text) ?? minorVersion(`${text}.0`);
-}
-
-function versionText({ major, minor }: Version): string {
-  return `${major}.${minor}.0`;
 }
 
 /** Shortens a version to the form "3.7", which etcd uses in messages. */

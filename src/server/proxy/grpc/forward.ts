@@ -1,6 +1,7 @@
 /** Forwards RPCs to the cluster, and their responses to the client. */
 
 import type { DescMethod } from "@bufbuild/protobuf";
+import { fail } from "../../../api/mod.ts";
 import { assert } from "../../../base/assert.ts";
 import { Reservation, Use } from "../../../transport/admission/mod.ts";
 import { AdmittedCall } from "./admitted_call.ts";
@@ -54,9 +55,9 @@ export function forwardCall(
   const message = translation.request(request);
   const held = new Reservation(call.budget);
   if (!held.tryHold(PROXY_CALL_COST)) throw NO_BUFFER_SPACE;
-  const fail = ({ code, message, details }: RpcError) => {
+  const refuse = (error: RpcError) => {
     held.end();
-    call.fail(code, message, details);
+    fail(call, error);
   };
   call.onCancel(() => {
     held.end();
@@ -72,14 +73,14 @@ export function forwardCall(
     onDone(outcome) {
       if (outcome instanceof EtcdError) {
         options.onOutcome?.(undefined);
-        return fail(asRpcError(outcome));
+        return refuse(asRpcError(outcome));
       }
       let response: Uint8Array;
       try {
         response = translation.response(outcome);
       } catch (error) {
         options.onOutcome?.(undefined);
-        return fail(malformed(error));
+        return refuse(malformed(error));
       }
       upstream.renewedTokens.note(call);
       options.onOutcome?.(response);
@@ -206,8 +207,7 @@ class ForwardedStream {
         if (canMove && error.status === "UNAVAILABLE") {
           return this.#upstream.clock.defer(() => this.#call.isClosed || this.#begin());
         }
-        const { code, message, details } = asRpcError(error);
-        this.#call.fail(code, message, details);
+        fail(this.#call, asRpcError(error));
       },
     });
     current.send(this.#request);
@@ -220,8 +220,7 @@ class ForwardedStream {
       response = this.#translation.response(message);
     } catch (error) {
       this.#current?.cancel();
-      const { code, message, details } = malformed(error);
-      return this.#call.fail(code, message, details);
+      return fail(this.#call, malformed(error));
     }
     if (this.#call.send(response) || this.#isPaused) return;
     this.#isPaused = true;

@@ -5,7 +5,7 @@
  * and repeated keep-alives do not make a backlog grow.
  */
 
-import { decodeStreamed } from "../../../api/mod.ts";
+import { decodeStreamed, fail } from "../../../api/mod.ts";
 import { PROXY_RENEWAL_COST } from "./limits.ts";
 import { EtcdError } from "../../../client/mod.ts";
 import { Lease } from "../../../client/messages/mod.ts";
@@ -58,10 +58,7 @@ export class KeepAlives {
       this.#renew(id, asker, headers, (outcome) => {
         unansweredCount--;
         call.budget.release(cost);
-        if (outcome instanceof EtcdError) {
-          const { code, message, details } = asRpcError(outcome);
-          return call.fail(code, message, details);
-        }
+        if (outcome instanceof EtcdError) return fail(call, asRpcError(outcome));
         // Further renewals wait until the client has read the responses.
         if (!call.send(outcome)) call.pause();
         if (isLast && unansweredCount === 0) call.end();
