@@ -106,13 +106,7 @@ export {
   type StateFacade,
   tokenOf,
 } from "./facade/mod.ts";
-export {
-  InspectionError,
-  type KeyHead,
-  type SearchProgress,
-  type SpaceProgress,
-  type SpaceUse,
-} from "./inspection/mod.ts";
+export { InspectionError, type KeyHead, type SpaceUse } from "./inspection/mod.ts";
 export {
   type AdmittedWrite,
   type Changed,

@@ -6,6 +6,8 @@ import type { TxnPlan } from "../../member/mod.ts";
 import {
   decodeTxn,
   isReadOnly,
+  objectionToDeleteRange,
+  objectionToPut,
   objectionToTxn,
   operationCount,
   putCost,
@@ -33,7 +35,7 @@ import type { HostOptions } from "../host.ts";
 import { decode, decoderOf, decodingError } from "../request.ts";
 import { checkSurplusFields, UNCHECKED_SIZE_MAX } from "../surplus_fields.ts";
 import type { Demand, Write, WriteContext } from "../writes/mod.ts";
-import { apiErrorOf, checkDeleteRange, checkPut } from "./validation.ts";
+import { apiErrorOf } from "./validation.ts";
 
 /** The memory of one decoded comparison or operation of a read-only transaction. A client can send one in ten bytes. */
 export const TXN_OPERATION_COST = 1536;
@@ -48,7 +50,7 @@ export const PUT: Write<PutRequest> = {
     cost: putCost(request),
     resultSize: request.prevKv ? facade.resultSizes.ofRecords(caller, request.key) : undefined,
     subject: request,
-    objection: checkPut(request),
+    objection: apiErrorOf(objectionToPut(request)),
   }),
 };
 
@@ -56,7 +58,7 @@ export const DELETE_RANGE: Write<DeleteRangeRequest> = {
   decode: decodeDeleteRangeRequest,
   admitTenants: (request, { facade, call, caller }) => facade.namespaces.admitDelete(caller, call, request),
   assess(request, { facade, caller, bytes }) {
-    const objection = checkDeleteRange(request);
+    const objection = apiErrorOf(objectionToDeleteRange(request));
     if (objection !== undefined) throw objection;
     return {
       operation: RaftOperation.DELETE_RANGE,

@@ -1,7 +1,7 @@
 /** Finds the faults of a KV request that do not depend on the state, and gives etcd's errors for them. */
 import { hasFilters, isIndexOrder } from "../../base/range_request.ts";
-import { type Objection, objectionToDeleteRange, objectionToPut, objectionToRange } from "../../state/apply/mod.ts";
-import { type DeleteRangeRequest, type PutRequest, type RangeRequest } from "../../transport/wire/mod.ts";
+import { type Objection, objectionToRange } from "../../state/apply/mod.ts";
+import type { RangeRequest } from "../../transport/wire/mod.ts";
 import { ApiError } from "../errors.ts";
 
 const API_ERRORS: Record<Objection, ApiError> = {
@@ -24,14 +24,6 @@ export function checkRangeStream(request: RangeRequest): ApiError | undefined {
   if (objection !== undefined) return objection;
   if (!isIndexOrder(request)) return ApiError.RANGE_STREAM_SORT;
   return hasFilters(request) ? ApiError.RANGE_STREAM_FILTER : undefined;
-}
-
-export function checkPut(request: PutRequest): ApiError | undefined {
-  return apiErrorOf(objectionToPut(request));
-}
-
-export function checkDeleteRange(request: DeleteRangeRequest): ApiError | undefined {
-  return apiErrorOf(objectionToDeleteRange(request));
 }
 
 export function apiErrorOf(objection: Objection | undefined): ApiError | undefined {

@@ -14,5 +14,4 @@
  */
 export { Inspection } from "./inspection.ts";
 export { InspectionError, type KeyHead } from "./reader.ts";
-export type { SearchProgress } from "./search.ts";
 export { measureSpace, type SpaceProgress, type SpaceUse } from "./space.ts";

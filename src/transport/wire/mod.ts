@@ -19,7 +19,6 @@ export {
   decodeDeleteRangeRequest,
   decodePutRequest,
   decodeRangeRequest,
-  newDeleteRangeRequest,
   newRangeRequest,
 } from "../../gen/codecs/etcdserverpb.ts";
 export {

@@ -22,13 +22,7 @@
  * Pings are limited only if `--grpc-keepalive-min-time` is set, and then alike with and without open calls.
  */
 export { HeaderTemplate } from "./encoder.ts";
-export {
-  exchangeApplication,
-  type Http2Exchange,
-  HTTP_HEADER_SIZE_MAX,
-  type OnExchange,
-  RESPONDED,
-} from "./exchange.ts";
+export { exchangeApplication, type Http2Exchange, type OnExchange, RESPONDED } from "./exchange.ts";
 export { fieldKind, type HeaderField, type HeaderList } from "./field.ts";
 export { CLIENT_PREFACE, ErrorCode, FRAME_HEADER_SIZE, FrameType, Setting } from "../common/mod.ts";
 export { HTTP2_STREAM_WINDOW_SIZE } from "./limits.ts";
