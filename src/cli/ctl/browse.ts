@@ -1,6 +1,7 @@
 /** Implements the `ls` and `history` commands. */
 
 import { concatBytes, latin1 } from "../../base/bytes.ts";
+import { goQuoted } from "../../base/text/go_syntax.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { rawBytes } from "../../base/text/raw_text.ts";
 import { formatSize } from "../../base/text/size.ts";
@@ -15,7 +16,7 @@ import {
   ExitCode,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
-import { quotedBytes, tableText } from "../../terminal/output/mod.ts";
+import { tableText } from "../../terminal/output/mod.ts";
 import { type Changes, prefixChanges } from "./prefix_changes.ts";
 
 /** The largest page that a member returns. */
@@ -55,7 +56,7 @@ export async function ls(invocation: Invocation): Promise<void> {
     name,
   ]);
   show(session, console, listed, ["keys", "size", "name"], rows);
-  if (items.length === 0 && console.isOutputTerminal) console.error(`No key begins with ${quotedBytes(prefix)}.\n`);
+  if (items.length === 0 && console.isOutputTerminal) console.error(`No key begins with ${goQuoted(prefix)}.\n`);
 }
 
 /**
@@ -105,7 +106,7 @@ export async function history(invocation: Invocation): Promise<void> {
   ]);
   show(session, console, listed, ["revision", "time", "type", ...isPrefix ? ["key"] : [], "value"], rows);
   if (changes.length === 0 && console.isOutputTerminal) {
-    const subject = isPrefix ? `The prefix ${quotedBytes(key)}` : quotedBytes(key);
+    const subject = isPrefix ? `The prefix ${goQuoted(key)}` : goQuoted(key);
     console.error(`${subject} has ${compact_revision > 0n ? "no retained history" : "never existed"}.\n`);
   }
   if (more) console.error("There are older changes; --limit 0 shows all.\n");

@@ -1,6 +1,7 @@
 /** Implements `get`, `put`, `del` and `compaction`. `txn` reuses the request builders of the first three. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { goQuoted } from "../../base/text/go_syntax.ts";
 import { rawBytes } from "../../base/text/raw_text.ts";
 import { prefixRange } from "../../client/mod.ts";
 import {
@@ -20,7 +21,7 @@ import {
   type FlagValues,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
-import { quotedBytes, quotedText } from "../../terminal/output/mod.ts";
+import { quotedText } from "../../terminal/output/mod.ts";
 import { expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 
@@ -61,7 +62,7 @@ async function notePrefix(session: Session, request: Init<RangeRequest>, console
   if (count === 0n) return;
   const others = count === 1n ? "1 other key" : `${count} other keys`;
   console.error(
-    `No key ${quotedBytes(request.key!)}, but it is a prefix of ${others}: add --prefix, or use \`keelson ls\`.\n`,
+    `No key ${goQuoted(request.key!)}, but it is a prefix of ${others}: add --prefix, or use \`keelson ls\`.\n`,
   );
 }
 

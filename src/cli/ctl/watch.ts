@@ -1,5 +1,6 @@
 /** `watch`, with commands to run for each event, and several watches from one terminal. */
 
+import { goQuoted } from "../../base/text/go_syntax.ts";
 import { rawBytes } from "../../base/text/raw_text.ts";
 import { prefixRange, watchResponses } from "../../client/mod.ts";
 import type { Init, WatchCreateRequest, WatchResponse } from "../../client/messages/mod.ts";
@@ -13,7 +14,6 @@ import {
   parseFlags,
   UsageError,
 } from "../../terminal/command_line/mod.ts";
-import { quotedBytes } from "../../terminal/output/mod.ts";
 import { readLines } from "./input.ts";
 import { WATCH_FLAGS } from "./key_flags.ts";
 import { runCommand } from "./run_command.ts";
@@ -80,8 +80,8 @@ async function follow(
       await runForEvent(command, console, {
         ETCD_WATCH_REVISION: String(header?.revision ?? 0n),
         ETCD_WATCH_EVENT_TYPE: type === 1 ? '"DELETE"' : '"PUT"',
-        ETCD_WATCH_KEY: quotedBytes(kv!.key),
-        ETCD_WATCH_VALUE: quotedBytes(kv!.value),
+        ETCD_WATCH_KEY: goQuoted(kv!.key),
+        ETCD_WATCH_VALUE: goQuoted(kv!.value),
       });
     }
   }

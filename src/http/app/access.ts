@@ -14,11 +14,11 @@ import { isIP } from "node:net";
 import { isLoopbackHost } from "../../base/addresses.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { rememberLast } from "../../base/memo.ts";
+import { goQuoted } from "../../base/text/go_syntax.ts";
 import { ORIGIN_LENGTH_MAX, parseOrigin } from "../../base/text/header_values.ts";
 import { hostOfPeer, type HttpField } from "../../io/net.ts";
 import { ownError, type RpcError } from "../../transport/rpc/call/mod.ts";
 import type { HttpRequest } from "../exchange/mod.ts";
-import { goQuoted } from "../routes/mod.ts";
 
 /** The entry of `--cors` or `--host-whitelist` that stands for this server's own origins or names. */
 const OWN = "own";

@@ -25,7 +25,6 @@ export {
   gatewayWebSocket,
   webSocketRefusal,
 } from "./gateway/mod.ts";
-export { goQuoted } from "./json/mod.ts";
 export { endText, type KeysOptions, keysRoutes, problemContent } from "./keys/mod.ts";
 export {
   type DebugOptions,

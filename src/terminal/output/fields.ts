@@ -1,7 +1,8 @@
 /** `--write-out=fields`: a line for each field, `"Name" : value`. */
 
+import { goQuoted } from "../../base/text/go_syntax.ts";
 import type { KeyValue, ResponseHeader } from "../../client/messages/mod.ts";
-import { leaseIdText, quoted, quotedText } from "./go_text.ts";
+import { leaseIdText, quotedText } from "./go_text.ts";
 import type { Format, FormatOptions } from "./responses.ts";
 
 type Line = readonly [name: string, value: unknown];
@@ -34,11 +35,11 @@ function headerLines(header: ResponseHeader | undefined, options: FormatOptions)
 
 function entryLines(prefix: string, kv: KeyValue, options: FormatOptions): Line[] {
   return [
-    [`${prefix}Key`, quoted(kv.key)],
+    [`${prefix}Key`, goQuoted(kv.key)],
     [`${prefix}CreateRevision`, kv.create_revision],
     [`${prefix}ModRevision`, kv.mod_revision],
     [`${prefix}Version`, kv.version],
-    [`${prefix}Value`, quoted(kv.value)],
+    [`${prefix}Value`, goQuoted(kv.value)],
     [`${prefix}Lease`, leaseId(kv.lease, options)],
   ];
 }
@@ -92,7 +93,7 @@ export const FIELDS: Format = {
       ["ID", leaseId(ID, options)],
       ["TTL", TTL],
       ["GrantedTTL", grantedTTL],
-      ...keys.map((key): Line => ["Key", quoted(key)]),
+      ...keys.map((key): Line => ["Key", goQuoted(key)]),
     ]),
   leases: ({ response: { header, leases } }, options) =>
     text([...headerLines(header, options), ...leases.map(({ ID }): Line => ["ID", leaseId(ID, options)])]),
@@ -161,7 +162,7 @@ export const FIELDS: Format = {
     // The PermType line has two spaces after its colon, as in etcdctl.
     ...perm.flatMap(({ permType, key, range_end }) => [
       `"PermType" :  ${PERMISSIONS[permType]}\n`,
-      ...text([["Key", quoted(key)], ["RangeEnd", quoted(range_end)]]),
+      ...text([["Key", goQuoted(key)], ["RangeEnd", goQuoted(range_end)]]),
     ]),
   ],
   roleList: ({ response: { header, roles } }, options) => [

@@ -11,7 +11,7 @@
  */
 
 export { type Display, displayOf } from "./display.ts";
-export { leaseIdText, quoted as quotedBytes, quotedText } from "./go_text.ts";
+export { leaseIdText, quotedText } from "./go_text.ts";
 export type { AtEndpoint, Health, Kind, Responses } from "./responses.ts";
 export { type HashKv, printerOf, type SnapshotStatus } from "./printer.ts";
 export { LiveLine } from "./live_line.ts";

@@ -11,8 +11,8 @@ import { Buffer } from "node:buffer";
 import { create, type DescField, type DescMessage, type Message, ScalarType } from "@bufbuild/protobuf";
 import { base64Decode } from "@bufbuild/protobuf/wire";
 import { latin1, utf8Text } from "../../../base/bytes.ts";
+import { goQuoted } from "../../../base/text/go_syntax.ts";
 import { strictText } from "../../../base/text/strict_utf8.ts";
-import { goQuoted } from "../json/mod.ts";
 
 /** An error message quotes at most this many bytes of a token. */
 const QUOTED_SIZE_MAX = 2048;

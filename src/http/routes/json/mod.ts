@@ -6,5 +6,5 @@
  */
 
 export { checkForLibrary, type JsonLimits, jsonLimits, measureJson, STREAMED_JSON_SIZE_MAX } from "./bounds.ts";
-export { goQuoted, JsonSyntaxError, JsonValues } from "./values.ts";
+export { JsonSyntaxError, JsonValues } from "./values.ts";
 export { BodyWindow, FIELD_HEAD_SIZE_MAX, jsonPieces, messageToJson } from "./writer.ts";

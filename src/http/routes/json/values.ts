@@ -3,8 +3,8 @@
  * returns a value without checking the bytes after it, and it uses the same error messages.
  */
 
-import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
-import { characterAt } from "../../../base/text/strict_utf8.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { goEscaped } from "../../../base/text/go_syntax.ts";
 
 /** Deeper nesting counts as malformed, so that reading a request cannot exhaust the stack. Go allows 10,000 levels. */
 const GATEWAY_JSON_DEPTH_MAX = 3001;
@@ -311,48 +311,10 @@ export class JsonValues {
   }
 }
 
-/** Quotes input for an error message, as Go's %q does. */
-export function goQuoted(bytes: Uint8Array): string {
-  let text = '"';
-  for (let i = 0; i < bytes.length;) {
-    const character = characterAt(bytes, i);
-    if (character === undefined) text += `\\x${bytes[i].toString(16).padStart(2, "0")}`;
-    else text += character === '"' ? '\\"' : goEscaped(character.codePointAt(0)!);
-    i += character === undefined ? 1 : utf8(character).length;
-  }
-  return text + '"';
-}
-
 function quotedByte(byte: number): string {
   if (byte === 0x27) return "'\\''";
   if (byte === QUOTE) return "'\"'";
-  return `'${goEscaped(byte)}'`;
-}
-
-function goEscaped(rune: number): string {
-  switch (rune) {
-    case 0x5c:
-      return "\\\\";
-    case 0x07:
-      return "\\a";
-    case 0x08:
-      return "\\b";
-    case 0x0c:
-      return "\\f";
-    case 0x0a:
-      return "\\n";
-    case 0x0d:
-      return "\\r";
-    case 0x09:
-      return "\\t";
-    case 0x0b:
-      return "\\v";
-  }
-  const text = String.fromCodePoint(rune);
-  if (rune === 0x20 || /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u.test(text)) return text;
-  if (rune < 0x20 || rune === 0x7f) return `\\x${rune.toString(16).padStart(2, "0")}`;
-  if (rune < 0x10000) return `\\u${rune.toString(16).padStart(4, "0")}`;
-  return `\\U${rune.toString(16).padStart(8, "0")}`;
+  return `'${goEscaped(String.fromCharCode(byte))}'`;
 }
 
 function isSpace(byte: number): boolean {
