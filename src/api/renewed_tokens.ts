@@ -13,9 +13,18 @@ const SUBJECTS_MAX = 10_000;
 export class RenewedTokens {
   /** The latest expiry of each subject's tokens, in wall-clock milliseconds. */
   readonly #untilMs = new Map<string, number>();
+  /** The verified claims of the tokens that have been noted. */
+  readonly #noted = new WeakSet<object>();
 
-  /** Records the token of a call that has been accepted. */
-  note(call: Call): void {
+  /**
+   * Records the token of a call that has been accepted. `credential` is the caller's, and saves decoding a token again
+   * when several users share a connection. A proxy has none.
+   */
+  note(call: Call, credential?: unknown): void {
+    if (credential instanceof Object) {
+      if (this.#noted.has(credential)) return;
+      this.#noted.add(credential);
+    }
     const claims = claimsOf(call);
     if (claims === undefined || claims.untilMs <= (this.#untilMs.get(claims.subject) ?? 0)) return;
     this.#untilMs.delete(claims.subject);
