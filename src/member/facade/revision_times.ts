@@ -1,4 +1,6 @@
 import { partitionPoint } from "../../base/binary_search.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { readSmallFile } from "../../io/atomic_file.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
@@ -215,19 +217,9 @@ export async function newestRevisionTime(disk: Disk, path: string): Promise<Revi
 
 /** Reads the valid notes of a file. `isWhole` is false if other bytes follow them. */
 async function readNotes(disk: Disk, path: string): Promise<{ notes: RevisionTime[]; isWhole: boolean }> {
-  if (await disk.stat(path) === undefined) return { notes: [], isWhole: true };
-  const file = await disk.open(path);
-  try {
-    const bytes = new Uint8Array(Math.min(await file.size(), REVISION_TIMES_MAX * NOTE_SIZE));
-    let size = 0;
-    for (let count = 1; count > 0 && size < bytes.length; size += count) {
-      count = await file.read(bytes.subarray(size), size);
-    }
-    const notes = decode(bytes.subarray(0, size));
-    return { notes, isWhole: notes.length * NOTE_SIZE === size };
-  } finally {
-    await file.close();
-  }
+  const bytes = await readSmallFile(disk, path) ?? EMPTY_BYTES;
+  const notes = decode(bytes.subarray(0, REVISION_TIMES_MAX * NOTE_SIZE));
+  return { notes, isWhole: notes.length * NOTE_SIZE === bytes.length };
 }
 
 /**
