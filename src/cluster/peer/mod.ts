@@ -19,7 +19,7 @@
  * Below: http/ (HTTP/1.1 over byte streams) and codec/ (the bytes of messages and streams).
  *
  * Read: transport; identity, fence, limits, complaints, handler_gate, context; for one peer: url_picker, peer_status,
- * peer_statistics, stream_kind, stream_writer, stream_reader, post, pipeline, prober, peer; for members
+ * peer_statistics, link, stream_kind, stream_writer, stream_reader, post, pipeline, prober, peer; for members
  * that are not known yet: remotes; for the peer port: routes (bodies, reply), request_server, snapshots/ (encoding,
  * post, intake, pieces); request_call; reports; peer_transport.
  */

@@ -3,8 +3,8 @@ import { idText } from "../membership/mod.ts";
 import { type Message, MessageType } from "../raft/mod.ts";
 import type { PeerContext } from "./context.ts";
 import { RequestTurns } from "./http/mod.ts";
-import type { PeerMetrics } from "./peer_statistics.ts";
-import { PeerStatus } from "./peer_status.ts";
+import { type Link, linkTo } from "./link.ts";
+import type { PeerStatus } from "./peer_status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
 import { callRequest } from "./request_call.ts";
@@ -13,14 +13,10 @@ import { APPEND_STREAM, MESSAGE_STREAM, type StreamKind } from "./stream_kind.ts
 import { StreamReader } from "./stream_reader.ts";
 import { StreamWriter } from "./stream_writer.ts";
 import type { PeerRequest, PeerResponse, SnapshotView } from "./transport.ts";
-import { UrlPicker } from "./url_picker.ts";
 
 /** One peer, with the streams, the POST pipeline and the prober that connect this member to it. */
 export class Peer {
-  readonly #context: PeerContext;
-  readonly #id: bigint;
-  readonly #metrics: PeerMetrics;
-  readonly #picker: UrlPicker;
+  readonly #link: Link;
   readonly status: PeerStatus;
   readonly #messageWriter: StreamWriter;
   readonly #appendWriter: StreamWriter;
@@ -31,21 +27,13 @@ export class Peer {
   #isDropping = false;
 
   constructor(context: PeerContext, id: bigint, urls: readonly string[]) {
-    const metrics = context.statistics.of(id);
-    const picker = new UrlPicker(urls);
-    const status = new PeerStatus(context.clock, context.log, id, metrics);
-    this.#context = context;
-    this.#id = id;
-    this.#metrics = metrics;
-    this.#picker = picker;
-    this.status = status;
-    this.#messageWriter = new StreamWriter(context, MESSAGE_STREAM, id, status, metrics);
-    this.#appendWriter = new StreamWriter(context, APPEND_STREAM, id, status, metrics);
-    this.#readers = [APPEND_STREAM, MESSAGE_STREAM].map((kind) =>
-      new StreamReader(context, kind, id, status, metrics, picker)
-    );
-    this.#pipeline = new Pipeline(context, id, status, metrics, picker);
-    this.#prober = new Prober(context, id, metrics, picker);
+    const link = this.#link = linkTo(context, id, urls);
+    this.status = link.status;
+    this.#messageWriter = new StreamWriter(link, MESSAGE_STREAM);
+    this.#appendWriter = new StreamWriter(link, APPEND_STREAM);
+    this.#readers = [APPEND_STREAM, MESSAGE_STREAM].map((kind) => new StreamReader(link, kind));
+    this.#pipeline = new Pipeline(link);
+    this.#prober = new Prober(link);
     this.#turns = new RequestTurns(context.clock);
   }
 
@@ -64,7 +52,7 @@ export class Peer {
   }
 
   update(urls: readonly string[]): void {
-    this.#picker.update(urls);
+    this.#link.picker.update(urls);
   }
 
   /**
@@ -72,11 +60,11 @@ export class Peer {
    * none came within `timeoutMs`.
    */
   ask(request: PeerRequest, timeoutMs: number): Promise<PeerResponse | undefined> {
-    const { client, clock, fields, readTimeoutMs: patienceMsMin } = this.#context;
+    const { client, clock, fields, readTimeoutMs: patienceMsMin } = this.#link.context;
     return this.#turns.run(
       request.path,
       timeoutMs,
-      () => callRequest({ client, clock, urls: this.#picker.inTurn, request, fields, timeoutMs, patienceMsMin }),
+      () => callRequest({ client, clock, urls: this.#link.picker.inTurn, request, fields, timeoutMs, patienceMsMin }),
     );
   }
 
@@ -84,7 +72,9 @@ export class Peer {
   attach(kind: StreamKind, exchange: HttpExchange): void {
     (kind === APPEND_STREAM ? this.#appendWriter : this.#messageWriter).attach(exchange);
     // The report makes this member hold its next proposals back until it knows the fate of the posted ones.
-    if (kind !== APPEND_STREAM && this.#pipeline.hasFenced) this.#context.handler.reportUnreachable(this.#id);
+    if (kind !== APPEND_STREAM && this.#pipeline.hasFenced) {
+      this.#link.context.handler.reportUnreachable(this.#link.peerId);
+    }
   }
 
   /**
@@ -102,24 +92,17 @@ export class Peer {
   }
 
   sendSnapshot(message: Message, view: SnapshotView): Promise<boolean> {
-    return postSnapshot(this.#context, {
-      peerId: this.#id,
-      picker: this.#picker,
-      status: this.status,
-      metrics: this.#metrics,
-      message,
-      view,
-    });
+    return postSnapshot(this.#link, message, view);
   }
 
   #drop(): void {
-    this.#metrics.sentFailures++;
-    this.#context.handler.reportUnreachable(this.#id);
+    this.#link.metrics.sentFailures++;
+    this.#link.context.handler.reportUnreachable(this.#link.peerId);
     if (this.#isDropping) return;
     this.#isDropping = true;
-    this.#context.log.warn("dropped internal Raft message since sending buffer is full", {
-      "local-member-id": idText(this.#context.identity.id),
-      "remote-peer-id": idText(this.#id),
+    this.#link.context.log.warn("dropped internal Raft message since sending buffer is full", {
+      "local-member-id": idText(this.#link.context.identity.id),
+      "remote-peer-id": idText(this.#link.peerId),
       "remote-peer-active": this.status.activeSinceMs !== undefined,
     });
   }

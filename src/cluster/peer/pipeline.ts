@@ -1,11 +1,9 @@
 import type { Message } from "../raft/mod.ts";
 import { writeMessage } from "./codec/mod.ts";
-import { emptyWriter, type PeerContext } from "./context.ts";
+import { emptyWriter } from "./context.ts";
 import { FENCED_PROPOSAL_PATH, isFenced } from "./fence.ts";
-import type { PeerMetrics } from "./peer_statistics.ts";
-import type { PeerStatus } from "./peer_status.ts";
+import type { Link } from "./link.ts";
 import { post } from "./post.ts";
-import type { UrlPicker } from "./url_picker.ts";
 
 /** The maximum number of messages queued for a peer's pipeline (etcd's value). More are dropped and reported. */
 export const PEER_PIPELINE_QUEUE_MAX = 64;
@@ -19,29 +17,15 @@ export const PEER_PIPELINE_POSTS_MAX = 4;
  * Their sender repeats the lost ones, which would otherwise be applied after later writes.
  */
 export class Pipeline {
-  readonly #context: PeerContext;
-  readonly #peerId: bigint;
-  readonly #status: PeerStatus;
-  readonly #metrics: PeerMetrics;
-  readonly #picker: UrlPicker;
+  readonly #link: Link;
   readonly #queue: Message[] = [];
   /** The fenced proposal that is being posted, and those that wait for it. */
   readonly #fenced: Message[] = [];
   #postCount = 0;
   #isStopped = false;
 
-  constructor(
-    context: PeerContext,
-    peerId: bigint,
-    status: PeerStatus,
-    metrics: PeerMetrics,
-    picker: UrlPicker,
-  ) {
-    this.#context = context;
-    this.#peerId = peerId;
-    this.#status = status;
-    this.#metrics = metrics;
-    this.#picker = picker;
+  constructor(link: Link) {
+    this.#link = link;
   }
 
   /** Whether fenced proposals are on their way, which a message on a stream could overtake. */
@@ -85,14 +69,11 @@ export class Pipeline {
 
   /** Returns whether the message has arrived. */
   async #post(message: Message): Promise<boolean> {
-    const { connectTimeoutMs, readTimeoutMs, writeTimeoutMs } = this.#context;
-    const writer = emptyWriter(this.#context);
+    const { connectTimeoutMs, readTimeoutMs, writeTimeoutMs } = this.#link.context;
+    const writer = emptyWriter(this.#link.context);
     writeMessage(writer, message);
     const body = writer.finish();
-    const hasArrived = await post(this.#context, {
-      peerId: this.#peerId,
-      picker: this.#picker,
-      status: this.#status,
+    const hasArrived = await post(this.#link, {
       path: isFenced(message) ? FENCED_PROPOSAL_PATH : "/raft",
       from: message.from,
       contentType: "application/protobuf",
@@ -106,8 +87,8 @@ export class Pipeline {
       action: "write",
       source: "pipeline",
     });
-    if (hasArrived) this.#metrics.sentBytes += body.length;
-    else this.#metrics.sentFailures++;
+    if (hasArrived) this.#link.metrics.sentBytes += body.length;
+    else this.#link.metrics.sentFailures++;
     return hasArrived;
   }
 }

@@ -7,8 +7,7 @@ import { idText } from "../membership/mod.ts";
 import type { PeerContext } from "./context.ts";
 import { fieldValue, type HttpBody, HttpError, type HttpPatience, type HttpResponse } from "./http/mod.ts";
 import { CLUSTER_ID_FIELD } from "./identity.ts";
-import type { PeerStatus } from "./peer_status.ts";
-import type { UrlPicker } from "./url_picker.ts";
+import type { Link } from "./link.ts";
 
 /**
  * Text of the 403 that means "you were removed". Two other refusals also use 403: a different member at the peer's old
@@ -18,9 +17,6 @@ import type { UrlPicker } from "./url_picker.ts";
 const REMOVED_TEXT = "from removed member";
 
 export interface Post {
-  readonly peerId: bigint;
-  readonly picker: UrlPicker;
-  readonly status: PeerStatus;
   readonly path: string;
   /** The member that sends the message. */
   readonly from: bigint;
@@ -36,8 +32,8 @@ export interface Post {
  * Sends a message to a peer in an HTTP POST, and returns whether the peer accepted it. An HTTP failure does not reject:
  * it is recorded in the peer's status, and the peer is reported as unreachable.
  */
-export async function post(context: PeerContext, post: Post): Promise<boolean> {
-  const { peerId, picker, status, path, from, contentType, body, patience, action, source } = post;
+export async function post({ context, peerId, picker, status }: Link, post: Post): Promise<boolean> {
+  const { path, from, contentType, body, patience, action, source } = post;
   const url = picker.picked;
   const headers: readonly HttpField[] = [["Content-Type", contentType], ...context.fields];
   let reason = "it has no peer URL";

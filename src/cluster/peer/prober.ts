@@ -3,9 +3,7 @@ import { msFromTimestamp } from "../../base/text/time_text.ts";
 import { TaskGroup } from "../../io/tasks.ts";
 import { PEER_REPLY_SIZE_MAX } from "./limits.ts";
 import { idText } from "../membership/mod.ts";
-import type { PeerContext } from "./context.ts";
-import type { PeerMetrics } from "./peer_statistics.ts";
-import type { UrlPicker } from "./url_picker.ts";
+import type { Link } from "./link.ts";
 
 export const PROBING_PATH = "/raft/probing";
 
@@ -21,26 +19,20 @@ const ROUND_TRIPPER = "ROUND_TRIPPER_RAFT_MESSAGE";
 
 /** Asks a peer for its time now and then. This measures the round trip and shows whether the clocks agree. */
 export class Prober {
-  readonly #context: PeerContext;
-  readonly #peerId: bigint;
-  readonly #metrics: PeerMetrics;
-  readonly #picker: UrlPicker;
+  readonly #link: Link;
   readonly #tasks: TaskGroup;
   /** The smoothed round-trip time to the peer. Undefined before the first response. */
   #roundTripMs: number | undefined;
   #isHealthy = true;
   #isDrifting = false;
 
-  constructor(context: PeerContext, peerId: bigint, metrics: PeerMetrics, picker: UrlPicker) {
-    this.#context = context;
-    this.#peerId = peerId;
-    this.#metrics = metrics;
-    this.#picker = picker;
-    this.#tasks = new TaskGroup(context.clock);
+  constructor(link: Link) {
+    this.#link = link;
+    this.#tasks = new TaskGroup(link.context.clock);
   }
 
   start(): void {
-    const { readTimeoutMs } = this.#context;
+    const { readTimeoutMs } = this.#link.context;
     const intervalMs = Math.max(readTimeoutMs - PROBE_MARGIN_MS, readTimeoutMs / 2);
     this.#tasks.repeat(intervalMs, () => this.#probe());
   }
@@ -50,7 +42,7 @@ export class Prober {
   }
 
   async #probe(): Promise<void> {
-    const { clock } = this.#context;
+    const { clock } = this.#link.context;
     const startMs = clock.monotonicMs();
     let remoteMs: number | undefined;
     let reason = "it has no peer URL";
@@ -67,9 +59,9 @@ export class Prober {
 
   /** Probes the peer and returns its wall-clock time in milliseconds, or undefined if it has no URL. */
   async #ask(): Promise<number | undefined> {
-    const url = this.#picker.picked;
+    const url = this.#link.picker.picked;
     if (url === undefined) return undefined;
-    const { client, connectTimeoutMs, readTimeoutMs } = this.#context;
+    const { client, connectTimeoutMs, readTimeoutMs } = this.#link.context;
     const patience = {
       connectMs: connectTimeoutMs,
       responseMs: readTimeoutMs,
@@ -88,17 +80,17 @@ export class Prober {
   #fail(reason: string): void {
     if (!this.#isHealthy) return;
     this.#isHealthy = false;
-    this.#context.log.warn("prober detected unhealthy status", { ...this.#logFields(), "error": reason });
+    this.#link.context.log.warn("prober detected unhealthy status", { ...this.#logFields(), "error": reason });
   }
 
   #observe(tookMs: number, remoteMs: number): void {
     const before = this.#roundTripMs ?? tookMs;
     this.#roundTripMs = before + ROUND_TRIP_WEIGHT * (tookMs - before);
-    this.#metrics.roundTripSeconds.observe(this.#roundTripMs / 1000);
-    const driftMs = this.#context.clock.wallMs() - remoteMs - this.#roundTripMs / 2;
+    this.#link.metrics.roundTripSeconds.observe(this.#roundTripMs / 1000);
+    const driftMs = this.#link.context.clock.wallMs() - remoteMs - this.#roundTripMs / 2;
     const isDrifting = Math.abs(driftMs) > CLOCK_DRIFT_MS_MAX;
     if (isDrifting && !this.#isDrifting) {
-      this.#context.log.warn("prober found high clock drift", {
+      this.#link.context.log.warn("prober found high clock drift", {
         ...this.#logFields(),
         "clock-drift": `${Math.round(driftMs) / 1000}s`,
       });
@@ -109,7 +101,7 @@ export class Prober {
   #logFields(): Record<string, string> {
     return {
       "round-tripper-name": ROUND_TRIPPER,
-      "remote-peer-id": idText(this.#peerId),
+      "remote-peer-id": idText(this.#link.peerId),
       "rtt": `${(this.#roundTripMs ?? 0).toFixed(3)}ms`,
     };
   }

@@ -2,9 +2,9 @@ import { idText, isMemberId } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
 import type { PeerContext } from "./context.ts";
 import { parsePeerUrl } from "./http/mod.ts";
-import { PeerStatus } from "./peer_status.ts";
+import { linkTo } from "./link.ts";
+import type { PeerStatus } from "./peer_status.ts";
 import { Pipeline } from "./pipeline.ts";
-import { UrlPicker } from "./url_picker.ts";
 
 /** The maximum number of unknown members that this member responds to. Further ones get no response. */
 export const PEER_REMOTES_MAX = 64;
@@ -30,17 +30,13 @@ export class Remotes {
 
   /** `urls` is the comma-separated list of peer URLs that the remote member advertises. */
   add(id: bigint, urls: string): void {
-    const { clock, log, identity, statistics } = this.#context;
+    const { log, identity } = this.#context;
     if (!isMemberId(id) || id === identity.id) return;
     if (this.#remotes.has(id) || this.#remotes.size >= PEER_REMOTES_MAX) return;
     const list = urls.split(",");
     if (list.length > PEER_REMOTE_URLS_MAX || !list.every((url) => parsePeerUrl(url) !== undefined)) return;
-    const metrics = statistics.of(id);
-    const status = new PeerStatus(clock, log, id, metrics);
-    this.#remotes.set(id, {
-      status,
-      pipeline: new Pipeline(this.#context, id, status, metrics, new UrlPicker(list)),
-    });
+    const link = linkTo(this.#context, id, list);
+    this.#remotes.set(id, { status: link.status, pipeline: new Pipeline(link) });
     log.info("added new remote peer", {
       "local-member-id": idText(identity.id),
       "remote-peer-id": idText(id),

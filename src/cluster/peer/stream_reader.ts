@@ -5,26 +5,19 @@ import type { HttpField } from "../../io/net.ts";
 import { idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
 import { CodecError } from "./codec/mod.ts";
-import type { PeerContext } from "./context.ts";
 import { FENCE_FIELD } from "./fence.ts";
 import { fieldValue, type HttpCall, type HttpCallListener, type HttpError, type PeerUrl } from "./http/mod.ts";
 import { CLUSTER_ID_FIELD, hasStreams, isCredible } from "./identity.ts";
-import type { PeerMetrics } from "./peer_statistics.ts";
-import type { PeerStatus } from "./peer_status.ts";
+import type { Link } from "./link.ts";
 import type { StreamDecoder, StreamKind } from "./stream_kind.ts";
-import type { UrlPicker } from "./url_picker.ts";
 
 /** Milliseconds from one try to open a stream to the next (etcd's value). */
 const PEER_DIAL_RETRY_MS = 100;
 
 /** Keeps a stream from a peer open and receives its messages. It reconnects whenever the stream ends. */
 export class StreamReader implements HttpCallListener {
-  readonly #context: PeerContext;
+  readonly #link: Link;
   readonly #kind: StreamKind;
-  readonly #peerId: bigint;
-  readonly #status: PeerStatus;
-  readonly #metrics: PeerMetrics;
-  readonly #picker: UrlPicker;
   readonly #receive = (message: Message): void => this.#take(message);
   #isStopped = false;
   #retry: Timer | undefined;
@@ -38,20 +31,9 @@ export class StreamReader implements HttpCallListener {
   #refusingClusterId: string | undefined;
   #text = "";
 
-  constructor(
-    context: PeerContext,
-    kind: StreamKind,
-    peerId: bigint,
-    status: PeerStatus,
-    metrics: PeerMetrics,
-    picker: UrlPicker,
-  ) {
-    this.#context = context;
+  constructor(link: Link, kind: StreamKind) {
+    this.#link = link;
     this.#kind = kind;
-    this.#peerId = peerId;
-    this.#status = status;
-    this.#metrics = metrics;
-    this.#picker = picker;
   }
 
   start(): void {
@@ -65,14 +47,14 @@ export class StreamReader implements HttpCallListener {
   }
 
   #dial(): void {
-    const { clock, client, identity, fields, connectTimeoutMs, readTimeoutMs, writeTimeoutMs } = this.#context;
+    const { clock, client, identity, fields, connectTimeoutMs, readTimeoutMs, writeTimeoutMs } = this.#link.context;
     this.#dialledMs = clock.monotonicMs();
-    this.#url = this.#picker.picked;
+    this.#url = this.#link.picker.picked;
     if (this.#url === undefined) return this.#failDial("it has no peer URL");
     this.#call = client.request(this.#url, {
       method: "GET",
       path: this.#kind.path + idText(identity.id),
-      headers: [...fields, ["X-Raft-To", idText(this.#peerId)], FENCE_FIELD],
+      headers: [...fields, ["X-Raft-To", idText(this.#link.peerId)], FENCE_FIELD],
       // After a refusal the connection is reused, because the refusal has just shown that it works.
       needsNewConnection: this.#refusal === 0,
       mayBeMisdirected: this.#refusal !== 0,
@@ -93,15 +75,15 @@ export class StreamReader implements HttpCallListener {
       this.#refusal = status;
       this.#refusingClusterId = fieldValue(headers, CLUSTER_ID_FIELD);
       this.#text = "";
-      if (status === 410 && this.#isOfThisCluster(headers)) this.#context.handler.reportRemoved();
+      if (status === 410 && this.#isOfThisCluster(headers)) this.#link.context.handler.reportRemoved();
       return;
     }
     if (!hasStreams(headers)) return this.#refuse("it is no member that has streams");
-    const { identity, log, client } = this.#context;
+    const { identity, log, client } = this.#link.context;
     // Connections that were opened while DNS was outdated may lead to another member, and later requests would use them.
     client.dropIdle(this.#url!, 0);
-    this.#decoder = this.#kind.decoder(identity.id, this.#peerId, this.#receive);
-    this.#status.streamOpened(headers);
+    this.#decoder = this.#kind.decoder(identity.id, this.#link.peerId, this.#receive);
+    this.#link.status.streamOpened(headers);
     log.info("established TCP streaming connection with remote peer", this.#logFields());
   }
 
@@ -111,13 +93,13 @@ export class StreamReader implements HttpCallListener {
       if (this.#text.length > PEER_REPLY_SIZE_MAX) this.#refuse("its response is malformed");
       return;
     }
-    this.#metrics.receivedBytes += chunk.length;
+    this.#link.metrics.receivedBytes += chunk.length;
     try {
       this.#decoder.push(chunk);
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
       this.#call!.abort();
-      this.#metrics.receivedFailures++;
+      this.#link.metrics.receivedFailures++;
       this.#lose(error.message, true);
     }
   }
@@ -130,7 +112,7 @@ export class StreamReader implements HttpCallListener {
 
   onFail(error: HttpError): void {
     if (this.#decoder === undefined) {
-      if (error.code === "ECONNREFUSED") this.#context.handler.reportGone(this.#peerId);
+      if (error.code === "ECONNREFUSED") this.#link.context.handler.reportGone(this.#link.peerId);
       this.#failDial(error.message);
     } else this.#lose(error.message, true);
   }
@@ -140,10 +122,10 @@ export class StreamReader implements HttpCallListener {
   #take(message: Message): void {
     // An earlier message of this chunk may have stopped the member.
     if (this.#isStopped) return;
-    const { identity, handler, complaints } = this.#context;
-    if (isCredible(message, identity.id, this.#peerId)) return handler.receive(message);
-    this.#metrics.receivedFailures++;
-    complaints.warn(idText(this.#peerId), "rejected Raft message to mismatch member", {
+    const { identity, handler, complaints } = this.#link.context;
+    if (isCredible(message, identity.id, this.#link.peerId)) return handler.receive(message);
+    this.#link.metrics.receivedFailures++;
+    complaints.warn(idText(this.#link.peerId), "rejected Raft message to mismatch member", {
       ...this.#logFields(),
       "from": idText(message.from),
       "mismatch-member-id": idText(message.to),
@@ -157,33 +139,33 @@ export class StreamReader implements HttpCallListener {
 
   /** Records a failed attempt to open the stream, and schedules the next one. */
   #failDial(reason: string): void {
-    if (this.#url !== undefined) this.#picker.markUnreachable(this.#url);
-    this.#status.streamFailed("dial", this.#kind.name, reason);
+    if (this.#url !== undefined) this.#link.picker.markUnreachable(this.#url);
+    this.#link.status.streamFailed("dial", this.#kind.name, reason);
     this.#scheduleDial();
   }
 
   /** Records the end of an open stream, and schedules a reconnect. */
   #lose(reason: string, isFailure: boolean): void {
     this.#decoder = undefined;
-    this.#status.streamClosed();
+    this.#link.status.streamClosed();
     if (this.#isStopped) return;
-    const { log } = this.#context;
+    const { log } = this.#link.context;
     log.warn("lost TCP streaming connection with remote peer", { ...this.#logFields(), "error": reason });
-    if (isFailure) this.#status.streamFailed("read", this.#kind.name, reason);
+    if (isFailure) this.#link.status.streamFailed("read", this.#kind.name, reason);
     this.#scheduleDial();
   }
 
   #scheduleDial(): void {
     this.#call = undefined;
     if (this.#isStopped) return;
-    const { clock } = this.#context;
+    const { clock } = this.#link.context;
     const delayMs = Math.max(0, this.#dialledMs + PEER_DIAL_RETRY_MS - clock.monotonicMs());
     this.#retry = clock.after(delayMs, () => this.#dial());
   }
 
   #reasonOf(status: number, text: string): string {
-    const { identity, complaints } = this.#context;
-    const peerId = idText(this.#peerId);
+    const { identity, complaints } = this.#link.context;
+    const peerId = idText(this.#link.peerId);
     switch (status) {
       case 404:
         return `peer ${peerId} failed to find local node ${idText(identity.id)}`;
@@ -212,14 +194,14 @@ export class StreamReader implements HttpCallListener {
   }
 
   #isOfThisCluster(headers: readonly HttpField[]): boolean {
-    return fieldValue(headers, CLUSTER_ID_FIELD) === idText(this.#context.identity.clusterId);
+    return fieldValue(headers, CLUSTER_ID_FIELD) === idText(this.#link.context.identity.clusterId);
   }
 
   #logFields(): Record<string, string> {
     return {
       "stream-reader-type": this.#kind.name,
-      "local-member-id": idText(this.#context.identity.id),
-      "remote-peer-id": idText(this.#peerId),
+      "local-member-id": idText(this.#link.context.identity.id),
+      "remote-peer-id": idText(this.#link.peerId),
     };
   }
 }

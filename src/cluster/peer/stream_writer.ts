@@ -2,10 +2,9 @@ import type { Timer } from "../../io/clock.ts";
 import type { HttpExchange } from "../../io/net.ts";
 import { idText } from "../membership/mod.ts";
 import type { Message } from "../raft/mod.ts";
-import { emptyWriter, type PeerContext } from "./context.ts";
+import { emptyWriter } from "./context.ts";
 import { announcesFencesAndLogouts, isFenced } from "./fence.ts";
-import type { PeerMetrics } from "./peer_statistics.ts";
-import type { PeerStatus } from "./peer_status.ts";
+import type { Link } from "./link.ts";
 import type { StreamEncoder, StreamKind } from "./stream_kind.ts";
 
 /** The maximum number of bytes buffered for a peer that reads slowly. Further messages are dropped and reported. */
@@ -23,22 +22,16 @@ const HEARTBEATS_PER_TIMEOUT = 3;
  * Messages are encoded one by one. The connection sends all messages of one event-loop iteration together.
  */
 export class StreamWriter {
-  readonly #context: PeerContext;
+  readonly #link: Link;
   readonly #kind: StreamKind;
-  readonly #peerId: bigint;
-  readonly #status: PeerStatus;
-  readonly #metrics: PeerMetrics;
   #exchange: HttpExchange | undefined;
   #honorsFences = false;
   #encoder: StreamEncoder;
   #heartbeat: Timer | undefined;
 
-  constructor(context: PeerContext, kind: StreamKind, peerId: bigint, status: PeerStatus, metrics: PeerMetrics) {
-    this.#context = context;
+  constructor(link: Link, kind: StreamKind) {
+    this.#link = link;
     this.#kind = kind;
-    this.#peerId = peerId;
-    this.#status = status;
-    this.#metrics = metrics;
     this.#encoder = kind.encoder();
   }
 
@@ -52,18 +45,18 @@ export class StreamWriter {
    * must already have been sent.
    */
   attach(exchange: HttpExchange): void {
-    const { log, clock, readTimeoutMs, handler } = this.#context;
+    const { log, clock, readTimeoutMs, handler } = this.#link.context;
     if (this.#release()) {
       log.warn("closed TCP streaming connection with remote peer", this.#logFields());
       // The peer has abandoned the previous stream, and may not have read its last messages.
-      handler.reportUnreachable(this.#peerId);
+      handler.reportUnreachable(this.#link.peerId);
     }
     this.#exchange = exchange;
     this.#honorsFences = announcesFencesAndLogouts(exchange.headers);
     this.#encoder = this.#kind.encoder();
     exchange.onAbort(() => this.#lose(exchange));
     this.#heartbeat = clock.every(readTimeoutMs / HEARTBEATS_PER_TIMEOUT, () => this.#sendHeartbeat());
-    this.#status.streamOpened(exchange.headers);
+    this.#link.status.streamOpened(exchange.headers);
     log.info("established TCP streaming connection with remote peer", this.#logFields());
   }
 
@@ -73,7 +66,7 @@ export class StreamWriter {
    */
   send(message: Message): boolean {
     if (this.#exchange!.pendingSize >= PEER_STREAM_PENDING_SIZE_MAX) return false;
-    const writer = emptyWriter(this.#context);
+    const writer = emptyWriter(this.#link.context);
     this.#encoder.write(writer, message);
     this.#write(writer.view());
     return true;
@@ -84,14 +77,14 @@ export class StreamWriter {
   }
 
   #write(bytes: Uint8Array): void {
-    this.#metrics.sentBytes += bytes.length;
+    this.#link.metrics.sentBytes += bytes.length;
     this.#exchange!.write(bytes);
   }
 
   #sendHeartbeat(): void {
     // Bytes that already wait will keep the stream alive.
     if (this.#exchange!.pendingSize > 0) return;
-    const writer = emptyWriter(this.#context);
+    const writer = emptyWriter(this.#link.context);
     this.#encoder.writeLinkHeartbeat(writer);
     this.#write(writer.view());
   }
@@ -99,10 +92,10 @@ export class StreamWriter {
   #lose(exchange: HttpExchange): void {
     if (exchange !== this.#exchange) return;
     this.#release();
-    this.#status.streamFailed("write", this.#kind.name, "the connection was lost");
-    this.#context.log.warn("lost TCP streaming connection with remote peer", this.#logFields());
-    this.#metrics.sentFailures++;
-    this.#context.handler.reportUnreachable(this.#peerId);
+    this.#link.status.streamFailed("write", this.#kind.name, "the connection was lost");
+    this.#link.context.log.warn("lost TCP streaming connection with remote peer", this.#logFields());
+    this.#link.metrics.sentFailures++;
+    this.#link.context.handler.reportUnreachable(this.#link.peerId);
   }
 
   /** Ends the stream after the data that was already written. Returns false if no stream is attached. */
@@ -112,7 +105,7 @@ export class StreamWriter {
     this.#heartbeat?.cancel();
     this.#heartbeat = undefined;
     if (exchange === undefined) return false;
-    this.#status.streamClosed();
+    this.#link.status.streamClosed();
     exchange.end();
     return true;
   }
@@ -120,8 +113,8 @@ export class StreamWriter {
   #logFields(): Record<string, string> {
     return {
       "stream-writer-type": this.#kind.name,
-      "local-member-id": idText(this.#context.identity.id),
-      "remote-peer-id": idText(this.#peerId),
+      "local-member-id": idText(this.#link.context.identity.id),
+      "remote-peer-id": idText(this.#link.peerId),
     };
   }
 }

@@ -5,6 +5,7 @@ import { WireWriter } from "../../../src/base/varint.ts";
 import type { HttpExchange } from "../../../src/io/net.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import type { PeerContext } from "../../../src/cluster/peer/context.ts";
+import type { Link } from "../../../src/cluster/peer/link.ts";
 import type { PeerMetrics } from "../../../src/cluster/peer/peer_statistics.ts";
 import type { PeerStatus } from "../../../src/cluster/peer/peer_status.ts";
 import { APPEND_STREAM } from "../../../src/cluster/peer/stream_kind.ts";
@@ -34,7 +35,10 @@ test("each stream can be read from its own beginning", () => {
     readTimeoutMs: 5000,
   } as unknown as PeerContext;
   const status = { streamOpened() {}, streamClosed() {} } as unknown as PeerStatus;
-  const writer = new StreamWriter(context, APPEND_STREAM, REMOTE, status, { sentBytes: 0 } as PeerMetrics);
+  const writer = new StreamWriter(
+    { context, peerId: REMOTE, status, metrics: { sentBytes: 0 } as PeerMetrics } as Link,
+    APPEND_STREAM,
+  );
   /** The indexes that the reader of a new stream is given. */
   const sendOnNewStream = (...indexes: number[]): number[] => {
     const sent: Uint8Array[] = [];

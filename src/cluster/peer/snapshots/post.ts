@@ -5,8 +5,7 @@ import { writeSnapshotHead } from "../codec/mod.ts";
 import type { PeerContext } from "../context.ts";
 import { fieldValue, type HttpBodySource, HttpError } from "../http/mod.ts";
 import { PEER_REPLY_SIZE_MAX } from "../limits.ts";
-import type { PeerMetrics } from "../peer_statistics.ts";
-import type { PeerStatus } from "../peer_status.ts";
+import type { Link } from "../link.ts";
 import { post } from "../post.ts";
 import { PROBING_PATH } from "../prober.ts";
 import {
@@ -24,18 +23,9 @@ const PEER_SNAPSHOT_STALL_MS = 30_000;
 /** A snapshot transfer fails if the peer takes longer than this after the last byte to save it and respond. */
 const PEER_SNAPSHOT_RESPONSE_MS = 2 * 60_000;
 
-export interface SnapshotPost {
-  readonly peerId: bigint;
-  readonly picker: UrlPicker;
-  readonly status: PeerStatus;
-  readonly metrics: PeerMetrics;
-  readonly message: Message;
-  readonly view: SnapshotView;
-}
-
 /** Posts a snapshot and its database to a peer. Returns whether the peer has stored them safely. Never rejects. */
-export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost): Promise<boolean> {
-  const { peerId, picker, status, metrics, message, view } = snapshot;
+export async function postSnapshot(link: Link, message: Message, view: SnapshotView): Promise<boolean> {
+  const { context, picker, metrics } = link;
   const { clock, connectTimeoutMs, readTimeoutMs } = context;
   const startMs = clock.monotonicMs();
   metrics.snapshotsSending++;
@@ -53,10 +43,7 @@ export async function postSnapshot(context: PeerContext, snapshot: SnapshotPost)
       return count;
     },
   };
-  const hasArrived = await post(context, {
-    peerId,
-    picker,
-    status,
+  const hasArrived = await post(link, {
     path: compression === undefined ? SNAPSHOT_PATH : COMPRESSED_SNAPSHOT_PATH,
     from: message.from,
     contentType: "application/octet-stream",
