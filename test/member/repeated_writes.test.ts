@@ -149,6 +149,21 @@ describe("while the leader stays in office", () => {
     expect([await results(before, during), history()]).toEqual([["done", "done"], ["a", "b"]]);
   });
 
+  test("a connection that breaks while no leader is known holds back newer writes too", async () => {
+    const { id, raftTerm } = follower.running;
+    intercept(({ from, to }) => from === id || to === id);
+    const lost = write("a");
+    await cluster.until(() => follower.running.raftStatus.leader === 0n);
+    cluster.network.endpoints.get(id)!.handler.reportUnreachable(leader.running.id);
+    const release = intercept(({ type }) => type === PROPOSAL);
+    await cluster.until(() => follower.running.raftStatus.leader !== 0n);
+    const later = write("b");
+    await cluster.clock.advance(20);
+    deliver(release());
+    expect([await results(lost, later), history()]).toEqual([["done", "done"], ["a", "b"]]);
+    expect(follower.running.raftTerm).toBe(raftTerm);
+  });
+
   test("a write that is lost before the new leader's first heartbeat is repeated too", async () => {
     const release = intercept(({ type }) => type === MessageType.HEARTBEAT);
     await moveLeader(leader, third);
@@ -349,6 +364,17 @@ describe("after a failover", () => {
     deliver(late);
     expect([late[0].term, await results(call), history()]).toEqual([0, ["done"], ["a"]]);
     expect(follower.running.statistics.repeatedProposalCount).toBe(0);
+  });
+
+  test("a lost write is not overtaken through a former leader that no longer honors fences", async () => {
+    const release = intercept(({ type }) => type === PROPOSAL), lost = write("a");
+    await cluster.clock.advance(20);
+    release();
+    cluster.network.withoutFences.add(leader.running.id);
+    const later = write("b");
+    await cluster.clock.advance(20);
+    await moveLeader(leader, third);
+    expect([await results(lost, later), history()]).toEqual([["done", "done"], ["a", "b"]]);
   });
 
   test("a write that may be in a snapshot has an unknown outcome, without a wait for the timeout", async () => {

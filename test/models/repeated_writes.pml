@@ -179,6 +179,14 @@ inline replaceConnection() {
   skip
 }
 
+// A connection breaks, the leader replaces its stream, or a stream takes over from POSTs.
+inline changeRoute() {
+#ifndef WITHOUT_ROUTE_REPORT
+  wasInterrupted = true;
+#endif
+  replaceConnection()
+}
+
 // Sets `chosen` to the attempts in flight that were made before term `limit`.
 inline chooseBefore(limit) {
   chosen = 0;
@@ -221,8 +229,11 @@ inline drain(write) {
 #endif
 #ifndef WITHOUT_WAIT_FOR_OLD_TERM
   chooseBefore(seenTerm);
-  mustWait = mustWait || (fenced & chosen) || (fenced && !isFenced);
+  mustWait = mustWait || (fenced & chosen);
   assert(mustWait || barrier == IDLE || barrierTerm == seenTerm); // `Barrier.fenceIn` asserts the same.
+#endif
+#ifndef WITHOUT_WAIT_FOR_FENCED
+  mustWait = mustWait || (fenced && !isFenced);
 #endif
   if
   :: !mustWait ->
@@ -363,8 +374,8 @@ end: do
       fi;
       d_step { takeEntry() }
     }
-  :: d_step { FAULT(true); replaceConnection(); wasInterrupted = true }  // The connection breaks.
-  :: d_step { FAULT(seenTerm < term); isFenced = !isFenced }             // The former leader is now another program.
+  :: d_step { FAULT(true); changeRoute() }
+  :: d_step { FAULT(seenTerm < term); isFenced = !isFenced } // The former leader is now another program.
   :: d_step { FAULT(true); restart() }
   od
 }

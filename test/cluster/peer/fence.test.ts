@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
+import { utf8 } from "../../../src/base/bytes.ts";
 import { MessageType } from "../../../src/cluster/raft/mod.ts";
+import type { SimulatedHost } from "../../harness/simulated_network.ts";
 import { entry, Machine, message, requestHead, World } from "./world.ts";
 
 const proposal = (from: bigint, to: bigint, term: number) =>
@@ -68,4 +70,31 @@ test("fenced proposals are posted one at a time, and none follows one that has f
   a.transport.send([proposal(a.id, 0xbn, 7)]);
   await world.clock.advance(500);
   expect(postCount).toBe(3);
+});
+
+/** Opens the stream on which `to` sends its messages to member b, and leaves it open. */
+async function openStream(world: World, host: SimulatedHost, to: Machine): Promise<void> {
+  const stream = await world.connect(host, to);
+  stream.listen({ onData() {}, onEnd() {}, onDrain() {}, onClose() {} });
+  stream.write(utf8(requestHead("GET /raft/stream/message/b", 0xbn, { "X-Raft-To": to.id.toString(16) })));
+  await world.clock.advance(50);
+}
+
+test("a stream that replaces another is reported, since it may overtake the old one", async () => {
+  const world = new World(), a = new Machine(world, "a", 0xan).start(), silent = world.impostor("b", () => {});
+  a.transport.addPeer(0xbn, [silent.url]);
+  await openStream(world, silent.host, a);
+  expect(a.handler.unreachable).toEqual([]);
+  await openStream(world, silent.host, a);
+  expect(a.handler.unreachable).toEqual([0xbn]);
+});
+
+test("a stream that opens while a fenced proposal is posted is reported, since it may overtake the POST", async () => {
+  const world = new World(), a = new Machine(world, "a", 0xan).start(), silent = world.impostor("b", () => {});
+  a.transport.addPeer(0xbn, [silent.url]);
+  a.transport.send([proposal(a.id, 0xbn, 7)]);
+  await world.clock.advance(50);
+  expect(a.handler.unreachable).toEqual([]);
+  await openStream(world, silent.host, a);
+  expect(a.handler.unreachable).toEqual([0xbn]);
 });
