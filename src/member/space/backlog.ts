@@ -45,8 +45,10 @@ export class Backlog {
   }
 
   /**
-   * Whether the entries that wait for the WAL exceed their limit, so that no entry of any kind is accepted. This lasts
-   * until half of them are written, because the leader then sends again all that this member has dropped.
+   * Whether the entries that wait for the WAL exceed their limit. The member then accepts no appends and no writes of
+   * clients. A leader still appends membership changes, its term's first entry, and its own lease revocations and
+   * checkpoints. This lasts until half of the entries are written, because the leader then sends again all that this
+   * member has dropped.
    */
   get isWalFull(): boolean {
     return this.#isWalFull = this.#parts.walBacklogSize() > (this.#isWalFull ? this.#walSizeMax / 2 : this.#walSizeMax);

@@ -2,12 +2,14 @@
  * Follows what each member's WAL durably holds, without asking its Raft, and checks:
  * 1. a leader commits an entry only once it is durable on a quorum, so whatever any member applies is;
  * 2. a member writes no database, index file or snapshot record that is ahead of its WAL;
- * 3. a member accepts no request into its log while the entries that wait for its WAL exceed their limit.
+ * 3. a member accepts no request into its log while the entries that wait for its WAL exceed their limit,
+ *    except the lease revocations and checkpoints that it proposes itself as the leader.
  */
 
 import { type Entry, EntryType, type Raft, type Ready } from "../../../src/cluster/raft/mod.ts";
 import { CheckpointFile } from "../../../src/member/database/checkpoint/file.ts";
 import { IndexWriter } from "../../../src/member/database/index_writer.ts";
+import { Proposer } from "../../../src/member/loop/proposer.ts";
 import { Wal } from "../../../src/storage/wal/mod.ts";
 import type { World } from "./world.ts";
 
@@ -28,6 +30,8 @@ export class StoredLog {
   readonly #backlog = new Set<Entry>();
   /** The indexes of the leaders' snapshots that Raft has accepted. */
   readonly #receivedIndexes = new Set<number>();
+  /** The data of the proposals that this member has made as the leader, which do not wait for its WAL. */
+  readonly #ofLeader = new WeakSet<Uint8Array>();
 
   /** A process syncs what it has read, so the log with which it starts is durable. */
   constructor(world: World, { id, log, durableIndex }: Raft) {
@@ -55,13 +59,17 @@ export class StoredLog {
     this.#world.violation(`${this.#name} writes ${what} at entry ${position.index}, which its WAL lacks`);
   }
 
+  onProposedAsLeader(data: Uint8Array): void {
+    this.#ofLeader.add(data);
+  }
+
   onReady({ snapshot, entries, committedEntries }: Ready): void {
     const world = this.#world;
     if (snapshot !== undefined) {
       this.#receivedIndexes.add(snapshot.index);
       this.#backlog.clear();
     }
-    if (entries.some(({ type, data }) => type === EntryType.NORMAL && data.length > 0)) {
+    if (entries.some(({ type, data }) => type === EntryType.NORMAL && data.length > 0 && !this.#ofLeader.has(data))) {
       const size = this.#backlog.values().reduce((sum, { data }) => sum + data.length, 0);
       if (size > world.setup.backlogSizeMax / 2) {
         world.violation(`${this.#name} accepts entry ${entries[0].index} while ${size} bytes wait for its WAL`);
@@ -100,6 +108,11 @@ export class StoredLog {
 
 /** Call it once. `current` gives the log of the process that runs, once that process has started its Raft. */
 export function wrapStorage(current: () => StoredLog | undefined): void {
+  const { addAsLeader } = Proposer.prototype;
+  Proposer.prototype.addAsLeader = function (this: Proposer, data) {
+    current()?.onProposedAsLeader(data);
+    addAsLeader.call(this, data);
+  };
   const { append, saveSnapshot } = Wal.prototype;
   Wal.prototype.append = function (this: Wal, hardState, entries, mustSync) {
     const log = current(), appended = append.call(this, hardState, entries, mustSync);
