@@ -34,6 +34,10 @@ import { Wal } from "./wal/mod.ts";
 
 const DIRECTORY_MODE = 0o700;
 
+/** The backup's default work directory in a data directory, and its copy of the database while it uploads a base. */
+export const BACKUP_DIRECTORY_NAME = "backup";
+export const BASE_COPY_NAME = "base.db";
+
 export { DataDirectoryError };
 export { LOST_AND_FOUND } from "./path.ts";
 

@@ -4,6 +4,7 @@
 
 import { formatSize } from "../../base/text/size.ts";
 import { endRangesAt, recentRanges, type TermRange } from "../../cluster/membership/mod.ts";
+import { BASE_COPY_NAME } from "../../storage/data_directory.ts";
 import type { WalMetadata } from "../../storage/wal/mod.ts";
 import { readFacts, storePieces } from "../database_file.ts";
 import { BackupError } from "../error.ts";
@@ -110,7 +111,7 @@ export async function completeLaterBase(
 }
 
 export function copyPathOf({ workDirectory }: BaseParts): string {
-  return `${workDirectory}/base.db`;
+  return `${workDirectory}/${BASE_COPY_NAME}`;
 }
 
 /** Throws unless a quorum has confirmed the member's state, so that a partitioned member's stale state is not used. */

@@ -20,7 +20,7 @@ type Rows = Readonly<Record<string, Row>>;
 
 const DISK = "[: the database has {availableBytes} and needs {neededBytes}]";
 const MEMORY = "[: keys and history take {usedBytes} of {limitBytes}]";
-const KEPT_REMEDY = "[wait until the backup or a peer has read an old database file of {keptBytes}; if it recurs, ]";
+const KEPT_REMEDY = "[wait for the backup or the snapshot transfer that holds {keptBytes}; if it recurs, ]";
 const DISK_REMEDY = `${KEPT_REMEDY}enlarge the volume of the data directory, or delete keys and compact`;
 const MEMORY_REMEDY = "compact the history, delete keys, or raise the memory limit";
 /** This remedy mentions `--archive`, without which `recover` would lose the writes that only the backup has. */

@@ -8,6 +8,7 @@ import type { Logger } from "../../io/log.ts";
 import { variableNames } from "../../config/mod.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
+import { BACKUP_DIRECTORY_NAME } from "../../storage/data_directory.ts";
 import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { openSession } from "../../connection/mod.ts";
 import { keepBackup } from "./keeper.ts";
@@ -57,7 +58,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     ),
     walDirectory: flags.string("wal-dir") || join(dataDirectory, "member", "wal"),
     databasePath: join(dataDirectory, "member", "snap", "db"),
-    workDirectory: flags.string("work-dir") || join(dataDirectory, "backup"),
+    workDirectory: flags.string("work-dir") || join(dataDirectory, BACKUP_DIRECTORY_NAME),
     intervalMs: flags.duration("backup-interval"),
     baseIntervalMs: flags.duration("backup-base-interval"),
     baseLogSize: BACKUP_BASE_LOG_SIZE,

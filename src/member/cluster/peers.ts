@@ -62,6 +62,7 @@ export class Peers implements TransportHandler {
       transport,
       openSnapshot,
       origin: parts.origin,
+      term: parts.term,
       report: (id, hasArrived) => this.#report(id, hasArrived),
     });
     this.#receiver = new SnapshotReceiver({

@@ -26,6 +26,7 @@ export interface SnapshotSenderParts {
   readonly transport: Transport;
   readonly openSnapshot: () => Promise<PositionedSnapshot>;
   readonly origin: () => OriginReport;
+  readonly term: () => number;
   readonly report: (id: bigint, hasArrived: boolean) => void;
 }
 
@@ -114,7 +115,14 @@ export class SnapshotSender {
         "snapshot-index": index,
         "to": fields.to,
       });
-      const hasArrived = await transport.sendSnapshot({ ...message, snapshot, context }, withProgress(view, progress));
+      const hasArrived = await transport.sendSnapshot(
+        { ...message, snapshot, context },
+        withSteps(view, (position) => {
+          // The receiver would discard the snapshot, which meanwhile takes its link and this member's disk space.
+          if (!isRepair(message) && this.#parts.term() !== message.term) throw new Error("its term has ended");
+          progress.update(position, size);
+        }),
+      );
       if (hasArrived) log.info("sent database snapshot", fields);
       else log.warn("failed to send database snapshot", fields);
       return hasArrived ? index : undefined;
@@ -130,12 +138,13 @@ export class SnapshotSender {
   }
 }
 
-function withProgress(view: SnapshotView, progress: ProgressLog): SnapshotView {
+/** Returns a view that calls `onStep` before each read, which fails if that throws. */
+function withSteps(view: SnapshotView, onStep: (position: number) => void): SnapshotView {
   return {
     size: view.size,
-    read(target, position) {
-      progress.update(position, view.size);
-      return view.read(target, position);
+    async read(target, position) {
+      onStep(position);
+      return await view.read(target, position);
     },
     close: () => view.close(),
   };

@@ -6,8 +6,9 @@
  *
  * A checkpoint either adds the changes to the file (an append), or writes a new file (a rewrite). Only a rewrite frees
  * compacted rows, so no append may take the last space in which a rewrite fits. Replaced files and index files can give
- * way: the former are freed once their readers end, and the latter are only a cache. The exception is a replaced file
- * that a peer or the backup reads. Such a reader is never ended, so its file joins the capacity only when it is done.
+ * way: the former are freed once their readers end, and the latter are only a cache. The exceptions are a replaced
+ * file that a peer or the backup reads, and the copy that the backup uploads. Those transfers are never ended, so their
+ * files join the capacity only when they are done.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -32,7 +33,7 @@ export interface RunningRewrite {
 }
 
 export interface Ledger {
-  /** The free space, plus that of the file, the index file, and the replaced files other than `keptSize`. */
+  /** The free space, plus that of the file, the index file, and the replaced files outside `keptSize`. */
   readonly capacity: number;
   /** The free disk space that should stay unused. See storage/free_space.ts. */
   readonly reserveSize: number;
@@ -40,7 +41,7 @@ export interface Ledger {
   readonly size: number;
   /** Replaced files that a client still reads, or from which a running compaction has yet to release the store. */
   readonly heldSize: number;
-  /** Replaced files that a peer or the backup still reads. */
+  /** Replaced files that a peer or the backup still reads, and the backup's copy of the database. */
   readonly keptSize: number;
   /** Replaced files that have no reader, and whose space is being freed. */
   readonly freeingSize: number;

@@ -22,7 +22,8 @@
 import { assert } from "../../base/assert.ts";
 import { Backoff } from "../../base/backoff.ts";
 import type { Impairment } from "../../base/conditions/impairments.ts";
-import type { Entry, Message } from "../../cluster/raft/mod.ts";
+import { quorumOf } from "../../cluster/membership/mod.ts";
+import { type Entry, type Message, ProgressState } from "../../cluster/raft/mod.ts";
 import { AlarmType } from "../../state/keyspace/mod.ts";
 import {
   assess,
@@ -432,8 +433,12 @@ export class Capacity {
     // since its successor may be just as slow.
     if (!isSlow && !(isShort(this.#view) && isLeader())) return this.#backoff.reset();
     if (!isLeader() || nowMs < this.#handOverAtMs || this.peers.isAsking) return;
-    const mayLead = (id: bigint): boolean => id !== memberId && isActive(id) && this.peers.hasSpace(id) !== false;
-    if (!raft.confState.voters.some(mayLead)) return;
+    const able = raft.progress.members.filter(({ id, isLearner, state }) =>
+      id !== memberId && !isLearner && state !== ProgressState.SNAPSHOT && isActive(id) &&
+      this.peers.hasSpace(id) !== false
+    );
+    // A successor would begin a snapshot transfer again, and fill up too. That helps only if the others are a quorum.
+    if (able.length < (this.#view.sizes.file.keptSize > 0 ? quorumOf(raft.confState.voters.length) : 1)) return;
     this.#handOverAtMs = nowMs + (isShort(this.#view) ? this.#backoff.next() : HAND_OVER_PAUSE_MS_MAX);
     handOver();
   }

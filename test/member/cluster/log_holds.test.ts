@@ -49,6 +49,7 @@ test("the log is held from the snapshot that raft names, even if the file that i
   const file = { index: 900, size: 5, close: async () => {} };
   const sender = new SnapshotSender({
     origin: () => ({ origin: "", hasJoined: true }),
+    term: () => 0,
     holds,
     clock: new SimulatedClock(),
     log: { info() {} } as never,

@@ -10,9 +10,10 @@ import { SimulatedClock } from "../../harness/simulated_clock.ts";
 function start(transfer: (view: SnapshotView, clock: SimulatedClock) => Promise<boolean>) {
   const clock = new SimulatedClock();
   const log = new RecordingLog();
-  const reports: boolean[] = [];
+  const reports: boolean[] = [], raft = { term: 0 };
   const sender = new SnapshotSender({
     origin: () => ({ origin: "", hasJoined: true }),
+    term: () => raft.term,
     holds: new LogHolds({ clock, commitIndex: () => 1000, matchOf: () => 0 }),
     clock,
     log,
@@ -21,7 +22,7 @@ function start(transfer: (view: SnapshotView, clock: SimulatedClock) => Promise<
     report: (_, hasArrived) => reports.push(hasArrived),
   });
   const send = () => sender.send({ ...newMessage(MessageType.SNAPSHOT, 2n), snapshot: { index: 100 } as never });
-  return { clock, log, reports, send };
+  return { clock, log, reports, raft, send };
 }
 
 test("snapshots that keep failing are reported after a delay", async () => {
@@ -49,4 +50,15 @@ test("a long transfer logs its progress, rate and remaining time", async () => {
     ["50 MB of 120 MB", "10 MB/s", "7s"],
     ["100 MB of 120 MB", "10 MB/s", "2s"],
   ]);
+});
+
+test("a transfer ends with the term in which it began", async () => {
+  const { clock, reports, raft, send } = start(async (view) => {
+    await view.read(new Uint8Array(1), 0);
+    raft.term++;
+    return await view.read(new Uint8Array(1), 1).then(() => true, () => false);
+  });
+  send();
+  await clock.advance(1);
+  expect([raft.term, reports]).toEqual([1, [false]]);
 });

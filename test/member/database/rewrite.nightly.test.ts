@@ -5,6 +5,7 @@ import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { type MessageBody, pathOf, startUnary, type UnaryMethod } from "../../../src/transport/rpc/call/mod.ts";
+import { writeAtomically } from "../../../src/io/atomic_file.ts";
 import { sleep } from "../../../src/io/clock.ts";
 import type { MemberOptions } from "../../../src/member/core/mod.ts";
 import { VALUE_WINDOW_SIZE } from "../../../src/state/mvcc/mod.ts";
@@ -433,6 +434,18 @@ describe("a slow reader of a replaced file", () => {
     expect(member.conditions.map(({ code }) => code)).toContain("REWRITE_AWAITED");
     await (await clock.run(member.openSnapshot())).close();
     await snapshot.close();
+    await clock.advance(5000);
+    expect(await update(story)).toBe(0);
+  }, 120_000);
+
+  test("leaves that space also beside the copy that the backup uploads", async () => {
+    const story = await begin(5.6e6), { clock, server: { member, disk } } = story, path = "data/backup/base.db";
+    await clock.run(disk.makeDirectory("data/backup"));
+    await clock.run(writeAtomically(disk, path, `${path}.tmp`, new Uint8Array(2_150_000)));
+    for (let i = 0; i < 5; i++) await story.put(`more${i}`, 250_000);
+    expect(await update(story)).toBeGreaterThan(0);
+    expect(member.conditions.find(({ code }) => code === "DISK_LOW")?.remedy).toStartWith("wait");
+    await clock.run(disk.remove(path));
     await clock.advance(5000);
     expect(await update(story)).toBe(0);
   }, 120_000);

@@ -4,6 +4,7 @@
  */
 
 import { formatSize } from "../../../base/text/size.ts";
+import { BACKUP_DIRECTORY_NAME, BASE_COPY_NAME } from "../../../storage/data_directory.ts";
 import { freeSpace } from "../../../storage/free_space.ts";
 import { SEGMENT_SIZE } from "../../../storage/wal/mod.ts";
 import { type Core, type Ledger, neededCapacity, planOf, rewriteCapacity, walGrowthCount } from "../../core/mod.ts";
@@ -24,6 +25,8 @@ export class DatabaseSpace {
   readonly #parts: DatabaseSpaceParts;
   /** This capacity includes all replaced files, since a reader may begin or end between two measurements. */
   #measured = { capacity: Infinity, reserveSize: 0, walGrowthSize: 0 };
+  /** The size of the backup's copy of the database. It is measured only while space is short. */
+  #copySize = 0;
   #measureCount = 0;
   #putOff = { untilMs: 0, overheadSize: 0 };
 
@@ -36,9 +39,9 @@ export class DatabaseSpace {
     const { pendingSize, pendingRowsSize, freshSize, runningRewrite: rewrite } = file;
     const files = { size: database.size, ...database.replacedSizes, indexSize: index.size + nextIndex.size, rewrite };
     const needs = { pendingSize, pendingRowsSize, freshSize, usedSize: quota.grossSize, quotaSize: quota.limit };
-    const capacity = this.#measured.capacity - files.keptSize;
+    const capacity = this.#measured.capacity - files.keptSize, keptSize = files.keptSize + this.#copySize;
     const overheadSize = this.isPutOff ? this.#putOff.overheadSize : 0;
-    return { ...this.#measured, ...files, ...needs, capacity, overheadSize };
+    return { ...this.#measured, ...files, ...needs, capacity, keptSize, overheadSize };
   }
 
   /** Whether a rewrite has recently run out of space. */
@@ -70,12 +73,14 @@ export class DatabaseSpace {
       reserveSize: space.reserveSize,
       walGrowthSize: isShared ? walGrowthCount(walsMax) * walSegmentSize : 0,
     });
-    const ledger = { ...this.ledger, ...measured() };
+    const ledger = { ...this.ledger, ...measured(), ...directory.database.replacedSizes };
+    let copySize = 0;
     if (rewriteCapacity(ledger) - ledger.heldSize - ledger.keptSize < neededCapacity(ledger)) {
       await this.reclaim(ledger);
+      copySize = await this.#measureCopy(space.totalSize);
       space = await freeSpace(disk, directory.path);
     }
-    if (count === this.#measureCount) this.#measured = measured();
+    if (count === this.#measureCount) [this.#measured, this.#copySize] = [measured(), copySize];
   }
 
   /**
@@ -98,6 +103,13 @@ export class DatabaseSpace {
   async reclaim({ walGrowthSize }: Ledger = this.ledger): Promise<void> {
     const { options: { walsMax }, purge } = this.#parts;
     if (walsMax > 0 && walGrowthSize > 0) await purge(1);
+  }
+
+  /** Returns the size of the copy that the backup is uploading, if that is on the volume of `totalSize` bytes. */
+  async #measureCopy(totalSize: number): Promise<number> {
+    const { options: { disk }, directory } = this.#parts, path = `${directory.path}/${BACKUP_DIRECTORY_NAME}`;
+    const copy = await disk.stat(`${path}/${BASE_COPY_NAME}`).catch(() => undefined);
+    return copy !== undefined && (await freeSpace(disk, path)).totalSize === totalSize ? copy.size : 0;
   }
 
   #capacity(freeSize: number): number {
