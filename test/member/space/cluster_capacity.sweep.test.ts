@@ -36,6 +36,27 @@ test("a full leader hands over at once to a voter with space, and then forwards 
   await cluster.stopAll();
 });
 
+test("a leader that is filled by the file of a snapshot stays until the quorum can do without it", async () => {
+  const { cluster, leader, followers: [behind] } = await start(SHORT_LOG), arrived = Promise.withResolvers<void>();
+  const { handler } = cluster.network.endpoints.get(behind.running.id)!,
+    receive = handler.receiveSnapshot.bind(handler);
+  handler.receiveSnapshot = (...snapshot) => arrived.promise.then(() => receive(...snapshot));
+  leader.disk.capacity = 4e6;
+  cluster.isolate(behind);
+  for (let i = 0; i < 200; i++) await put(cluster, leader, "key", "v".repeat(5000));
+  await cluster.clock.advance(20_000);
+  cluster.network.heal();
+  await cluster.until(() => cluster.network.snapshotCount > 0);
+  await cluster.wait(leader.running.defragment());
+  await leaveFree(cluster, EXHAUSTED, leader);
+  await cluster.clock.advance(3000);
+  expect([cluster.leader() === leader, leader.running.capacity.disk]).toEqual([true, Level.EXHAUSTED]);
+  arrived.resolve();
+  await untilEqual(cluster);
+  expect(cluster.network.snapshotCount).toBe(1);
+  await cluster.stopAll();
+});
+
 test("a leader that stops passes over a full member, and one that is given the lead returns it", async () => {
   const { cluster, leader, followers } = await start();
   for (const full of followers) {
