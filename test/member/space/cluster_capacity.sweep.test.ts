@@ -214,6 +214,8 @@ test("a member without space for a snapshot says that it is behind, and catches 
   // The reserve grows with the volume.
   follower.disk.capacity += 1.1 * (file.size + file.freshSize - file.capacity);
   await untilEqual(cluster);
+  // The disk is measured once a second, so the last measurement may be from before the snapshot was installed.
+  await cluster.clock.advance(1000);
   expect(follower.running.capacity.isFallingBehind).toBe(false);
   await cluster.stopAll();
 });
