@@ -117,13 +117,10 @@ describe("a disk", () => {
     load.limitDisk(5 * heldSize);
     const before = await capacity();
     await server.clock.run(server.member.defragment());
-    // The simulated disk counts only files that have a name.
-    server.disk.foreignSize += heldSize;
     expect((before - await capacity()) / heldSize).toBeWithin(0.9, 1.1);
     server.disk.capacity += 2 * heldSize;
     expect((await capacity() - before) / heldSize).toBeWithin(0.9, 1.1);
     await server.clock.run(download.close());
-    server.disk.foreignSize -= heldSize;
     expect((await capacity() - before) / heldSize).toBeWithin(1.9, 2.1);
     await server.stop();
   });
