@@ -3,7 +3,7 @@
 import { characterAt } from "./strict_utf8.ts";
 
 /** The characters for which Go's %q has a short escape sequence. */
-export const GO_ESCAPES: ReadonlyMap<string, string> = new Map([
+const GO_ESCAPES: ReadonlyMap<string, string> = new Map([
   ["\x07", "\\a"],
   ["\b", "\\b"],
   ["\f", "\\f"],

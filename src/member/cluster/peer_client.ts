@@ -20,7 +20,7 @@ import type { PeerRequest, PeerResponse, Transport } from "../../cluster/peer/mo
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { LeaseTime } from "../core/mod.ts";
 import { hashKvBody, readHashKv } from "./peer_hash.ts";
-import { DAY_QUERY, type Endpoint, ENDPOINTS, PRIVATE_QUERY, PROMOTION_TEXTS } from "./peer_texts.ts";
+import { type BatchKind, DAY_QUERY, type Endpoint, ENDPOINTS, PRIVATE_QUERY, PROMOTION_TEXTS } from "./peer_texts.ts";
 import { decodeBatch, encodeBatch } from "./lease_batch.ts";
 import {
   asOriginReport,
@@ -70,7 +70,7 @@ export class PeerClient {
   /** Asks the leader to renew leases or to report their TTLs. etcd and Keelson 0.3.0 do not support the request. */
   async leaseBatch(
     to: bigint,
-    kind: "renewal" | "query",
+    kind: BatchKind,
     ids: readonly bigint[],
   ): Promise<LeaseTime[] | "other_program" | undefined> {
     const response = await this.#ask(to, ENDPOINTS[kind], this.#parts.requestTimeoutMs, encodeBatch(ids));

@@ -30,6 +30,7 @@ import { type Core, type LeaseTime, MEMBER_ERROR_TEXTS } from "../core/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
 import { serveHashKv } from "./peer_hash.ts";
 import {
+  type BatchKind,
   BYTES_TYPE,
   DAY_QUERY,
   ENDPOINTS,
@@ -52,8 +53,6 @@ const LEASE_REQUEST_SIZE_MAX = 64 * 1024;
 export const LONG_REQUESTS_MAX = 16;
 /** Keys of a lease copied into a response in one step. */
 export const LEASE_KEYS_PER_STEP = 2048;
-
-type BatchKind = "renewal" | "query";
 
 export interface PeerServiceParts
   extends Pick<Core, "linearizableRead" | "runJob" | "membership" | "keyspace" | "nowMs" | "impairments"> {

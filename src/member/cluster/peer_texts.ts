@@ -45,6 +45,9 @@ export const ENDPOINTS = {
   origin: post("/keelson/v1/origin", "text/plain"),
 } as const;
 
+/** The endpoints that take a batch of leases. */
+export type BatchKind = "renewal" | "query";
+
 export const DAY_QUERY = "?day";
 /** Asks for a state with the private facts of its conditions. Release 0.7.0 would show those to every user. */
 export const PRIVATE_QUERY = "?private";

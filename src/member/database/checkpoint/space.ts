@@ -73,9 +73,10 @@ export class DatabaseSpace {
       reserveSize: space.reserveSize,
       walGrowthSize: isShared ? walGrowthCount(walsMax) * walSegmentSize : 0,
     });
-    const ledger = { ...this.ledger, ...measured(), ...directory.database.replacedSizes };
+    // The measured capacity includes the replaced files, but not the backup's copy.
+    const ledger = { ...this.ledger, ...measured() }, { heldSize, keptSize } = directory.database.replacedSizes;
     let copySize = 0;
-    if (rewriteCapacity(ledger) - ledger.heldSize - ledger.keptSize < neededCapacity(ledger)) {
+    if (rewriteCapacity(ledger) - heldSize - keptSize < neededCapacity(ledger)) {
       await this.reclaim(ledger);
       copySize = await this.#measureCopy(space.totalSize);
       space = await freeSpace(disk, directory.path);
