@@ -2,7 +2,7 @@
 
 import { type Clock, sleep } from "../../../io/clock.ts";
 import type { WritePace } from "../../../storage/database.ts";
-import type { Replica } from "../../core/mod.ts";
+import type { Impairments, Replica } from "../../core/mod.ts";
 
 /**
  * A long copy is throttled so that it and the clients' requests together use this share of the thread's time. An urgent
@@ -87,6 +87,7 @@ export type Priority = "blocking" | "urgent" | "background";
 export interface CopyParts {
   readonly clock: Clock;
   readonly replica: Replica;
+  readonly impairments: Pick<Impairments, "has">;
   readonly wal: { readonly writtenSize: number };
   /** Wakes the loop, so that it proposes the writes that were held back. */
   readonly wake: () => void;
@@ -105,6 +106,8 @@ export class Copy extends Throttle implements WritePace {
   #logSize = 0;
   #copiedSize = 0;
   #wasHolding = false;
+  /** Whether the WAL was lagging when the copy began. */
+  #isDiskSlow = false;
 
   constructor(parts: CopyParts, base: WritePace, priority: () => Priority) {
     super(parts.clock, parts.replica);
@@ -113,9 +116,10 @@ export class Copy extends Throttle implements WritePace {
     this.#priority = priority;
   }
 
-  /** Starts the copy of a state that was captured when the WAL had `logSize` bytes. */
-  begin(logSize: number): void {
-    this.#logSize = logSize;
+  /** Starts the copy of a state whose entries the WAL has stored. Only later growth of the WAL counts against it. */
+  begin(): void {
+    this.#logSize = this.#parts.wal.writtenSize;
+    this.#isDiskSlow = this.#parts.impairments.has("DISK_LAGGING");
     this.#copiedSize = 0;
     this.progressMs = this.#parts.clock.monotonicMs();
   }
@@ -139,8 +143,10 @@ export class Copy extends Throttle implements WritePace {
     this.#base.check();
   }
 
+  /** An idle member copies at full speed, unless its disk is so slow that the next write would wait long. */
   isGentle(): boolean {
-    return this.#grownSize > 0 && 2 * LEAD * this.#grownSize < this.#copiedSize && this.#priority() !== "urgent";
+    const hasTimeToSpare = 2 * LEAD * this.#grownSize < this.#copiedSize && this.#priority() !== "urgent";
+    return hasTimeToSpare && (this.#grownSize > 0 || this.#isDiskSlow);
   }
 
   onProgress(size: number, totalSize: number): void {

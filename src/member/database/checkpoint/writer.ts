@@ -97,7 +97,7 @@ export class CheckpointWriter {
     const { file, copies } = this.#parts;
     const pace = this.pace(capture);
     return copies.run(pace, () => "blocking", async (copy) => {
-      copy.begin(capture.logSize);
+      copy.begin();
       const written = await file.append(capture, copy);
       // With small values, updating the index file is a third of a checkpoint's work. Keep reporting progress
       // meanwhile, or the checkpoint would look stalled and stop applying backpressure to client writes.
@@ -152,12 +152,12 @@ export class CheckpointWriter {
       onProgress: (size, totalSize) => progress.update(size, totalSize),
     };
     return copies.run(pace, links.priority, (copy) => {
-      copy.begin(first.logSize);
+      copy.begin();
       return file.rewrite(first, copy, async () => {
         await this.#index.giveWay();
         const capture = await links.catchUp();
         progress = new ProgressLog(options, message, { "catch-up": ++round });
-        copy.begin(capture.logSize);
+        copy.begin();
         return capture;
       }, async (written) => {
         await this.#index.prepare(replica.keyspace.store, written, copy);

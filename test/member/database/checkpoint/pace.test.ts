@@ -10,7 +10,7 @@ import {
 
 /** A member with `requestRate` requests a second, which write `putRate` bytes per millisecond. Timers fire at once. */
 function world(requestRate = 0, putRate = 0) {
-  const state = { nowMs: 0, wakeCount: 0 };
+  const state = { nowMs: 0, wakeCount: 0, isLagging: false };
   const wal = { writtenSize: 0 };
   const operations = { ranges: 0 };
   const pass = (ms: number): void => {
@@ -23,7 +23,8 @@ function world(requestRate = 0, putRate = 0) {
     after: (ms: number, done: () => void) => (pass(ms), done()),
   } as never;
   const replica = { appliedIndex: 0, keyspace: { store: { operations } } } as never;
-  const parts = { clock, replica, wal, wake: () => void state.wakeCount++ };
+  const impairments = { has: () => state.isLagging };
+  const parts = { clock, replica, impairments, wal, wake: () => void state.wakeCount++ };
   const copy = (priority: Priority) => new Copy(parts, { turn: async () => {}, check() {} }, () => priority);
   return { state, wal, pass, copy, throttle: new Throttle(clock, replica) };
 }
@@ -73,7 +74,7 @@ test("checkpoints stay small although clients could write ten times as fast", ()
   let size = BACK_PRESSURE_FREE_SIZE;
   for (let checkpoint = 0; checkpoint < 20; checkpoint++) {
     const logSize = wal.writtenSize, pace = copy("blocking");
-    pace.begin(logSize);
+    pace.begin();
     for (let written = 0; written < size; pace.onProgress(written += step, size)) {
       if (!pace.throttleWrites(state.nowMs += 10)) wal.writtenSize += 10 * step;
     }
@@ -97,4 +98,14 @@ test("a copy is gentle only while clients write, and much more slowly than it do
   const pace = copy("blocking");
   pace.onProgress(1000, Infinity);
   expect([0, 100, 400].map((logSize) => (wal.writtenSize = logSize, pace.isGentle()))).toEqual([false, true, false]);
+});
+
+test("a copy that follows a lagging WAL is gentle to its end, although no client writes", () => {
+  const { state, wal, copy } = world();
+  const pace = copy("blocking");
+  [state.isLagging, wal.writtenSize] = [true, 2 * BACK_PRESSURE_FREE_SIZE];
+  pace.begin();
+  state.isLagging = false;
+  pace.onProgress(1000, Infinity);
+  expect([pace.isGentle(), pace.throttleWrites(1)]).toEqual([true, false]);
 });
