@@ -57,8 +57,8 @@ export async function refreshWho(): Promise<void> {
   }
 }
 
-export async function learnWho(signal?: AbortSignal): Promise<void> {
-  who.value = await etcd.call(Inspect.whoAmI, {}, signal && { signal });
+export async function learnWho(): Promise<void> {
+  who.value = await etcd.call(Inspect.whoAmI, {});
 }
 
 /**
@@ -74,17 +74,17 @@ export async function begin(): Promise<void> {
 }
 
 /** Opens a console session for the user `name`. Rejects with an EtcdError if the server refuses the login. */
-export async function logIn(name: string, password: string, signal?: AbortSignal): Promise<void> {
+export async function logIn(name: string, password: string): Promise<void> {
   await leaving;
   const response = await fetch(`${API}/session`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify({ name, password }),
-    signal: within(transferDeadlineMs(0), signal),
+    signal: within(transferDeadlineMs(0)),
   });
   if (!response.ok) throw new EtcdError("UNAUTHENTICATED", await messageOf(response));
   logoutProblem.value = "";
-  await learnWho(signal);
+  await learnWho();
 }
 
 async function messageOf(response: Response): Promise<string> {

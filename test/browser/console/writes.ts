@@ -95,4 +95,17 @@ export async function writes(trial: Trial): Promise<void> {
     await trial.look(page, "access-enabling");
     check(!(await etcd.call(Auth.status, {})).enabled, "authentication is enabled");
   });
+
+  await trial.run("root is signed in although a reload has brought up the sign-in form during its login", async () => {
+    await press("Cancel");
+    await etcd.call(Auth.userDelete, { name: "root" });
+    await page.route("**/api/session", async (route) => {
+      await page.getByRole("heading", { name: /^Sign in/ }).waitFor();
+      await route.continue();
+    });
+    await press("Enable authentication");
+    await page.getByLabel("Password for root").fill("secret");
+    await press("Enable");
+    await sees(page, "Authentication is enabled, and you are signed in as root.");
+  });
 }

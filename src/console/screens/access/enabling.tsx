@@ -44,7 +44,8 @@ async function enable(password: string): Promise<Written> {
   await writer.call(Auth.userGrantRole, { user: ROOT, role: ROOT });
   await writer.call(Auth.enable, {});
   try {
-    await logIn(ROOT, password, readSignal());
+    // The login outlives the dialog, which the sign-in form replaces as soon as any other request is refused.
+    await logIn(ROOT, password);
   } catch (error) {
     // `keelson console` refuses every login, and its message says how to continue.
     await relearnWho();
