@@ -204,6 +204,9 @@ const EQUAL_FAMILIES: readonly string[] = [
   ...["etcd_server_client_requests_total", "etcd_server_healthchecks_total", "etcd_server_healthcheck"],
 ];
 
+/** The checks of /readyz that etcd does not have. */
+const OWN_CHECKS = /name="(capacity|disk|disk_speed|quarantine|snapshot|startup)"/;
+
 function wrongCounts(etcd: Page, subject: Page): string[] {
   const expected = countsOf(etcd);
   const actual = countsOf(subject);
@@ -222,8 +225,7 @@ function countsOf(page: Page): string[] {
   }
   for (const name of EQUAL_FAMILIES) {
     for (const [series, value] of page.get(name)!.values) {
-      // etcd has no such checks.
-      if (value !== 0 && !/name="(capacity|disk|disk_speed|quarantine)"/.test(series)) lines.push(`${series} ${value}`);
+      if (value !== 0 && !OWN_CHECKS.test(series)) lines.push(`${series} ${value}`);
     }
   }
   for (const name of ["etcd_server_request_duration_seconds", "etcd_server_apply_duration_seconds"]) {
