@@ -93,7 +93,7 @@ test("writes wait neither for a copy that has stalled nor for one that checkpoin
   expect([state.wakeCount, pace.throttleWrites(1)]).toEqual([1, false]);
 });
 
-test("a copy is gentle only while clients write, and much more slowly than it does", () => {
+test("on a fast disk, a copy is gentle only while clients write, and much more slowly than it does", () => {
   const { wal, copy } = world();
   const pace = copy("blocking");
   pace.onProgress(1000, Infinity);
