@@ -1,4 +1,5 @@
 /** The recipes of docs/languages.md for etcd's libraries, in programs that print what they see. */
+import { deepStrictEqual } from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { blocksOf, sectionOf } from "../../docs/page.ts";
@@ -112,7 +113,12 @@ export const recipes: Case = {
       }
     };
 
-    for (const program of programs) await program.logs("fenced\nreplaced true\nreplaced false\n");
+    for (const program of programs) {
+      // Go's client logs its own warnings between the program's lines.
+      const results = () => program.logLines().filter((line) => /^(fenced|replaced )/.test(line));
+      await program.logs("replaced false\n");
+      deepStrictEqual(results(), ["fenced", "replaced true", "replaced false"]);
+    }
     await check("start");
     first.signal("SIGSTOP");
     await check("hang");
