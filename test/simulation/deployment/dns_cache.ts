@@ -26,6 +26,12 @@ export class DnsCache {
     return this.#entries.get(name)!.addresses;
   }
 
+  /** Whether an outdated record of another name leads to the machine of this name. */
+  mistakes(name: string, address: string): boolean {
+    return this.#entries.entries()
+      .some(([other, { addresses }]) => other !== name && this.#isStale(other) && addresses.includes(address));
+  }
+
   /** An outdated record is a fault that lasts until the record expires. */
   async awaitExpiry(): Promise<void> {
     while (this.#entries.keys().some((name) => this.#isStale(name))) await this.#site.sleep(1000);

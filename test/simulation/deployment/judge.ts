@@ -2,6 +2,7 @@
 
 import { Cluster, Maintenance } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
+import { expectedFailureOf } from "../../harness/known_limits.ts";
 import type { Clients } from "./clients.ts";
 import { checkConflict } from "./conflict_check.ts";
 import { inspect, type Inspection, isWhole, textOf } from "./inspection.ts";
@@ -105,6 +106,7 @@ export class Judge {
       const healingMs = isPrompt ? PROMPT_HEALING_MS : HEALING_MS;
       const inspection = await this.#watch(isDoubtful && count < 2 ? PATIENCE_MS : healingMs);
       if (isWhole(site, inspection)) return inspection;
+      if (await this.#restartMistaken()) continue;
       if (episode.hadConflict && count === 0) await checkConflict(site, this.#clients, inspection.advice);
       const remedy = await this.#remedyFor(inspection, count);
       if (remedy === undefined) continue;
@@ -114,6 +116,15 @@ export class Judge {
       await remedy.follow({ site, clients: this.#clients, inspection });
     }
     return undefined;
+  }
+
+  /** Follows the remedy of a known limit, after which the cluster must heal. False if that limit does not apply. */
+  async #restartMistaken(): Promise<boolean> {
+    const site = this.#site, mistaken = site.running.filter(({ hasStartedMistaken }) => hasStartedMistaken);
+    if (mistaken.length === 0) return false;
+    site.coverage.count(expectedFailureOf("A member takes another's entry of the list"));
+    for (const machine of mistaken) await machine.whileDown(() => machine.stop());
+    return true;
   }
 
   /** The first inspection that finds the cluster whole twice in a row, or else the last within the time. */
