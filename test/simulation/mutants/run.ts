@@ -1,5 +1,6 @@
 /** Tests the simulation with changed sources. A change is found if it fails a seed that is clean without it. */
 
+import { execute } from "../../processes/execute.ts";
 import type { SeedResult } from "../seed_result.ts";
 import { LostSeed, runInProcesses } from "../workers.ts";
 import { Random } from "../world/random.ts";
@@ -28,6 +29,8 @@ type Fate = "caught" | "survived" | "unreached";
 /** A mutant hangs if a seed takes this many times its usual CPU time, after the time that a process needs to start. */
 const HANG_FACTOR = 5;
 const START_MS = 10_000;
+const TEST_MS_MAX = 300_000;
+const PRELOAD = `${import.meta.dirname}/preload.ts`;
 
 /**
  * True if each seeded bug is found. A bug of deployments is searched with the few features that it needs. With `seedsOf`,
@@ -43,11 +46,12 @@ export async function runSeededBugs(
   await inParallel(chosen, jobs, async (bug) => {
     const world = seedsOf === undefined ? bug.world : worlds.find(({ kind }) => kind === bug.world.kind)!;
     const seeds = seedsOf?.(world) ?? seedsUpTo(seedCount);
-    const failure = await firstFailure({ ...bug, world }, seeds);
+    const { name, testFile } = bug;
+    const failure =
+      await (testFile === undefined ? firstFailure({ ...bug, world }, seeds) : failedTest(name, testFile));
     if (failure !== undefined) foundCount++;
-    console.log(
-      `${failure === undefined ? "FAIL" : "ok  "} ${bug.name}: ${failure ?? `not found in ${seeds.length} seeds`}`,
-    );
+    const searched = testFile ?? `${seeds.length} seeds`;
+    console.log(`${failure === undefined ? "FAIL" : "ok  "} ${name}: ${failure ?? `not found in ${searched}`}`);
   });
   const expectedCount = only?.length ?? chosen.length;
   console.log(`${foundCount} of ${expectedCount} seeded bugs found`);
@@ -67,6 +71,15 @@ async function firstFailure({ world, changes }: SeededBug, seeds: readonly numbe
     throw error;
   }
   return undefined;
+}
+
+/** Names the first test of the file that fails with this bug. The other tiers show that it passes without the bug. */
+async function failedTest(name: string, testFile: string): Promise<string | undefined> {
+  const args = ["test", "--bail", "--timeout", `${TEST_MS_MAX}`, "--preload", PRELOAD, `./${testFile}`];
+  const options = { environment: { KEELSON_SEEDED_BUG: name }, timeoutMs: 2 * TEST_MS_MAX };
+  const { stderr } = await execute(process.execPath, args, options);
+  const test = /^\(fail\) (.*)/m.exec(stderr)?.[1];
+  return test && `${testFile}: ${test}`;
 }
 
 /**

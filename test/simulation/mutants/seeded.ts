@@ -1,4 +1,4 @@
-/** Bugs that are seeded in the sources, and each row of the verdict table disabled. The simulation must find them all. */
+/** Bugs that are seeded in the sources, and each row of the verdict table disabled. The tests must find them all. */
 
 import { globSync } from "node:fs";
 import type { Feature } from "../deployment/setup.ts";
@@ -9,6 +9,8 @@ export interface SeededBug {
   readonly name: string;
   readonly world: WorldChoice;
   readonly changes: readonly Change[];
+  /** The test file that must find it, if the simulation does not. */
+  readonly testFile?: string;
 }
 
 const MEMBERSHIP: readonly Feature[] = ["processes", "network", "membership"];
@@ -27,6 +29,11 @@ const ROW_FEATURES: Readonly<Record<string, readonly Feature[]>> = {
  * deployment begins with members that each ran alone.
  */
 const UNSEEN_ROWS = ["removed", "unused"];
+
+/** Bugs that the simulation meets too seldom or never, each with the test file that must find it instead. */
+const TEST_FILES: Readonly<Record<string, string>> = {
+  "skip-checkpoint-fsync": "test/storage/bolt/crash.sweep.test.ts",
+};
 
 /** `module` is the end of a path in `src`, without `.ts`. `before` occurs exactly once in the files that it matches. */
 type Replacement = [module: string, before: string, after: string];
@@ -347,7 +354,7 @@ export function seededBugs(): SeededBug[] {
   const inPrograms = IN_PROGRAMS.map(([name, ...replacement]): SeededBug => (
     { name, world: { kind: "programs" }, changes: [changeOf(name, replacement)] }
   ));
-  return [...inMembers, ...inDeployments, ...inPrograms];
+  return [...inMembers, ...inDeployments, ...inPrograms].map((bug) => ({ ...bug, testFile: TEST_FILES[bug.name] }));
 }
 
 function verdictRows(): DeploymentBug[] {
