@@ -180,6 +180,8 @@ test("paused watchers share an event, and are ended only when others need their 
   for (const stream of streams) stream.pause();
   const { lastingLeftSize } = budget, value = Buffer.alloc(200_000).toString("base64");
   await call("/v3/kv/put", { key: KEY, value });
+  // A relay carries the event to one stream after the other, and holds a copy meanwhile.
+  await until(() => streams.every((stream) => stream.readableLength > 0), "each stream has a part of the event");
   await until(() => budget.unsent.size.used > value.length && budget.transitPool.used === 0);
   expect(budget.unsent.size.used).toBeLessThan(2 * value.length);
   expect(lastingLeftSize - budget.lastingLeftSize).toBeLessThan(value.length);
