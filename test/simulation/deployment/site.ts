@@ -5,6 +5,7 @@ import type { Init, Method } from "../../../src/client/messages/mod.ts";
 import { Caller, EtcdError } from "../../../src/client/mod.ts";
 import type { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { FAULT_TEXT, QUARANTINE_TEXT } from "../../harness/fault_texts.ts";
+import { expectedFailureOf } from "../../harness/known_limits.ts";
 import { Cloud, type CommandResult, Computer, type Exit, type LogLine, Process } from "../os/mod.ts";
 import { resultOf, startCommand } from "../os/mod.ts";
 import { Coverage } from "../world/coverage.ts";
@@ -57,6 +58,8 @@ export class Site {
   /** The highest limit under which a member of `machines` has run. */
   memoryLimitMax = 0;
   violation: Violation | undefined;
+  /** Whether the run has ended with an expected failure, from which no member recovers by itself. */
+  hasMetKnownLimit = false;
   readonly #callers = new Map<string, Caller>();
 
   constructor(setup: Setup, random: Random, tellsStory: boolean) {
@@ -205,6 +208,11 @@ export class Site {
       this.fail("harm", `a member is held, although no data is in conflict: ${text()}`);
     }
     if (level !== "fatal") return;
+    if (this.staging?.onlyReadsBackup === false && /cannot restore .* it holds several clusters/.test(text())) {
+      this.coverage.count(expectedFailureOf("A copy writes to the original's backup"));
+      this.hasMetKnownLimit = true;
+      return;
+    }
     const lapse = EXITS.find(([error]) => error.test(text()))?.[1];
     if (lapse === undefined || !this.excuses(lapse, computer)) this.fail("crash", `${text()} (${args[0]})`);
   }
