@@ -29,6 +29,9 @@ function behind() {
 test("a refused publication waits between tries, logs little, and succeeds once the member has caught up", async () => {
   const { clock, log, proposals, publication } = behind();
   const published = publication.run();
+  // Without a pause, all retries would run before the next iteration of the event loop.
+  await new Promise(setImmediate);
+  expect(proposals.count).toBe(1);
   await clock.advance(60_000);
   expect(proposals.count).toBeWithin(60, 300);
   expect(log.with("failed to publish").length).toBeWithin(1, 10);

@@ -30,9 +30,24 @@ const ROW_FEATURES: Readonly<Record<string, readonly Feature[]>> = {
  */
 const UNSEEN_ROWS = ["removed", "unused"];
 
+const DECISIONS = "test/cluster/autopilot/decisions.test.ts";
 /** Bugs that the simulation meets too seldom or never, each with the test file that must find it instead. */
 const TEST_FILES: Readonly<Record<string, string>> = {
   "skip-checkpoint-fsync": "test/storage/bolt/crash.sweep.test.ts",
+  "judge-membership-change-once": "test/member/cluster/reconfiguration.test.ts",
+  "retry-publication-at-once": "test/member/startup/publication.test.ts",
+  "fence-for-an-older-leader": "test/member/repeated_writes.test.ts",
+  "post-a-fence-to-an-older-program": "test/cluster/peer/fence.test.ts",
+  "renew-behind-newer-writes": "test/member/repeated_writes.test.ts",
+  "append-an-old-epoch": "test/cluster/raft/rules.test.ts",
+  "send-a-barrier-to-an-older-leader": "test/cluster/raft/rules.test.ts",
+  "renew-without-quorum": "test/member/leases/lease_failover.test.ts",
+  "found-with-those-that-respond": DECISIONS,
+  "found-over-a-backup": DECISIONS,
+  "found-before-reading-the-backup": DECISIONS,
+  "change-without-a-quorum": DECISIONS,
+  "promote-at-once": DECISIONS,
+  "leave-the-data-on-a-departing-member": DECISIONS,
 };
 
 /** `module` is the end of a path in `src`, without `.ts`. `before` occurs exactly once in the files that it matches. */
