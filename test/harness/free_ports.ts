@@ -12,8 +12,9 @@ const BLOCK_COUNT = 140;
 let nextBlock = 0;
 const unused: number[] = [];
 
-/** No port is returned twice. */
+/** No port is returned twice. They come from one block, because a member may derive one port from the next. */
 export async function freePorts(count: number): Promise<number[]> {
+  if (unused.length < count) unused.length = 0;
   const ports: number[] = [];
   while (ports.length < count) {
     while (unused.length === 0) await claimBlock();
