@@ -11,6 +11,9 @@ export const CORRECTED: Readonly<Record<string, Matcher>> = {};
 const EXTRA_REQUESTS: Readonly<Record<string, (difference: Difference & { aspect: "requests" }) => boolean>> = {
   "the time between renewals varies at random by a tenth": ({ method, expected, actual }) =>
     method.endsWith("KeepAlive") && actual <= 1.2 * expected + 2,
+  // The last watcher ends with its stream. If another one has begun a moment earlier, it needs a request instead.
+  "a watcher ends while another subject's begins": ({ method, expected, actual }) =>
+    method === "Watch" && actual === expected + 1,
 };
 
 export function isIntended(difference: Difference): boolean {
