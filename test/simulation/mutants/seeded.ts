@@ -48,6 +48,8 @@ const TEST_FILES: Readonly<Record<string, string>> = {
   "change-without-a-quorum": DECISIONS,
   "promote-at-once": DECISIONS,
   "leave-the-data-on-a-departing-member": DECISIONS,
+  "be-ready-with-a-lagging-wal": "test/member/stalled_disk.test.ts",
+  "without-copied": "test/cluster/autopilot/verdict.test.ts",
 };
 
 /** `module` is the end of a path in `src`, without `.ts`. `before` occurs exactly once in the files that it matches. */
