@@ -14,10 +14,12 @@ const unused: number[] = [];
 
 /** No port is returned twice. They come from one block, because a member may derive one port from the next. */
 export async function freePorts(count: number): Promise<number[]> {
-  if (unused.length < count) unused.length = 0;
   const ports: number[] = [];
   while (ports.length < count) {
-    while (unused.length === 0) await claimBlock();
+    while (unused.length === 0) {
+      ports.length = 0;
+      await claimBlock();
+    }
     const port = unused.shift()!, probe = await listen(port);
     if (probe === undefined) continue;
     await new Promise((resolve) => probe.close(resolve));

@@ -2,7 +2,8 @@
  * npm run sim -- --seed N [--story]              one seed, exactly as it was
  * npm run sim -- --seeds N [--seed-start S]      as many, from that one on
  * npm run sim -- --list [--seeds N ...]          the fixed list, and new ones besides
- * npm run sim -- --mutations [--only a,b]        show that each seeded bug fails one of --seeds (500), or --seed, or --list
+ * npm run sim -- --mutations [--only a,b]        show that each seeded bug fails one of --seeds (500), or the test file that it names;
+ *                                                with --seed or --list, it must fail one of those seeds
  * npm run sim -- --mutants N [--seed-start S]    measure the search: N random changes of the product's decisions,
  *                                                each in at most --tries (10) of --seeds (100); --only takes areas or numbers
  *

@@ -6,9 +6,9 @@ import { seeds } from "../../harness/seeds.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { engineEnvironment } from "../../simulation/engine.ts";
 import type { Difference } from "./compare.ts";
-import { CORRECTED, isIntended } from "./intended.ts";
+import { CORRECTED, FIXED_SEEDS, isIntended } from "./intended.ts";
 
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 20, ...seeds([])];
+const SEEDS = [...FIXED_SEEDS, ...seeds([])];
 const TIMEOUT_MS = 600_000;
 
 let differences: Difference[];

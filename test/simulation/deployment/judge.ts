@@ -106,8 +106,8 @@ export class Judge {
       const healingMs = isPrompt ? PROMPT_HEALING_MS : HEALING_MS;
       const inspection = await this.#watch(isDoubtful && count < 2 ? PATIENCE_MS : healingMs);
       if (isWhole(site, inspection)) return inspection;
-      if (await this.#restartMistaken()) continue;
       if (episode.hadConflict && count === 0) await checkConflict(site, this.#clients, inspection.advice);
+      if (await this.#restartMistaken()) continue;
       const remedy = await this.#remedyFor(inspection, count);
       if (remedy === undefined) continue;
       site.tell(() => `the operator follows the advice: ${remedy.name}`);

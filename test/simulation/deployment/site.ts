@@ -208,7 +208,9 @@ export class Site {
       this.fail("harm", `a member is held, although no data is in conflict: ${text()}`);
     }
     if (level !== "fatal") return;
-    if (this.staging?.onlyReadsBackup === false && /cannot restore .* it holds several clusters/.test(text())) {
+    // Only a cluster that began after the copy can look like its replacement in one listing, and not in the next.
+    const hasOlderCopy = this.generation > 0 && this.staging?.onlyReadsBackup === false;
+    if (hasOlderCopy && /cannot restore .* it holds several clusters/.test(text())) {
       this.coverage.count(expectedFailureOf("A copy writes to the original's backup"));
       this.hasMetKnownLimit = true;
       return;

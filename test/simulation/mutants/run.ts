@@ -46,7 +46,7 @@ export async function runSeededBugs(
   await inParallel(chosen, jobs, async (bug) => {
     const world = seedsOf === undefined ? bug.world : worlds.find(({ kind }) => kind === bug.world.kind)!;
     const seeds = seedsOf?.(world) ?? seedsUpTo(seedCount);
-    const { name, testFile } = bug;
+    const { name } = bug, testFile = seedsOf === undefined ? bug.testFile : undefined;
     const failure =
       await (testFile === undefined ? firstFailure({ ...bug, world }, seeds) : failedTest(name, testFile));
     if (failure !== undefined) foundCount++;

@@ -24,11 +24,6 @@ const ROW_FEATURES: Readonly<Record<string, readonly Feature[]>> = {
   restoredBesideServing: ["restores"],
   replaced: ["restores"],
 };
-/**
- * Unit tests cover these. Raft's own notice of a removal has the same result a moment later, except for restored data. And no
- * deployment begins with members that each ran alone.
- */
-const UNSEEN_ROWS = ["removed", "unused"];
 
 const DECISIONS = "test/cluster/autopilot/decisions.test.ts";
 /** Bugs that the simulation meets too seldom or never, each with the test file that must find it instead. */
@@ -50,6 +45,10 @@ const TEST_FILES: Readonly<Record<string, string>> = {
   "leave-the-data-on-a-departing-member": DECISIONS,
   "be-ready-with-a-lagging-wal": "test/member/stalled_disk.test.ts",
   "without-copied": "test/cluster/autopilot/verdict.test.ts",
+  // Raft's own notice of a removal has the same result a moment later, except for restored data.
+  "without-removed": "test/cluster/autopilot/verdict.test.ts",
+  // No deployment begins with members that each ran alone.
+  "without-unused": "test/cluster/autopilot/unused.test.ts",
 };
 
 /** `module` is the end of a path in `src`, without `.ts`. `before` occurs exactly once in the files that it matches. */
@@ -376,6 +375,6 @@ export function seededBugs(): SeededBug[] {
 
 function verdictRows(): DeploymentBug[] {
   const [, table] = /const TABLE\b.* = \[\n([^\]]+)\]/.exec(sourceOf("src/cluster/autopilot/verdict.ts"))!;
-  return table.match(/\w+/g)!.filter((row) => !UNSEEN_ROWS.includes(row))
+  return table.match(/\w+/g)!
     .map((row) => [`without-${row}`, ROW_FEATURES[row] ?? OLD_DISKS, "verdict", `\n  ${row},\n`, "\n\n"]);
 }
