@@ -25,6 +25,7 @@ const ROW_FEATURES: Readonly<Record<string, readonly Feature[]>> = {
   replaced: ["restores"],
 };
 
+const VERDICT = "test/cluster/autopilot/verdict.test.ts";
 const DECISIONS = "test/cluster/autopilot/decisions.test.ts";
 /** Bugs that the simulation meets too seldom or never, each with the test file that must find it instead. */
 const TEST_FILES: Readonly<Record<string, string>> = {
@@ -44,11 +45,11 @@ const TEST_FILES: Readonly<Record<string, string>> = {
   "promote-at-once": DECISIONS,
   "leave-the-data-on-a-departing-member": DECISIONS,
   "be-ready-with-a-lagging-wal": "test/member/stalled_disk.test.ts",
-  "without-copied": "test/cluster/autopilot/verdict.test.ts",
+  "without-copied": VERDICT,
   // Raft's own notice of a removal has the same result a moment later, except for restored data.
-  "without-removed": "test/cluster/autopilot/verdict.test.ts",
+  "without-removed": VERDICT,
   // No deployment begins with members that each ran alone.
-  "without-unused": "test/cluster/autopilot/unused.test.ts",
+  "without-unused": VERDICT,
 };
 
 /** `module` is the end of a path in `src`, without `.ts`. `before` occurs exactly once in the files that it matches. */
