@@ -57,6 +57,8 @@ export class Site {
   actionCount = 0;
   /** The highest limit under which a member of `machines` has run. */
   memoryLimitMax = 0;
+  /** The `generation` in which `staging` has started. */
+  stagingGeneration = 0;
   violation: Violation | undefined;
   /** Whether the run has ended with an expected failure, from which no member recovers by itself. */
   hasMetKnownLimit = false;
@@ -209,7 +211,7 @@ export class Site {
     }
     if (level !== "fatal") return;
     // Only a cluster that began after the copy can look like its replacement in one listing, and not in the next.
-    const hasOlderCopy = this.generation > 0 && this.staging?.onlyReadsBackup === false;
+    const hasOlderCopy = this.generation > this.stagingGeneration && this.staging?.onlyReadsBackup === false;
     if (hasOlderCopy && /cannot restore .* it holds several clusters/.test(text())) {
       this.coverage.count(expectedFailureOf("A copy writes to the original's backup"));
       this.hasMetKnownLimit = true;
