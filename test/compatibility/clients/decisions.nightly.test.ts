@@ -10,9 +10,9 @@ import { checkoutOf } from "./releases.ts";
 
 const FACT_COUNT = 500_000;
 
-const released: { decide: typeof decide } = await import(join(checkoutOf("0.8.0"), "src/client/failover/decide.ts"));
+const released: { decide: typeof decide } = await import(join(checkoutOf("0.9.0"), "src/client/failover/decide.ts"));
 
-test.each(seeds([1]))("failover decides as in 0.8.0 (seed %i)", (seed) => {
+test.each(seeds([1]))("failover decides as in 0.9.0 (seed %i)", (seed) => {
   const random = new Random(seed), differences = new Set<string>();
   for (let count = 0; count < FACT_COUNT; count++) {
     const { view, call } = drawFacts(random), urls = view.endpoints.length === 1 ? "one URL" : "several URLs";

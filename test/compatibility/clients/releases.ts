@@ -6,7 +6,7 @@ import { CACHE_ROOT, installOnce, PROJECT_DIRECTORY } from "../../runner/cache.t
 import { runSetup } from "../../runner/requirement.ts";
 
 /** The commits of the last two releases, the older one first. */
-export const RELEASES = { "0.7.0": "fe076d1f", "0.8.0": "d1a35f74" } as const;
+export const RELEASES = { "0.8.0": "d1a35f74", "0.9.0": "592073c2" } as const;
 
 export type Release = keyof typeof RELEASES;
 export type Version = Release | "current";

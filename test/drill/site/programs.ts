@@ -6,7 +6,9 @@ import type { Mount } from "../../robustness/pods/pod.ts";
 import { installOnce } from "../../runner/cache.ts";
 import { CACHE_ROOT, PROJECT_DIRECTORY, runSetup } from "../../runner/mod.ts";
 
-export const LAST_RELEASE = "d1a35f74";
+export const LAST_RELEASE = "592073c2";
+
+const BUN = `node_modules/@oven/bun-linux-${process.arch.replace("arm64", "aarch64")}/bin/bun`;
 
 export type Program = "keelson" | "etcd" | "keelson-last-release";
 
@@ -23,9 +25,9 @@ export function builtCheckoutOf(commit: string): string {
   installOnce(directory, commit, () => {
     mkdirSync(directory, { recursive: true });
     runSetup(["sh", "-c", `git archive ${commit} | tar -x -C "$0"`, directory], PROJECT_DIRECTORY);
-    // From its own lock file: this checkout may have dropped or upgraded a library that the commit needs.
-    runSetup(["npm", "ci", "--omit=dev", "--omit=optional", "--ignore-scripts", "--no-audit"], directory);
-    runSetup([process.execPath, "build.ts"], directory);
+    // The commit's own lock file gives it the libraries and the Bun with which it was released.
+    runSetup(["npm", "ci", "--omit=dev", "--ignore-scripts", "--no-audit"], directory);
+    runSetup([join(directory, BUN), "build.ts"], directory);
     rmSync(join(directory, "node_modules"), { recursive: true });
   });
   return realpathSync(directory);

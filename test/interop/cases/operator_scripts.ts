@@ -8,12 +8,12 @@ import { mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import process from "node:process";
 import { execute } from "../../processes/execute.ts";
-import { RELEASE_0_7, RELEASE_0_8 } from "../cluster/releases.ts";
+import { RELEASE_0_8, RELEASE_0_9 } from "../cluster/releases.ts";
 import type { Case, Context } from "../context.ts";
 import { MissingRequirement, PROJECT_DIRECTORY } from "../tools.ts";
 
 const SCRIPTS = join(PROJECT_DIRECTORY, "test/compatibility/scripts");
-const RELEASES = { "0.7.0": RELEASE_0_7, "0.8.0": RELEASE_0_8 };
+const RELEASES = { "0.8.0": RELEASE_0_8, "0.9.0": RELEASE_0_9 };
 /** A plan file has a random name, and a later release may warn of more. */
 const FREE_FIELDS = ["planFile", "warnings"];
 

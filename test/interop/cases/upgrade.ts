@@ -20,14 +20,6 @@ export const upgrade: Case = {
   run: (context) => upgradeFrom(context, "keelson-0.1"),
 };
 
-export const upgradeFromSixthRelease: Case = {
-  name: "upgrade_0_6",
-  about: "the same from 0.6.0",
-  release: TIER_REASON,
-  needs: [RELEASES["keelson-0.6"]],
-  run: (context) => upgradeFrom(context, "keelson-0.6"),
-};
-
 export const upgradeFromSeventhRelease: Case = {
   name: "upgrade_0_7",
   about: "the same from 0.7.0",
@@ -39,9 +31,17 @@ export const upgradeFromSeventhRelease: Case = {
 export const upgradeFromEighthRelease: Case = {
   name: "upgrade_0_8",
   about: "the same from 0.8.0",
-  nightly: TIER_REASON,
+  release: TIER_REASON,
   needs: [RELEASES["keelson-0.8"]],
   run: (context) => upgradeFrom(context, "keelson-0.8"),
+};
+
+export const upgradeFromNinthRelease: Case = {
+  name: "upgrade_0_9",
+  about: "the same from 0.9.0",
+  nightly: TIER_REASON,
+  needs: [RELEASES["keelson-0.9"]],
+  run: (context) => upgradeFrom(context, "keelson-0.9"),
 };
 
 async function upgradeFrom(context: Context, released: keyof typeof RELEASES): Promise<string> {

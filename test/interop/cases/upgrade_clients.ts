@@ -5,7 +5,7 @@ import { delay, until } from "../../harness/until.ts";
 import { Process } from "../../processes/process.ts";
 import { bundle, type Transport, TRANSPORTS } from "../clients/bundle.ts";
 import { Cluster, SETTLING, THREE } from "../cluster/cluster.ts";
-import { RELEASE_0_8 } from "../cluster/releases.ts";
+import { RELEASE_0_9 } from "../cluster/releases.ts";
 import type { Case, Context } from "../context.ts";
 import { CLIENT_DIRECTORY } from "./node_client.ts";
 
@@ -16,18 +16,18 @@ const PHASE_REVISION_COUNT = 50;
 
 export const upgradeClients: Case = {
   name: "upgrade_clients",
-  about: "TypeScript clients of 0.8.0 lose nothing while its cluster with a secret is upgraded, and goes back",
+  about: "TypeScript clients of 0.9.0 lose nothing while its cluster with a secret is upgraded, and goes back",
   nightly: "builds a release from the repository's history",
   isTimed: true,
-  needs: [RELEASE_0_8],
+  needs: [RELEASE_0_9],
   async run(context) {
     const cluster = new Cluster(context, THREE, {
-      defaults: { kind: "keelson-0.8" },
+      defaults: { kind: "keelson-0.9" },
       tls: "secret",
       flags: ["--bcrypt-cost=4"],
       users: { [LOGIN]: ["readwrite app/ --prefix"] },
     });
-    const subject = cluster.program, released = [RELEASE_0_8.path];
+    const subject = cluster.program, released = [RELEASE_0_9.path];
     cluster.program = released;
     await cluster.start();
     await cluster.issue("app", "certificates");
@@ -38,7 +38,7 @@ export const upgradeClients: Case = {
     for (const [step, program] of Object.entries({ upgrade: subject, downgrade: released })) {
       cluster.program = program;
       for (const member of cluster.members) {
-        member.kind = step === "upgrade" ? "subject" : "keelson-0.8";
+        member.kind = step === "upgrade" ? "subject" : "keelson-0.9";
         await member.restart();
         await expectProgress(cluster, services, `after the ${step} of ${member.name}`);
       }
@@ -54,7 +54,7 @@ export const upgradeClients: Case = {
 };
 
 async function startService(context: Context, cluster: Cluster, transport: Transport): Promise<Process> {
-  const module = await bundle(checkoutOf("0.8.0"), transport, context.directory);
+  const module = await bundle(checkoutOf("0.9.0"), transport, context.directory);
   const urls = cluster.members.map(({ url }) => url);
   const command = ["node", join(CLIENT_DIRECTORY, "service.mjs"), module, transport, LOGIN, ...urls];
   const environment = { NODE_EXTRA_CA_CERTS: cluster.path("certificates", "ca.crt") };

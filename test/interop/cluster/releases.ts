@@ -11,6 +11,7 @@ export const RELEASE_0_5: InstalledProgram = releaseAt("efcd7e03");
 export const RELEASE_0_6: InstalledProgram = releaseAt("73b53e55");
 export const RELEASE_0_7: InstalledProgram = releaseAt("fe076d1f");
 export const RELEASE_0_8: InstalledProgram = releaseAt("d1a35f74");
+export const RELEASE_0_9: InstalledProgram = releaseAt("592073c2");
 
 /** The releases by the kinds of their members. */
 export const RELEASES = {
@@ -22,6 +23,7 @@ export const RELEASES = {
   "keelson-0.6": RELEASE_0_6,
   "keelson-0.7": RELEASE_0_7,
   "keelson-0.8": RELEASE_0_8,
+  "keelson-0.9": RELEASE_0_9,
 } as const;
 
 function releaseAt(commit: string): InstalledProgram {
