@@ -16,16 +16,28 @@ export const ENTRY_POINTS: readonly string[] = [
   "src/server/authentication/users_worker.ts",
 ];
 
-/** The options with which `bun build` transforms the code. */
-export const CODE_OPTIONS: readonly string[] = [
-  // Identifiers are kept: stack traces and CPU profiles name functions by them.
-  "--minify-syntax",
-  "--minify-whitespace",
-  // With bytecode, the code is parsed and compiled at build time, not at each start or first call of a function.
-  "--bytecode",
-  "--format=esm",
-  "--sourcemap",
-];
+/** An executable holds machine code that was compiled ahead of time, or bytecode for the JIT compiler. */
+export type Compilation = "aot" | "jit";
+
+/** The options with which `bun build` transforms the code. Both keep the identifiers, for stack traces and profiles. */
+export const CODE_OPTIONS: Readonly<Record<Compilation, readonly string[]>> = {
+  aot: ["--aot", "--no-compile-function-source"],
+  jit: [
+    ...["--minify-syntax", "--minify-whitespace", "--format=esm", "--sourcemap"],
+    // With bytecode, the code is parsed and compiled at build time, not at each start or first call of a function.
+    "--bytecode",
+    // With splitting, each command loads only its own code, which halves the CPU time of `keelson get`.
+    "--splitting",
+  ],
+};
+
+export interface BuildOptions {
+  /** Bun compiles ahead of time only for the system on which it runs. */
+  readonly compilation: Compilation;
+  readonly commit?: string;
+  /** Bun's name of the target system, such as `linux-arm64`. The default is this system. */
+  readonly target?: string;
+}
 
 /**
  * Builds the executable `output`. `runtime` holds Bun's own executable for the target system, and is modified in place.
@@ -37,13 +49,8 @@ export const CODE_OPTIONS: readonly string[] = [
  *
  * Resolves to the sizes of the console in it.
  */
-export async function buildExecutable(
-  runtime: Buffer,
-  output: string,
-  commit: string | undefined,
-  target: string = `bun-${process.platform.replace("win32", "windows")}-${process.arch}`,
-): Promise<ConsoleSizes> {
-  const sealed = `${output}.runtime`;
+export async function buildExecutable(runtime: Buffer, output: string, options: BuildOptions): Promise<ConsoleSizes> {
+  const { compilation, commit, target } = options, sealed = `${output}.runtime`;
   sealRuntime(runtime);
   await writeFile(sealed, runtime, { mode: 0o755 });
   // The server finds the embedded console by this file name (server/console_page).
@@ -61,10 +68,11 @@ export async function buildExecutable(
     "--loader=.pack:file",
     "--asset-naming=[name].[ext]",
     "--compile",
-    `--target=${target}`,
-    ...CODE_OPTIONS,
-    // With splitting, each command loads only its own code, which halves the CPU time of `keelson get`.
-    "--splitting",
+    ...CODE_OPTIONS[compilation],
+    `--define=KEELSON_COMPILATION="${compilation}"`,
+    // This removes Bun's command line and the APIs that Keelson does not use.
+    "--trim",
+    "--disallow-code-generation-from-strings=strict",
     // Otherwise dependencies would have this checkout's path compiled in, which is useless to the executable.
     '--define=__dirname="/"',
     "--no-compile-autoload-dotenv",
@@ -72,6 +80,7 @@ export async function buildExecutable(
     `--compile-executable-path=${sealed}`,
     `--outfile=${output}`,
   ];
+  if (target !== undefined) command.push(`--target=bun-${target}`);
   if (commit !== undefined) command.push(`--define=KEELSON_GIT_SHA=${JSON.stringify(commit)}`);
 
   const code = await Bun.spawn(command, { stdout: "ignore", stderr: "inherit" }).exited;

@@ -7,6 +7,9 @@ import type { ConsoleFiles } from "../http/mod.ts";
 import type { Member } from "../member/mod.ts";
 import type { Config } from "../config/mod.ts";
 
+/** The build of an executable defines this constant. */
+declare const KEELSON_COMPILATION: string | undefined;
+
 /** The file in the executable that holds the page (build/executable). */
 const PACKED = "console.pack";
 
@@ -26,10 +29,13 @@ function isOfThisMachine({ scheme, host }: Config["listenClientUrls"][number]): 
 
 /** Returns the console's files that are embedded in the executable. When run from the sources, it builds them. */
 export async function consoleFiles(): Promise<ConsoleFiles> {
+  // The build removes the code after this branch. The builder would keep Bun's bundler in the executable.
+  if (typeof KEELSON_COMPILATION === "string") {
+    const packed = Bun.embeddedFiles.find((file) => (file as File).name === PACKED)!;
+    return packedFiles(new Uint8Array(await packed.arrayBuffer()));
+  }
   if (typeof Bun === "undefined") return await buildInBun();
-  const packed = Bun.embeddedFiles.find((file) => (file as File).name === PACKED);
-  if (packed !== undefined) return packedFiles(new Uint8Array(await packed.arrayBuffer()));
-  // The path is computed, because a literal import would bundle the builder into the executable.
+  // The path is computed, because a literal import would bundle the builder into the npm package's server.
   const { buildConsole } = await import(new URL("../build/console.ts", import.meta.url).href) as {
     buildConsole: () => Promise<{ readonly files: readonly PackedFile[] }>;
   };

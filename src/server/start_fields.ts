@@ -6,7 +6,7 @@ import type { LogFields } from "../io/log.ts";
 import { QUOTA_SIZE_DEFAULT } from "../state/keyspace/mod.ts";
 import type { MemberUrl } from "../cluster/membership/mod.ts";
 import type { Configured } from "../config/mod.ts";
-import { gitSha, goArchitecture, runtimeName } from "./version.ts";
+import { COMPILATION, gitSha, goArchitecture, runtimeName } from "./version.ts";
 
 export function startFields({ settings, config }: Configured, isInitialized: boolean): LogFields {
   const text = (name: string) => settings.string(name);
@@ -23,6 +23,7 @@ export function startFields({ settings, config }: Configured, isInitialized: boo
     "keelson-version": KEELSON_VERSION,
     "git-sha": gitSha(),
     runtime: runtimeName(),
+    compilation: COMPILATION,
     "go-os": platform().replace("win32", "windows"),
     "go-arch": goArchitecture(arch()),
     "max-cpu-available": availableParallelism(),

@@ -118,6 +118,12 @@ function urlFlags(scheme: string, port: number): string[] {
 async function buildEmpty(directory: string): Promise<string> {
   const path = join(directory, "empty");
   writeFileSync(`${path}.ts`, `console.log("${READY}"); setTimeout(() => {}, 60_000);`);
-  await executeOrThrow(process.execPath, ["build", `${path}.ts`, "--compile", ...CODE_OPTIONS, `--outfile=${path}`]);
+  await executeOrThrow(process.execPath, [
+    "build",
+    `${path}.ts`,
+    "--compile",
+    ...CODE_OPTIONS.jit,
+    `--outfile=${path}`,
+  ]);
   return path;
 }

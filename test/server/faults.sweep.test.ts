@@ -59,7 +59,7 @@ test("... and in Deno", async () => {
 
 test("... and when it is compiled, as the executable is", async () => {
   const program = join(directory, "faulty_server");
-  const options = ["--compile", ...CODE_OPTIONS, `--outfile=${program}`];
+  const options = ["--compile", ...CODE_OPTIONS.jit, `--outfile=${program}`];
   const build = Bun.spawnSync([process.execPath, "build", SCRIPT, ...options], { cwd: ROOT, stdout: "ignore" });
   expect(build.exitCode).toBe(0);
   await checkAll([program], ["timer", "rejection", "socket"]);

@@ -58,7 +58,11 @@ async function makeRelease(output: string): Promise<void> {
     const { os } = target.npm;
     const executable = join(folder, os === "win32" ? "keelson.exe" : "keelson");
     await mkdir(folder);
-    await buildExecutable(await fetchRuntime(target.runtime), executable, commit, `bun-${target.name}`);
+    await buildExecutable(await fetchRuntime(target.runtime), executable, {
+      compilation: target.name === "linux-x64" ? "aot" : "jit",
+      commit,
+      target: target.name,
+    });
     if (os === "darwin") await writeFile(executable, signForMac(await readFile(executable)));
     await copyFile("LICENSE", join(folder, "LICENSE"));
     await writeFile(join(folder, "THIRD-PARTY-LICENSES.md"), licences);

@@ -39,6 +39,6 @@ export { passwordThreadsMax, SystemPasswords } from "./passwords.ts";
 export { StreamWriter } from "./stream_writer.ts";
 export { systemWaker, threadUrl } from "./threads.ts";
 export { descriptorLimit } from "./descriptor_limit.ts";
-export { ownCommand, typedClientCommand, typedCommand, type TypedFlags, typedWord } from "./own_command.ts";
+export { IS_AOT, ownCommand, typedClientCommand, typedCommand, type TypedFlags, typedWord } from "./own_command.ts";
 export { backgroundZstd } from "./zstd.ts";
 export { requireExecutableMemory } from "./library.ts";

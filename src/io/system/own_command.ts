@@ -6,6 +6,12 @@ import { shellWord } from "../../base/text/key_text.ts";
 /** Whether this is an executable from `bun build --compile`, rather than a run from the sources. */
 export const IS_EXECUTABLE: boolean = globalThis.Bun?.isStandaloneExecutable === true;
 
+/** The build of an executable defines this constant. */
+declare const KEELSON_COMPILATION: "aot" | "jit" | undefined;
+
+/** Whether this is an executable that was compiled ahead of time. It has no JIT compiler. */
+export const IS_AOT: boolean = typeof KEELSON_COMPILATION === "string" && KEELSON_COMPILATION === "aot";
+
 /** Returns the argv prefix that starts this program. Callers append a command and its arguments. */
 export function ownCommand(): string[] {
   const { execPath, execArgv, argv, versions } = process;

@@ -33,7 +33,7 @@ export const platformWindows: Case = {
     const compiler = join(PROJECT_DIRECTORY, "node_modules", COMPILER);
     cpSync(COMPILER_FOLDER, compiler, { recursive: true });
     using _installed = { [Symbol.dispose]: () => rmSync(compiler, { recursive: true }) };
-    await buildExecutable(runtime, executable, undefined, "bun-windows-x64");
+    await buildExecutable(runtime, executable, { compilation: "jit", target: "windows-x64" });
 
     const flags = [`--port=${context.settings.port}`, "--keep", windowsPath(directory)];
     const npm = context.adopt(new Process(join(directory, "npm.log"))).launch(
@@ -79,7 +79,7 @@ function platform(name: string, system: ForeignSystem): Case {
     needs: [onPath("unshare"), onPath("apt-get"), system, download(runtime)],
     async run(context) {
       const directory = realpathSync(context.directory), executable = join(directory, "keelson");
-      await buildExecutable(await fetchRuntime(runtime), executable, undefined, `bun-${name}`);
+      await buildExecutable(await fetchRuntime(runtime), executable, { compilation: "jit", target: name });
       await doMainJob(context, system.command(directory, executable));
       await surviveKills(context, system.command(directory, executable), directory);
     },
