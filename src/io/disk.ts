@@ -25,6 +25,9 @@ export class DiskError extends Error {
   }
 }
 
+/** Ends a write whose result is not wanted any more, as at a stop. Nothing has failed. */
+export class WriteGivenUp extends Error {}
+
 /** The code of a DiskError for a stored value that cannot be read. File systems use it for a wrong checksum. */
 export const DAMAGED_VALUE = "EBADMSG";
 

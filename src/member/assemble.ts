@@ -70,7 +70,7 @@ export function assemble(
       capacity.admitWrite(operation, body) ?? facade.namespaces.admitAgain(caller, call, operation, body),
   });
   const { replica } = core;
-  const whenDurable = (index: number): Promise<void> => loop.log.whenDurable(index);
+  const whenDurable = (index: number): Promise<void> => loop.driver.log.whenDurable(index);
 
   const walCatchUp: WalCatchUp = new WalCatchUp({
     ...core,
@@ -98,7 +98,7 @@ export function assemble(
     databaseSizes: database.sizes,
     ledger: () => database.space.ledger,
     walUnusedSize: () => wal.unusedSize,
-    walBacklogSize: () => loop.log.unwrittenSize,
+    walBacklogSize: () => loop.driver.log.unwrittenSize,
     writtenMs: () => copies.writtenMs,
     onAwaited: () => checkpointer.hurry(),
     isRepairing: () => integrity.rebuild.isRunning,
@@ -161,7 +161,7 @@ export function assemble(
     capacity,
     leadership,
     electionTimeoutMs: options.electionTicks * options.tickMs,
-    addAsLeader: (data) => loop.proposer.addAsLeader(data),
+    addAsLeader: (data) => loop.driver.proposer.addAsLeader(data),
   });
 
   const publication = new AttributePublication({
@@ -221,7 +221,6 @@ export function assemble(
     leadership,
     reconfiguration: cluster.reconfiguration,
     replayEndIndex: raft.log.lastIndex,
-    snapshotCatchUpEntries: options.snapshotCatchUpEntries,
     send: (messages) => peers.send(messages),
     honorsFences: (id) => options.transport!.supportsFencesAndLogouts(id) === true,
     // Keep the whole Raft log while the state is rebuilt from a peer's database. The rebuild replays the log from that
@@ -250,7 +249,7 @@ export function assemble(
   });
 
   const awaitsDisk = (): boolean => capacity.backlog.awaitsDisk || loop.awaitsDisk;
-  const disk: DiskHealth = new DiskHealth({ ...core, writer: loop.log, leadership, awaitsDisk });
+  const disk: DiskHealth = new DiskHealth({ ...core, writer: loop.driver.log, leadership, awaitsDisk });
   const noteAlarm = (): void => core.impairments.set("ALARM_CORRUPT", keyspace.alarms.isRaised(AlarmType.CORRUPT));
   noteAlarm();
 

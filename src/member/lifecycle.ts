@@ -1,6 +1,6 @@
 /** Starts and stops the subsystems of a member in the right order. */
 import { idText } from "../cluster/membership/mod.ts";
-import { WriteGivenUp } from "../storage/database.ts";
+import { WriteGivenUp } from "../io/disk.ts";
 import type { Subsystems } from "./assemble.ts";
 import { advanceElection, defragmentAtStart } from "./startup/mod.ts";
 import { CorruptionError } from "./integrity/mod.ts";
@@ -227,7 +227,7 @@ export class Lifecycle {
 
   /** Writes the applied entries that the WAL lacks. Returns whether it has all of them now. */
   async #completeWal(): Promise<boolean> {
-    if (await this.#parts.loop.log.writeApplied()) return true;
+    if (await this.#parts.loop.driver.log.writeApplied()) return true;
     this.#parts.core.log.warn(
       "stopping before a received snapshot is saved; the next start catches up from the leader",
     );
@@ -244,7 +244,7 @@ export class Lifecycle {
     const saveEndMs = endMs ?? parts.core.options.clock.monotonicMs() + SAVE_MS;
     this.#stopDuties();
     parts.core.replica.stop();
-    parts.loop.log.dropWaits();
+    parts.loop.driver.log.dropWaits();
     await parts.integrity.quarantine.settled();
     await parts.integrity.lineage.settled();
     await parts.database.checkpointer.stop();

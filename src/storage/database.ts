@@ -14,7 +14,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import type { Disk, File } from "../io/disk.ts";
+import { type Disk, type File, WriteGivenUp } from "../io/disk.ts";
 import { BoltDatabase, BoltError, type BoltSnapshot, BoltWriter, type BucketSource, Seal } from "./bolt/mod.ts";
 import { DataDirectoryError } from "./error.ts";
 import { closeRemoved, isDiskFull, NO_RESERVE, NoSpace, requireRestSpace, trim, WriteBack } from "./free_space.ts";
@@ -48,9 +48,6 @@ export interface Appendix {
   readonly growing: BucketSource;
   readonly others: readonly BucketSource[];
 }
-
-/** Thrown by `WritePace.check` when the new state is not wanted any more. Nothing has failed. */
-export class WriteGivenUp extends Error {}
 
 /** The result of an append or a rewrite. */
 export interface Written {

@@ -55,7 +55,9 @@ export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError } from "./member_error.ts";
 export { TRUSTED_TOKENS_MS } from "./proposals/caller_waits.ts";
 export { PendingProposals } from "./proposals/pending_proposals.ts";
-export { KEY_WRITES, type LeaderLink, OWN_SOURCE, type Settle, type Source } from "./proposals/proposal.ts";
+export { KEY_WRITES, OWN_SOURCE, type Settle, type Source } from "./proposals/proposal.ts";
+export { Sender } from "./proposals/sender.ts";
+export type { LeaderLink, StagedProposal } from "./proposals/stages.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";
 export {
   type AutopilotEvent,

@@ -1,7 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
-import { WriteGivenUp } from "../../storage/database.ts";
+import { WriteGivenUp } from "../../io/disk.ts";
 
 /** A position in the log. */
 export interface AppliedEntry {
@@ -57,6 +57,10 @@ export class Replica {
 
   get phase(): ReplicaPhase {
     return this.#phase;
+  }
+
+  get isInstalling(): boolean {
+    return this.#phase === "installing";
   }
 
   /** True in the phase "broken", and while a snapshot that replaces a broken state is being installed. */

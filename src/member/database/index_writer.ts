@@ -10,7 +10,7 @@
  */
 
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import { DiskError } from "../../io/disk.ts";
+import { DiskError, WriteGivenUp } from "../../io/disk.ts";
 import {
   DESCRIPTOR_SIZE,
   type Pin,
@@ -22,7 +22,7 @@ import {
 } from "../../state/mvcc/mod.ts";
 import { fingerprintOf } from "../../storage/bolt/mod.ts";
 import type { DataDirectory } from "../../storage/data_directory.ts";
-import { WriteGivenUp, type WritePace } from "../../storage/database.ts";
+import type { WritePace } from "../../storage/database.ts";
 import { requireSpace, writeAdvice } from "../../storage/free_space.ts";
 import type { IndexedState, IndexFile } from "../../storage/index_file.ts";
 import type { MemberOptions } from "../core/mod.ts";

@@ -7,10 +7,10 @@
  */
 
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
-import type { File } from "../../io/disk.ts";
+import { type File, WriteGivenUp } from "../../io/disk.ts";
 import type { Store } from "../../state/mvcc/mod.ts";
 import { BoltWriter } from "../../storage/bolt/mod.ts";
-import { WriteGivenUp, type WritePace } from "../../storage/database.ts";
+import type { WritePace } from "../../storage/database.ts";
 import { KeyBucket, otherBuckets } from "./buckets.ts";
 import type { Capture } from "./checkpoint/file.ts";
 import { LeaseRows } from "./lease_rows.ts";

@@ -2,10 +2,9 @@ import { partitionPoint } from "../../base/binary_search.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { readSmallFile } from "../../io/atomic_file.ts";
 import type { Clock } from "../../io/clock.ts";
-import { type Disk, DiskError } from "../../io/disk.ts";
+import { type Disk, DiskError, WriteGivenUp } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { TaskGroup } from "../../io/tasks.ts";
-import { WriteGivenUp } from "../../storage/database.ts";
 
 /** The interval between notes. A note pairs a revision with a time. */
 const REVISION_TIMES_NOTE_MS = 1000;

@@ -1,25 +1,20 @@
 import type { Steps } from "../../base/steps.ts";
 import { type Applier, type Outcome, readEntry } from "../../state/apply/mod.ts";
 import { RingBuffer } from "../../base/ring_buffer.ts";
-import type { Clock } from "../../io/clock.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
-import { type Entry, EntryType, type Raft } from "../../cluster/raft/mod.ts";
+import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { RaftRequest } from "../../transport/wire/mod.ts";
-import type { EntryTimeline, PendingProposals, Replica } from "../core/mod.ts";
+import type { Core, EntryTimeline } from "../core/mod.ts";
+import type { Driver } from "./driver.ts";
 import { ValuePrefetch } from "./value_prefetch.ts";
 
-export interface ApplyQueueParts {
-  readonly clock: Clock;
-  readonly raft: Raft;
-  readonly replica: Replica;
+export interface ApplyQueueParts extends Pick<Core, "clock" | "replica" | "ids" | "proposals"> {
+  readonly driver: Driver;
   readonly applier: Applier;
-  readonly proposals: PendingProposals;
   readonly timeline: EntryTimeline;
   /** The last log index at startup. Entries up to it may have been applied before the restart too. */
   readonly replayEndIndex: number;
-  /** Whether a restart would find this entry committed. */
-  readonly isCommitDurable: (index: number) => boolean;
   /** Called when the values that an entry waited for have been read. */
   readonly onLoaded: () => void;
   /** Called when an entry needs a damaged value, so the state is broken. If this throws, the loop ends. */
@@ -103,7 +98,7 @@ export class ApplyQueue {
   get isCommitAwaited(): boolean {
     if (this.#running !== undefined) return false;
     const next = this.#pages.peek()?.[this.#position];
-    return next !== undefined && next.type !== EntryType.NORMAL && !this.#parts.isCommitDurable(next.index);
+    return next !== undefined && next.type !== EntryType.NORMAL && !this.#parts.driver.log.isCommitDurable(next.index);
   }
 
   /** Applies what it can until `isTimeUp`. */
@@ -205,8 +200,8 @@ export class ApplyQueue {
   }
 
   #finish(entry: Entry, request: RaftRequest, startMs: number, outcome: Outcome): void {
-    const { proposals, timeline, clock, publish, startCompaction, onApplied, onNoSpace } = this.#parts;
-    proposals.onApplied(request.member, request.sequence);
+    const { ids, proposals, timeline, clock, publish, startCompaction, onApplied, onNoSpace } = this.#parts;
+    if (request.member === ids.member) proposals.onApplied(request.sequence);
     this.#advance(entry);
     if (outcome.endRow > outcome.firstRow) publish(outcome.firstRow, outcome.endRow);
     if (outcome.compaction !== undefined) startCompaction(outcome.compaction);
@@ -221,11 +216,10 @@ export class ApplyQueue {
   }
 
   #advance(entry: Entry): void {
-    const { replica, raft, proposals } = this.#parts;
+    const { replica, driver, proposals } = this.#parts;
     replica.advance(entry);
-    raft.applied(entry.index);
     this.#prefetch.release(entry.index);
     if (replica.isBroken) proposals.onSkipped();
-    proposals.onTermApplied(entry.term);
+    driver.onApplied(entry);
   }
 }

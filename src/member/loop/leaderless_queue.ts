@@ -9,7 +9,7 @@ interface Held {
 
 /**
  * Proposals that other members have forwarded while this member cannot use them: it is transferring its leadership, has
- * lost its leader, or lacks capacity. Raft would drop them silently, and their clients would wait until they time out,
+ * lost its leader, or does not admit them. Raft would drop them silently, and their clients would wait until they time out,
  * as with etcd.
  *
  * Each is released at most once. A proposal with a `fence` is then appended only if this member still leads in the

@@ -1,30 +1,14 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import type { LogHold } from "../cluster/mod.ts";
-import { heldLogSizeMax, logMemorySizeMax, type MemberOptions, type Replica } from "../core/mod.ts";
-import type { Raft } from "../../cluster/raft/mod.ts";
+import type { DriverParts } from "./parts.ts";
 
 /** The log in memory is cut back once per this many entries. */
 const LOG_COMPACTION_SLACK = 100;
 
-export interface LogMemoryParts {
-  readonly options: MemberOptions;
-  readonly raft: Raft;
-  readonly replica: Replica;
-  /** Applied entries that are kept for followers. */
-  readonly snapshotCatchUpEntries: number;
-  /**
-   * Returns the entries that must stay in memory, because a follower needs them after the snapshot that it receives.
-   */
-  readonly logHold: () => LogHold | undefined;
-  /** Called just before the entries up to `index` leave memory. */
-  readonly onCompacting: (index: number) => void;
-}
-
 /** Decides how much of the Raft log stays in memory for followers, and offers a snapshot in place of the rest. */
 export class LogMemory {
-  readonly #parts: LogMemoryParts;
+  readonly #parts: DriverParts;
 
-  constructor(parts: LogMemoryParts) {
+  constructor(parts: DriverParts) {
     this.#parts = parts;
     this.offerSnapshot();
   }
@@ -40,14 +24,14 @@ export class LogMemory {
 
   /** Drops applied, durable entries beyond those that followers may still ask for. */
   compact(): void {
-    const { options, raft, replica, snapshotCatchUpEntries, logHold, onCompacting } = this.#parts;
+    const { raft, replica, snapshotCatchUpEntries, logSizeMax, logHold, heldSizeMax, onCompacting } = this.#parts;
     const { log, progress } = raft;
-    const sizeMax = logMemorySizeMax(options), isLarge = log.size > sizeMax;
+    const sizeMax = logSizeMax(), isLarge = log.size > sizeMax;
     // A member without peers keeps no applied entries. A new member begins with a snapshot in any case.
     const index = replica.appliedIndex - (progress.members.length > 1 ? snapshotCatchUpEntries : 0);
     if (!isLarge && index - log.offset <= LOG_COMPACTION_SLACK) return;
     const hold = logHold();
-    const isHeld = hold !== undefined && log.size < heldLogSizeMax(options, hold.snapshotSize);
+    const isHeld = hold !== undefined && log.size < heldSizeMax(hold.snapshotSize);
     // Entries stay until they are durable, because followers get older ones from the WAL.
     const indexMax = Math.min(isHeld ? hold.index : Infinity, replica.appliedIndex, raft.durableIndex);
     if (indexMax <= log.offset) return;

@@ -1,25 +1,10 @@
 import { assert } from "../../base/assert.ts";
-import type { HardState, Message, Raft, Ready, Snapshot } from "../../cluster/raft/mod.ts";
-import { WriteGivenUp } from "../../storage/database.ts";
-import type { Wal, WalSnapshot } from "../../storage/wal/mod.ts";
-import { type EntryTimeline, type Replica, StateReplaced } from "../core/mod.ts";
+import type { HardState, Message, Ready, Snapshot } from "../../cluster/raft/mod.ts";
+import { WriteGivenUp } from "../../io/disk.ts";
+import type { WalSnapshot } from "../../storage/wal/mod.ts";
+import { StateReplaced } from "../core/mod.ts";
 import { type Append, AppendQueue, newAppend } from "./append_queue.ts";
-
-export interface LogWriterParts {
-  readonly raft: Raft;
-  readonly wal: Wal;
-  readonly replica: Replica;
-  readonly timeline: EntryTimeline;
-  /** Writes the `.snap` file, which must be durable before the WAL records the snapshot. */
-  readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
-  /** Called before a received snapshot replaces the log. */
-  readonly onReplacing: () => void;
-  /** Called once the WAL continues after the snapshot, so that the snapshot's state gets installed. */
-  readonly onReplaced: (snapshot: Snapshot) => void;
-  /** Called when a write is durable, with the messages that waited for it. Some are for this member itself. */
-  readonly onWritten: (messages: readonly Message[]) => void;
-  readonly onFailed: (reason: Error) => void;
-}
+import type { DriverParts } from "./parts.ts";
 
 /** A caller that waits until the WAL has the entries up to `index`. */
 interface DurableWait {
@@ -40,7 +25,7 @@ interface PendingRecord {
  * into the next ones.
  */
 export class LogWriter {
-  readonly #parts: LogWriterParts;
+  readonly #parts: DriverParts;
   readonly #queue = new AppendQueue();
   #waits: DurableWait[] = [];
   #record: PendingRecord | undefined;
@@ -58,7 +43,7 @@ export class LogWriter {
   #isComplete = false;
   #idle: (() => void) | undefined;
 
-  constructor(parts: LogWriterParts) {
+  constructor(parts: DriverParts) {
     this.#parts = parts;
     this.#logged = parts.raft.hardState;
     this.#durableCommit = parts.raft.commitIndex;
@@ -160,7 +145,7 @@ export class LogWriter {
   record(snapshot: WalSnapshot): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#isStopped) return reject(stopped());
-      if (this.#queue.first.snapshot !== undefined || this.#parts.replica.phase === "installing") {
+      if (this.#queue.first.snapshot !== undefined || this.#parts.replica.isInstalling) {
         return reject(new StateReplaced());
       }
       this.#record = { snapshot, resolve, reject };
@@ -212,10 +197,12 @@ export class LogWriter {
    * commits the snapshot's record. A crash before that leaves the old state and log, and a later crash the new ones.
    */
   #replaceLog(snapshot: Snapshot): void {
-    const { replica, wal, saveSnapshot, onReplacing, onReplaced } = this.#parts;
+    const { replica, wal, sender, saveSnapshot, onReplacing, onReplaced } = this.#parts;
     // The previous snapshot has to be installed first.
-    if (replica.phase === "installing") return;
+    if (replica.isInstalling) return;
     const append = this.#takeAppend();
+    // The snapshot may contain any proposal that is in flight.
+    sender.onSkipped();
     onReplacing();
     this.dropWaits(new StateReplaced());
     const save = async (): Promise<void> => {

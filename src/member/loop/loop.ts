@@ -1,28 +1,24 @@
 import { Scheduler } from "../../transport/admission/mod.ts";
 import type { Histogram } from "../../base/histogram.ts";
-import { type ConfState, type Message, NO_MEMBER, type Snapshot } from "../../cluster/raft/mod.ts";
+import { type ConfState, NO_MEMBER, type Snapshot } from "../../cluster/raft/mod.ts";
 import type { WalSnapshot } from "../../storage/wal/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply_queue.ts";
-import { EntryTimeline, type Impairments, Jobs, type PendingReads, TurnClock } from "../core/mod.ts";
+import { type Core, EntryTimeline, heldLogSizeMax, Jobs, logMemorySizeMax, TurnClock } from "../core/mod.ts";
+import type { Copies } from "../database/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
-import { LogMemory, type LogMemoryParts } from "./log_memory.ts";
-import { LogWriter, type LogWriterParts } from "./log_writer.ts";
-import { Proposer, type ProposerParts } from "./proposer.ts";
-import { RaftMessages, type RaftMessagesParts } from "./raft_messages.ts";
-import type { Reconfiguration } from "../cluster/mod.ts";
+import type { Capacity } from "../space/mod.ts";
+import { Driver } from "./driver.ts";
+import type { DriverParts } from "./parts.ts";
 import type { WalCatchUp } from "./wal_catch_up.ts";
 
 export interface LoopParts
   extends
-    Omit<LogMemoryParts, "onCompacting">,
-    Pick<LogWriterParts, "wal" | "saveSnapshot">,
-    Pick<RaftMessagesParts, "inbox" | "send" | "capacity" | "directory" | "statistics">,
-    Pick<ProposerParts, "copies" | "honorsFences">,
-    Omit<ApplyQueueParts, "isCommitDurable" | "onEmptyEntry" | "onLoaded" | "timeline"> {
-  readonly impairments: Impairments;
+    Core,
+    Pick<DriverParts, "wal" | "send" | "honorsFences" | "reconfiguration" | "saveSnapshot" | "logHold">,
+    Omit<ApplyQueueParts, "driver" | "onEmptyEntry" | "onLoaded" | "timeline"> {
   readonly leadership: Leadership;
-  readonly reconfiguration: Reconfiguration;
-  readonly reads: PendingReads;
+  readonly capacity: Capacity;
+  readonly copies: Copies;
   readonly walCatchUp: WalCatchUp;
   /** Puts the received state in the place of the present one. A rejection ends the loop. */
   readonly installSnapshot: (snapshot: Snapshot) => Promise<void>;
@@ -44,13 +40,10 @@ const IDLE_TICKS = 50;
  */
 export class Loop {
   readonly jobs: Jobs;
-  readonly log: LogWriter;
-  readonly proposer: Proposer;
+  readonly driver: Driver;
   readonly timeline: EntryTimeline;
   readonly #parts: LoopParts;
-  readonly #memory: LogMemory;
   readonly #queue: ApplyQueue;
-  readonly #messages: RaftMessages;
   readonly #turn: TurnClock;
   readonly #scheduler: Scheduler;
   #isScheduled = false;
@@ -74,23 +67,30 @@ export class Loop {
       },
       onFault: (error) => this.#fail(error),
     });
-    this.#memory = new LogMemory({ ...parts, onCompacting: (index) => parts.walCatchUp.onCompacting(index) });
-    parts.raft.offerOlderLog(parts.walCatchUp);
+    const { options, raft, capacity, copies, directory, walCatchUp } = parts;
     this.timeline = new EntryTimeline(parts.clock, this.#turn);
-    this.log = new LogWriter({
+    this.driver = new Driver({
       ...parts,
-      timeline: this.timeline,
+      sender: parts.proposals,
+      admission: capacity,
+      holdsWrites: (nowMs) => copies.throttleWrites(nowMs) || capacity.backlog.isWalFull,
+      discardSnapshot: (snapshot) => directory.snapshots.discard(snapshot),
       onReplacing: () => this.#beginInstalling(),
       onReplaced: (snapshot) => this.#install(snapshot),
-      onWritten: (messages) => this.#onWritten(messages),
+      onWritten: () => this.#takeTurn(),
       onFailed: (reason) => this.#fail(reason),
+      snapshotCatchUpEntries: options.snapshotCatchUpEntries,
+      logSizeMax: () => logMemorySizeMax(options),
+      heldSizeMax: (snapshotSize) => heldLogSizeMax(options, snapshotSize),
+      onCompacting: (index) => walCatchUp.onCompacting(index),
+      turn: this.#turn,
+      timeline: this.timeline,
     });
-    this.proposer = new Proposer({ ...parts, log: this.log });
-    this.#messages = new RaftMessages({ ...parts, log: this.log, proposer: this.proposer, turn: this.#turn });
+    raft.offerOlderLog(walCatchUp);
     this.#queue = new ApplyQueue({
       ...parts,
+      driver: this.driver,
       timeline: this.timeline,
-      isCommitDurable: (index) => this.log.isCommitDurable(index),
       onLoaded: () => this.wake(),
       onEmptyEntry: (entry) => parts.leadership.onEmptyEntry(entry),
     });
@@ -131,9 +131,7 @@ export class Loop {
   /** Advances Raft's logical clock by one tick. */
   tick(): void {
     this.#quietTicks++;
-    this.#parts.raft.tick();
-    this.log.tick();
-    this.#messages.tick();
+    this.driver.tick();
     this.#parts.walCatchUp.tick();
     this.jobs.retryWaiting();
     this.wake();
@@ -142,14 +140,14 @@ export class Loop {
   /** Called after a membership change has taken effect. */
   onConfState(confState: ConfState): void {
     this.#parts.leadership.onConfState(confState);
-    this.#memory.offerSnapshot();
+    this.driver.memory.offerSnapshot();
     // Wake the loop, because the next membership change may be proposed now.
     this.wake();
   }
 
   /** Records a checkpoint in the WAL, between two appends, and releases the segments that are no longer needed. */
   recordSnapshot(snapshot: WalSnapshot): Promise<void> {
-    const recorded = this.log.record(snapshot);
+    const recorded = this.driver.log.record(snapshot);
     this.wake();
     return recorded;
   }
@@ -158,7 +156,7 @@ export class Loop {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#scheduler.setApplyBehind(false);
-    await Promise.all([this.log.stop(), this.#parts.walCatchUp.stop()]);
+    await Promise.all([this.driver.log.stop(), this.#parts.walCatchUp.stop()]);
   }
 
   readonly #scheduledTurn = (): void => {
@@ -182,14 +180,14 @@ export class Loop {
   /** Runs one turn. Returns true if more work remains. */
   #work(): boolean {
     const { raft, replica, reads, inbox, walCatchUp, serveWatchers } = this.#parts;
-    this.#messages.receive();
+    this.driver.messages.receive();
     walCatchUp.resume();
-    this.proposer.propose(this.#turn.startMs);
+    this.driver.proposer.propose(this.#turn.startMs);
     if (!reads.isEmpty && raft.leader !== NO_MEMBER) reads.ask(this.#turn.startMs, raft.leader);
     this.#takeReady();
     // The disk works on the next append while the entries of the last one are applied.
-    this.log.start();
-    if (this.log.isWriting) this.#quietTicks = 0;
+    this.driver.log.start();
+    if (this.driver.log.isWriting) this.#quietTicks = 0;
     this.#apply();
     if (!replica.isBroken) reads.release(replica.appliedIndex);
     const hasUnsyncedWatchers = serveWatchers(this.#isCatchUpDue);
@@ -209,9 +207,7 @@ export class Loop {
     while (raft.hasReady) {
       const ready = raft.ready();
       if (ready.softState !== undefined) leadership.onSoftState(ready.softState);
-      this.#messages.send(ready.messages);
-      this.log.add(ready);
-      this.#messages.sendWhenDurable(ready.appendResponses);
+      this.driver.take(ready);
       this.#queue.expect(ready.entries);
       this.#queue.add(ready.committedEntries);
       for (const state of ready.readStates) reads.confirm(state);
@@ -226,27 +222,16 @@ export class Loop {
     this.#queue.run(this.#isApplyTimeUp);
     // Schedule another turn for queued proposals: applying entries may have unblocked them, or queued them for a retry.
     if (changesState && this.#parts.proposals.hasQueued) this.wake();
-    if (this.#queue.isCommitAwaited) this.log.syncCommit();
-    this.#memory.compact();
+    if (this.#queue.isCommitAwaited) this.driver.log.syncCommit();
+    this.driver.memory.compact();
     if (this.#parts.replica.isBroken) return;
     this.#parts.onProgress(this.#turn.startMs);
     if (changesState) this.#parts.onStateChanged(this.#turn.startMs);
   }
 
-  /** Sends the messages that waited for an append to be durable, and runs the next turn at once. */
-  #onWritten(messages: readonly Message[]): void {
-    try {
-      this.#messages.sendWritten(messages);
-    } catch (error) {
-      return this.#fail(error as Error);
-    }
-    this.#takeTurn();
-  }
-
   /** Gives up everything that waits to be applied: the leader's snapshot contains it. */
   #beginInstalling(): void {
     this.#queue.clear();
-    this.#parts.proposals.onSkipped();
     this.#parts.replica.beginInstalling();
     this.#parts.impairments.set("INSTALLING_SNAPSHOT", true);
   }
@@ -254,8 +239,7 @@ export class Loop {
   #install(snapshot: Snapshot): void {
     this.#parts.installSnapshot(snapshot).then(() => {
       this.#parts.impairments.set("INSTALLING_SNAPSHOT", false);
-      this.#parts.proposals.onTermApplied(snapshot.term);
-      this.#memory.offerSnapshot();
+      this.driver.onInstalled(snapshot);
       this.wake();
     }, (error) => this.#isStopped || this.#fail(error as Error));
   }
@@ -265,7 +249,7 @@ export class Loop {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
     this.#isStopped = true;
-    void this.log.stop(error);
+    void this.driver.log.stop(error);
     this.#parts.onFatal(error);
   }
 }

@@ -1,11 +1,8 @@
-import { EntryType, type Fence, fenceOf, type Message, MessageType, type Raft } from "../../cluster/raft/mod.ts";
-import type { Copies } from "../database/mod.ts";
+import { EntryType, type Fence, fenceOf, type Message, MessageType } from "../../cluster/raft/mod.ts";
+import { INBOX_SIZE_MAX, type LeaderLink } from "../core/mod.ts";
 import { LeaderlessQueue } from "./leaderless_queue.ts";
-import type { Leadership } from "../leadership/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
-import { INBOX_SIZE_MAX, type LeaderLink, type PendingProposals } from "../core/mod.ts";
-import type { Capacity } from "../space/mod.ts";
-import type { Reconfiguration } from "../cluster/mod.ts";
+import type { DriverParts } from "./parts.ts";
 
 /**
  * Bytes of a follower's proposals that may be in flight. After an election the follower would otherwise send all that
@@ -13,26 +10,16 @@ import type { Reconfiguration } from "../cluster/mod.ts";
  */
 const FORWARD_WINDOW_SIZE = INBOX_SIZE_MAX / 4;
 
-export interface ProposerParts {
-  readonly raft: Raft;
-  readonly leadership: Leadership;
-  readonly log: LogWriter;
-  readonly proposals: PendingProposals;
-  readonly capacity: Capacity;
-  readonly copies: Copies;
-  readonly reconfiguration: Reconfiguration;
-  /** Whether a peer supports fenced proposals, which a leader may append only in the term in which they were made. */
-  readonly honorsFences: (id: bigint) => boolean;
-}
-
 /** Gives Raft the proposals of this member's clients and those that other members forward. */
 export class Proposer {
-  readonly #parts: ProposerParts;
+  readonly #parts: DriverParts;
+  readonly #log: LogWriter;
   readonly #forwarded = new LeaderlessQueue();
   #ofLeader: Uint8Array[] = [];
 
-  constructor(parts: ProposerParts) {
+  constructor(parts: DriverParts, log: LogWriter) {
     this.#parts = parts;
+    this.#log = log;
   }
 
   /** Queues a proposal that only a leader may make. The loop's next iteration drops it unless this member leads. */
@@ -45,24 +32,24 @@ export class Proposer {
    * caller should pass the message to Raft.
    */
   hold(message: Message, nowMs: number): boolean {
-    const { raft, leadership, reconfiguration, capacity } = this.#parts;
+    const { raft, leadership, reconfiguration, admission } = this.#parts;
     if (message.type !== MessageType.PROPOSAL) return false;
     const hasLeader = leadership.takesProposals;
     // Raft forwards the proposal to the leader, or drops it if its fence (the only term in which it may be appended)
     // has passed.
     if (hasLeader && raft.role !== "leader") return false;
     if (reconfiguration.take(message)) return true;
-    if (hasLeader && !capacity.isLimited) {
+    if (hasLeader && !admission.isLimited) {
       // First propose those that were queued during an aborted leadership transfer, so that this one cannot overtake
       // them.
       this.#forwarded.release(nowMs, this.#propose);
       return false;
     }
-    // Entries are admitted one by one, since a delete may share its message with puts. An entry that cannot be held is
-    // dropped, as if the network had lost it.
+    // Entries are admitted one by one, since different writes share a message. An entry that cannot be held is dropped,
+    // as if the network had lost it.
     const fence = fenceOf(message);
     for (const entry of message.entries) {
-      if (hasLeader && capacity.admitProposal(entry)) this.#propose(entry.data, fence);
+      if (hasLeader && admission.admitProposal(entry)) this.#propose(entry.data, fence);
       else this.#forwarded.hold(entry.data, fence, nowMs);
     }
     return true;
@@ -71,16 +58,15 @@ export class Proposer {
   /**
    * Proposes what is queued, once a leader accepts proposals and this member's WAL has a hard state. A new member
    * publishes its name by a proposal. If it then crashed with an empty WAL, it would look like a member that has lost
-   * its disk, and could never start again (see startup/joining.ts).
+   * its disk, and could never start again.
    */
   propose(nowMs: number): void {
-    const { raft, leadership, log, proposals, reconfiguration, capacity, copies } = this.#parts;
+    const { raft, leadership, sender, reconfiguration, admission, holdsWrites } = this.#parts;
     this.#proposeAsLeader();
-    if (!leadership.takesProposals || !log.hasBegun) return;
-    if (raft.role !== "leader" || !capacity.isLimited) this.#forwarded.release(nowMs, this.#propose);
-    if (proposals.isReviewDue(nowMs)) proposals.review(nowMs, this.#link());
-    const isHeld = copies.throttleWrites(nowMs) || capacity.backlog.isWalFull;
-    if (!isHeld && proposals.hasQueued) proposals.drain(nowMs, this.#link());
+    if (!leadership.takesProposals || !this.#log.hasBegun) return;
+    if (raft.role !== "leader" || !admission.isLimited) this.#forwarded.release(nowMs, this.#propose);
+    if (sender.isReviewDue(nowMs)) sender.review(nowMs, this.#link());
+    if (!holdsWrites(nowMs) && sender.hasQueued) sender.drain(nowMs, this.#link());
     reconfiguration.propose();
   }
 

@@ -1,41 +1,33 @@
-import { isVoteRequest, type Message, MessageType, NO_MEMBER, type Raft } from "../../cluster/raft/mod.ts";
-import type { Core, Inbox, TurnClock } from "../core/mod.ts";
-import type { Capacity } from "../space/mod.ts";
+import { isVoteRequest, type Message, MessageType, NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
+import type { DriverParts } from "./parts.ts";
 import type { Proposer } from "./proposer.ts";
-
-export interface RaftMessagesParts extends Pick<Core, "directory" | "statistics" | "proposals"> {
-  readonly raft: Raft;
-  readonly inbox: Inbox;
-  readonly capacity: Capacity;
-  readonly log: LogWriter;
-  readonly proposer: Proposer;
-  readonly turn: TurnClock;
-  /** Sends messages to other members, in order. */
-  readonly send: (messages: readonly Message[]) => void;
-}
 
 const MESSAGES_PER_CLOCK_READING = 32;
 
 /** Carries messages between raft and the other members. */
 export class RaftMessages {
-  readonly #parts: RaftMessagesParts;
+  readonly #parts: DriverParts;
+  readonly #log: LogWriter;
+  readonly #proposer: Proposer;
   /** The last acknowledgement of entries since the last tick. */
   #acknowledgement: Message | undefined;
 
-  constructor(parts: RaftMessagesParts) {
+  constructor(parts: DriverParts, log: LogWriter, proposer: Proposer) {
     this.#parts = parts;
+    this.#log = log;
+    this.#proposer = proposer;
   }
 
   /** Passes received messages to Raft, within the time limit of this iteration of the member's loop. */
   receive(): void {
-    const { raft, inbox, capacity, proposer, proposals, turn } = this.#parts;
+    const { raft, inbox, admission, sender, turn } = this.#parts;
     if (inbox.isEmpty) return;
     for (const { id, hasArrived } of inbox.takeSnapshotReports()) raft.reportSnapshot(id, hasArrived);
     for (const id of inbox.takeUnreachable()) {
       raft.reportUnreachable(id);
       // A member that has lost its leader may still have proposals on the way to it.
-      if (id === raft.leader || raft.leader === NO_MEMBER) proposals.onInterrupted();
+      if (id === raft.leader || raft.leader === NO_MEMBER) sender.onInterrupted();
     }
     for (const id of inbox.takeGone()) raft.reportGone(id);
     for (let count = 1;; count++) {
@@ -43,9 +35,9 @@ export class RaftMessages {
       if (message === undefined) return;
       this.#noteCommitIndex(message);
       // The leader treats a dropped append as a lost message, and probes with one append per heartbeat.
-      const isDropped = message.type === MessageType.APPEND && !capacity.admitAppend(message);
+      const isDropped = message.type === MessageType.APPEND && !admission.admitAppend(message);
       if (message.type === MessageType.SNAPSHOT) this.#offerSnapshot(message);
-      else if (!isDropped && !proposer.hold(message, turn.startMs)) raft.step(message);
+      else if (!isDropped && !this.#proposer.hold(message, turn.startMs)) raft.step(message);
       if (count % MESSAGES_PER_CLOCK_READING === 0 && turn.isPast()) return;
     }
   }
@@ -63,9 +55,9 @@ export class RaftMessages {
 
   /** Passes a snapshot to Raft. If Raft accepts it, the log's offset moves. Otherwise its database is discarded. */
   #offerSnapshot(message: Message): void {
-    const { raft, directory } = this.#parts, { offset } = raft.log;
+    const { raft, discardSnapshot } = this.#parts, { offset } = raft.log;
     raft.step(message);
-    if (raft.log.offset === offset) directory.snapshots.discard(message.snapshot!);
+    if (raft.log.offset === offset) discardSnapshot(message.snapshot!);
   }
 
   /**
@@ -76,12 +68,12 @@ export class RaftMessages {
    * higher term it could no longer follow the member that does.
    */
   send(ready: readonly Message[]): void {
-    const { raft, log, send } = this.#parts;
+    const { raft, send } = this.#parts;
     if (ready.length === 0) return;
     if (raft.role === "leader") return send(ready);
     const messages = withOneHeartbeatResponse(ready);
     if (!messages.some(isVoteRequest)) return send(messages);
-    for (const message of messages) if (isVoteRequest(message)) log.sendWhenDurable(message);
+    for (const message of messages) if (isVoteRequest(message)) this.#log.sendWhenDurable(message);
     send(messages.filter((message) => !isVoteRequest(message)));
   }
 
@@ -97,7 +89,7 @@ export class RaftMessages {
         if (message.index === last?.index && message.term === last.term && message.to === last.to) continue;
         this.#acknowledgement = message;
       }
-      this.#parts.log.sendWhenDurable(message);
+      this.#log.sendWhenDurable(message);
     }
   }
 

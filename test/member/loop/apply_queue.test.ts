@@ -26,14 +26,15 @@ class Entries {
   }
 }
 
+const driverWith = (isCommitDurable: (index: number) => boolean) =>
+  ({ onApplied() {}, log: { isCommitDurable } }) as unknown as ApplyQueueParts["driver"];
+
 /** A queue for entries without operations, which need nothing but a position. */
 function queueOf(parts: Partial<ApplyQueueParts>): ApplyQueue {
   const all: Partial<ApplyQueueParts> = {
-    raft: { applied() {} } as unknown as ApplyQueueParts["raft"],
+    driver: driverWith(() => true),
     replica: { phase: "whole", advance() {} } as unknown as Replica,
-    proposals: { onTermApplied() {} } as unknown as ApplyQueueParts["proposals"],
     timeline: new EntryTimeline(systemClock, { startMs: 0 }),
-    isCommitDurable: () => true,
     applyConfChange() {},
     onEmptyEntry() {},
     ...parts,
@@ -62,7 +63,7 @@ test("a change of the membership waits until its commit index is durable, and wh
   const changes: number[] = [];
   let durable = 0;
   const queue = queueOf({
-    isCommitDurable: (index) => index <= durable,
+    driver: driverWith((index) => index <= durable),
     applyConfChange: ({ index }) => changes.push(index),
   });
   const entries = new Entries();

@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
 import type { LogHold } from "../../../src/member/cluster/mod.ts";
-import { LogMemory, type LogMemoryParts } from "../../../src/member/loop/log_memory.ts";
+import { heldLogSizeMax, logMemorySizeMax, type MemberOptions } from "../../../src/member/core/mod.ts";
+import { LogMemory } from "../../../src/member/loop/log_memory.ts";
+import type { DriverParts } from "../../../src/member/loop/parts.ts";
 import { EMPTY_CONF_STATE, EntryType, Raft, RaftLog } from "../../../src/cluster/raft/mod.ts";
 
 const CATCH_UP = 1000;
@@ -19,7 +21,9 @@ function keptBy(voters: bigint[], hold?: LogHold, entrySize = 10, limit = Infini
   const replica = { appliedIndex: 0, applied: { index: 0, term: 1 } };
   Object.defineProperty(raft, "durableIndex", { value: durable });
   const parts = { raft, replica, snapshotCatchUpEntries: CATCH_UP, logHold: () => hold, onCompacting() {} };
-  const memory = new LogMemory({ ...parts, options: { memoryLimit: () => limit } } as unknown as LogMemoryParts);
+  const options = { memoryLimit: () => limit } as MemberOptions, logSizeMax = () => logMemorySizeMax(options);
+  const heldSizeMax = (snapshotSize: number) => heldLogSizeMax(options, snapshotSize);
+  const memory = new LogMemory({ ...parts, logSizeMax, heldSizeMax } as unknown as DriverParts);
   for (let index = 1; index <= ENTRIES; index++) {
     log.append({ index, term: 1, type: EntryType.NORMAL, data });
     replica.appliedIndex = index;

@@ -2,7 +2,8 @@ import { expect, test } from "bun:test";
 import { EMPTY_CONF_STATE, type Entry, type HardState, type Ready } from "../../../src/cluster/raft/mod.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { StateReplaced } from "../../../src/member/core/mod.ts";
-import { LogWriter, type LogWriterParts } from "../../../src/member/loop/log_writer.ts";
+import { LogWriter } from "../../../src/member/loop/log_writer.ts";
+import type { DriverParts } from "../../../src/member/loop/parts.ts";
 import { findSnapshot, Wal, type WalSnapshot } from "../../../src/storage/wal/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { type Operation, SimulatedDisk } from "../../harness/simulated_disk.ts";
@@ -33,9 +34,10 @@ async function interruptedReplacements(lastIndex: number): Promise<SimulatedDisk
       ...{
         raft: { hardState: { term: 1, vote: 0n, commit: 0 } },
         replica: {},
+        sender: { onSkipped: ignore },
         timeline: { onWriteBegun: ignore, onWritten: ignore },
       },
-    } as unknown as LogWriterParts);
+    } as unknown as DriverParts);
     const hardState = { term: 3, vote: 0n, commit: 12 };
     writer.add({ snapshot, entries: entries(11, 13, 3), hardState } as unknown as Ready);
     writer.start();
@@ -65,7 +67,7 @@ test("a checkpoint's record that overtakes queued writes stays committed, and ta
   const writer = new LogWriter({
     ...{ raft, replica: { appliedIndex: 3 }, timeline: { onWriteBegun: ignore, onWritten: ignore } },
     ...{ wal: { append, saveSnapshot: ignore, releaseTo: ignore }, onWritten: () => raft.durableIndex ||= 1 },
-  } as unknown as LogWriterParts);
+  } as unknown as DriverParts);
   for (const [index, term, commit] of [[1, 1, 0], [2, 1, 0], [3, 2, 3]]) {
     const hardState = raft.hardState = { term, vote: 0n, commit };
     writer.add({ entries: [{ term, index, type: 0, data }], hardState, mustSync: true } as unknown as Ready);
@@ -81,7 +83,7 @@ test("a checkpoint's record that overtakes queued writes stays committed, and ta
 /** A member has applied entry 2, which still waits for the WAL. `events` lists what the writer has finished or begun. */
 function writerBehindState() {
   const events: string[] = [], ignore = (): void => {}, hardState = { term: 1, vote: 0n, commit: 1 };
-  const raft = { hardState, durableIndex: 1 }, replica = { appliedIndex: 2, phase: "whole" };
+  const raft = { hardState, durableIndex: 1 }, replica = { appliedIndex: 2, isInstalling: false };
   const written = Promise.withResolvers<void>();
   const finish = (event: string) => Promise.resolve().then(() => void events.push(event));
   const writer = new LogWriter({
@@ -91,10 +93,11 @@ function writerBehindState() {
       saveSnapshot: ({ index }: WalSnapshot) => finish(`record ${index}`),
       releaseTo: ignore,
     },
-    onReplacing: () => replica.phase = "installing",
+    onReplacing: () => replica.isInstalling = true,
+    sender: { onSkipped: ignore },
     onReplaced: () => events.push("install"),
     onWritten: written.resolve,
-  } as unknown as LogWriterParts);
+  } as unknown as DriverParts);
   writer.add({ entries: entries(2, 2, 1), mustSync: true } as unknown as Ready);
   const receiveSnapshot = (): void => {
     raft.durableIndex = 0;

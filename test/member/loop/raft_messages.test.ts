@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { RaftMessages, type RaftMessagesParts } from "../../../src/member/loop/raft_messages.ts";
+import { RaftMessages } from "../../../src/member/loop/raft_messages.ts";
+import type { DriverParts } from "../../../src/member/loop/parts.ts";
 import { type Message, MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 
 /** Which of these responses wait for the WAL, by their positions. */
@@ -7,7 +8,7 @@ function sentOf(...steps: (Partial<Message> | "tick")[]): number[] {
   const sent: number[] = [];
   let position = 0;
   const log = { sendWhenDurable: () => sent.push(position) };
-  const messages = new RaftMessages({ log } as unknown as RaftMessagesParts);
+  const messages = new RaftMessages({} as DriverParts, log as never, {} as never);
   for (const step of steps) {
     if (step === "tick") messages.tick();
     else messages.sendWhenDurable([{ ...newMessage(MessageType.APPEND_RESPONSE, 1n), term: 2, index: 7, ...step }]);
@@ -34,6 +35,6 @@ test("of the heartbeat responses of one turn, only the last is sent", () => {
   const parts = { raft: { role: "follower" }, send: (messages: Message[]) => sent.push(...messages) };
   const ready = [HEARTBEAT_RESPONSE, PROPOSAL, HEARTBEAT_RESPONSE, HEARTBEAT_RESPONSE]
     .map((type, i) => ({ ...newMessage(type, 1n), context: Uint8Array.of(i) }));
-  new RaftMessages(parts as unknown as RaftMessagesParts).send(ready);
+  new RaftMessages(parts as unknown as DriverParts, {} as never, {} as never).send(ready);
   expect(sent).toEqual([ready[1], ready[3]]);
 });

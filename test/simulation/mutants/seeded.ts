@@ -99,8 +99,13 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ],
   ["send-proposal-again", "peer", "attach(exchange);", "attach(exchange); if (this.last) this.send(this.last);"],
   // The rules by which a write is proposed again, and their exceptions.
-  ["never-repeat", "pending_proposals", "if (term <= this.#appliedTerm) return;", "return;"],
-  ["repeat-before-a-later-term-is-applied", "apply_queue", "onTermApplied(entry.term)", "onTermApplied(raft.term)"],
+  ["never-repeat", "sender", "if (term <= this.appliedTerm) return;", "return;"],
+  [
+    "repeat-before-a-later-term-is-applied",
+    "driver",
+    "applied(index);",
+    "applied(index); term = this.#parts.raft.term;",
+  ],
   ["send-no-fence", "raft/proposal", "message.term = fence.term;", ""],
   [
     "append-a-fenced-proposal-in-a-later-term",
@@ -120,7 +125,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     "else this.#forwarded.hold(",
     "else if (message.term === 0) this.#forwarded.hold(",
   ],
-  ["repeat-after-a-snapshot", "loop/loop", "this.#parts.proposals.onSkipped();", ""],
+  ["repeat-after-a-snapshot", "log_writer", "sender.onSkipped();", ""],
   ["fence-for-an-older-leader", "proposer", "honorsFences(raft.leader)", "true"],
   ["post-a-fence-to-an-older-program", "pipeline", 'isFenced(message) ? FENCED_PROPOSAL_PATH : "/raft"', '"/raft"'],
   ["stream-a-fence-to-an-older-program", "stream_writer", "announcesFencesAndLogouts(exchange.headers)", "true"],
@@ -132,7 +137,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ],
   ["fail-at-an-old-auth-revision", "pending_proposals", "if (isRefused &&", "if (false &&"],
   ["repeat-behind-newer-writes", "attempts", "return mayBeLost ||", "return false ||"],
-  ["renew-behind-newer-writes", "attempts", "(isOnItsWay && isOutdated(proposal, authRevision))", "false"],
+  ["renew-behind-newer-writes", "attempts", "(isOnItsWay && this.#isOutdated(proposal))", "false"],
   ["repeat-without-a-fence", "attempts", 'return stage === "fenced" &&', "return"],
   ["repeat-for-a-caller-that-has-left", "pending_proposals", "hasWaited && isAbandoned(proposal.source.call)", "false"],
   [
@@ -143,7 +148,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ],
   // The rules by which a write that was lost on the way to its leader is repeated.
   ["send-no-barrier", "proposer", "isFenced && raft.leaderChecksEpochs", "false"],
-  ["repeat-an-overtaken-write", "raft_messages", "proposals.onInterrupted();", ";"],
+  ["repeat-an-overtaken-write", "raft_messages", "sender.onInterrupted();", ";"],
   ["send-no-epoch", "raft/proposal", "message.logTerm = fence.epoch;", ""],
   ["send-no-run", "raft/proposal", "message.index = fence.run;", ""],
   [
@@ -153,12 +158,12 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     "!takeEpoch(state, index, logTerm) && false",
   ],
   ["append-a-held-old-epoch", "raft/proposal", "!takeEpoch(state, fence.run, fence.epoch)", "false"],
-  ["repeat-before-the-barrier-is-applied", "barrier", "if (!this.#ids.includes(sequence)) return [];", ""],
+  ["repeat-before-the-barrier-is-applied", "barrier", "if (!this.#ids.includes(id)) return [];", ""],
   [
     "repeat-before-the-barrier-is-applied",
-    "pending_proposals",
+    "sender",
     "this.#reviewMs = nowMs +",
-    "this.onApplied(this.#parts.ids.member, -1); this.#reviewMs = nowMs +",
+    "this.onApplied(-1); this.#reviewMs = nowMs +",
   ],
   [
     "send-a-barrier-to-an-older-leader",

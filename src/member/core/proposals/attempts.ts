@@ -3,16 +3,16 @@
  * for. An attempt is fenced if a leader can append it only in the term in which it was made.
  */
 import { assert } from "../../../base/assert.ts";
-import { isOutdated, isWithRaft, type Proposal } from "./proposal.ts";
+import { isWithRaft, type StagedProposal } from "./stages.ts";
 
 /** The conditions that determine whether an attempt can still succeed. */
 interface Circumstances {
   readonly term: number;
   readonly isFenced: boolean;
-  readonly authRevision: number;
+  readonly version: number;
 }
 
-export class Attempts {
+export class Attempts<Proposal extends StagedProposal> {
   #count = 0;
   /** The highest attempt number among the proposals that were applied. */
   #applied = 0;
@@ -25,13 +25,19 @@ export class Attempts {
   #interrupted = 0;
   /**
    * The proposals that may have to be repeated, and that newer writes therefore wait for. The list is rebuilt when the
-   * term, the leader's support for fencing or the auth revision differs from `#selectedIn`.
+   * term, the leader's support for fencing or the state's version differs from `#selectedIn`.
    */
   #awaited: Proposal[] = [];
-  #selectedIn: Circumstances = { term: 0, isFenced: true, authRevision: 0 };
+  #selectedIn: Circumstances = { term: 0, isFenced: true, version: 0 };
 
   /** Bytes of the fenced attempts that are in flight. */
   windowSize = 0;
+  readonly #isOutdated: (proposal: Proposal) => boolean;
+
+  /** See `Sender.isOutdated`. */
+  constructor(isOutdated: (proposal: Proposal) => boolean) {
+    this.#isOutdated = isOutdated;
+  }
 
   /** Numbers an attempt that Raft has accepted. The proposal's stage must already be set. */
   begin(proposal: Proposal): void {
@@ -77,10 +83,10 @@ export class Attempts {
   }
 
   /** Whether new proposals must wait, so that they do not overtake an earlier one that may have to be repeated. */
-  mustWait(term: number, isFenced: boolean, authRevision: number, proposals: { values(): Proposal[] }): boolean {
+  mustWait(term: number, isFenced: boolean, version: number, proposals: { values(): Proposal[] }): boolean {
     const last = this.#selectedIn;
-    if (term !== last.term || isFenced !== last.isFenced || authRevision !== last.authRevision) {
-      this.#selectedIn = { term, isFenced, authRevision };
+    if (term !== last.term || isFenced !== last.isFenced || version !== last.version) {
+      this.#selectedIn = { term, isFenced, version };
       this.#awaited = proposals.values().filter((proposal) => this.#isAwaited(proposal));
     }
     while (this.#awaited.length > 0 && !this.#isAwaited(this.#awaited.at(-1)!)) this.#awaited.pop();
@@ -88,12 +94,12 @@ export class Attempts {
   }
 
   #isAwaited(proposal: Proposal): boolean {
-    const { term, isFenced, authRevision } = this.#selectedIn;
+    const { term, isFenced } = this.#selectedIn;
     // If the leader no longer supports fencing, it has restarted as etcd or an earlier release. The attempt's term is
     // then over, even if this member has not seen a later term yet.
     const mayBeLost = proposal.stage === "fenced" && (proposal.term < term || !isFenced);
     const isOnItsWay = isWithRaft(proposal) && proposal.term === term &&
       proposal.attempt > Math.max(this.#interrupted, this.#applied);
-    return mayBeLost || (isOnItsWay && isOutdated(proposal, authRevision));
+    return mayBeLost || (isOnItsWay && this.#isOutdated(proposal));
   }
 }

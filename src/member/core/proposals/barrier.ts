@@ -4,20 +4,17 @@
  * when the barrier is applied can be repeated. docs/reference/raft-extensions.md states the rules.
  */
 import { assert } from "../../../base/assert.ts";
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Fence } from "../../../cluster/raft/mod.ts";
-import { NO_USER } from "../../../state/auth/mod.ts";
-import { encodeRaftRequest, encodeRequester, RaftOperation } from "../../../transport/wire/mod.ts";
-import type { MemberOptions } from "../options.ts";
-import type { RequestIds } from "../request_ids.ts";
-import type { LeaderLink, Proposal } from "./proposal.ts";
+import type { Entropy } from "../../../io/entropy.ts";
+import type { LeaderLink, StagedProposal } from "./stages.ts";
 
 export interface BarrierParts {
-  readonly ids: RequestIds;
-  readonly options: Pick<MemberOptions, "entropy" | "tickMs" | "electionTicks">;
+  readonly options: { readonly entropy: Entropy; readonly tickMs: number; readonly electionTicks: number };
+  /** Encodes an entry that has no effect, with a new ID. */
+  readonly newBarrier: () => Pick<StagedProposal, "id" | "data">;
 }
 
-interface Suspect {
+interface Suspect<Proposal> {
   readonly proposal: Proposal;
   readonly attempt: number;
 }
@@ -30,13 +27,13 @@ interface Suspect {
  */
 type BarrierState = "idle" | "probing" | "holding";
 
-export class Barrier {
+export class Barrier<Proposal extends StagedProposal> {
   readonly #parts: BarrierParts;
   #fence: Fence;
   /** The attempts that were in flight when the epoch was raised. They have the term of `#fence`. */
-  #suspects: Suspect[] = [];
+  #suspects: Suspect<Proposal>[] = [];
   #stateWithSuspects: Exclude<BarrierState, "idle"> = "probing";
-  /** The request IDs of the barriers of this epoch. A barrier can be lost too, and any one of them suffices. */
+  /** The IDs of the barriers of this epoch. A barrier can be lost too, and any one of them suffices. */
   #ids: number[] = [];
   #sentMs = -Infinity;
   #dueMs = 0;
@@ -65,7 +62,7 @@ export class Barrier {
    * an election timeout counts as well.
    */
   review(nowMs: number, link: LeaderLink, proposals: readonly Proposal[], wasInterrupted: boolean): void {
-    const { ids, options: { tickMs, electionTicks } } = this.#parts, timeoutMs = electionTicks * tickMs;
+    const { newBarrier, options: { tickMs, electionTicks } } = this.#parts, timeoutMs = electionTicks * tickMs;
     assert(link.checksEpochs, "a barrier proves nothing unless the leader checks epochs");
     // Newer writes have not waited while probing, so an interruption may have lost them too.
     if (this.#state === "idle" || (this.#state === "probing" && wasInterrupted)) {
@@ -77,18 +74,16 @@ export class Barrier {
     } else if (wasInterrupted) this.#dueMs = Math.min(this.#dueMs, this.#sentMs + tickMs);
     // After an election, the new leader's first entry decides the fate of the suspects.
     if (nowMs < this.#dueMs || link.term !== this.#fence.term) return;
-    const id = ids.next();
-    // An empty transaction needs no permission and no space, and creates no revision.
-    const data = encodeRaftRequest(RaftOperation.TXN, EMPTY_BYTES, id, encodeRequester(NO_USER));
+    const { id, data } = newBarrier();
     if (!link.propose(data, this.#fence)) return;
-    this.#ids.push(id.sequence);
+    this.#ids.push(id);
     this.#sentMs = nowMs;
     this.#dueMs = nowMs + timeoutMs / 2;
   }
 
-  /** If this request of this member is a barrier, returns the proposals whose attempts can no longer be applied. */
-  onApplied(sequence: number): Proposal[] {
-    if (!this.#ids.includes(sequence)) return [];
+  /** If this entry of this member is a barrier, returns the proposals whose attempts can no longer be applied. */
+  onApplied(id: number): Proposal[] {
+    if (!this.#ids.includes(id)) return [];
     this.#ids = [];
     return this.#suspects.splice(0).filter(isUnseen).map(({ proposal }) => proposal);
   }
@@ -101,6 +96,6 @@ export class Barrier {
 }
 
 /** Whether the suspected attempt is still in flight. A later attempt of the same proposal has the higher epoch. */
-function isUnseen({ proposal, attempt }: Suspect): boolean {
+function isUnseen({ proposal, attempt }: Suspect<StagedProposal>): boolean {
   return proposal.stage === "fenced" && proposal.attempt === attempt;
 }

@@ -1,11 +1,11 @@
 /** The record that a member keeps for a write until its outcome is known. */
-import type { Fence } from "../../../cluster/raft/mod.ts";
 import { isAuthOperation, type Outcome } from "../../../state/apply/mod.ts";
 import { type AuthError, NO_USER, type Requester } from "../../../state/auth/mod.ts";
 import type { Reservation } from "../../../transport/admission/mod.ts";
 import { RaftOperation } from "../../../transport/wire/mod.ts";
 import { type Caller, NO_DEADLINE, type Patience } from "../caller.ts";
 import type { MemberError } from "../member_error.ts";
+import type { StagedProposal } from "./stages.ts";
 
 /** The operations on keys. Unlike other operations, they are always refused if their entry's auth revision is old. */
 export const KEY_WRITES: readonly number[] = [RaftOperation.PUT, RaftOperation.DELETE_RANGE, RaftOperation.TXN];
@@ -47,19 +47,6 @@ export interface TenantsShare {
   end(): void;
 }
 
-/** Sends proposals to the current leader, which may be this member. */
-export interface LeaderLink {
-  readonly term: number;
-  /** Whether the leader guarantees to append a proposal only in `term`. */
-  readonly isFenced: boolean;
-  /** Whether the leader is another member, and has confirmed in `term` that it checks the epochs of fences. */
-  readonly checksEpochs: boolean;
-  /** Further proposals wait while this many bytes of fenced proposals are in flight. */
-  readonly windowSize: number;
-  /** Proposes an encoded entry to Raft. Returns false if Raft does not accept it now. */
-  propose(data: Uint8Array, fence: Fence | undefined): boolean;
-}
-
 /** The user and the call on whose behalf a write is proposed. */
 export interface Source {
   /** The user on whose behalf the write is proposed, as recorded in its log entry. */
@@ -86,46 +73,19 @@ export const OWN_SOURCE: Source = {
   tenants: undefined,
 };
 
-/**
- * - "queued": Raft does not have it, and no earlier attempt can take effect.
- * - "fenced", "unfenced": Raft has it. Only an unfenced proposal can be appended in a later term than its own.
- * - "applied": its entry has been applied. Its caller may still have to wait for an alarm.
- */
-export type Stage = "queued" | "fenced" | "unfenced" | "applied" | "settled";
-
-/** The stages that may follow each stage. An applied entry is queued again if it was refused for its auth revision. */
-export const NEXT_STAGES: Readonly<Record<Stage, readonly Stage[]>> = {
-  queued: ["fenced", "unfenced", "settled"],
-  fenced: ["applied", "queued", "settled"],
-  unfenced: ["applied", "settled"],
-  applied: ["settled", "queued"],
-  settled: [],
-};
-
-export interface Proposal {
-  /** The sequence number in the proposal's request ID. */
-  id: number;
-  /** The proposal's first `id`, which gives the order of arrival. */
-  readonly order: number;
+export interface Proposal extends StagedProposal {
   readonly operation: number;
   readonly settle: Settle;
   readonly source: Source;
   readonly sinceMs: number;
   /** The request timeout counts from here. It begins again when the write of a call with a deadline is repeated. */
   timedFromMs: number;
-  /** The proposal's encoded log entry. `authRevision` is the auth revision recorded in that entry. */
-  data: Uint8Array;
+  /** The auth revision that is recorded in the proposal's entry. */
   authRevision: number;
   /** The term whose leader this member followed when it last checked the caller; 0 if it may have lagged then. */
   checkedTerm: number;
   /** How many attempts of this proposal were refused because their auth revision was outdated. */
   refusalCount: number;
-  stage: Stage;
-  /** The term of its last attempt, and the number that `Attempts` gave that attempt. Both are 0 before the first. */
-  term: number;
-  attempt: number;
-  /** When its last attempt was made. */
-  attemptMs: number;
   /** What was reserved from its tenants when it was admitted again, if anything. It ends with the proposal. */
   tenants: TenantsShare | undefined;
   /**
@@ -133,10 +93,6 @@ export interface Proposal {
    * not been seen, it was lost.
    */
   lastIndex: number;
-}
-
-export function isWithRaft({ stage }: Proposal): boolean {
-  return stage === "fenced" || stage === "unfenced";
 }
 
 /** Whether the proposal is made for a user. */

@@ -28,7 +28,7 @@ import { Backoff } from "../../../base/backoff.ts";
 import { formatDuration } from "../../../base/text/duration.ts";
 import { idText } from "../../../cluster/membership/mod.ts";
 import type { ConfState, Snapshot } from "../../../cluster/raft/mod.ts";
-import { WriteGivenUp } from "../../../storage/database.ts";
+import { WriteGivenUp } from "../../../io/disk.ts";
 import { isDiskFull, NO_RESERVE, NoSpace, writeAdvice } from "../../../storage/free_space.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
 import {

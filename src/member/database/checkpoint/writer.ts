@@ -4,7 +4,8 @@
  */
 
 import { formatDuration } from "../../../base/text/duration.ts";
-import { WriteGivenUp, type WritePace, type Written } from "../../../storage/database.ts";
+import { WriteGivenUp } from "../../../io/disk.ts";
+import type { WritePace, Written } from "../../../storage/database.ts";
 import { isDiskFull } from "../../../storage/free_space.ts";
 import { Scheduler } from "../../../transport/admission/mod.ts";
 import {

@@ -1,17 +1,16 @@
 import { expect, test } from "bun:test";
 import { Barrier } from "../../../../src/member/core/proposals/barrier.ts";
-import type { LeaderLink, Proposal } from "../../../../src/member/core/proposals/proposal.ts";
-import { RequestIds } from "../../../../src/member/core/request_ids.ts";
-import { decodeRaftRequest } from "../../../../src/transport/wire/mod.ts";
+import type { LeaderLink, StagedProposal } from "../../../../src/member/core/proposals/stages.ts";
 import { seededEntropy } from "../../../harness/member.ts";
 
 /** One attempt that was made at time 0 in term 2. `review` returns how many barriers were sent so far. */
 function setUp(seed = 1) {
   const options = { entropy: seededEntropy(seed), tickMs: 100, electionTicks: 10 };
-  const barrier = new Barrier({ ids: new RequestIds(1n, 0), options }), sent: { id: number; epoch: number }[] = [];
-  const proposal = { stage: "fenced", term: 2, attempt: 1, attemptMs: 0 } as Proposal;
-  const propose: LeaderLink["propose"] = (data, fence) =>
-    sent.push({ id: decodeRaftRequest(data).sequence, epoch: fence!.epoch }) > 0;
+  let lastId = 0;
+  const newBarrier = () => ({ id: ++lastId, data: Uint8Array.of(lastId) });
+  const barrier = new Barrier({ newBarrier, options }), sent: { id: number; epoch: number }[] = [];
+  const proposal = { stage: "fenced", term: 2, attempt: 1, attemptMs: 0 } as StagedProposal;
+  const propose: LeaderLink["propose"] = (data, fence) => sent.push({ id: data[0], epoch: fence!.epoch }) > 0;
   const review = (nowMs: number, wasInterrupted = false, term = 2) => {
     barrier.review(nowMs, { term, checksEpochs: true, propose } as LeaderLink, [proposal], wasInterrupted);
     return sent.length;

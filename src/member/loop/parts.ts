@@ -1,0 +1,64 @@
+/** All that replication needs from the member that runs it. */
+import type { Entry, Message, Raft, Snapshot } from "../../cluster/raft/mod.ts";
+import type { Wal } from "../../storage/wal/mod.ts";
+import type { LogHold } from "../cluster/mod.ts";
+import type { Inbox, Sender, StagedProposal } from "../core/mod.ts";
+
+export interface DriverParts {
+  readonly raft: Raft;
+  readonly wal: Wal;
+  readonly inbox: Inbox;
+  readonly sender: Omit<Sender<StagedProposal>, "onApplied">;
+  /** The state machine's last applied entry, and whether a received snapshot is about to replace its state. */
+  readonly replica: { applied: Pick<Entry, "index" | "term">; appliedIndex: number; isInstalling: boolean };
+
+  // --- peers
+
+  /** Sends messages to other members, in order. */
+  readonly send: (messages: readonly Message[]) => void;
+  /** Whether a peer supports fenced proposals, which a leader may append only in the term in which they were made. */
+  readonly honorsFences: (id: bigint) => boolean;
+
+  // --- what may enter the log
+
+  /** Whether there is a leader that accepts proposals, and whether this member has taken up its duties as leader. */
+  readonly leadership: { takesProposals: boolean; isLeading: boolean };
+  /** An append that is not admitted is dropped. While `isLimited`, a forwarded proposal waits unless it is admitted. */
+  readonly admission: { isLimited: boolean; admitAppend(append: Message): boolean; admitProposal(one: Entry): boolean };
+  /** Whether this member's own proposals must stay queued for now. */
+  readonly holdsWrites: (nowMs: number) => boolean;
+  /** `take` returns true for a forwarded membership change, which the member checks and then gives Raft in `propose`. */
+  readonly reconfiguration: { take(proposal: Message): boolean; propose(): void };
+
+  // --- the WAL and received snapshots
+
+  /** Writes the `.snap` file, which must be durable before the WAL records the snapshot. */
+  readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
+  /** Removes the database of a snapshot that Raft has refused. */
+  readonly discardSnapshot: (snapshot: Snapshot) => void;
+  /** Called before a received snapshot replaces the log. It must set `isInstalling`, and drop unapplied entries. */
+  readonly onReplacing: () => void;
+  /** Called once the WAL continues after the snapshot. The member installs it, and then calls `Driver.onInstalled`. */
+  readonly onReplaced: (snapshot: Snapshot) => void;
+  /** Called when a write is durable, with the messages that waited for it. The next turn is then due. */
+  readonly onWritten: (messages: readonly Message[]) => void;
+  readonly onFailed: (reason: Error) => void;
+
+  // --- the log in memory
+
+  /** The number of applied entries that are kept for followers, and the most bytes that the log should take. */
+  readonly snapshotCatchUpEntries: number;
+  readonly logSizeMax: () => number;
+  /** The entries that a follower needs after the snapshot that it receives, and the most bytes that they may take. */
+  readonly logHold: () => LogHold | undefined;
+  readonly heldSizeMax: (snapshotSize: number) => number;
+  /** Called just before the entries up to `index` leave memory. */
+  readonly onCompacting: (index: number) => void;
+
+  // --- time and measurements
+
+  /** When the current turn of the member's loop began, and whether it has reached its time limit. */
+  readonly turn: { startMs: number; isPast(): boolean };
+  readonly timeline: { onWriteBegun(index: number): void; onWritten(index: number): void };
+  readonly statistics: { announcedCommitIndex: number };
+}
