@@ -7,7 +7,7 @@ import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV, PutRequestSchema } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Namespaces } from "../../src/gen/keelson/v1/namespace_pb.ts";
 import { Lock } from "../../src/gen/v3lockpb/lock_pb.ts";
-import { INBOX_SIZE_MAX } from "../../src/member/core/mod.ts";
+import { INBOX_SIZE_MAX } from "../../src/replication/inbox.ts";
 import { PROPOSALS_SIZE_MAX } from "../../src/member/loop/requests.ts";
 import { ANONYMOUS, type Caller } from "../../src/member/mod.ts";
 import { decodeRaftRequest, RaftOperation } from "../../src/transport/wire/mod.ts";

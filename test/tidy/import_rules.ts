@@ -9,6 +9,8 @@ import { lineNumber, readSource } from "./source_text.ts";
 interface Rule {
   /** Modules it may import besides itself. */
   readonly imports: readonly string[];
+  /** For some of those modules, the only file that it may import. */
+  readonly onlyFile?: Readonly<Record<string, string>>;
   /** Packages it may import. Default: none. */
   readonly packages?: "any" | readonly string[];
   /** It may use `node:*`, timers, the clock, the process and the network; "browser": all but `node:*`. Default: false. */
@@ -34,7 +36,7 @@ const TERMINAL = ["terminal", "terminal/command_line", "terminal/output"];
 /** A part of `member` may import everything below the member, and the named other parts. */
 function memberPart(...parts: string[]): Rule {
   const below = ["base", "io", ...RPC, "gen", "transport/wire", ...CORE, "state/apply", "storage", "cluster/peer"];
-  return { imports: [...below, ...parts.map((part) => `member/${part}`)], packages: PROTOBUF };
+  return { imports: [...below, "replication", ...parts.map((part) => `member/${part}`)], packages: PROTOBUF };
 }
 
 /** Modules by folder. A subfolder with a row of its own has its own entry point (`mod.ts`). */
@@ -78,6 +80,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     imports: ["base", "io", "gen", "transport/wire", "transport/http1", "cluster/raft", "cluster/membership"],
     packages: PROTOBUF,
   },
+  replication: { imports: ["base", "io", "cluster/raft", "storage"], onlyFile: { storage: "storage/wal/mod.ts" } },
   "member/core": memberPart(),
   "member/database": memberPart("core"),
   "member/space": memberPart("core", "inspection"),
@@ -465,6 +468,8 @@ function judge(
   if (targetModule !== module && !rule.imports.includes(targetModule)) {
     return `${module} must not import ${targetModule}`;
   }
+  const onlyFile = rule.onlyFile?.[targetModule] ?? target;
+  if (target !== onlyFile) return `of ${targetModule}, ${module} may import only ${onlyFile}`;
   const door = closedDoor(path, target, files);
   return door === undefined ? undefined : `the only door is ${door}`;
 }

@@ -84,6 +84,11 @@ test("no two modules may import each other", () => {
   for (const module of Object.keys(RULES)) expect(reaches(module, module)).toBe(false);
 });
 
+test("replication may import the WAL, but no other storage and nothing of the member", () => {
+  const countOf = (target: string) => offencesOf("replication/a.ts", `import "../${target}.ts";`).length;
+  expect(["storage/wal/mod", "storage/database", "state/apply/mod", "member/mod"].map(countOf)).toEqual([0, 1, 1, 1]);
+});
+
 test("an import from above or beside is an offence, with its place and text", () => {
   expect(offencesOf("state/mvcc/a.ts", '\nimport { x } from "../lease/mod.ts";\n')).toEqual([
     'src/state/mvcc/a.ts:2: state/mvcc must not import state/lease: import { x } from "../lease/mod.ts";',

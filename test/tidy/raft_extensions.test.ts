@@ -25,7 +25,10 @@ test("the page lists exactly the rules that each model can remove", () => {
 });
 
 test("each rule names functions that exist", () => {
-  const sources = globSync("src/{cluster,member,storage}/**/*.ts").map((path) => ({ path, text: read(path) }));
+  const sources = globSync("src/{cluster,member,replication,storage}/**/*.ts").map((path) => ({
+    path,
+    text: read(path),
+  }));
   const exists = ([symbol, file = ".ts"]: string[]): boolean => {
     const [owner, member] = symbol.split(".");
     const patterns = member === undefined

@@ -29,7 +29,6 @@
  */
 
 export { learnersProblem } from "./learners_limit.ts";
-export type { LogHold } from "./log_holds.ts";
 export { MemberRemovedError } from "./own_membership.ts";
 export { LEASE_KEYS_PER_STEP } from "./peer_service.ts";
 export { Peers } from "./peers.ts";

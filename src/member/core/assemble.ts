@@ -10,7 +10,7 @@ import type { DataDirectory } from "../../storage/data_directory.ts";
 import { AppliedWaits } from "./applied_waits.ts";
 import type { Patience } from "./caller.ts";
 import { Impairments } from "./impairments.ts";
-import { Inbox } from "./inbox.ts";
+import { Inbox } from "../../replication/mod.ts";
 import type { TimeAccount } from "../../transport/admission/mod.ts";
 import type { Job } from "../../base/steps.ts";
 import { type MemberOptions, requestTimeoutMs } from "./options.ts";

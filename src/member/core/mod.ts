@@ -7,8 +7,8 @@
  * Installing a snapshot cancels everything that copies the state (`Replica`). Otherwise the snapshot would wait for a
  * checkpoint, the checkpoint for the end of an entry, and that entry for the snapshot.
  *
- * Read: options, ledger, capacity_model, impairments, replica, request_ids, member_error, proposals/ (proposal, pending_proposals, attempts,
- * barrier, caller_waits, access_change_pause), pending_reads, applied_waits, inbox, jobs (shared_work), turn_clock,
+ * Read: options, ledger, capacity_model, impairments, replica, request_ids, member_error, proposals/ (proposal,
+ * pending_proposals, caller_waits, access_change_pause), pending_reads, applied_waits, jobs (shared_work), turn_clock,
  * entry_timeline, caller, lease_time, limits, replayed_state (passed_over, conf_state), statistics (measured_disk,
  * database_sizes, process_statistics), progress_log; assemble.
  */
@@ -39,7 +39,6 @@ export * from "./ledger.ts";
 export { confStateOf } from "./conf_state.ts";
 export { type DatabaseSizes, databaseSizes, sizeFields } from "./database_sizes.ts";
 export type { Impairments } from "./impairments.ts";
-export { Inbox, INBOX_SIZE_MAX } from "./inbox.ts";
 export { Jobs } from "./jobs.ts";
 export { measuredDisk } from "./measured_disk.ts";
 export type {
@@ -56,8 +55,6 @@ export { MEMBER_ERROR_TEXTS, type MemberError } from "./member_error.ts";
 export { TRUSTED_TOKENS_MS } from "./proposals/caller_waits.ts";
 export { PendingProposals } from "./proposals/pending_proposals.ts";
 export { KEY_WRITES, OWN_SOURCE, type Settle, type Source } from "./proposals/proposal.ts";
-export { Sender } from "./proposals/sender.ts";
-export type { LeaderLink, StagedProposal } from "./proposals/stages.ts";
 export { PendingReads, type Read } from "./pending_reads.ts";
 export {
   type AutopilotEvent,
@@ -67,17 +64,11 @@ export {
 } from "./process_statistics.ts";
 export { PROGRESS_INTERVAL_MS, ProgressLog } from "./progress_log.ts";
 export { ReplayedState } from "./replayed_state.ts";
-export { Replica, StateBroken, StateReplaced } from "./replica.ts";
+export { Replica, StateBroken } from "./replica.ts";
 export { RequestIds } from "./request_ids.ts";
 export { type Begin, SharedWork } from "./shared_work.ts";
 export { type OperationTimes, READ_ONLY_TXN, Statistics } from "./statistics.ts";
 export { EntryTimeline, type Phases } from "./entry_timeline.ts";
 export { TurnClock } from "./turn_clock.ts";
-export {
-  FORWARDED_HELD_MAX,
-  FORWARDED_HELD_MS_MAX,
-  FORWARDED_HELD_SIZE_MAX,
-  MARGIN,
-  SNAPSHOT_RETRY_MS,
-} from "./limits.ts";
+export { MARGIN, SNAPSHOT_RETRY_MS } from "./limits.ts";
 export { assembleCore, type Core, newKeyspace, newMembership, type OpenedState } from "./assemble.ts";

@@ -2,6 +2,7 @@ import { assert } from "../../base/assert.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { Membership } from "../../cluster/membership/mod.ts";
 import { WriteGivenUp } from "../../io/disk.ts";
+import { StateReplaced } from "../../replication/mod.ts";
 
 /** A position in the log. */
 export interface AppliedEntry {
@@ -191,12 +192,5 @@ export class Replica {
 export class StateBroken extends WriteGivenUp {
   constructor() {
     super("this member has lost a value that an entry needs, and waits for its repair");
-  }
-}
-
-/** A snapshot from the leader replaces the state, so work on the old state is given up. */
-export class StateReplaced extends WriteGivenUp {
-  constructor() {
-    super("a snapshot from the leader is replacing the state");
   }
 }

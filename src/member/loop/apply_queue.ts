@@ -6,7 +6,7 @@ import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { RaftRequest } from "../../transport/wire/mod.ts";
 import type { Core, EntryTimeline } from "../core/mod.ts";
-import type { Driver } from "./driver.ts";
+import type { Driver } from "../../replication/mod.ts";
 import { ValuePrefetch } from "./value_prefetch.ts";
 
 export interface ApplyQueueParts extends Pick<Core, "clock" | "replica" | "ids" | "proposals"> {

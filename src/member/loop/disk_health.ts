@@ -4,7 +4,7 @@ import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import { within } from "../../io/clock.ts";
 import type { Core } from "../core/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
-import type { LogWriter } from "./log_writer.ts";
+import type { LogWriter } from "../../replication/mod.ts";
 
 export interface DiskHealthParts extends Core {
   readonly writer: LogWriter;

@@ -7,8 +7,7 @@ import { type Core, EntryTimeline, heldLogSizeMax, Jobs, logMemorySizeMax, TurnC
 import type { Copies } from "../database/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { Capacity } from "../space/mod.ts";
-import { Driver } from "./driver.ts";
-import type { DriverParts } from "./parts.ts";
+import { Driver, type DriverParts } from "../../replication/mod.ts";
 import type { WalCatchUp } from "./wal_catch_up.ts";
 
 export interface LoopParts

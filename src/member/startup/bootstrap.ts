@@ -40,6 +40,7 @@ import {
 } from "../../cluster/raft/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
+import { supersedeUncommitted } from "../../replication/mod.ts";
 import { DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import {
@@ -257,17 +258,6 @@ async function restart(
     await opened.wal.close().catch(() => {});
     throw error;
   }
-}
-
-/**
- * Writes the snapshot record `start` again if the WAL's last snapshot record is another one. Readers use the last
- * committed record, as etcd does, so they then ignore the other one.
- *
- * A crash can leave the record of a received snapshot without the hard state that commits it. Later entries could
- * commit that record. The next start would then need the snapshot's database and WAL segment, which are not kept.
- */
-async function supersedeUncommitted({ wal, snapshots }: OpenedWal, start: WalSnapshot): Promise<void> {
-  if (snapshots.at(-1)!.index !== start.index) await wal.saveSnapshot(start);
 }
 
 /**

@@ -9,7 +9,7 @@
 import { type Entry, EntryType, type Raft, type Ready } from "../../../src/cluster/raft/mod.ts";
 import { CheckpointFile } from "../../../src/member/database/checkpoint/file.ts";
 import { IndexWriter } from "../../../src/member/database/index_writer.ts";
-import { Proposer } from "../../../src/member/loop/proposer.ts";
+import { Proposer } from "../../../src/replication/proposer.ts";
 import { Wal } from "../../../src/storage/wal/mod.ts";
 import type { World } from "./world.ts";
 

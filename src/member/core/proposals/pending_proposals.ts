@@ -28,8 +28,7 @@ import {
   type TenantsShare,
   tokenRefusalOf,
 } from "./proposal.ts";
-import { Sender } from "./sender.ts";
-import type { LeaderLink } from "./stages.ts";
+import { type LeaderLink, Sender } from "../../../replication/mod.ts";
 
 /** The entries of the log that are not applied yet. */
 interface Backlog {

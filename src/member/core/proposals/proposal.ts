@@ -5,7 +5,7 @@ import type { Reservation } from "../../../transport/admission/mod.ts";
 import { RaftOperation } from "../../../transport/wire/mod.ts";
 import { type Caller, NO_DEADLINE, type Patience } from "../caller.ts";
 import type { MemberError } from "../member_error.ts";
-import type { StagedProposal } from "./stages.ts";
+import type { StagedProposal } from "../../../replication/mod.ts";
 
 /** The operations on keys. Unlike other operations, they are always refused if their entry's auth revision is old. */
 export const KEY_WRITES: readonly number[] = [RaftOperation.PUT, RaftOperation.DELETE_RANGE, RaftOperation.TXN];

@@ -31,15 +31,8 @@ import type { ConfState, Snapshot } from "../../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../../io/disk.ts";
 import { isDiskFull, NO_RESERVE, NoSpace, writeAdvice } from "../../../storage/free_space.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
-import {
-  exceedsQuota,
-  fitsRewrite,
-  lacksReserve,
-  planOf,
-  StateBroken,
-  StateReplaced,
-  type Statistics,
-} from "../../core/mod.ts";
+import { StateReplaced } from "../../../replication/mod.ts";
+import { exceedsQuota, fitsRewrite, lacksReserve, planOf, StateBroken, type Statistics } from "../../core/mod.ts";
 import { captureState } from "../buckets.ts";
 import type { PositionedSnapshot, SnapshotState } from "../database_snapshot.ts";
 import { openedSnapshot, type SnapshotBytes } from "../opened_snapshot.ts";

@@ -8,16 +8,8 @@ import { WriteGivenUp } from "../../../io/disk.ts";
 import type { WritePace, Written } from "../../../storage/database.ts";
 import { isDiskFull } from "../../../storage/free_space.ts";
 import { Scheduler } from "../../../transport/admission/mod.ts";
-import {
-  type Core,
-  exceedsQuota,
-  fitsRewrite,
-  isNearLimit,
-  planOf,
-  ProgressLog,
-  StateBroken,
-  StateReplaced,
-} from "../../core/mod.ts";
+import { StateReplaced } from "../../../replication/mod.ts";
+import { type Core, exceedsQuota, fitsRewrite, isNearLimit, planOf, ProgressLog, StateBroken } from "../../core/mod.ts";
 import { IndexWriter } from "../index_writer.ts";
 import type { DatabaseSpace } from "./space.ts";
 import type { Capture, CheckpointFile } from "./file.ts";

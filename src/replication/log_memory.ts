@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { DriverParts } from "./parts.ts";
 
 /** The log in memory is cut back once per this many entries. */

@@ -2,7 +2,7 @@
  * Numbers the attempts to propose a write. Tracks which attempts may be repeated, and which ones newer writes must wait
  * for. An attempt is fenced if a leader can append it only in the term in which it was made.
  */
-import { assert } from "../../../base/assert.ts";
+import { assert } from "../base/assert.ts";
 import { isWithRaft, type StagedProposal } from "./stages.ts";
 
 /** The conditions that determine whether an attempt can still succeed. */

@@ -1,9 +1,8 @@
 import { expect, test } from "bun:test";
-import type { LogHold } from "../../../src/member/cluster/mod.ts";
-import { heldLogSizeMax, logMemorySizeMax, type MemberOptions } from "../../../src/member/core/mod.ts";
-import { LogMemory } from "../../../src/member/loop/log_memory.ts";
-import type { DriverParts } from "../../../src/member/loop/parts.ts";
-import { EMPTY_CONF_STATE, EntryType, Raft, RaftLog } from "../../../src/cluster/raft/mod.ts";
+import { heldLogSizeMax, logMemorySizeMax, type MemberOptions } from "../../src/member/core/mod.ts";
+import { LogMemory } from "../../src/replication/log_memory.ts";
+import type { DriverParts, LogHold } from "../../src/replication/parts.ts";
+import { EMPTY_CONF_STATE, EntryType, Raft, RaftLog } from "../../src/cluster/raft/mod.ts";
 
 const CATCH_UP = 1000;
 const ENTRIES = 5000;

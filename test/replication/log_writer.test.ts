@@ -1,12 +1,11 @@
 import { expect, test } from "bun:test";
-import { EMPTY_CONF_STATE, type Entry, type HardState, type Ready } from "../../../src/cluster/raft/mod.ts";
-import { silentLogger } from "../../../src/io/log.ts";
-import { StateReplaced } from "../../../src/member/core/mod.ts";
-import { LogWriter } from "../../../src/member/loop/log_writer.ts";
-import type { DriverParts } from "../../../src/member/loop/parts.ts";
-import { findSnapshot, Wal, type WalSnapshot } from "../../../src/storage/wal/mod.ts";
-import { SimulatedClock } from "../../harness/simulated_clock.ts";
-import { type Operation, SimulatedDisk } from "../../harness/simulated_disk.ts";
+import { EMPTY_CONF_STATE, type Entry, type HardState, type Ready } from "../../src/cluster/raft/mod.ts";
+import { silentLogger } from "../../src/io/log.ts";
+import { LogWriter, StateReplaced } from "../../src/replication/log_writer.ts";
+import type { DriverParts } from "../../src/replication/parts.ts";
+import { findSnapshot, Wal, type WalSnapshot } from "../../src/storage/wal/mod.ts";
+import { SimulatedClock } from "../harness/simulated_clock.ts";
+import { type Operation, SimulatedDisk } from "../harness/simulated_disk.ts";
 
 const options = { directory: "wal", clock: new SimulatedClock(), log: silentLogger, segmentSize: 65_536 };
 const snapshot = { index: 10, term: 3, confState: { ...EMPTY_CONF_STATE, voters: [7n] }, data: new Uint8Array(0) };

@@ -1,5 +1,5 @@
-import { RingBuffer } from "../../base/ring_buffer.ts";
-import { type Message, MessageType } from "../../cluster/raft/mod.ts";
+import { RingBuffer } from "../base/ring_buffer.ts";
+import { type Message, MessageType } from "../cluster/raft/mod.ts";
 
 /**
  * Limits on the number and total size of peer messages that wait for the next iteration (turn) of the member's main

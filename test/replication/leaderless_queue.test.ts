@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
-import { FORWARDED_HELD_MAX, FORWARDED_HELD_MS_MAX } from "../../../src/member/core/limits.ts";
-import { LeaderlessQueue } from "../../../src/member/loop/leaderless_queue.ts";
+import { FORWARDED_HELD_MAX, FORWARDED_HELD_MS_MAX, LeaderlessQueue } from "../../src/replication/leaderless_queue.ts";
 
 function released(held: LeaderlessQueue, nowMs: number): number[] {
   const bytes: number[] = [];

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { Inbox, INBOX_MESSAGES_MAX, INBOX_SIZE_MAX } from "../../../src/member/core/inbox.ts";
-import { type Message, MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
+import { Inbox, INBOX_MESSAGES_MAX, INBOX_SIZE_MAX } from "../../src/replication/inbox.ts";
+import { type Message, MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
 
 function message(index: number, size = 0): Message {
   const entries = size === 0 ? [] : [{ term: 1, index, type: 0 as const, data: new Uint8Array(size) }];

@@ -1,8 +1,9 @@
 /** All that replication needs from the member that runs it. */
-import type { Entry, Message, Raft, Snapshot } from "../../cluster/raft/mod.ts";
-import type { Wal } from "../../storage/wal/mod.ts";
-import type { LogHold } from "../cluster/mod.ts";
-import type { Inbox, Sender, StagedProposal } from "../core/mod.ts";
+import type { Entry, Message, Raft, Snapshot } from "../cluster/raft/mod.ts";
+import type { Wal } from "../storage/wal/mod.ts";
+import type { Inbox } from "./inbox.ts";
+import type { Sender } from "./sender.ts";
+import type { StagedProposal } from "./stages.ts";
 
 export interface DriverParts {
   readonly raft: Raft;
@@ -61,4 +62,12 @@ export interface DriverParts {
   readonly turn: { startMs: number; isPast(): boolean };
   readonly timeline: { onWriteBegun(index: number): void; onWritten(index: number): void };
   readonly statistics: { announcedCommitIndex: number };
+}
+
+/** Entries that must stay in memory. */
+export interface LogHold {
+  /** The entries after this index are held. */
+  readonly index: number;
+  /** The size of the snapshot that precedes the entries; 0 while it is unknown. */
+  readonly snapshotSize: number;
 }

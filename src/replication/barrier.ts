@@ -3,9 +3,9 @@
  * epoch, which voids its earlier attempts, and proposes a barrier: an entry without effect. The attempts that are unseen
  * when the barrier is applied can be repeated. docs/reference/raft-extensions.md states the rules.
  */
-import { assert } from "../../../base/assert.ts";
-import type { Fence } from "../../../cluster/raft/mod.ts";
-import type { Entropy } from "../../../io/entropy.ts";
+import { assert } from "../base/assert.ts";
+import type { Fence } from "../cluster/raft/mod.ts";
+import type { Entropy } from "../io/entropy.ts";
 import type { LeaderLink, StagedProposal } from "./stages.ts";
 
 export interface BarrierParts {

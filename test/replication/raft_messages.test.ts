@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { RaftMessages } from "../../../src/member/loop/raft_messages.ts";
-import type { DriverParts } from "../../../src/member/loop/parts.ts";
-import { type Message, MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
+import { RaftMessages } from "../../src/replication/raft_messages.ts";
+import type { DriverParts } from "../../src/replication/parts.ts";
+import { type Message, MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
 
 /** Which of these responses wait for the WAL, by their positions. */
 function sentOf(...steps: (Partial<Message> | "tick")[]): number[] {

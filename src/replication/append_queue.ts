@@ -1,5 +1,5 @@
-import { assert } from "../../base/assert.ts";
-import { RingBuffer } from "../../base/ring_buffer.ts";
+import { assert } from "../base/assert.ts";
+import { RingBuffer } from "../base/ring_buffer.ts";
 import {
   type Entry,
   type HardState,
@@ -7,7 +7,7 @@ import {
   MessageType,
   type Ready,
   type Snapshot,
-} from "../../cluster/raft/mod.ts";
+} from "../cluster/raft/mod.ts";
 
 /**
  * A write takes no further Ready once its entries have this size. The backlog after a stall is thus written in pieces,

@@ -1,8 +1,7 @@
-import { assert } from "../../base/assert.ts";
-import type { HardState, Message, Ready, Snapshot } from "../../cluster/raft/mod.ts";
-import { WriteGivenUp } from "../../io/disk.ts";
-import type { WalSnapshot } from "../../storage/wal/mod.ts";
-import { StateReplaced } from "../core/mod.ts";
+import { assert } from "../base/assert.ts";
+import type { HardState, Message, Ready, Snapshot } from "../cluster/raft/mod.ts";
+import { WriteGivenUp } from "../io/disk.ts";
+import type { WalSnapshot } from "../storage/wal/mod.ts";
 import { type Append, AppendQueue, newAppend } from "./append_queue.ts";
 import type { DriverParts } from "./parts.ts";
 
@@ -287,4 +286,11 @@ export class LogWriter {
 
 function stopped(): Error {
   return new WriteGivenUp("the member is being stopped");
+}
+
+/** A snapshot from the leader replaces the state, so work on the old state is given up. */
+export class StateReplaced extends WriteGivenUp {
+  constructor() {
+    super("a snapshot from the leader is replacing the state");
+  }
 }

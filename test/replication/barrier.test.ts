@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { Barrier } from "../../../../src/member/core/proposals/barrier.ts";
-import type { LeaderLink, StagedProposal } from "../../../../src/member/core/proposals/stages.ts";
-import { seededEntropy } from "../../../harness/member.ts";
+import { Barrier } from "../../src/replication/barrier.ts";
+import type { LeaderLink, StagedProposal } from "../../src/replication/stages.ts";
+import { seededEntropy } from "../harness/member.ts";
 
 /** One attempt that was made at time 0 in term 2. `review` returns how many barriers were sent so far. */
 function setUp(seed = 1) {

@@ -4,8 +4,8 @@
  *
  * Proposals leave the queue in the order of their arrival, so one that has to wait holds back those behind it.
  */
-import { assert } from "../../../base/assert.ts";
-import { IdMap } from "../../../base/id_map.ts";
+import { assert } from "../base/assert.ts";
+import { IdMap } from "../base/id_map.ts";
 import { Attempts } from "./attempts.ts";
 import { Barrier, type BarrierParts } from "./barrier.ts";
 import { isWithRaft, type LeaderLink, NEXT_STAGES, type Stage, type StagedProposal } from "./stages.ts";

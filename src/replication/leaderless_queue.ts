@@ -1,5 +1,12 @@
-import type { Fence } from "../../cluster/raft/mod.ts";
-import { FORWARDED_HELD_MAX, FORWARDED_HELD_MS_MAX, FORWARDED_HELD_SIZE_MAX } from "../core/mod.ts";
+import type { Fence } from "../cluster/raft/mod.ts";
+
+/**
+ * Limits on the count, bytes and waiting time of forwarded proposals that are held during a leadership transfer.
+ * Proposals beyond the limits are dropped, and their clients get a timeout, as with etcd.
+ */
+export const FORWARDED_HELD_MAX = 4096;
+export const FORWARDED_HELD_SIZE_MAX = 64 * 1024 * 1024;
+export const FORWARDED_HELD_MS_MAX = 5000;
 
 interface Held {
   readonly data: Uint8Array;

@@ -1,4 +1,4 @@
-import { isVoteRequest, type Message, MessageType, NO_MEMBER } from "../../cluster/raft/mod.ts";
+import { isVoteRequest, type Message, MessageType, NO_MEMBER } from "../cluster/raft/mod.ts";
 import type { LogWriter } from "./log_writer.ts";
 import type { DriverParts } from "./parts.ts";
 import type { Proposer } from "./proposer.ts";

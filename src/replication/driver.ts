@@ -1,4 +1,4 @@
-import type { Entry, Message, Ready, Snapshot } from "../../cluster/raft/mod.ts";
+import type { Entry, Message, Ready, Snapshot } from "../cluster/raft/mod.ts";
 import { LogMemory } from "./log_memory.ts";
 import { LogWriter } from "./log_writer.ts";
 import type { DriverParts } from "./parts.ts";

@@ -1,5 +1,5 @@
 /** What the sender records of a proposal, and the stages through which it passes. */
-import type { Fence } from "../../../cluster/raft/mod.ts";
+import type { Fence } from "../cluster/raft/mod.ts";
 
 /**
  * - "queued": Raft does not have it, and no earlier attempt can take effect.

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { EMPTY_CONF_STATE, type Message, MessageType, newMessage, type Ready } from "../../../src/cluster/raft/mod.ts";
-import { AppendQueue } from "../../../src/member/loop/append_queue.ts";
+import { EMPTY_CONF_STATE, type Message, MessageType, newMessage, type Ready } from "../../src/cluster/raft/mod.ts";
+import { AppendQueue } from "../../src/replication/append_queue.ts";
 
 const data = new Uint8Array(1 << 20);
 const acknowledgement = (fields: Partial<Message>) => ({ ...newMessage(MessageType.APPEND_RESPONSE, 1n), ...fields });

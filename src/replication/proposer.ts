@@ -1,5 +1,6 @@
-import { EntryType, type Fence, fenceOf, type Message, MessageType } from "../../cluster/raft/mod.ts";
-import { INBOX_SIZE_MAX, type LeaderLink } from "../core/mod.ts";
+import { EntryType, type Fence, fenceOf, type Message, MessageType } from "../cluster/raft/mod.ts";
+import { INBOX_SIZE_MAX } from "./inbox.ts";
+import type { LeaderLink } from "./stages.ts";
 import { LeaderlessQueue } from "./leaderless_queue.ts";
 import type { LogWriter } from "./log_writer.ts";
 import type { DriverParts } from "./parts.ts";

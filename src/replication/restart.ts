@@ -1,0 +1,13 @@
+/** What a restart must do with the WAL that it finds. */
+import type { OpenedWal, WalSnapshot } from "../storage/wal/mod.ts";
+
+/**
+ * Writes the snapshot record `start` again if the WAL's last snapshot record is another one. Readers use the last
+ * committed record, as etcd does, so they then ignore the other one.
+ *
+ * A crash can leave the record of a received snapshot without the hard state that commits it. Later entries could
+ * commit that record. The next start would then need the snapshot's database and WAL segment, which are not kept.
+ */
+export async function supersedeUncommitted({ wal, snapshots }: OpenedWal, start: WalSnapshot): Promise<void> {
+  if (snapshots.at(-1)!.index !== start.index) await wal.saveSnapshot(start);
+}
