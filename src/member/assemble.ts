@@ -70,7 +70,6 @@ export function assemble(
       capacity.admitWrite(operation, body) ?? facade.namespaces.admitAgain(caller, call, operation, body),
   });
   const { replica } = core;
-  const whenDurable = (index: number): Promise<void> => loop.driver.log.whenDurable(index);
 
   const walCatchUp: WalCatchUp = new WalCatchUp({
     ...core,
@@ -85,7 +84,7 @@ export function assemble(
     retention: walCatchUp,
     checkpoint,
     recordSnapshot: (snapshot) => loop.recordSnapshot(snapshot),
-    whenDurable,
+    whenDurable: (capture) => loop.driver.log.whenDurable(capture),
     beforeCheckpoint: () => tokens.save(),
     // Fetch the peers' auth tokens before installing a snapshot. Otherwise the tokens of open streams would be refused
     // briefly afterwards.
@@ -191,7 +190,7 @@ export function assemble(
     requests,
     tokens,
     history,
-    whenDurable,
+    whenDurable: () => loop.driver.log.whenDurable(replica.applied),
     timeline: () => loop.timeline,
   });
   const { facade, appliedOperations } = serving;

@@ -1,5 +1,6 @@
 /** Starts and stops the subsystems of a member in the right order. */
 import { idText } from "../cluster/membership/mod.ts";
+import type { Certify } from "../replication/mod.ts";
 import { WriteGivenUp } from "../io/disk.ts";
 import type { Subsystems } from "./assemble.ts";
 import { advanceElection, defragmentAtStart } from "./startup/mod.ts";
@@ -225,13 +226,12 @@ export class Lifecycle {
     if (compaction !== undefined) compactions.start(compaction);
   }
 
-  /** Writes the applied entries that the WAL lacks. Returns whether it has all of them now. */
-  async #completeWal(): Promise<boolean> {
-    if (await this.#parts.loop.driver.log.writeApplied()) return true;
-    this.#parts.core.log.warn(
-      "stopping before a received snapshot is saved; the next start catches up from the leader",
-    );
-    return false;
+  /** Writes the applied entries that the WAL lacks. Returns undefined if it cannot get all of them. */
+  async #completeWal(): Promise<Certify | undefined> {
+    const certify = await this.#parts.loop.driver.log.writeApplied();
+    const message = "stopping before a received snapshot is saved; the next start catches up from the leader";
+    if (certify === undefined) this.#parts.core.log.warn(message);
+    return certify;
   }
 
   /** Stops all timers and background tasks. */
@@ -257,11 +257,12 @@ export class Lifecycle {
     parts.core.appliedWaits.stop();
     this.#ready.reject(new Error("the member is stopped"));
     // After a failure it is unknown what the disk does with another write.
-    const isWalComplete = !this.#hasFailed && await this.#completeWal();
+    const certify = this.#hasFailed ? undefined : await this.#completeWal();
     await parts.serving.revisionTimes.stop();
     if (!this.#hasFailed) await parts.tokens.stop();
     if (!this.#hasFailed) await parts.bootstrapped.data.failover.save();
-    if (isWalComplete && parts.core.replica.phase === "whole") await parts.database.checkpointer.saveLast(saveEndMs);
+    const isWhole = parts.core.replica.phase === "whole";
+    if (certify !== undefined && isWhole) await parts.database.checkpointer.saveLast(certify, saveEndMs);
     await parts.bootstrapped.wal.close();
     await parts.bootstrapped.directory.close();
   }

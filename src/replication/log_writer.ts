@@ -5,6 +5,29 @@ import type { WalSnapshot } from "../storage/wal/mod.ts";
 import { type Append, AppendQueue, newAppend } from "./append_queue.ts";
 import type { DriverParts } from "./parts.ts";
 
+/** A copy of the applied state, or of anything that follows from it. `index` is the last entry that it contains. */
+interface Indexed {
+  readonly index: number;
+}
+
+/**
+ * A state whose entries are all durable in the WAL. Only such a state may be saved, because no program can start on a
+ * database that is ahead of its WAL. Other files get the type without the constructor, so only `LogWriter` issues one.
+ */
+class Durable<State extends Indexed> {
+  /** TypeScript compares a class with a private member by name, so no object literal passes for this type. */
+  declare private readonly isIssued: true;
+  readonly value: State;
+
+  constructor(value: State) {
+    this.value = value;
+  }
+}
+export type { Durable };
+
+/** Certifies any applied state. A stopped writer hands it out once the WAL has all applied entries. */
+export type Certify = <State extends Indexed>(state: State) => Durable<State>;
+
 /** A caller that waits until the WAL has the entries up to `index`. */
 interface DurableWait {
   readonly index: number;
@@ -118,18 +141,15 @@ export class LogWriter {
   }
 
   /**
-   * Resolves once the WAL durably has the applied entries up to `index`. A state may be saved only then, because no
-   * program can start on a database that is ahead of its WAL. Rejects if a snapshot replaces the log, or on a stop.
+   * Resolves once the WAL durably has the entries of an applied state. Rejects if a snapshot replaces the log, or on a
+   * stop.
    */
-  whenDurable(index: number): Promise<void> {
-    const { raft, replica } = this.#parts;
-    assert(
-      index <= replica.appliedIndex,
-      "only applied entries are awaited, since no others are safe from replacement",
-    );
-    if (index <= raft.durableIndex || this.#isComplete) return Promise.resolve();
+  whenDurable<State extends Indexed>(state: State): Promise<Durable<State>> {
+    const { raft, replica } = this.#parts, { index } = state, durable = new Durable(state);
+    assert(index <= replica.appliedIndex, "only applied entries are awaited, since others may be replaced");
+    if (index <= raft.durableIndex || this.#isComplete) return Promise.resolve(durable);
     if (this.#isStopped) return Promise.reject(stopped());
-    return new Promise((resolve, reject) => this.#waits.push({ index, resolve, reject }));
+    return new Promise((resolve, reject) => this.#waits.push({ index, resolve: () => resolve(durable), reject }));
   }
 
   /** Rejects the callers of `whenDurable` that still wait. */
@@ -162,19 +182,21 @@ export class LogWriter {
 
   /**
    * Writes the queued entries after `stop`, until the WAL has all that were applied. There is no deadline, since
-   * callers may have been told of them. Returns false if a received snapshot has superseded them. Rejects if the WAL
-   * fails.
+   * callers may have been told of them. Returns undefined if a received snapshot has superseded them. Rejects if the
+   * WAL fails.
    */
-  async writeApplied(): Promise<boolean> {
+  async writeApplied(): Promise<Certify | undefined> {
     const { raft, replica, wal } = this.#parts;
     assert(this.#isStopped && !this.isWriting, "the last entries are written after all other writes");
-    if (replica.appliedIndex <= raft.durableIndex) return true;
-    if (this.#queue.first.snapshot !== undefined) return false;
+    const certify: Certify = (state) => new Durable(state);
+    if (replica.appliedIndex <= raft.durableIndex) return certify;
+    if (this.#queue.first.snapshot !== undefined) return undefined;
     while (this.#queue.size > 0) {
       const { hardState, entries } = this.#takeAppend();
       await wal.append(hardState, entries, true);
     }
-    return this.#isComplete = true;
+    this.#isComplete = true;
+    return certify;
   }
 
   /**

@@ -17,6 +17,7 @@
  * 2. A message that promises durability (an acknowledgement, a vote, a vote request) is sent after its WAL write. All
  *    other messages are sent at once, so that heartbeats and reads do not wait for the disk.
  * 3. Committed entries are applied without waiting for this member's WAL, but no saved state is ahead of the WAL.
+ *    Saving needs a `Durable`, which only `LogWriter` issues.
  * 4. A power failure at any moment leaves a WAL on which the member can start.
  * 5. A proposal is made again only if its earlier attempt is known to have had no effect, so none is applied twice.
  * 6. An entry leaves memory only once it is applied and durable.
@@ -32,7 +33,7 @@
 export { Driver } from "./driver.ts";
 export { Inbox } from "./inbox.ts";
 export { FORWARDED_HELD_MS_MAX } from "./leaderless_queue.ts";
-export { type LogWriter, StateReplaced } from "./log_writer.ts";
+export { type Certify, type Durable, type LogWriter, StateReplaced } from "./log_writer.ts";
 export type { DriverParts, LogHold } from "./parts.ts";
 export { supersedeUncommitted } from "./restart.ts";
 export { Sender } from "./sender.ts";

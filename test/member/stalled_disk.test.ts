@@ -293,3 +293,55 @@ test("a put that waits for the backlog is refused as soon as the member turns it
   resume();
   await cluster.stopAll();
 });
+
+test("a rewrite that catches up waits for a stalled WAL, so the member starts after a power loss", async () => {
+  const cluster = await SimulatedCluster.start(3, { snapshotCount: 10 }), first = await cluster.untilLeader();
+  const [slow] = cluster.others(first), newFile = Promise.withResolvers<void>(), never = new Promise<void>(() => {});
+  let isRewriting = false, isWalStalled = false;
+  const latency = ({ path }: { path: string }) => {
+    if (isWalStalled && path.includes("/wal")) return never;
+    return isRewriting && path.endsWith("/tmp-db") ? newFile.promise : Promise.resolve();
+  };
+  cluster.crash(slow, { seed: 1, latency });
+  await cluster.restart(slow);
+  await cluster.ready();
+  const leader = await cluster.untilLeader();
+  const write = async (count: number) => {
+    for (let i = 0; i < count; i++) await put(cluster, leader, `key${i}`, "value");
+  };
+  await write(20);
+  await cluster.clock.advance(10_000);
+  isRewriting = true;
+  slow.running.defragment().catch(() => {});
+  await cluster.clock.advance(1000);
+  // A checkpoint passes the rewrite, which must then catch up.
+  await write(20);
+  await cluster.clock.advance(10_000);
+  isWalStalled = true;
+  await put(cluster, leader, "ahead", "value");
+  await cluster.clock.advance(5);
+  newFile.resolve();
+  await cluster.clock.advance(2000);
+  cluster.crash(slow);
+  await cluster.restart(slow);
+  await untilEqual(cluster);
+  expect([valueAt(slow, "ahead"), slow.fatal]).toEqual(["value", []]);
+  await cluster.stopAll();
+});
+
+test("a stop does not save the database if a queued snapshot has superseded the entries that the WAL lacks", async () => {
+  const { cluster, slow, leader, stall } = await start("follower", { snapshotCatchUpEntries: 10 });
+  const resume = stall();
+  await longestOf(cluster, slow, 20, "ahead");
+  cluster.isolate(slow);
+  await longestOf(cluster, leader, 150);
+  cluster.network.heal();
+  await cluster.until(() => slow.running.raftStatus.commitIndex === leader.running.raftStatus.commitIndex);
+  expect([valueAt(slow, "key19"), cluster.network.snapshotCount]).toEqual(["ahead", 1]);
+  cluster.clock.after(100, resume);
+  await cluster.stop(slow);
+  await cluster.restart(slow);
+  await untilEqual(cluster);
+  expect([valueAt(slow, "key149"), slow.fatal]).toEqual(["value", []]);
+  await cluster.stopAll();
+});

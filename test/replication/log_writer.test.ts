@@ -72,7 +72,7 @@ test("a checkpoint's record that overtakes queued writes stays committed, and ta
     writer.add({ entries: [{ term, index, type: 0, data }], hardState, mustSync: true } as unknown as Ready);
   }
   writer.start();
-  await writer.whenDurable(1);
+  await writer.whenDurable({ index: 1 });
   const recorded = writer.record({ ...snapshot, index: 1, term: 1 });
   while (writer.unwrittenSize > 0) await Promise.resolve(writer.start());
   await recorded;
@@ -136,5 +136,5 @@ test("a stop reports that the WAL lacks applied entries that a received snapshot
   const { writer, events, receiveSnapshot } = writerBehindState();
   receiveSnapshot();
   await writer.stop();
-  expect([await writer.writeApplied(), events]).toEqual([false, []]);
+  expect([await writer.writeApplied(), events]).toEqual([undefined, []]);
 });

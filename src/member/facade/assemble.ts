@@ -20,8 +20,8 @@ export interface FacadeLinks extends Pick<StateFacadeParts, "timeline" | "tokens
   readonly cluster: ClusterSubsystem;
   readonly leadership: { readonly isConfirmed: boolean; readonly canReadAlone: boolean };
   readonly requests: Requests;
-  /** Resolves once the WAL durably has the applied entries up to `index`. */
-  readonly whenDurable: (index: number) => Promise<void>;
+  /** Resolves once the WAL durably has the entries that are applied now. */
+  readonly whenDurable: () => Promise<unknown>;
 }
 
 export interface FacadeSubsystem {
@@ -72,7 +72,7 @@ export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem 
     disk: options.disk,
     path: `${options.dataDirectory}/member/times`,
     revision: () => keyspace.store.revision,
-    whenDurable: () => links.whenDurable(replica.appliedIndex),
+    whenDurable: links.whenDurable,
   });
   const appliedOperations = new AppliedOperations({
     ...core,

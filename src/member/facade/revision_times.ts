@@ -19,7 +19,7 @@ export interface RevisionTimesParts {
   /** Returns the store's current revision. */
   readonly revision: () => number;
   /** Resolves once the WAL has the entries of all revisions so far. Rejects with WriteGivenUp. */
-  readonly whenDurable: () => Promise<void>;
+  readonly whenDurable: () => Promise<unknown>;
   readonly disk: Disk;
   readonly path: string;
   /** The maximum number of (revision, time) notes that are kept. Default: REVISION_TIMES_MAX. */

@@ -83,7 +83,7 @@ export class DiskHealth {
     const { clock, options: { tickMs, electionTicks }, impairments, replica, writer } = this.#parts;
     let written: Promise<boolean> | undefined;
     for (let i = 0; i <= electionTicks && !impairments.has("DISK_LAGGING"); i++) {
-      written ??= writer.whenDurable(replica.appliedIndex).then(() => true, () => true);
+      written ??= writer.whenDurable(replica.applied).then(() => true, () => true);
       if (await within(clock, tickMs, written)) return;
     }
   }

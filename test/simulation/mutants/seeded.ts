@@ -45,6 +45,8 @@ const TEST_FILES: Readonly<Record<string, string>> = {
   "promote-at-once": DECISIONS,
   "leave-the-data-on-a-departing-member": DECISIONS,
   "be-ready-with-a-lagging-wal": "test/member/stalled_disk.test.ts",
+  "catch-up-ahead-of-the-wal": "test/member/stalled_disk.test.ts",
+  "stop-with-an-incomplete-wal": "test/member/stalled_disk.test.ts",
   "without-copied": VERDICT,
   // Raft's own notice of a removal has the same result a moment later, except for restored data.
   "without-removed": VERDICT,
@@ -173,13 +175,16 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ],
   // The rules by which a member serves while its disk is stalled.
   ["apply-only-durable-entries", "bootstrap", "appliesBeforeDurable: true,", ""],
-  ["checkpoint-ahead-of-the-wal", "checkpointer", "await whenDurable(state.index);", ""],
+  ["checkpoint-ahead-of-the-wal", "checkpointer", "await whenDurable(capture);", "{ value: capture };"],
   [
     "stop-ahead-of-the-wal",
     "log_writer",
-    "if (replica.appliedIndex <= raft.durableIndex) return true;",
-    "return true;",
+    "if (replica.appliedIndex <= raft.durableIndex) return certify;",
+    "return certify;",
   ],
+  // These two do not compile, so they stand for a cast.
+  ["catch-up-ahead-of-the-wal", "checkpointer", "await this.#prepareWrite(capture);", "{ value: capture };"],
+  ["stop-with-an-incomplete-wal", "lifecycle", "    return certify;", "return certify ?? ((value) => ({ value }));"],
   ["send-no-receipts", "bootstrap", "usesReceipts: true,", ""],
   ["commit-by-receipts", "raft/receipts", "progress.received = index;", "progress.received = progress.match = index;"],
   ["send-receipts-unasked", "raft/following", "message.index > 0 && state.settings", "state.settings"],

@@ -128,15 +128,15 @@ export function wrapStorage(current: () => StoredLog | undefined): void {
   };
   const { append: appendState, rewrite } = CheckpointFile.prototype;
   CheckpointFile.prototype.append = function (this: CheckpointFile, capture, pace) {
-    current()?.checkStored("its database", capture.state);
+    current()?.checkStored("its database", capture.value.state);
     return appendState.call(this, capture, pace);
   };
   CheckpointFile.prototype.rewrite = function (this: CheckpointFile, first, pace, catchUp, onRound) {
     const log = current();
-    log?.checkStored("a new database", first.state);
+    log?.checkStored("a new database", first.value.state);
     const checkedCatchUp: typeof catchUp = async () => {
       const capture = await catchUp();
-      log?.checkStored("the end of a new database", capture.state);
+      log?.checkStored("the end of a new database", capture.value.state);
       return capture;
     };
     return rewrite.call(this, first, pace, checkedCatchUp, onRound);

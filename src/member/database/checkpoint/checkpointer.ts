@@ -28,6 +28,7 @@ import { Backoff } from "../../../base/backoff.ts";
 import { formatDuration } from "../../../base/text/duration.ts";
 import { idText } from "../../../cluster/membership/mod.ts";
 import type { ConfState, Snapshot } from "../../../cluster/raft/mod.ts";
+import type { Certify, Durable } from "../../../replication/mod.ts";
 import { WriteGivenUp } from "../../../io/disk.ts";
 import { isDiskFull, NO_RESERVE, NoSpace, writeAdvice } from "../../../storage/free_space.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
@@ -68,8 +69,8 @@ export interface CheckpointerParts extends CheckpointWriterParts {
   readonly beforeCheckpoint: () => Promise<void>;
   /** Pins were released, so jobs that waited for them may continue. */
   readonly onReleased: () => void;
-  /** Resolves once the WAL durably has the applied entries up to `index`. Rejects with WriteGivenUp. */
-  readonly whenDurable: (index: number) => Promise<void>;
+  /** Resolves once the WAL durably has the entries of a captured state. Rejects with WriteGivenUp. */
+  readonly whenDurable: (capture: Capture) => Promise<Durable<Capture>>;
   /** Has the WAL record a snapshot between two appends; durable once it resolves. */
   readonly recordSnapshot: (snapshot: WalSnapshot) => Promise<void>;
 }
@@ -233,15 +234,15 @@ export class Checkpointer {
 
   /**
    * Writes the database when the member has stopped, so that the file has all that was applied. Call it after `stop`,
-   * when no entry is half applied and the WAL has all applied ones. Gives up at `endMs`: the next start has the WAL.
+   * when no entry is half applied. Gives up at `endMs`: the next start has the WAL.
    */
-  async saveLast(endMs: number): Promise<void> {
+  async saveLast(certify: Certify, endMs: number): Promise<void> {
     const { options: { log }, replica, file } = this.#parts;
     const startMs = this.#nowMs;
     if (replica.appliedIndex === file.state.index) return;
     const capture = this.#take();
     try {
-      const written = await this.#writer.writeLast(capture, endMs);
+      const written = await this.#writer.writeLast(certify(capture), endMs);
       log.info("saved the database at shutdown", {
         "applied-index": file.state.index,
         "written-bytes": written.size,
@@ -384,14 +385,14 @@ export class Checkpointer {
     this.#schedule.isHurried = false;
     const mustRewrite = cause === "defragmentation";
     await this.#writer.prepare(mustRewrite);
-    const write = async (capture: Capture): Promise<Saved> =>
+    const write = async (capture: Durable<Capture>): Promise<Saved> =>
       await this.#writer.choose(mustRewrite) ? this.#rewrite(capture) : this.#writer.append(capture);
     const saved = await this.#save(cause, write);
     this.#doneNumber = number;
     if (saved.isRewrite) this.#rewritten = { number, index: saved.capture.state.index };
   }
 
-  #rewrite(first: Capture): Promise<Saved> {
+  #rewrite(first: Durable<Capture>): Promise<Saved> {
     const { replica } = this.#parts;
     const startMs = this.#nowMs;
     let round = 0;
@@ -411,19 +412,19 @@ export class Checkpointer {
         const capture = await replica.capture(() => this.#take());
         // The first capture's pin is at a lower revision, so it protects these rows too.
         capture.pin.release();
-        await this.#prepareWrite(capture);
+        const durable = await this.#prepareWrite(capture);
         if (++round < CATCH_UP_ROUNDS_MAX) this.#passAtMs = this.#nowMs + REWRITE_STRETCH_MS;
-        return capture;
+        return durable;
       },
     });
   }
 
   /** Runs the steps listed at the top of this file. `write` is step 2. */
-  async #save(cause: Cause, write: (capture: Capture) => Promise<Saved>): Promise<Saved> {
+  async #save(cause: Cause, write: (capture: Durable<Capture>) => Promise<Saved>): Promise<Saved> {
     const { options: { log }, file, saveSnapshot, recordSnapshot, onReleased } = this.#parts;
     const startMs = this.#nowMs;
     const first = await this.#capture(cause);
-    const saved = await this.#prepareWrite(first).then(() => write(first)).finally(() => {
+    const saved = await this.#prepareWrite(first).then(write).finally(() => {
       first.pin.release();
       onReleased();
     });
@@ -452,11 +453,12 @@ export class Checkpointer {
   }
 
   /** Waits until everything that must be stored before the captured state is stored. */
-  async #prepareWrite({ state }: Capture): Promise<void> {
+  async #prepareWrite(capture: Capture): Promise<Durable<Capture>> {
     const { tasks, whenDurable, beforeCheckpoint } = this.#parts;
     tasks.throwIfStopped();
-    await whenDurable(state.index);
+    const durable = await whenDurable(capture);
     await beforeCheckpoint();
+    return durable;
   }
 
   #capture(cause: Cause): Promise<Capture> {
@@ -482,7 +484,7 @@ export class Checkpointer {
     const state = captureState({ keyspace, membership, confState: confState(), ...applied });
     const pin = keyspace.store.pin(Math.max(state.compactRevision, 1));
     const addedSize = addedSizeOf(keyspace.store);
-    return { state, v2Store: encodeV2Store(membership), pin, logSize: wal.writtenSize, addedSize };
+    return { index: state.index, state, v2Store: encodeV2Store(membership), pin, logSize: wal.writtenSize, addedSize };
   }
 
   #logFailure(error: Error): void {

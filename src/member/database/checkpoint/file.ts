@@ -10,6 +10,7 @@
  */
 
 import { JOB_STEP_BUDGET } from "../../../base/limits.ts";
+import type { Durable } from "../../../replication/mod.ts";
 import type { Pin, ValueLocations } from "../../../state/mvcc/mod.ts";
 import { areaSizeOf, type BoltDatabase } from "../../../storage/bolt/mod.ts";
 import type { Appendix, Database, WritePace, Written } from "../../../storage/database.ts";
@@ -29,6 +30,8 @@ const PAGE_OVERHEAD_MAX = 1.17;
 const SMALL_BUCKETS_SIZE = 64 * 1024;
 
 export interface Capture {
+  /** The last entry that the state contains. */
+  readonly index: number;
   readonly state: CapturedState;
   /** The membership as etcd up to 3.6 reads it. */
   readonly v2Store: Uint8Array;
@@ -152,7 +155,7 @@ export class CheckpointFile {
   }
 
   /** Appends the new revisions. Compacted rows stay in the file, and the next start compacts them again. */
-  async append(capture: Capture, pace: WritePace): Promise<Written> {
+  async append({ value: capture }: Durable<Capture>, pace: WritePace): Promise<Written> {
     const { database, replica, eviction } = this.#parts;
     if (this.#rewriting !== undefined) this.#rewriting.isPassed = true;
     const { state } = capture;
@@ -177,9 +180,9 @@ export class CheckpointFile {
    * it resolves, nothing may be appended to the old file until `catchUp` is called.
    */
   async rewrite(
-    first: Capture,
+    { value: first }: Durable<Capture>,
     pace: WritePace,
-    catchUp: () => Promise<Capture>,
+    catchUp: () => Promise<Durable<Capture>>,
     onRound?: (file: WrittenFile) => Promise<void>,
   ): Promise<Written & { readonly capture: Capture }> {
     const { options, database, replica: { keyspace: { store } }, eviction } = this.#parts;
@@ -201,7 +204,7 @@ export class CheckpointFile {
       });
       if (capture.state.index >= this.#state.index) return undefined;
       const { revision } = capture.state;
-      capture = await catchUp();
+      capture = (await catchUp()).value;
       // The rows after `revision` still exist, because the first capture's pin blocks any later compaction.
       const growing = KeyBucket.behind(revision, store, capture.state);
       parts.push(growing);

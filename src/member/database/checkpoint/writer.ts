@@ -6,6 +6,7 @@
 import { formatDuration } from "../../../base/text/duration.ts";
 import { WriteGivenUp } from "../../../io/disk.ts";
 import type { WritePace, Written } from "../../../storage/database.ts";
+import type { Durable } from "../../../replication/mod.ts";
 import { isDiskFull } from "../../../storage/free_space.ts";
 import { Scheduler } from "../../../transport/admission/mod.ts";
 import { StateReplaced } from "../../../replication/mod.ts";
@@ -35,7 +36,7 @@ export interface RewriteLinks {
   /** Waits until no checkpoint is appending to the old file, and blocks new ones until `catchUp` is called. */
   stopPassing(): Promise<void>;
   /** Captures the current state, so that the rewrite can add the changes made since its previous capture. */
-  catchUp(): Promise<Capture>;
+  catchUp(): Promise<Durable<Capture>>;
 }
 
 export interface CheckpointWriterParts extends Pick<Core, "options" | "tasks" | "replica" | "directory"> {
@@ -86,12 +87,12 @@ export class CheckpointWriter {
     return action === "rewrite";
   }
 
-  append(capture: Capture): Promise<Saved> {
-    const { file, copies } = this.#parts;
+  append(durable: Durable<Capture>): Promise<Saved> {
+    const { file, copies } = this.#parts, capture = durable.value;
     const pace = this.pace(capture);
     return copies.run(pace, () => "blocking", async (copy) => {
       copy.begin();
-      const written = await file.append(capture, copy);
+      const written = await file.append(durable, copy);
       // With small values, updating the index file is a third of a checkpoint's work. Keep reporting progress
       // meanwhile, or the checkpoint would look stalled and stop applying backpressure to client writes.
       await this.#updateIndex(capture, {
@@ -103,7 +104,7 @@ export class CheckpointWriter {
   }
 
   /** Rewrites the file. Rejects with RewritePutOff if the disk is full but appending remains possible. */
-  async rewrite(first: Capture, links: RewriteLinks): Promise<Saved> {
+  async rewrite(first: Durable<Capture>, links: RewriteLinks): Promise<Saved> {
     const saved = await this.#rewrite(first, links).catch(async (error) => {
       await links.stopPassing();
       await this.#index.discardPrepared();
@@ -115,12 +116,12 @@ export class CheckpointWriter {
     this.#parts.space.putOff(0);
     this.#isRetry = false;
     await this.#index.adoptPrepared();
-    await this.#updateIndex(saved.capture, this.pace(first));
+    await this.#updateIndex(saved.capture, this.pace(first.value));
     return saved;
   }
 
   /** Writes the state of a member that has stopped, in the fastest way that etcd can use. Gives up at `endMs`. */
-  async writeLast(capture: Capture, endMs: number): Promise<Written> {
+  async writeLast(capture: Durable<Capture>, endMs: number): Promise<Written> {
     const { options: { clock }, file, space } = this.#parts;
     const check = (): void => {
       if (clock.monotonicMs() >= endMs) throw new WriteGivenUp("it takes too long");
@@ -130,17 +131,17 @@ export class CheckpointWriter {
     const written = file.canAppend && !(exceedsQuota(space.ledger) && planOf(space.ledger).action === "rewrite")
       ? await file.append(capture, pace)
       : await file.rewrite(capture, pace, async () => capture);
-    await this.#updateIndex(capture, pace);
+    await this.#updateIndex(capture.value, pace);
     return written;
   }
 
-  #rewrite(first: Capture, links: RewriteLinks): Promise<Saved> {
+  #rewrite(first: Durable<Capture>, links: RewriteLinks): Promise<Saved> {
     const { options, replica, file, copies } = this.#parts;
     const message = "still rewriting the database";
     let progress = new ProgressLog(options, message);
     let round = 0;
     const pace: WritePace = {
-      ...this.pace(first),
+      ...this.pace(first.value),
       turn: () => links.passing() ?? this.#turn(),
       onProgress: (size, totalSize) => progress.update(size, totalSize),
     };
