@@ -5,12 +5,12 @@ import { REVISION_MAX } from "../base/limits.ts";
 import { formatSize } from "../base/text/size.ts";
 import { QUOTA_WARNING_RATIO } from "../base/thresholds.ts";
 import { idText } from "../cluster/membership/mod.ts";
-import { type Core, Level } from "./core/mod.ts";
+import type { Core } from "./core/mod.ts";
 import type { DatabaseSubsystem } from "./database/mod.ts";
 import { type FacadeSubsystem, guestConditions } from "./facade/mod.ts";
 import type { IntegritySubsystem } from "./integrity/mod.ts";
 import type { DiskHealth } from "./loop/mod.ts";
-import { capacityConditions, type SpaceSubsystem } from "./space/mod.ts";
+import { capacityConditions, Level, type SpaceSubsystem } from "./space/mod.ts";
 
 /** A member warns if more committed entries than this wait to be applied. */
 const APPLY_BACKLOG_MAX = 1000;

@@ -77,15 +77,9 @@ export {
   readMeta,
   type StateDigest,
 } from "./database/mod.ts";
-export {
-  type AutopilotEvent,
-  fitsRewrite,
-  Level,
-  neededCapacity,
-  neededMemory,
-  unevictableSizeMax,
-} from "./core/mod.ts";
-export { needsOf } from "./database/mod.ts";
+export { type AutopilotEvent, neededMemory, unevictableSizeMax } from "./core/mod.ts";
+export { fitsRewrite, neededCapacity, needsOf } from "./database/mod.ts";
+export { Level } from "./space/mod.ts";
 export { Member } from "./member.ts";
 export {
   type Declarations,

@@ -61,7 +61,7 @@ export function reserveOf({ totalSize }: Pick<DiskSpace, "totalSize">): number {
 /**
  * Returns a cap on the disk reserve that applies while a database of `size` bytes is received. This much free space,
  * plus the `replacedSize` bytes that the old database will free, is enough for a rewrite. So the member still admits
- * puts afterwards (member/core/capacity_model.ts).
+ * puts afterwards (member/space/capacity_model.ts).
  */
 export function receivedReserveMax(size: number, replacedSize: number): number {
   return Math.max(0, Math.ceil((DISK_SIZE_FACTOR - 1) * size) - replacedSize);

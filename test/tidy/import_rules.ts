@@ -83,7 +83,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   replication: { imports: ["base", "io", "cluster/raft", "storage"], onlyFile: { storage: "storage/wal/mod.ts" } },
   "member/core": memberPart(),
   "member/database": memberPart("core"),
-  "member/space": memberPart("core", "inspection"),
+  "member/space": memberPart("core", "database", "inspection"),
   "member/integrity": memberPart("core", "database"),
   "member/cluster": memberPart("core", "database", "integrity"),
   "member/leadership": memberPart("core", "cluster"),
@@ -92,7 +92,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "member/leases": memberPart("core"),
   "member/tokens": memberPart("core"),
   "member/inspection": memberPart("core"),
-  "member/namespaces": memberPart("core", "loop"),
+  "member/namespaces": memberPart("core", "space", "loop"),
   "member/facade": memberPart(
     "core",
     "space",

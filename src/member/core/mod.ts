@@ -7,7 +7,7 @@
  * Installing a snapshot cancels everything that copies the state (`Replica`). Otherwise the snapshot would wait for a
  * checkpoint, the checkpoint for the end of an entry, and that entry for the snapshot.
  *
- * Read: options, ledger, capacity_model, impairments, replica, request_ids, member_error, proposals/ (proposal,
+ * Read: options, memory_limits, impairments, replica, request_ids, member_error, proposals/ (proposal,
  * pending_proposals, caller_waits, access_change_pause), pending_reads, applied_waits, jobs (shared_work), turn_clock,
  * entry_timeline, caller, lease_time, limits, replayed_state (passed_over, conf_state), statistics (measured_disk,
  * database_sizes, process_statistics), progress_log; assemble.
@@ -34,8 +34,7 @@ export {
   type WaitingCall,
 } from "./caller.ts";
 export { alarmRequest } from "./alarm_request.ts";
-export * from "./capacity_model.ts";
-export * from "./ledger.ts";
+export * from "./memory_limits.ts";
 export { confStateOf } from "./conf_state.ts";
 export { type DatabaseSizes, databaseSizes, sizeFields } from "./database_sizes.ts";
 export type { Impairments } from "./impairments.ts";
@@ -70,5 +69,5 @@ export { type Begin, SharedWork } from "./shared_work.ts";
 export { type OperationTimes, READ_ONLY_TXN, Statistics } from "./statistics.ts";
 export { EntryTimeline, type Phases } from "./entry_timeline.ts";
 export { TurnClock } from "./turn_clock.ts";
-export { MARGIN, SNAPSHOT_RETRY_MS } from "./limits.ts";
+export * from "./limits.ts";
 export { assembleCore, type Core, newKeyspace, newMembership, type OpenedState } from "./assemble.ts";

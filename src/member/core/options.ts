@@ -178,7 +178,7 @@ export interface MemberOptions extends AccessOptions {
   readonly onValueDamage?: (damage: ValueDamage) => void;
   /** All values stay in memory, so that no read ever waits for the disk. Default: false. */
   readonly keepsOldValues?: boolean;
-  /** Bytes that the process may use: see capacity_model.ts. It may change, and is called often. Default: no limit. */
+  /** Bytes that the process may use: see memory_limits.ts. It may change, and is called often. Default: no limit. */
   readonly memoryLimit?: () => number;
   /** The size of the value cache, in bytes. Default: no limit, and only large outdated values are evicted. */
   readonly valueCacheSize?: number;

@@ -24,11 +24,12 @@
  *
  * `checkpoint/` writes the file of a running member, and `offline/` loads a state without a member. Read buckets.ts
  * first, then restore.ts and checkpoint/checkpointer.ts. In `checkpoint/`, schedule.ts decides when to write,
- * the capacity model whether to append or rewrite (from the sizes in space.ts), and pace.ts how fast.
+ * ledger.ts whether to append or rewrite (from the sizes in space.ts), and pace.ts how fast.
  */
 
 export { Bucket, BUCKETS, captureState, KeyBucket, MetaKey, otherBuckets, storageVersionOf } from "./buckets.ts";
 export type { CheckpointState } from "./checkpoint/state.ts";
+export * from "./checkpoint/ledger.ts";
 export { Checkpointer } from "./checkpoint/checkpointer.ts";
 export type { Copies } from "./checkpoint/pace.ts";
 export { damagedValueText, shownKey } from "./damaged_value.ts";

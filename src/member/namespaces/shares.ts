@@ -24,7 +24,7 @@ import {
   SHARE_RESERVE_RATIO,
   SHARE_START_RATIO,
   tenantsSpace,
-} from "../core/mod.ts";
+} from "../space/mod.ts";
 import { CompactionPace } from "./compaction_pace.ts";
 import { LeaseAccount } from "./lease_owners.ts";
 import type { Namespace } from "./namespace.ts";

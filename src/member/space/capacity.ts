@@ -5,7 +5,7 @@
  *
  * The table shows what happens to a put, by where it comes from: a client of this member, a follower that forwards it,
  * or the leader's append. A member is "full" when its disk or memory has reached a first limit, and "exhausted" at a
- * second one (see core/capacity_model.ts). Its "backlog" is the values that wait for a checkpoint, and the entries that
+ * second one (see capacity_model.ts). Its "backlog" is the values that wait for a checkpoint, and the entries that
  * wait to be applied or to be written to the WAL. The first row applies only with `--quota-auto-compaction`.
  *
  *     situation                              from a client            from a follower   from the leader
@@ -28,20 +28,16 @@ import { AlarmType } from "../../state/keyspace/mod.ts";
 import {
   assess,
   type CapacityState,
-  type Core,
   diskUse,
   INITIAL_STATE,
   isTight,
-  type Ledger,
   Level,
-  memoryLimitOf,
-  type MemorySizes,
   memoryUse,
-  planOf,
   quotaUse,
   SHARE_END_RATIO,
-  SNAPSHOT_RETRY_MS,
-} from "../core/mod.ts";
+} from "./capacity_model.ts";
+import { type Ledger, planOf } from "../database/mod.ts";
+import { type Core, memoryLimitOf, type MemorySizes, SNAPSHOT_RETRY_MS } from "../core/mod.ts";
 import { compact } from "./auto_compaction.ts";
 import { Backlog, type BacklogParts } from "./backlog.ts";
 import { type CapacityView, logChanges, type Refusal } from "./capacity_view.ts";

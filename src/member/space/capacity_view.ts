@@ -3,15 +3,9 @@
 import { formatSize } from "../../base/text/size.ts";
 import { type Condition, conditionOf, statusErrorsOf } from "../../base/conditions/condition.ts";
 import type { Logger } from "../../io/log.ts";
-import {
-  type CapacityState,
-  type Ledger,
-  Level,
-  type MemberError,
-  type MemorySizes,
-  neededCapacity,
-  unevictableSizeMax,
-} from "../core/mod.ts";
+import { type CapacityState, Level } from "./capacity_model.ts";
+import { type Ledger, neededCapacity } from "../database/mod.ts";
+import { type MemberError, type MemorySizes, unevictableSizeMax } from "../core/mod.ts";
 
 export type Refusal = Extract<MemberError, "disk_full" | "memory_full" | "no_quorum_space" | "too_many_requests">;
 

@@ -2,7 +2,7 @@
  * Space management: the member's capacity, compaction, the NOSPACE alarm, and warnings before the quota is reached.
  *
  * It knows nothing of files or of the peer protocol: sizes and reports are handed to it. Its thresholds are those of
- * core/capacity_model.ts.
+ * capacity_model.ts.
  *
  * Invariants
  * 1. Compacted rows never count against the quota, whether or not the compaction has removed them yet
@@ -13,10 +13,11 @@
  *    use.
  * 4. A compaction drops the oldest history first, and only if that brings a resource within its limit.
  *
- * Read: capacity (backlog, growth, peer_capacity, capacity_view), reclaimer (history_survey); the rest stands alone.
+ * Read: capacity_model, capacity (backlog, growth, peer_capacity, capacity_view), reclaimer (history_survey); the rest stands alone.
  */
 
 export type { Capacity } from "./capacity.ts";
+export * from "./capacity_model.ts";
 export { capacityConditions, type CapacityView } from "./capacity_view.ts";
 export { CompactionQueue } from "./compaction_queue.ts";
 export { HistorySurvey } from "./history_survey.ts";

@@ -4,7 +4,8 @@
 
 import { assert } from "../../base/assert.ts";
 import { formatSize } from "../../base/text/size.ts";
-import { type Core, sizeToReclaim, triggerOf, type Use } from "../core/mod.ts";
+import { sizeToReclaim, triggerOf, type Use } from "./capacity_model.ts";
+import type { Core } from "../core/mod.ts";
 import { compact } from "./auto_compaction.ts";
 import { type CompactionPoint, HistorySurvey } from "./history_survey.ts";
 import type { PeerCapacity } from "./peer_capacity.ts";

@@ -34,7 +34,10 @@ export const AREAS: readonly Area[] = [
   {
     name: "capacity",
     world: "deployments",
-    files: ["member/core/capacity*.ts", "member/space/{backlog,capacity,reclaimer,peer_capacity}.ts"],
+    files: [
+      "member/core/memory_limits.ts",
+      "member/space/{backlog,capacity,capacity_model,reclaimer,peer_capacity}.ts",
+    ],
   },
   { name: "shares", world: "deployments", files: ["member/namespaces/{shares,gate}.ts"] },
   { name: "admission", world: "deployments", files: ["transport/admission/{budget,pools,wait_queue}.ts"] },

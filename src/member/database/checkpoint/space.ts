@@ -7,7 +7,8 @@ import { formatSize } from "../../../base/text/size.ts";
 import { BACKUP_DIRECTORY_NAME, BASE_COPY_NAME } from "../../../storage/data_directory.ts";
 import { freeSpace } from "../../../storage/free_space.ts";
 import { SEGMENT_SIZE } from "../../../storage/wal/mod.ts";
-import { type Core, type Ledger, neededCapacity, planOf, rewriteCapacity, walGrowthCount } from "../../core/mod.ts";
+import { type Ledger, neededCapacity, planOf, rewriteCapacity } from "./ledger.ts";
+import { type Core, walGrowthCount } from "../../core/mod.ts";
 import type { CheckpointFile } from "./file.ts";
 
 /** A rewrite that ran out of space is tried again once this share of its size has been freed. */

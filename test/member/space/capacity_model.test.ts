@@ -1,13 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import {
-  assess,
-  diskUse,
-  INITIAL_STATE,
-  Level,
-  sizeToReclaim,
-  walGrowthCount,
-} from "../../../src/member/core/capacity_model.ts";
-import { isRewriteDue, planOf } from "../../../src/member/core/ledger.ts";
+import { walGrowthCount } from "../../../src/member/core/memory_limits.ts";
+import { assess, diskUse, INITIAL_STATE, Level, sizeToReclaim } from "../../../src/member/space/capacity_model.ts";
+import { isRewriteDue, planOf } from "../../../src/member/database/checkpoint/ledger.ts";
 
 const MIB = 1 << 20;
 

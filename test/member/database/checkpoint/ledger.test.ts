@@ -1,8 +1,13 @@
 /** Random lives of a database file under `planOf`, on disks from far too small to ample. Sizes are in bytes. */
 import { expect, test } from "bun:test";
-import { fitsRewrite, type Ledger, planOf, rewriteCapacity } from "../../../src/member/core/ledger.ts";
-import { seeds } from "../../harness/seeds.ts";
-import { Random } from "../../state/mvcc/support.ts";
+import {
+  fitsRewrite,
+  type Ledger,
+  planOf,
+  rewriteCapacity,
+} from "../../../../src/member/database/checkpoint/ledger.ts";
+import { seeds } from "../../../harness/seeds.ts";
+import { Random } from "../../../state/mvcc/support.ts";
 
 const DATA_SIZE = 100e6, RECOMMENDED_FACTOR = 3.3;
 
