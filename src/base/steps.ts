@@ -1,7 +1,7 @@
 /**
  * Work that is too long for one event-loop iteration. It is written as `Steps` and run by the scheduler as a `Job`.
- * The core has no clock, so its long operations are objects with `step(budget)` instead, which a job or `Steps` drives
- * with JOB_STEP_BUDGET.
+ * A pure module has no clock, so its long operations are objects with `step(budget)` instead, which a job or `Steps`
+ * drives with JOB_STEP_BUDGET.
  */
 
 /**

@@ -10,7 +10,7 @@ import { JOB_STEP_BUDGET } from "../base/limits.ts";
 import { AlarmType } from "../state/keyspace/mod.ts";
 import type { CompactionJob } from "../state/mvcc/mod.ts";
 import { assembleCluster, type ClusterSubsystem, PeerClient } from "./cluster/mod.ts";
-import { assembleCore, type Core, NO_PROCESS_STATISTICS, type OpenedState, OWN_SOURCE } from "./core/mod.ts";
+import { assembleCommon, type Common, NO_PROCESS_STATISTICS, type OpenedState, OWN_SOURCE } from "./common/mod.ts";
 import { assembleDatabase, type DatabaseSubsystem } from "./database/mod.ts";
 import { assembleFacade, type FacadeSubsystem } from "./facade/mod.ts";
 import { assembleIntegrity, type IntegritySubsystem } from "./integrity/mod.ts";
@@ -33,7 +33,7 @@ export interface Foundation extends Pick<OpenedState, "options" | "keyspace" | "
 
 export interface Subsystems {
   readonly bootstrapped: Bootstrapped;
-  readonly core: Core;
+  readonly common: Common;
   readonly database: DatabaseSubsystem;
   readonly space: SpaceSubsystem;
   readonly integrity: IntegritySubsystem;
@@ -54,7 +54,7 @@ export function assemble(
   const { options, keyspace } = state;
   const { memberId, clusterId, raft, directory, wal, checkpoint } = bootstrapped;
 
-  const core: Core = assembleCore({ ...state, memberId, clusterId, raft, directory }, {
+  const common: Common = assembleCommon({ ...state, memberId, clusterId, raft, directory }, {
     wake: () => loop.wake(),
     runJob: (job, account) => loop.jobs.add(job, account),
     retryJobs: () => {
@@ -69,17 +69,17 @@ export function assemble(
     admitAgain: (caller, call, operation, body) =>
       capacity.admitWrite(operation, body) ?? facade.namespaces.admitAgain(caller, call, operation, body),
   });
-  const { replica } = core;
+  const { replica } = common;
 
   const walCatchUp: WalCatchUp = new WalCatchUp({
-    ...core,
+    ...common,
     walDirectory: directory.walPath,
     // The MVCC store may be larger than the database file, which lacks the writes since the last checkpoint.
     snapshotSize: () => Math.max(checkpointer.fileSize, keyspace.store.storedSize),
     snapshotHold: () => peers.logHold,
   });
 
-  const database: DatabaseSubsystem = assembleDatabase(core, {
+  const database: DatabaseSubsystem = assembleDatabase(common, {
     wal,
     retention: walCatchUp,
     checkpoint,
@@ -93,7 +93,7 @@ export function assemble(
   });
   const { checkpointer, copies } = database;
 
-  const space: SpaceSubsystem = assembleSpace(core, {
+  const space: SpaceSubsystem = assembleSpace(common, {
     databaseSizes: database.sizes,
     ledger: () => database.space.ledger,
     walUnusedSize: () => wal.unusedSize,
@@ -109,9 +109,9 @@ export function assemble(
   });
   const { capacity } = space;
 
-  const peerClient = new PeerClient({ transport: options.transport, memberId, requestTimeoutMs: core.timeoutMs });
+  const peerClient = new PeerClient({ transport: options.transport, memberId, requestTimeoutMs: common.timeoutMs });
 
-  const integrity: IntegritySubsystem = assembleIntegrity(core, {
+  const integrity: IntegritySubsystem = assembleIntegrity(common, {
     checkpointer,
     ask: peerClient,
     data: bootstrapped.data,
@@ -125,7 +125,7 @@ export function assemble(
     },
   });
 
-  const cluster: ClusterSubsystem = assembleCluster(core, {
+  const cluster: ClusterSubsystem = assembleCluster(common, {
     checkpointer,
     integrity,
     peerClient,
@@ -147,7 +147,7 @@ export function assemble(
   });
   const { peers } = cluster;
 
-  const leading: LeadershipSubsystem = assembleLeadership(core, {
+  const leading: LeadershipSubsystem = assembleLeadership(common, {
     peers,
     hasSpace: (id) => capacity.peers.hasSpace(id),
     onLeading,
@@ -156,7 +156,7 @@ export function assemble(
   const { leadership } = leading;
 
   const requests: Requests = new Requests({
-    ...core,
+    ...common,
     capacity,
     leadership,
     electionTimeoutMs: options.electionTicks * options.tickMs,
@@ -164,7 +164,7 @@ export function assemble(
   });
 
   const publication = new AttributePublication({
-    ...core,
+    ...common,
     name: options.name,
     clientUrls: options.clientUrls,
     requests,
@@ -172,7 +172,7 @@ export function assemble(
 
   const history = () => bootstrapped.data.file.record.history;
   const tokens: SimpleTokens = new SimpleTokens({
-    ...core,
+    ...common,
     table: tokenTable,
     history,
     knowsLogouts: (id) => options.transport?.supportsFencesAndLogouts(id),
@@ -183,7 +183,7 @@ export function assemble(
       requests.propose(operation, body, settle, { ...OWN_SOURCE, requester: keyspace.auth.ownRequester }),
   });
 
-  const serving: FacadeSubsystem = assembleFacade(core, {
+  const serving: FacadeSubsystem = assembleFacade(common, {
     space,
     cluster,
     leadership,
@@ -195,23 +195,23 @@ export function assemble(
   });
   const { facade, appliedOperations } = serving;
 
-  const conditions = () => conditionsOf({ core, database, space, integrity, serving, disk });
+  const conditions = () => conditionsOf({ common, database, space, integrity, serving, disk });
   const metrics: MemberMetrics = new MemberMetrics({
-    ...core,
+    ...common,
     conditions,
-    activePeerIds: () => core.membership.list().map(({ id }) => id).filter((id) => peers.isActiveSince(id, Infinity)),
+    activePeerIds: () => common.membership.list().map(({ id }) => id).filter((id) => peers.isActiveSince(id, Infinity)),
     host: options.processStatistics ?? (() => NO_PROCESS_STATISTICS),
     sources: () => ({
       usage: facade.usage,
-      statistics: core.statistics,
+      statistics: common.statistics,
       sizes: database.sizes(),
       appliedIndex: replica.appliedIndex,
-      pendingProposalCount: core.proposals.pendingCount,
+      pendingProposalCount: common.proposals.pendingCount,
     }),
   });
 
   const loop: Loop = new Loop({
-    ...core,
+    ...common,
     wal,
     walCatchUp,
     capacity,
@@ -236,7 +236,7 @@ export function assemble(
     onApplied: (operation, body, outcome, durationMs) =>
       appliedOperations.onApplied(operation, body, outcome, durationMs),
     onProgress: (nowMs) => {
-      core.appliedWaits.release(replica.appliedIndex);
+      common.appliedWaits.release(replica.appliedIndex);
       capacity.consider(nowMs);
     },
     onStateChanged: (nowMs) => {
@@ -248,17 +248,17 @@ export function assemble(
   });
 
   const awaitsDisk = (): boolean => capacity.backlog.awaitsDisk || loop.awaitsDisk;
-  const disk: DiskHealth = new DiskHealth({ ...core, writer: loop.driver.log, leadership, awaitsDisk });
-  const noteAlarm = (): void => core.impairments.set("ALARM_CORRUPT", keyspace.alarms.isRaised(AlarmType.CORRUPT));
+  const disk: DiskHealth = new DiskHealth({ ...common, writer: loop.driver.log, leadership, awaitsDisk });
+  const noteAlarm = (): void => common.impairments.set("ALARM_CORRUPT", keyspace.alarms.isRaised(AlarmType.CORRUPT));
   noteAlarm();
 
   function onLeading(): void {
     const { lessor } = keyspace;
-    const nowMs = core.nowMs();
+    const nowMs = common.nowMs();
     lessor.promote(nowMs, leadership.leaseExtensionMs);
-    core.runJob({ step: () => lessor.stepPromotion(JOB_STEP_BUDGET) ? "done" : "running" });
+    common.runJob({ step: () => lessor.stepPromotion(JOB_STEP_BUDGET) ? "done" : "running" });
     // Reads that reached this leader before its first commit may have been lost, so they are asked again.
-    core.reads.askAgain(nowMs);
+    common.reads.askAgain(nowMs);
     cluster.versions.consider();
   }
 
@@ -284,7 +284,7 @@ export function assemble(
 
   return {
     bootstrapped,
-    core,
+    common,
     database,
     space,
     integrity,

@@ -5,7 +5,7 @@ import { REVISION_MAX } from "../base/limits.ts";
 import { formatSize } from "../base/text/size.ts";
 import { QUOTA_WARNING_RATIO } from "../base/thresholds.ts";
 import { idText } from "../cluster/membership/mod.ts";
-import type { Core } from "./core/mod.ts";
+import type { Common } from "./common/mod.ts";
 import type { DatabaseSubsystem } from "./database/mod.ts";
 import { type FacadeSubsystem, guestConditions } from "./facade/mod.ts";
 import type { IntegritySubsystem } from "./integrity/mod.ts";
@@ -17,7 +17,7 @@ const APPLY_BACKLOG_MAX = 1000;
 const PREFIXES_NAMED_MAX = 3;
 
 export interface ConditionSources {
-  readonly core: Core;
+  readonly common: Common;
   readonly database: DatabaseSubsystem;
   readonly space: SpaceSubsystem;
   readonly integrity: IntegritySubsystem;
@@ -26,8 +26,8 @@ export interface ConditionSources {
 }
 
 export function conditionsOf(sources: ConditionSources): Condition[] {
-  const { core, database, space, integrity, serving, disk: { stalledMs } } = sources;
-  const { raft, replica, memberId, options, impairments, keyspace: { quota, auth, store } } = core;
+  const { common, database, space, integrity, serving, disk: { stalledMs } } = sources;
+  const { raft, replica, memberId, options, impairments, keyspace: { quota, auth, store } } = common;
   const { quarantine } = integrity, { trouble } = serving.leaseDuties.record;
   const entryCount = raft.commitIndex - replica.appliedIndex, isCurrent = !impairments.has("STARTING");
   const prefixes = space.monitor.largestPrefixes.slice(0, PREFIXES_NAMED_MAX);

@@ -61,7 +61,7 @@ export class Lifecycle {
   }
 
   async #start(): Promise<void> {
-    const { options, tasks, impairments } = this.#parts.core;
+    const { options, tasks, impairments } = this.#parts.common;
     const { bootstrapped } = this.#parts;
     const { ownMembership, peers } = this.#parts.cluster;
     const { checkpointer } = this.#parts.database;
@@ -74,7 +74,7 @@ export class Lifecycle {
     // missed.
     await this.#parts.database.space.measure();
     if (bootstrapped.breakage !== undefined) {
-      const { replica } = this.#parts.core;
+      const { replica } = this.#parts.common;
       replica.beginSteps();
       replica.failSteps();
       quarantine.onBroken(bootstrapped.breakage);
@@ -114,7 +114,7 @@ export class Lifecycle {
 
   /** Applies committed entries first. They bring the configuration in which this member may campaign. */
   async #applyCommitted(): Promise<void> {
-    const { options: { clock }, replica } = this.#parts.core;
+    const { options: { clock }, replica } = this.#parts.common;
     const { bootstrapped: { raft: { commitIndex } }, loop } = this.#parts;
     loop.wake();
     while (replica.appliedIndex < commitIndex && !loop.isStopped) {
@@ -131,7 +131,7 @@ export class Lifecycle {
   /** Whether this member is the only voter. */
   get #isAlone(): boolean {
     const { voters } = this.#parts.bootstrapped.raft.confState;
-    return voters.length === 1 && voters[0] === this.#parts.core.memberId;
+    return voters.length === 1 && voters[0] === this.#parts.common.memberId;
   }
 
   /**
@@ -139,7 +139,7 @@ export class Lifecycle {
    * linearizable read waits for that. The read may time out if the rest of the log adds voters whose votes are needed.
    */
   async #electItself(): Promise<void> {
-    const { options: { log }, memberId } = this.#parts.core;
+    const { options: { log }, memberId } = this.#parts.common;
     const { bootstrapped: { raft }, loop, requests } = this.#parts;
     log.info("started as single-node; fast-forwarding election ticks", { "local-member-id": idText(memberId) });
     raft.campaign();
@@ -148,7 +148,7 @@ export class Lifecycle {
   }
 
   #awaitElection(): void {
-    const { options: { clock, log, electionTicks, advancesInitialElection }, memberId } = this.#parts.core;
+    const { options: { clock, log, electionTicks, advancesInitialElection }, memberId } = this.#parts.common;
     const { peers } = this.#parts.cluster;
     const { loop } = this.#parts;
     if (advancesInitialElection ?? true) {
@@ -159,7 +159,7 @@ export class Lifecycle {
 
   /** The steps of a start that need a leader. */
   async #becomeReady(): Promise<void> {
-    const { options } = this.#parts.core;
+    const { options } = this.#parts.common;
     const { publication } = this.#parts;
     const { versions } = this.#parts.cluster;
     await publication.run();
@@ -169,17 +169,17 @@ export class Lifecycle {
     await this.#parts.serving.facade.namespaces.directory.loading;
     await this.#parts.tokens.start();
     defragmentAtStart(this.#database, options.bootstrapDefragThresholdSize ?? 0, options.log);
-    this.#parts.core.impairments.set("STARTING", false);
+    this.#parts.common.impairments.set("STARTING", false);
     this.#ready.resolve();
     this.#parts.integrity.onReady();
   }
 
   #tick(): void {
-    const { options: { clock }, keyspace, impairments } = this.#parts.core;
+    const { options: { clock }, keyspace, impairments } = this.#parts.common;
     const { loop, requests, disk, space } = this.#parts;
     const { leadership, diskHandOver } = this.#parts.leading;
     const { reconfiguration } = this.#parts.cluster;
-    const { appliedWaits, timeoutMs } = this.#parts.core;
+    const { appliedWaits, timeoutMs } = this.#parts.common;
     loop.tick();
     const nowMs = clock.monotonicMs();
     leadership.tick(nowMs);
@@ -230,20 +230,20 @@ export class Lifecycle {
   async #completeWal(): Promise<Certify | undefined> {
     const certify = await this.#parts.loop.driver.log.writeApplied();
     const message = "stopping before a received snapshot is saved; the next start catches up from the leader";
-    if (certify === undefined) this.#parts.core.log.warn(message);
+    if (certify === undefined) this.#parts.common.log.warn(message);
     return certify;
   }
 
   /** Stops all timers and background tasks. */
   #stopDuties(): void {
-    this.#parts.core.tasks.stop(new WriteGivenUp("the member is stopped"));
+    this.#parts.common.tasks.stop(new WriteGivenUp("the member is stopped"));
   }
 
   async #stop(endMs: number | undefined): Promise<void> {
     const parts = this.#parts;
-    const saveEndMs = endMs ?? parts.core.options.clock.monotonicMs() + SAVE_MS;
+    const saveEndMs = endMs ?? parts.common.options.clock.monotonicMs() + SAVE_MS;
     this.#stopDuties();
-    parts.core.replica.stop();
+    parts.common.replica.stop();
     parts.loop.driver.log.dropWaits();
     await parts.integrity.quarantine.settled();
     await parts.integrity.lineage.settled();
@@ -254,14 +254,14 @@ export class Lifecycle {
     await parts.cluster.peers.stop();
     parts.requests.stop();
     parts.cluster.reconfiguration.stop();
-    parts.core.appliedWaits.stop();
+    parts.common.appliedWaits.stop();
     this.#ready.reject(new Error("the member is stopped"));
     // After a failure it is unknown what the disk does with another write.
     const certify = this.#hasFailed ? undefined : await this.#completeWal();
     await parts.serving.revisionTimes.stop();
     if (!this.#hasFailed) await parts.tokens.stop();
     if (!this.#hasFailed) await parts.bootstrapped.data.failover.save();
-    const isWhole = parts.core.replica.phase === "whole";
+    const isWhole = parts.common.replica.phase === "whole";
     if (certify !== undefined && isWhole) await parts.database.checkpointer.saveLast(certify, saveEndMs);
     await parts.bootstrapped.wal.close();
     await parts.bootstrapped.directory.close();

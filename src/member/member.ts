@@ -27,7 +27,7 @@ import {
   type Phases,
   type Read,
   Statistics,
-} from "./core/mod.ts";
+} from "./common/mod.ts";
 import type { Leadership, TransferSettle } from "./leadership/mod.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { type CapacityView, logQuota, type SpaceMonitor } from "./space/mod.ts";
@@ -71,17 +71,17 @@ export class Member implements MemberDatabase {
   private constructor(foundation: Omit<Foundation, "onFatal">) {
     const parts = assemble({ ...foundation, onFatal: (reason) => this.#lifecycle.fail(reason) });
     const { clusterId } = foundation.bootstrapped;
-    this.id = parts.core.memberId;
+    this.id = parts.common.memberId;
     this.clusterId = clusterId;
     this.name = foundation.options.name;
     this.valueCacheSize = foundation.options.valueCacheSize ?? Infinity;
     this.disk = parts.disk;
     this.leadership = parts.leading.leadership;
     this.facade = parts.serving.facade;
-    this.keyspace = parts.core.keyspace;
-    this.membership = parts.core.membership;
-    this.statistics = parts.core.statistics;
-    this.impairments = parts.core.impairments;
+    this.keyspace = parts.common.keyspace;
+    this.membership = parts.common.membership;
+    this.statistics = parts.common.statistics;
+    this.impairments = parts.common.impairments;
     this.space = parts.space.monitor;
     this.versions = parts.cluster.versions;
     this.#parts = parts;
@@ -148,7 +148,7 @@ export class Member implements MemberDatabase {
       leader: raft.leader,
       term: raft.term,
       commitIndex: raft.commitIndex,
-      appliedIndex: this.#parts.core.replica.appliedIndex,
+      appliedIndex: this.#parts.common.replica.appliedIndex,
     };
   }
 
@@ -165,12 +165,12 @@ export class Member implements MemberDatabase {
 
   /** Raft's status in etcd's format. Only a leader reports the progress of other members. */
   get raftDetails(): Readonly<Record<string, unknown>> {
-    return raftDetails(this.#parts.bootstrapped.raft, this.#parts.core.replica.appliedIndex);
+    return raftDetails(this.#parts.bootstrapped.raft, this.#parts.common.replica.appliedIndex);
   }
 
   /** Proposals accepted and not yet settled. */
   get pendingProposalCount(): number {
-    return this.#parts.core.proposals.pendingCount;
+    return this.#parts.common.proposals.pendingCount;
   }
 
   get raftTerm(): number {
@@ -292,7 +292,7 @@ export class Member implements MemberDatabase {
 
   /** The revision to read when a request asks for the newest. See `Replica.headRevision`. */
   get headRevision(): number {
-    return this.#parts.core.replica.headRevision;
+    return this.#parts.common.replica.headRevision;
   }
 
   /** Hands the leadership to the member `target`, and settles when it leads. */
@@ -312,7 +312,7 @@ export class Member implements MemberDatabase {
 
   /** Rewrites the database file to free its unused space. Reads and writes continue meanwhile. */
   defragment(): Promise<void> {
-    return defragment(this.#parts.core, this.#parts.database.checkpointer);
+    return defragment(this.#parts.common, this.#parts.database.checkpointer);
   }
 
   /** The database's total size and the part of it that is in use. */

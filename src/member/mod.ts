@@ -1,11 +1,11 @@
 /**
- * One running member, which connects the pure core to the disk, the clock and the peers. Proposals and reads arrive
+ * One running member, which connects the pure modules to the disk, the clock and the peers. Proposals and reads arrive
  * from `api`, and a single loop serves them. A turn is one iteration of that loop.
  *
  * It knows nothing of calls, wire formats of responses, or command-line flags.
  *
  * Invariants
- * 1. One turn of the loop at a time touches the core; nothing is handled on arrival.
+ * 1. One turn of the loop at a time touches the state; nothing is handled on arrival.
  * 2. A proposal is settled only after its entry is durable (on a quorum), applied, and published to every watcher.
  * 3. One append is in flight; whatever arrives meanwhile goes into the next ones. A failed append ends the process.
  * 4. The database is never ahead of the WAL's entries, although the state in memory may be. It is never behind a
@@ -41,7 +41,7 @@ export {
   ProgressLog,
   READ_ONLY_TXN,
   type Settle,
-} from "./core/mod.ts";
+} from "./common/mod.ts";
 export {
   askForVersion,
   type AskingParts,
@@ -77,7 +77,7 @@ export {
   readMeta,
   type StateDigest,
 } from "./database/mod.ts";
-export { type AutopilotEvent, neededMemory, unevictableSizeMax } from "./core/mod.ts";
+export { type AutopilotEvent, neededMemory, unevictableSizeMax } from "./common/mod.ts";
 export { fitsRewrite, neededCapacity, needsOf } from "./database/mod.ts";
 export { Level } from "./space/mod.ts";
 export { Member } from "./member.ts";
@@ -89,7 +89,7 @@ export {
   type ProvisioningReport,
   type UndeclaredGrant,
 } from "./provisioning/mod.ts";
-export { ANONYMOUS, type Caller, clientNameOf, isNameless, ReplaceableCaller, usersOf } from "./core/mod.ts";
+export { ANONYMOUS, type Caller, clientNameOf, isNameless, ReplaceableCaller, usersOf } from "./common/mod.ts";
 export {
   LEASES_PER_STEP,
   type LoginError,

@@ -1,7 +1,7 @@
 /** Data directories like those of `snapshot restore`, on simulated disks. */
 import { Applier } from "../../src/state/apply/mod.ts";
 import { EMPTY_BYTES, utf8 } from "../../src/base/bytes.ts";
-import { newKeyspace, newMembership } from "../../src/member/core/mod.ts";
+import { newKeyspace, newMembership } from "../../src/member/common/mod.ts";
 import type { InitialMember, Member, MemberOptions } from "../../src/member/mod.ts";
 import { bootstrap } from "../../src/member/startup/mod.ts";
 import { NO_ROW } from "../../src/state/mvcc/mod.ts";

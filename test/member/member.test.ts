@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { TURN_MS_MAX } from "../../src/member/core/turn_clock.ts";
+import { TURN_MS_MAX } from "../../src/member/common/turn_clock.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../src/gen/etcdserverpb/lease_pb.ts";

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { concatBytes, EMPTY_BYTES } from "../../src/base/bytes.ts";
 import { MessageType } from "../../src/cluster/raft/mod.ts";
 import * as auth from "../../src/gen/etcdserverpb/auth_pb.ts";
-import type { Patience } from "../../src/member/core/mod.ts";
+import type { Patience } from "../../src/member/common/mod.ts";
 import { ANONYMOUS } from "../../src/member/mod.ts";
 import { callUnary, Code } from "../../src/transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { heldLogSizeMax, logMemorySizeMax } from "../../src/member/core/memory_limits.ts";
-import type { MemberOptions } from "../../src/member/core/mod.ts";
+import { heldLogSizeMax, logMemorySizeMax } from "../../src/member/common/memory_limits.ts";
+import type { MemberOptions } from "../../src/member/common/mod.ts";
 import { LogMemory } from "../../src/replication/log_memory.ts";
 import type { DriverParts, LogHold } from "../../src/replication/parts.ts";
 import { EMPTY_CONF_STATE, EntryType, Raft, RaftLog } from "../../src/cluster/raft/mod.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { measuredDisk, Statistics } from "../../src/member/core/mod.ts";
+import { measuredDisk, Statistics } from "../../src/member/common/mod.ts";
 import { BoltDatabase } from "../../src/storage/bolt/mod.ts";
 import { encodeMeta } from "../../src/storage/bolt/format.ts";
 import { Database, type WritePace } from "../../src/storage/database.ts";

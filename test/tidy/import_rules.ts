@@ -17,7 +17,7 @@ interface Rule {
   readonly isAtEdge?: boolean | "browser";
 }
 
-const CORE = [
+const PURE = [
   "cluster/raft",
   "state/mvcc",
   "state/lease",
@@ -35,7 +35,7 @@ const TERMINAL = ["terminal", "terminal/command_line", "terminal/output"];
 
 /** A part of `member` may import everything below the member, and the named other parts. */
 function memberPart(...parts: string[]): Rule {
-  const below = ["base", "io", ...RPC, "gen", "transport/wire", ...CORE, "state/apply", "storage", "cluster/peer"];
+  const below = ["base", "io", ...RPC, "gen", "transport/wire", ...PURE, "state/apply", "storage", "cluster/peer"];
   return { imports: [...below, "replication", ...parts.map((part) => `member/${part}`)], packages: PROTOBUF };
 }
 
@@ -73,7 +73,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "cluster/autopilot": { imports: ["base", "cluster/membership"] },
   "state/watch": { imports: ["base", "state/mvcc"] },
   "state/keyspace": { imports: ["base", "state/mvcc", "state/lease", "state/auth", "state/watch"] },
-  "state/apply": { imports: ["base", "transport/admission", "gen", "transport/wire", ...CORE], packages: PROTOBUF },
+  "state/apply": { imports: ["base", "transport/admission", "gen", "transport/wire", ...PURE], packages: PROTOBUF },
 
   storage: { imports: ["base", "io", "gen", "transport/wire", "cluster/raft"], packages: [...PROTOBUF, "node:buffer"] },
   "cluster/peer": {
@@ -81,20 +81,20 @@ export const RULES: Readonly<Record<string, Rule>> = {
     packages: PROTOBUF,
   },
   replication: { imports: ["base", "io", "cluster/raft", "storage"], onlyFile: { storage: "storage/wal/mod.ts" } },
-  "member/core": memberPart(),
-  "member/database": memberPart("core"),
-  "member/space": memberPart("core", "database", "inspection"),
-  "member/integrity": memberPart("core", "database"),
-  "member/cluster": memberPart("core", "database", "integrity"),
-  "member/leadership": memberPart("core", "cluster"),
-  "member/loop": memberPart("core", "database", "space", "cluster", "leadership"),
-  "member/startup": memberPart("core", "database", "integrity", "cluster", "loop"),
-  "member/leases": memberPart("core"),
-  "member/tokens": memberPart("core"),
-  "member/inspection": memberPart("core"),
-  "member/namespaces": memberPart("core", "space", "loop"),
+  "member/common": memberPart(),
+  "member/database": memberPart("common"),
+  "member/space": memberPart("common", "database", "inspection"),
+  "member/integrity": memberPart("common", "database"),
+  "member/cluster": memberPart("common", "database", "integrity"),
+  "member/leadership": memberPart("common", "cluster"),
+  "member/loop": memberPart("common", "database", "space", "cluster", "leadership"),
+  "member/startup": memberPart("common", "database", "integrity", "cluster", "loop"),
+  "member/leases": memberPart("common"),
+  "member/tokens": memberPart("common"),
+  "member/inspection": memberPart("common"),
+  "member/namespaces": memberPart("common", "space", "loop"),
   "member/facade": memberPart(
-    "core",
+    "common",
     "space",
     "integrity",
     "cluster",
@@ -104,10 +104,10 @@ export const RULES: Readonly<Record<string, Rule>> = {
     "inspection",
     "namespaces",
   ),
-  "member/stats": memberPart("core", "facade"),
-  "member/provisioning": memberPart("core", "facade"),
+  "member/stats": memberPart("common", "facade"),
+  "member/provisioning": memberPart("common", "facade"),
   member: memberPart(
-    "core",
+    "common",
     "database",
     "space",
     "integrity",
@@ -296,7 +296,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
         ...RPC,
         "transport/tls",
         "gen",
-        ...CORE,
+        ...PURE,
         "state/apply",
         "storage",
         "cluster/peer",

@@ -71,7 +71,7 @@ export interface ConfChangeV2 {
   readonly changes: readonly ConfChange[];
 }
 
-/** The state machine at one log position. `data` is the application's; the core never looks into it. */
+/** The state machine at one log position. `data` is the application's; Raft never looks into it. */
 export interface Snapshot {
   readonly index: number;
   readonly term: number;
@@ -117,7 +117,7 @@ export const APPEND_THREAD = 0xffff_ffff_ffff_ffffn;
 export const APPLY_THREAD = 0xffff_ffff_ffff_fffen;
 
 /**
- * A message between members, or from this member's own storage to its core. What each field means depends on the type;
+ * A message between members, or from this member's own storage to its Raft. What each field means depends on the type;
  * fields without a meaning are zero or empty. `term` 0 stands for: outside of any term.
  *
  * `index` and `logTerm` name a position of the log: the one before `entries` in APPEND, the last one in VOTE, the
@@ -189,7 +189,7 @@ export interface ReadState {
 }
 
 /**
- * Everything the core wants done, as one value (raft's asynchronous-storage contract):
+ * Everything that Raft wants done, as one value (raft's asynchronous-storage contract):
  * 1. send `messages`; they need not wait, except that a VOTE waits for the append of its own Ready: the other members
  *    may elect this one, and if it then restarted without having saved the term, it could lead the same term a second
  *    time;

@@ -1,7 +1,7 @@
 /** Assembles the parts that work with other members. */
 
 import { ETCD_VERSION } from "../../base/version.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import { type Checkpointer, storageVersionOf } from "../database/mod.ts";
 import { hashStore, type IntegritySubsystem, positioned } from "../integrity/mod.ts";
 import { OwnMembership, type OwnMembershipParts } from "./own_membership.ts";
@@ -44,12 +44,12 @@ export interface ClusterSubsystem {
   readonly versions: Versions;
 }
 
-export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsystem {
-  const { options, clock, raft, keyspace, membership, replica } = core;
+export function assembleCluster(common: Common, links: ClusterLinks): ClusterSubsystem {
+  const { options, clock, raft, keyspace, membership, replica } = common;
   const { integrity, peerClient } = links;
   const { transport } = options;
   const peers: Peers = new Peers({
-    ...core,
+    ...common,
     makeSpace: links.makeSpace,
     onNoSpace: links.onNoSpace,
     transport,
@@ -60,17 +60,17 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     onGone: links.onGone,
     admits: (id) => integrity.firstContact.admits(id),
     forkGuard: integrity.forkGuard,
-    snapshots: core.directory.snapshots,
+    snapshots: common.directory.snapshots,
     openSnapshot: integrity.openSnapshot,
     origin: () => integrity.firstContact.report(undefined),
     onRemoved: () => ownMembership.onToldOfRemoval(),
     respond: (request) => service.respond(request),
   });
   const reconfiguration = new Reconfiguration({
-    ...core,
+    ...common,
     isStrict: options.strictReconfigCheck ?? true,
     sha1: (data) => options.crypto.sha1(data),
-    nextId: () => core.ids.next(),
+    nextId: () => common.ids.next(),
     wallMs: () => clock.wallMs(),
     isActiveSince: (id, sinceMs) => peers.isActiveSince(id, sinceMs),
     learnerProgress: links.learnerProgress,
@@ -81,17 +81,17 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     },
   });
   const promotions = new Promotions({
-    ...core,
+    ...common,
     leader: () => raft.leader,
     promote: (id, settle) => reconfiguration.promote(id, settle),
     ask: (to, id, token, timeoutMs) => peerClient.promote(to, id, token, timeoutMs),
   });
   const service = new PeerService({
-    ...core,
+    ...common,
     ...links,
     promote: (id, token, settle) => promotions.begin(id, token, settle),
-    hashKv: (revision, settle) => hashStore(core, keyspace.store, "hashKv", revision, settle),
-    hashRows: (revision, settle) => hashStore(core, keyspace.store, "hashRows", revision, settle),
+    hashKv: (revision, settle) => hashStore(common, keyspace.store, "hashKv", revision, settle),
+    hashRows: (revision, settle) => hashStore(common, keyspace.store, "hashRows", revision, settle),
     position: () =>
       new Promise((resolve) =>
         replica.whenWhole(() => resolve(positioned(keyspace.store, replica.appliedIndex).position))
@@ -102,9 +102,9 @@ export function assembleCluster(core: Core, links: ClusterLinks): ClusterSubsyst
     changeWatch: (request) => peerClient.watchRelay.respond(request),
     storageVersion: () => storageVersionOf(membership.clusterVersion),
   });
-  const ownMembership = new OwnMembership({ ...core, ...links, peers, reconfiguration });
+  const ownMembership = new OwnMembership({ ...common, ...links, peers, reconfiguration });
   const versions = new Versions({
-    ...core,
+    ...common,
     memberVersions: () => peers.versions(ETCD_VERSION),
     saveState: () => links.checkpointer.saveNow(),
     downgradeCheckMs: options.downgradeCheckMs ?? 5000,

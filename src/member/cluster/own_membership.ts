@@ -1,11 +1,11 @@
 import { applyConfChange } from "../../state/apply/mod.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import type { ConfChange, ConfState, Entry } from "../../cluster/raft/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import type { Peers } from "./peers.ts";
 import type { Reconfiguration } from "./reconfiguration.ts";
 
-export interface OwnMembershipParts extends Pick<Core, "tasks" | "log" | "raft" | "membership" | "impairments"> {
+export interface OwnMembershipParts extends Pick<Common, "tasks" | "log" | "raft" | "membership" | "impairments"> {
   readonly peers: Peers;
   readonly reconfiguration: Reconfiguration;
   /** Called after a membership change has taken effect. */

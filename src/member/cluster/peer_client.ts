@@ -18,7 +18,7 @@ import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../g
 import { type ClusterMember, idText, membersFromJson } from "../../cluster/membership/mod.ts";
 import type { PeerRequest, PeerResponse, Transport } from "../../cluster/peer/mod.ts";
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
-import type { LeaseTime } from "../core/mod.ts";
+import type { LeaseTime } from "../common/mod.ts";
 import { hashKvBody, readHashKv } from "./peer_hash.ts";
 import { type BatchKind, DAY_QUERY, type Endpoint, ENDPOINTS, PRIVATE_QUERY, PROMOTION_TEXTS } from "./peer_texts.ts";
 import { decodeBatch, encodeBatch } from "./lease_batch.ts";

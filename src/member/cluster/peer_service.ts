@@ -26,7 +26,7 @@ import {
 import { idFromText, membersJson } from "../../cluster/membership/mod.ts";
 import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
 import type { KvHashSettle, OriginReport, RepairResponse, StatePosition } from "../integrity/mod.ts";
-import { type Core, type LeaseTime, MEMBER_ERROR_TEXTS } from "../core/mod.ts";
+import { type Common, type LeaseTime, MEMBER_ERROR_TEXTS } from "../common/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
 import { serveHashKv } from "./peer_hash.ts";
 import {
@@ -55,7 +55,7 @@ export const LONG_REQUESTS_MAX = 16;
 export const LEASE_KEYS_PER_STEP = 2048;
 
 export interface PeerServiceParts
-  extends Pick<Core, "linearizableRead" | "runJob" | "membership" | "keyspace" | "nowMs" | "impairments"> {
+  extends Pick<Common, "linearizableRead" | "runJob" | "membership" | "keyspace" | "nowMs" | "impairments"> {
   /**
    * Renews a lease for a peer. Returns its TTL, 0 if it does not exist, or undefined if this member is not the leader.
    */

@@ -4,7 +4,7 @@ import type { PeerRequest, PeerResponse, Transport, TransportHandler } from "../
 import { isVoteRequest, type Message, MessageType } from "../../cluster/raft/mod.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import type { ForkGuard, OriginReport } from "../integrity/mod.ts";
 import type { LogHold } from "../../replication/mod.ts";
 import { LogHolds, type LogHoldsParts } from "./log_holds.ts";
@@ -15,7 +15,7 @@ import { SnapshotReceiver, type SnapshotReceiverParts } from "./snapshot_receive
 import { SnapshotSender } from "./snapshot_sender.ts";
 
 export interface PeersParts
-  extends LogHoldsParts, Pick<Core, "log" | "memberId" | "membership" | "inbox" | "statistics" | "wake" | "runJob"> {
+  extends LogHoldsParts, Pick<Common, "log" | "memberId" | "membership" | "inbox" | "statistics" | "wake" | "runJob"> {
   /** The transport to peers; undefined for a member that can never have peers. */
   readonly transport: Transport | undefined;
   /** Index of the last entry in this member's log. */

@@ -2,9 +2,9 @@ import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { ReconfigurationSettle } from "./reconfiguration.ts";
 import type { PeerClient } from "./peer_client.ts";
 import { PROMOTION_TEXTS } from "./peer_texts.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 
-export interface PromotionParts extends Pick<Core, "tasks" | "memberId" | "timeoutMs" | "statistics"> {
+export interface PromotionParts extends Pick<Common, "tasks" | "memberId" | "timeoutMs" | "statistics"> {
   /** The leader as this member knows it. */
   readonly leader: () => bigint;
   /** Promotes the learner locally. Fails with "not_leader" unless this member is the leader. */

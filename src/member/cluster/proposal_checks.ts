@@ -3,7 +3,7 @@ import type { JobState, Steps } from "../../base/steps.ts";
 import { checkConfChange, checkProposal } from "../../state/apply/mod.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { type Entry, EntryType, type Message } from "../../cluster/raft/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 
 /**
  * Forwarded proposals that cannot be validated in one step are queued. Once the queue holds this many bytes, further
@@ -15,7 +15,7 @@ const CHECKS_PER_STEP = 16;
 /** Rejected proposals are logged at most once in this interval. */
 const PROPOSAL_COMPLAINT_MS = 60_000;
 
-export type ProposalChecksParts = Pick<Core, "clock" | "log" | "membership" | "runJob">;
+export type ProposalChecksParts = Pick<Common, "clock" | "log" | "membership" | "runJob">;
 
 interface Check {
   readonly message: Message;

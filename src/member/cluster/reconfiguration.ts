@@ -3,7 +3,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { type AppliedConfChange, readConfChange } from "../../state/apply/mod.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { FORWARDED_HELD_MS_MAX } from "../../replication/mod.ts";
-import type { MemberError } from "../core/mod.ts";
+import type { MemberError } from "../common/mod.ts";
 import { WireError } from "../../base/varint.ts";
 import { ConfChangeSchema, ConfChangeType } from "../../gen/raftpb/raft_pb.ts";
 import type { Logger } from "../../io/log.ts";

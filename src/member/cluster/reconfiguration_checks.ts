@@ -15,7 +15,7 @@ import {
   quorumOf,
   votersOf,
 } from "../../cluster/membership/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 
 /** The errors that are specific to membership changes. */
 export type ReconfigurationError =
@@ -36,7 +36,7 @@ export type ReconfigurationError =
 /** The fraction of the leader's log that a learner has, or why that is unknown. */
 export type LearnerProgress = number | "not_leader" | "member_not_found";
 
-export interface ReconfigurationChecksParts extends Pick<Core, "memberId" | "membership" | "nowMs"> {
+export interface ReconfigurationChecksParts extends Pick<Common, "memberId" | "membership" | "nowMs"> {
   /** Whether to refuse changes that might cost the cluster its quorum. */
   readonly isStrict: boolean;
   /**

@@ -6,13 +6,13 @@ import { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { isDiskFull, NoSpace } from "../../storage/free_space.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import { readMeta } from "../database/mod.ts";
-import { type Core, ProgressLog } from "../core/mod.ts";
+import { type Common, ProgressLog } from "../common/mod.ts";
 import { isRepair } from "./snapshot_context.ts";
 
 /** Snapshots being received at once; another one is refused, and its sender tries again. */
 const SNAPSHOT_RECEIVES_MAX = 2;
 
-export interface SnapshotReceiverParts extends Pick<Core, "clock" | "log" | "statistics"> {
+export interface SnapshotReceiverParts extends Pick<Common, "clock" | "log" | "statistics"> {
   readonly snapshots: SnapshotDirectory;
   /** Delivers the snapshot message, once its database is durable. */
   readonly receive: (message: Message) => void;

@@ -5,7 +5,7 @@ import { idText } from "../../cluster/membership/mod.ts";
 import type { SnapshotView, Transport } from "../../cluster/peer/mod.ts";
 import { type Message, MessageType, newMessage } from "../../cluster/raft/mod.ts";
 import { TaskGroup } from "../../io/tasks.ts";
-import { ProgressLog, SNAPSHOT_RETRY_MS } from "../core/mod.ts";
+import { ProgressLog, SNAPSHOT_RETRY_MS } from "../common/mod.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import type { OriginReport } from "../integrity/mod.ts";
 import type { LogHolds } from "./log_holds.ts";

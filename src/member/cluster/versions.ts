@@ -17,11 +17,11 @@ import {
   versionText,
 } from "../../cluster/membership/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Core, MemberError } from "../core/mod.ts";
+import type { Common, MemberError } from "../common/mod.ts";
 
 export interface VersionsParts extends
   Pick<
-    Core,
+    Common,
     "tasks" | "log" | "membership" | "clusterId" | "memberId" | "isLeader" | "linearizableRead" | "propose"
   > {
   /** The versions that all members report, such as "3.7.1"; undefined for a member that cannot be asked now. */

@@ -3,7 +3,7 @@
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import type { Snapshot } from "../../cluster/raft/mod.ts";
 import type { Wal } from "../../storage/wal/mod.ts";
-import { type Core, type DatabaseSizes, databaseSizes } from "../core/mod.ts";
+import { type Common, type DatabaseSizes, databaseSizes } from "../common/mod.ts";
 import { CheckpointFile } from "./checkpoint/file.ts";
 import { Copies } from "./checkpoint/pace.ts";
 import { DatabaseSpace } from "./checkpoint/space.ts";
@@ -33,21 +33,21 @@ export interface DatabaseSubsystem {
   readonly sizes: () => DatabaseSizes;
 }
 
-export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubsystem {
-  const { raft, directory, keyspace, statistics, nowMs } = core;
+export function assembleDatabase(common: Common, links: DatabaseLinks): DatabaseSubsystem {
+  const { raft, directory, keyspace, statistics, nowMs } = common;
   const saveSnapshot = (snapshot: Snapshot): Promise<void> => {
     const startMs = nowMs();
     const saved = directory.snapshots.save(snapshot);
     saved.then(() => statistics.snapshotSaveSeconds.observe((nowMs() - startMs) / 1000), () => {});
     return saved;
   };
-  const eviction = new Eviction({ ...core, database: directory.database });
-  const file = new CheckpointFile({ ...core, eviction, database: directory.database, state: links.checkpoint });
-  const onReleased = core.retryJobs;
-  const space = new DatabaseSpace({ ...core, file, onReleased, purge: (countMax) => checkpointer.purge(countMax) });
-  const copies = new Copies({ ...core, wal: links.wal });
+  const eviction = new Eviction({ ...common, database: directory.database });
+  const file = new CheckpointFile({ ...common, eviction, database: directory.database, state: links.checkpoint });
+  const onReleased = common.retryJobs;
+  const space = new DatabaseSpace({ ...common, file, onReleased, purge: (countMax) => checkpointer.purge(countMax) });
+  const copies = new Copies({ ...common, wal: links.wal });
   const checkpointer: Checkpointer = new Checkpointer({
-    ...core,
+    ...common,
     ...links,
     file,
     space,
@@ -56,7 +56,7 @@ export function assembleDatabase(core: Core, links: DatabaseLinks): DatabaseSubs
     confState: () => raft.confState,
     onReleased,
   });
-  const install = new SnapshotInstall({ ...core, ...links, checkpointer });
+  const install = new SnapshotInstall({ ...common, ...links, checkpointer });
   const sizes = (): DatabaseSizes => databaseSizes(checkpointer.fileSize, keyspace.quota);
   return { eviction, checkpointer, space, copies, install, saveSnapshot, sizes };
 }

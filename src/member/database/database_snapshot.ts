@@ -1,4 +1,4 @@
-import type { DatabaseSizes } from "../core/mod.ts";
+import type { DatabaseSizes } from "../common/mod.ts";
 import type { CheckpointState } from "./checkpoint/state.ts";
 
 /** Methods of a member that concern its database file. */

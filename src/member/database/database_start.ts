@@ -20,7 +20,7 @@ import { STORAGE_VERSION } from "../../base/version.ts";
 import { captureState, KeyBucket, otherBuckets } from "./buckets.ts";
 import { addedSizeOf, type CheckpointState } from "./checkpoint/state.ts";
 import { LeaseRows } from "./lease_rows.ts";
-import { confStateOf, loadableSizeMax, type MemberOptions, ProgressLog } from "../core/mod.ts";
+import { confStateOf, loadableSizeMax, type MemberOptions, ProgressLog } from "../common/mod.ts";
 import { encodeV2Store } from "./v2_store.ts";
 import { type DatabaseMeta, readMeta, restoreState } from "./restore.ts";
 import { valueFileOf } from "./eviction.ts";

@@ -1,9 +1,12 @@
 import { formatDuration } from "../../base/text/duration.ts";
-import { type Core, databaseSizes, sizeFields } from "../core/mod.ts";
+import { type Common, databaseSizes, sizeFields } from "../common/mod.ts";
 import type { Checkpointer } from "./checkpoint/checkpointer.ts";
 
 /** Rewrites the database file to free its unused space, and logs its size before and after. */
-export async function defragment({ log, directory, keyspace, nowMs }: Core, checkpointer: Checkpointer): Promise<void> {
+export async function defragment(
+  { log, directory, keyspace, nowMs }: Common,
+  checkpointer: Checkpointer,
+): Promise<void> {
   const { path } = directory.database, startMs = nowMs();
   const before = databaseSizes(checkpointer.fileSize, keyspace.quota);
   log.info("defragmenting", { path, ...sizeFields(before) });

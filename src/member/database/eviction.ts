@@ -13,7 +13,7 @@ import {
 import type { Database, HeldFile } from "../../storage/database.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { JobState } from "../../base/steps.ts";
-import { cacheSizeMax, type Core, type MemberOptions } from "../core/mod.ts";
+import { cacheSizeMax, type Common, type MemberOptions } from "../common/mod.ts";
 import { LOST_VALUE_ADVICE } from "../../base/conditions/table.ts";
 import { damagedValueText } from "./damaged_value.ts";
 
@@ -60,7 +60,7 @@ function errorOf(size: number | undefined, target: Uint8Array): Error | undefine
   return size < target.length ? new Error("the file ends too early") : undefined;
 }
 
-export interface EvictionParts extends Pick<Core, "options" | "replica" | "runJob"> {
+export interface EvictionParts extends Pick<Common, "options" | "replica" | "runJob"> {
   readonly database: Database;
 }
 

@@ -25,7 +25,7 @@ import type { DataDirectory } from "../../storage/data_directory.ts";
 import type { WritePace } from "../../storage/database.ts";
 import { requireSpace, writeAdvice } from "../../storage/free_space.ts";
 import type { IndexedState, IndexFile } from "../../storage/index_file.ts";
-import type { MemberOptions } from "../core/mod.ts";
+import type { MemberOptions } from "../common/mod.ts";
 import type { WrittenFile } from "./checkpoint/file.ts";
 import { describes } from "./index_start.ts";
 

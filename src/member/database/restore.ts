@@ -28,7 +28,7 @@ import {
 import type { BoltDatabase, RowVisitor } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
 import type { IndexFile } from "../../storage/index_file.ts";
-import { neededMemory, type ProgressLog } from "../core/mod.ts";
+import { neededMemory, type ProgressLog } from "../common/mod.ts";
 import { Bucket, MetaKey } from "./buckets.ts";
 import { LARGE_FILE_SIZE } from "./checkpoint/file.ts";
 import { restoreFromIndex } from "./index_start.ts";

@@ -2,13 +2,13 @@ import { formatDuration } from "../../base/text/duration.ts";
 import type { Snapshot } from "../../cluster/raft/mod.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { DataDirectoryError } from "../../storage/data_directory.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import type { Checkpointer } from "./checkpoint/checkpointer.ts";
 import { checkpointState } from "./database_start.ts";
 import { valueFileOf } from "./eviction.ts";
 import { loadBeside } from "./load_beside.ts";
 
-export interface SnapshotInstallParts extends Core {
+export interface SnapshotInstallParts extends Common {
   readonly checkpointer: Checkpointer;
   /** Awaited just before the state is replaced. */
   readonly beforeInstall: () => Promise<void>;

@@ -9,10 +9,10 @@ import {
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { LeaseDuties } from "../leases/mod.ts";
 import type { NamespaceGate } from "../namespaces/mod.ts";
-import { type Core, logPassedOver } from "../core/mod.ts";
+import { type Common, logPassedOver } from "../common/mod.ts";
 import type { Versions } from "../cluster/mod.ts";
 
-export interface AppliedOperationsParts extends Pick<Core, "log" | "replica" | "statistics"> {
+export interface AppliedOperationsParts extends Pick<Common, "log" | "replica" | "statistics"> {
   readonly duties: LeaseDuties;
   readonly versions: Versions;
   readonly namespaces: NamespaceGate;

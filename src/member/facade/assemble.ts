@@ -4,7 +4,7 @@ import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import type { RevisionAtResponse } from "../../gen/keelson/v1/inspect_pb.ts";
 import { HeaderIdentity } from "../../transport/wire/mod.ts";
 import type { ClusterSubsystem } from "../cluster/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import { hashStore, hashWhole } from "../integrity/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 import type { SpaceSubsystem } from "../space/mod.ts";
@@ -34,12 +34,12 @@ export interface FacadeSubsystem {
   readonly appliedOperations: AppliedOperations;
 }
 
-export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem {
-  const { options, raft, replica, keyspace } = core;
+export function assembleFacade(common: Common, links: FacadeLinks): FacadeSubsystem {
+  const { options, raft, replica, keyspace } = common;
   const { space, cluster: { peerClient, versions }, leadership, requests } = links;
   const hasLeader = (): boolean => raft.leader !== NO_MEMBER;
   const duties = new LeaseDuties({
-    ...core,
+    ...common,
     isConfirmed: () => leadership.isConfirmed,
     isCaughtUp: () => leadership.canReadAlone || replica.appliedIndex >= raft.commitIndex,
     proposeAsLeader: requests.proposeAsLeader,
@@ -48,9 +48,9 @@ export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem 
     peerClient,
     electionTimeoutMs: options.electionTicks * options.tickMs,
   });
-  const headers = new ResponseHeaders(new HeaderIdentity(core.clusterId, core.memberId), () => raft.term);
+  const headers = new ResponseHeaders(new HeaderIdentity(common.clusterId, common.memberId), () => raft.term);
   const facade = new StateFacade({
-    ...core,
+    ...common,
     timeline: links.timeline,
     tokens: links.tokens,
     history: links.history,
@@ -64,24 +64,25 @@ export function assembleFacade(core: Core, links: FacadeLinks): FacadeSubsystem 
     compactions: space.compactions,
     spaceAlarm: space.alarm,
     hasLeader,
-    hash: (settle) => hashWhole(core, settle),
-    hashKv: (revision, settle, isCancelled) => hashStore(core, keyspace.store, "hashKv", revision, settle, isCancelled),
+    hash: (settle) => hashWhole(common, settle),
+    hashKv: (revision, settle, isCancelled) =>
+      hashStore(common, keyspace.store, "hashKv", revision, settle, isCancelled),
   });
   const revisionTimes = new RevisionTimes({
-    ...core,
+    ...common,
     disk: options.disk,
     path: `${options.dataDirectory}/member/times`,
     revision: () => keyspace.store.revision,
     whenDurable: links.whenDurable,
   });
   const appliedOperations = new AppliedOperations({
-    ...core,
+    ...common,
     duties,
     versions,
     namespaces: facade.namespaces,
     onAccessChanged: () => facade.onAccessChanged(),
     warningApplyMs: options.warningApplyMs,
   });
-  const revisionAt = (ms: number) => recordsOf(revisionTimes.around(ms), core.clock.wallMs());
+  const revisionAt = (ms: number) => recordsOf(revisionTimes.around(ms), common.clock.wallMs());
   return { facade, leaseDuties: duties, headers, revisionTimes, revisionAt, appliedOperations };
 }

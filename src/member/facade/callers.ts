@@ -5,17 +5,17 @@ import {
   type AccessOptions,
   ANONYMOUS,
   type Caller,
-  type Core,
+  type Common,
   type MemberError,
   type Patience,
   type Proof,
   usersNamed,
-} from "../core/mod.ts";
+} from "../common/mod.ts";
 import type { SimpleTokens } from "../tokens/mod.ts";
 import { isBoundTo, type JwtBindingParts } from "./jwt_binding.ts";
 import { UnidentifiedCaller } from "./unidentified.ts";
 
-export interface CallersParts extends Pick<Core, "clock" | "log" | "replica" | "linearizableRead">, JwtBindingParts {
+export interface CallersParts extends Pick<Common, "clock" | "log" | "replica" | "linearizableRead">, JwtBindingParts {
   readonly tokens: SimpleTokens;
   readonly access: AccessOptions;
 }

@@ -9,7 +9,7 @@ import { putCost } from "../../state/apply/mod.ts";
 import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { TimeAccount } from "../../transport/admission/mod.ts";
 import type { PutRequest } from "../../transport/wire/mod.ts";
-import type { Core, MemberOptions } from "../core/mod.ts";
+import type { Common, MemberOptions } from "../common/mod.ts";
 import {
   chargedSizeOf,
   type KeyedLoad,
@@ -30,7 +30,7 @@ const EMPTY_PUT_COST = putCost({ key: EMPTY_BYTES, value: EMPTY_BYTES } as PutRe
 const QUOTA_ADVICE =
   "Raise --quota-backend-bytes; or export the wanted state, delete the unwanted keys, compact, and import the file.";
 
-export interface CapacityParts extends Pick<Core, "runJob"> {
+export interface CapacityParts extends Pick<Common, "runJob"> {
   readonly keyspace: Keyspace;
   readonly options: Pick<MemberOptions, "quotaAutoCompaction">;
   readonly gate: NamespaceGate;

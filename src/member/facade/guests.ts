@@ -3,7 +3,7 @@ import { equalBytes, prefixEnd, successor } from "../../base/bytes.ts";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import type { AuthStore, KeySpan } from "../../state/auth/mod.ts";
-import type { AccessOptions } from "../core/mod.ts";
+import type { AccessOptions } from "../common/mod.ts";
 
 const RANGES_NAMED_MAX = 20;
 

@@ -10,12 +10,12 @@ import { base64, EMPTY_BYTES } from "../../base/bytes.ts";
 import { type Incarnation, isIncarnation, isSameIncarnation } from "../../cluster/membership/mod.ts";
 import type { Crypto } from "../../io/crypto.ts";
 import type { TokenClaims } from "../../io/tokens.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 
 /** Bytes of the digest of a password's hash. That hash is salted, so the digest does not help to guess the password. */
 const DIGEST_SIZE = 9;
 
-export interface JwtBindingParts extends Pick<Core, "replica"> {
+export interface JwtBindingParts extends Pick<Common, "replica"> {
   readonly crypto: Crypto;
   readonly history: () => Incarnation;
 }

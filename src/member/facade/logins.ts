@@ -11,13 +11,13 @@ import { VerifyOnlyError } from "../../io/tokens.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import {
   type AccessOptions,
-  type Core,
+  type Common,
   isPatient,
   type MemberError,
   OWN_SOURCE,
   type Patience,
   type Settle,
-} from "../core/mod.ts";
+} from "../common/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 import type { Closable, LogoutObstacle, SimpleTokens, TokenUse } from "../tokens/mod.ts";
 import type { CallerError } from "./callers.ts";
@@ -25,7 +25,7 @@ import { bindingOf, type JwtBindingParts } from "./jwt_binding.ts";
 import { type PasswordClient, PasswordQueue } from "./password_queue.ts";
 import { VerifiedPasswords } from "./verified_passwords.ts";
 
-export interface LoginsParts extends Pick<Core, "clock" | "log" | "replica">, JwtBindingParts {
+export interface LoginsParts extends Pick<Common, "clock" | "log" | "replica">, JwtBindingParts {
   readonly entropy: Entropy;
   readonly requests: Requests;
   readonly tokens: SimpleTokens;

@@ -6,7 +6,7 @@ import type { Outcome } from "../../state/apply/mod.ts";
 import { AlarmType, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { Reservation } from "../../transport/admission/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { alarmRequest, type Caller, type Patience, type Settle } from "../core/mod.ts";
+import { alarmRequest, type Caller, type Patience, type Settle } from "../common/mod.ts";
 import type { AdmittedWrite } from "../namespaces/mod.ts";
 
 /** The maximum attempts at one transaction. An attempt fails if another member raises its NOSPACE alarm meanwhile. */

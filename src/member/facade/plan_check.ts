@@ -2,7 +2,7 @@
 import { compareBytes, EMPTY_BYTES, equalBytes, startsWith } from "../../base/bytes.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { AlarmType } from "../../state/keyspace/mod.ts";
-import type { Caller, MemberOptions, WaitingCall } from "../core/mod.ts";
+import type { Caller, MemberOptions, WaitingCall } from "../common/mod.ts";
 import { isDefinitionKey, type KeyedLoad, scopesOf } from "../namespaces/mod.ts";
 import { type CapacityParts, forecastCapacity, type Verdict } from "./capacity_forecast.ts";
 

@@ -12,7 +12,7 @@ import { RESPONSE_COPY_SIZE_MAX, TXN_STEP_OPERATIONS } from "../../state/apply/m
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { NO_ROW, RECORD_FULL } from "../../state/mvcc/mod.ts";
 import { newRangeRequest, type RangeRequest, type RequestOp, type TxnRequest } from "../../transport/wire/mod.ts";
-import type { Caller } from "../core/mod.ts";
+import type { Caller } from "../common/mod.ts";
 import type { StateAccess } from "./state_access.ts";
 
 /** A row takes 8 bytes in a list that doubles as it grows. */

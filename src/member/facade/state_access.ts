@@ -11,7 +11,7 @@ import {
   type Patience,
   permittedSpans,
   type Replica,
-} from "../core/mod.ts";
+} from "../common/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
 /** Permission checks that do not depend on the data that a request reads or changes. */

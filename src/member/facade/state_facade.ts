@@ -30,7 +30,7 @@ import {
   SharedWork,
   usersOf,
   type WaitingCall,
-} from "../core/mod.ts";
+} from "../common/mod.ts";
 import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
 import { Logins, type LoginsParts } from "./logins.ts";
 import { MaintenanceWrites } from "./maintenance_writes.ts";

@@ -6,19 +6,19 @@ import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { LeaseListing, LeaseStatus } from "../../state/lease/mod.ts";
 import {
   type Caller,
-  type Core,
+  type Common,
   isRestricted,
   type MemberError,
   type Patience,
   repeatWhileOutdated,
-} from "../core/mod.ts";
+} from "../common/mod.ts";
 import type { LeaseDuties } from "../leases/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
 /** Leases written into a response in one step. */
 export const LEASES_PER_STEP = 4096;
 
-export interface StateLeasesParts extends Pick<Core, "clock" | "replica" | "ids" | "runJob"> {
+export interface StateLeasesParts extends Pick<Common, "clock" | "replica" | "ids" | "runJob"> {
   readonly requests: Requests;
   readonly duties: LeaseDuties;
   readonly hasLeader: () => boolean;

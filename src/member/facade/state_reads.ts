@@ -21,17 +21,17 @@ import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transpo
 import {
   accessVersion,
   type Caller,
-  type Core,
+  type Common,
   type EntryTimeline,
   isRestricted,
   type MemberError,
   READ_ONLY_TXN,
   repeatWhileOutdated,
   type WaitingCall,
-} from "../core/mod.ts";
+} from "../common/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
-export interface StateReadsParts extends Pick<Core, "clock" | "statistics" | "replica" | "runJob"> {
+export interface StateReadsParts extends Pick<Common, "clock" | "statistics" | "replica" | "runJob"> {
   readonly requests: Requests;
   readonly timeline: () => EntryTimeline;
 }

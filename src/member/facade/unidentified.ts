@@ -1,7 +1,7 @@
 import { type AuthError, NO_USER, type Requester } from "../../state/auth/mod.ts";
-import { type AccessOptions, type Caller, type Core, isRestricted, type Proof } from "../core/mod.ts";
+import { type AccessOptions, type Caller, type Common, isRestricted, type Proof } from "../common/mod.ts";
 
-export interface UnidentifiedParts extends Pick<Core, "replica"> {
+export interface UnidentifiedParts extends Pick<Common, "replica"> {
   readonly access: AccessOptions;
 }
 

@@ -1,7 +1,7 @@
 import type { AuthError, Requester } from "../../state/auth/mod.ts";
 import type { Verdict, WatchCreateRequest, WatchOwner, WatchStream } from "../../state/watch/mod.ts";
 import type { JobState } from "../../base/steps.ts";
-import { type AccessOptions, type Caller, type Core, isRestricted, usersNamed } from "../core/mod.ts";
+import { type AccessOptions, type Caller, type Common, isRestricted, usersNamed } from "../common/mod.ts";
 import type { Timer } from "../../io/clock.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { Timer } from "../../io/clock.ts";
  */
 export const WATCH_SUSPENSION_MS = 60_000;
 
-export interface WatchRightsParts extends Pick<Core, "clock" | "replica" | "runJob"> {
+export interface WatchRightsParts extends Pick<Common, "clock" | "replica" | "runJob"> {
   readonly access: AccessOptions;
 }
 

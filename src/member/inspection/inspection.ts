@@ -3,7 +3,7 @@ import { CANCELED } from "../../transport/rpc/call/mod.ts";
 import type { ReportingSteps } from "../../base/steps.ts";
 import type { ApplyError } from "../../state/apply/mod.ts";
 import { beginJob, type Job, jobOf, type JobState, type Steps } from "../../base/steps.ts";
-import { type Caller, repeatWhileOutdated, type Replica, type WaitingCall } from "../core/mod.ts";
+import { type Caller, repeatWhileOutdated, type Replica, type WaitingCall } from "../common/mod.ts";
 import { changesOf, type KeyChanges } from "./changes.ts";
 import { type FolderPage, type FolderQuery, listFolder } from "./folder.ts";
 import { type LeasePage, type LeaseQuery, listLeases } from "./leases.ts";

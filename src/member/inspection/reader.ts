@@ -5,7 +5,7 @@ import type { KeySpan } from "../../state/auth/mod.ts";
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { DeferredCopy, type RangeJob, RecordView, type Store } from "../../state/mvcc/mod.ts";
 import type { Lessor } from "../../state/lease/mod.ts";
-import { accessVersion, type Caller, permittedSpans, type Replica } from "../core/mod.ts";
+import { accessVersion, type Caller, permittedSpans, type Replica } from "../common/mod.ts";
 import { unite } from "../../base/key_spans.ts";
 
 /** Thrown by a step of an inspection that cannot continue. */

@@ -1,5 +1,5 @@
 import { Backoff } from "../../base/backoff.ts";
-import { MEMBER_ERROR_TEXTS, type MemberError } from "../core/mod.ts";
+import { MEMBER_ERROR_TEXTS, type MemberError } from "../common/mod.ts";
 import type { Majority } from "./majority.ts";
 import type { IntegrityParts } from "./parts.ts";
 import type { Quarantine } from "./quarantine.ts";

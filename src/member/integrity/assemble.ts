@@ -3,7 +3,7 @@
 import { hasServed } from "../../cluster/membership/mod.ts";
 import { DiskError } from "../../io/disk.ts";
 import { BoltError } from "../../storage/bolt/mod.ts";
-import { alarmRequest, type Core } from "../core/mod.ts";
+import { alarmRequest, type Common } from "../common/mod.ts";
 import type { PositionedSnapshot } from "../database/mod.ts";
 import { agreeWithPeers } from "./agreement.ts";
 import { CorruptionChecks } from "./corruption.ts";
@@ -37,9 +37,9 @@ export interface IntegritySubsystem {
   readonly openSnapshot: () => Promise<PositionedSnapshot>;
 }
 
-export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegritySubsystem {
+export function assembleIntegrity(common: Common, links: IntegrityLinks): IntegritySubsystem {
   const started = Promise.withResolvers<void>();
-  const parts = sharedParts(core, links, started.promise);
+  const parts = sharedParts(common, links, started.promise);
   const { options, tasks, memberId, settings, lineage } = parts;
   const majority = new Majority(parts);
   const rebuild = new StateRebuild(parts, majority);
@@ -58,7 +58,7 @@ export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegrityS
     const { scrub } = options;
     started.resolve();
     checks.start();
-    if (scrub && scrub.intervalMs > 0) tasks.run(() => scrubDatabase({ ...core, damage, settings: scrub }));
+    if (scrub && scrub.intervalMs > 0) tasks.run(() => scrubDatabase({ ...common, damage, settings: scrub }));
   };
   const onReady = (): void => {
     const isCompared = options.transport !== undefined && (settings.compactionIntervalMs > 0 || settings.checksAtStart);
@@ -81,11 +81,11 @@ export function assembleIntegrity(core: Core, links: IntegrityLinks): IntegrityS
   };
 }
 
-function sharedParts(core: Core, links: IntegrityLinks, whenStarted: Promise<void>): IntegrityParts {
-  const { options, keyspace, membership, memberId, replica, raft, directory, propose } = core;
+function sharedParts(common: Common, links: IntegrityLinks, whenStarted: Promise<void>): IntegrityParts {
+  const { options, keyspace, membership, memberId, replica, raft, directory, propose } = common;
   const noChecks = { checksAtStart: false, intervalMs: 0, compactionIntervalMs: 0 };
   return {
-    ...core,
+    ...common,
     ...links,
     whenStarted,
     settings: { ...noChecks, alarmsAtCompactions: true, repairsItself: true, ...options.corruptionChecks },
@@ -93,7 +93,7 @@ function sharedParts(core: Core, links: IntegrityLinks, whenStarted: Promise<voi
     peerIds: () => membership.list().map(({ id }) => id).filter((id) => id !== memberId),
     hasJoined: () => hasServed(raft.log.lastTerm),
     hash: (store, kind) =>
-      new Promise((done) => hashStore(core, store, kind, 0, (hash, revision) => done(hash && { ...hash, revision }))),
+      new Promise((done) => hashStore(common, store, kind, 0, (hash, revision) => done(hash && { ...hash, revision }))),
     wholeState: () =>
       replica.whenInstalled.then(() => replica.capture(() => positioned(keyspace.store, replica.appliedIndex))),
     raiseAlarm: (id) =>

@@ -1,6 +1,6 @@
 import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import type { HashKind, KeyValueHash, Store } from "../../state/mvcc/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 
 /** Why there is no hash at a revision. "unreadable": a value on this member's disk is damaged. */
 export type KvHashError = "compacted" | "future_revision" | "unreadable";
@@ -9,7 +9,7 @@ export type KvHashSettle = (hash: KeyValueHash | undefined, revision: number, er
 
 /** Hashes the revisions up to `upTo` in the background. If `upTo` is 0 or less, it hashes all. */
 export function hashStore(
-  { statistics, runJob, nowMs }: Core,
+  { statistics, runJob, nowMs }: Common,
   store: Store,
   kind: HashKind,
   upTo: number,

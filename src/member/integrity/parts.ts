@@ -1,7 +1,7 @@
 /** The dependencies of this folder's classes. `assemble.ts` gives all of them the same object. */
 import type { FailoverLog, Incarnation, OpenedData } from "../../cluster/membership/mod.ts";
 import type { HashKind, KeyValueHash, Store } from "../../state/mvcc/mod.ts";
-import type { Core, CorruptionOptions } from "../core/mod.ts";
+import type { Common, CorruptionOptions } from "../common/mod.ts";
 import type { Checkpointer } from "../database/mod.ts";
 import type { KvHashError } from "./kv_hash.ts";
 import type { Lineage } from "./lineage.ts";
@@ -61,7 +61,7 @@ export interface IntegrityLinks {
   readonly onFatal: (reason: Error) => void;
 }
 
-export interface IntegrityParts extends Core, IntegrityLinks {
+export interface IntegrityParts extends Common, IntegrityLinks {
   readonly settings: Required<CorruptionOptions>;
   readonly lineage: Lineage;
   /** Resolves when peers can be reached, and repairs may begin. */

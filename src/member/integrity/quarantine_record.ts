@@ -8,7 +8,7 @@
  * are kept as `db.diverged`, `db.diverged.2` and so on. Only an operator deletes them.
  */
 import type { Disk } from "../../io/disk.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import { readJsonFile, writeJsonFile } from "./json_file.ts";
 
 /** A value that could not be read: its revision, and the checksum with which it was written. */
@@ -44,11 +44,11 @@ const UNREADABLE: QuarantineRecord = { foundMs: 0, previousMs: 0, isOver: false,
 const NAME = "db.quarantine";
 
 export class QuarantineFile {
-  readonly #parts: Core;
+  readonly #parts: Common;
   #writing: Promise<void> = Promise.resolve();
   record: QuarantineRecord = NO_QUARANTINE;
 
-  constructor(parts: Core) {
+  constructor(parts: Common) {
     this.#parts = parts;
   }
 

@@ -1,7 +1,7 @@
 import { formatDuration } from "../../base/text/duration.ts";
 import { DiskError, type File } from "../../io/disk.ts";
 import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
-import type { Core, MemberOptions } from "../core/mod.ts";
+import type { Common, MemberOptions } from "../common/mod.ts";
 import { type Damage, verifyRows } from "./damage.ts";
 
 /**
@@ -13,7 +13,7 @@ const SCRUB_READ_SIZE = 1024 * 1024;
 /** Pause before the meta pages are read again, if a checkpoint was writing them. */
 const META_RETRY_MS = 100;
 
-export interface ScrubParts extends Core {
+export interface ScrubParts extends Common {
   readonly damage: Damage;
   readonly settings: NonNullable<MemberOptions["scrub"]>;
 }

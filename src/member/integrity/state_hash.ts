@@ -9,7 +9,7 @@ import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { RevisionCursor } from "../../state/mvcc/mod.ts";
 import { BUCKETS, captureState, KeyBucket, LeaseRows, otherBuckets } from "../database/mod.ts";
 import { jobOf, type Steps } from "../../base/steps.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 
 export type HashedState = Omit<Parameters<typeof captureState>[0], "index" | "term">;
 
@@ -17,7 +17,7 @@ export type HashedState = Omit<Parameters<typeof captureState>[0], "index" | "te
 export type HashSettle = (hash: number | undefined, revision: number) => void;
 
 /** Hashes the state in the background, as soon as no entry is half applied. */
-export function hashWhole({ replica, raft, statistics, runJob, nowMs }: Core, settle: HashSettle): void {
+export function hashWhole({ replica, raft, statistics, runJob, nowMs }: Common, settle: HashSettle): void {
   const startMs = nowMs();
   replica.whenWhole(() => {
     const { keyspace, membership } = replica;

@@ -4,7 +4,7 @@ import { JOB_STEP_BUDGET } from "../../base/limits.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import type { Store } from "../../state/mvcc/mod.ts";
 import { BoltDatabase } from "../../storage/bolt/mod.ts";
-import { ReplayedState } from "../core/mod.ts";
+import { ReplayedState } from "../common/mod.ts";
 import { heldValueFile, loadBeside, type LoadedState, yieldToOthers } from "../database/mod.ts";
 import { type Reference, REPLACE } from "./decide.ts";
 import type { Majority } from "./majority.ts";

@@ -1,7 +1,7 @@
 /** Assembles the tracking and the transfer of leadership. */
 
 import type { Peers } from "../cluster/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import { DiskHandOver, type DiskHandOverParts } from "./disk_hand_over.ts";
 import { LeaderTransfer } from "./leader_transfer.ts";
 import { Leadership, type LeadershipParts } from "./leadership.ts";
@@ -20,8 +20,8 @@ export interface LeadershipSubsystem {
   readonly handOver: () => Promise<void>;
 }
 
-export function assembleLeadership(core: Core, links: LeadershipLinks): LeadershipSubsystem {
-  const { raft, log, options: { tickMs, electionTicks } } = core;
+export function assembleLeadership(common: Common, links: LeadershipLinks): LeadershipSubsystem {
+  const { raft, log, options: { tickMs, electionTicks } } = common;
   const { peers, hasSpace } = links;
   const spaceRank = (id: bigint): number => [false, undefined, true].indexOf(hasSpace(id));
   /**
@@ -35,17 +35,17 @@ export function assembleLeadership(core: Core, links: LeadershipLinks): Leadersh
       .sort((a, b) => spaceRank(b.id) - spaceRank(a.id) || b.match - a.match).at(0)?.id;
   const transferTo = (target: bigint): void => {
     raft.transferLeader(target);
-    core.wake();
+    common.wake();
   };
   const leadership = new Leadership({
-    ...core,
+    ...common,
     tickMs,
     electionTicks,
     isActiveSince: (id, sinceMs) => peers.isActiveSince(id, sinceMs),
     isQuorumActiveSince: (sinceMs) => peers.isQuorumActiveSince(sinceMs),
     onLeading: links.onLeading,
   });
-  const transfer = new LeaderTransfer({ ...core, leader: () => raft.leader, transfer: transferTo, tickMs });
+  const transfer = new LeaderTransfer({ ...common, leader: () => raft.leader, transfer: transferTo, tickMs });
   const handOver = (): Promise<void> => {
     const target = successor();
     if (target === undefined || !leadership.isLeading) return Promise.resolve();
@@ -56,6 +56,6 @@ export function assembleLeadership(core: Core, links: LeadershipLinks): Leadersh
       })
     );
   };
-  const diskHandOver = new DiskHandOver({ ...core, ...links, successor, transfer: transferTo });
+  const diskHandOver = new DiskHandOver({ ...common, ...links, successor, transfer: transferTo });
   return { leadership, transfer, diskHandOver, handOver };
 }

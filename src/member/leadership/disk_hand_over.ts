@@ -1,8 +1,8 @@
 import { formatDuration } from "../../base/text/duration.ts";
 import { idText, quorumOf } from "../../cluster/membership/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 
-export interface DiskHandOverParts extends Core {
+export interface DiskHandOverParts extends Common {
   readonly successor: () => bigint | undefined;
   /** Asks a peer which members it can reach. The list is empty if it does not say. Never rejects. */
   readonly connectedIds: (id: bigint) => Promise<readonly bigint[]>;

@@ -1,8 +1,8 @@
 import { formatDuration } from "../../base/text/duration.ts";
 import { idText } from "../../cluster/membership/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 
-export interface LeaderTransferParts extends Pick<Core, "tasks" | "log" | "membership" | "memberId" | "timeoutMs"> {
+export interface LeaderTransferParts extends Pick<Common, "tasks" | "log" | "membership" | "memberId" | "timeoutMs"> {
   /** The leader as this member knows it. */
   readonly leader: () => bigint;
   /** Asks Raft to transfer leadership, which may fail silently. */

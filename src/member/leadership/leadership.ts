@@ -1,11 +1,11 @@
 import { formatDuration } from "../../base/text/duration.ts";
 import { type ConfState, type Entry, NO_MEMBER, type SoftState } from "../../cluster/raft/mod.ts";
 import { ElectionLog } from "./election_log.ts";
-import type { Core, MemberError } from "../core/mod.ts";
+import type { Common, MemberError } from "../common/mod.ts";
 import type { LearnerProgress } from "../cluster/mod.ts";
 
 export interface LeadershipParts
-  extends Pick<Core, "clock" | "log" | "raft" | "replica" | "statistics" | "impairments"> {
+  extends Pick<Common, "clock" | "log" | "raft" | "replica" | "statistics" | "impairments"> {
   readonly tickMs: number;
   readonly electionTicks: number;
   /** Whether a peer has been connected without interruption since before `sinceMs`. */

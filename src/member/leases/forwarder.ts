@@ -1,11 +1,11 @@
 import { NO_MEMBER, type Raft } from "../../cluster/raft/mod.ts";
 import { PEER_REQUESTS_MAX } from "../../cluster/peer/mod.ts";
-import { type Core, isPatient, type LeaseTime } from "../core/mod.ts";
+import { type Common, isPatient, type LeaseTime } from "../common/mod.ts";
 import { type Flight, type Forwarded, type Group, Lane, type LeaseRequest } from "./lane.ts";
 
 type Kind = LeaseRequest["kind"];
 
-export interface ForwarderParts extends Pick<Core, "tasks" | "memberId" | "timeoutMs"> {
+export interface ForwarderParts extends Pick<Common, "tasks" | "memberId" | "timeoutMs"> {
   readonly raft: Pick<Raft, "leader" | "term">;
   readonly electionTimeoutMs: number;
   /** Sends lease renewals and TTL queries to the leader. A call resolves to undefined if there was no response. */

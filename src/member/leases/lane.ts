@@ -1,4 +1,4 @@
-import type { MemberError, Patience } from "../core/mod.ts";
+import type { MemberError, Patience } from "../common/mod.ts";
 
 /** A lease renewal (keep-alive), or a query of the remaining TTL. Only the leader can serve it. */
 export interface LeaseRequest {

@@ -3,7 +3,7 @@ import type { Timer } from "../../io/clock.ts";
 import { LeaseCheckpointRequestSchema, LeaseRevokeRequestSchema } from "../../gen/etcdserverpb/lease_pb.ts";
 import { LEASE_CHECKPOINTS_MAX, LEASE_EXPIRED_MAX, type LeaseCheckpoint } from "../../state/lease/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { type Core, type LeaseTime, NO_DEADLINE, type Patience } from "../core/mod.ts";
+import { type Common, type LeaseTime, NO_DEADLINE, type Patience } from "../common/mod.ts";
 import { type ForwarderParts, LeaseForwarder } from "./forwarder.ts";
 import type { LeaseRequest } from "./lane.ts";
 import { RenewalRecord } from "./renewal_record.ts";
@@ -12,7 +12,7 @@ import { RenewalRecord } from "./renewal_record.ts";
 const LEASES_RETRIED_MAX = 4096;
 
 export interface LeaseDutiesParts
-  extends ForwarderParts, Pick<Core, "clock" | "keyspace" | "statistics" | "linearizableRead" | "whenCaughtUp"> {
+  extends ForwarderParts, Pick<Common, "clock" | "keyspace" | "statistics" | "linearizableRead" | "whenCaughtUp"> {
   /** This member leads, and its state holds all that was committed before. */
   readonly isLeader: () => boolean;
   /**

@@ -1,5 +1,5 @@
 import type { Clock } from "../../io/clock.ts";
-import type { MemberError, Statistics } from "../core/mod.ts";
+import type { MemberError, Statistics } from "../common/mod.ts";
 
 /** Failed or late lease renewals are reported until there has been none for this long. */
 const RECENT_MS = 60_000;

@@ -5,11 +5,11 @@ import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { RaftRequest } from "../../transport/wire/mod.ts";
-import type { Core, EntryTimeline } from "../core/mod.ts";
+import type { Common, EntryTimeline } from "../common/mod.ts";
 import type { Driver } from "../../replication/mod.ts";
 import { ValuePrefetch } from "./value_prefetch.ts";
 
-export interface ApplyQueueParts extends Pick<Core, "clock" | "replica" | "ids" | "proposals"> {
+export interface ApplyQueueParts extends Pick<Common, "clock" | "replica" | "ids" | "proposals"> {
   readonly driver: Driver;
   readonly applier: Applier;
   readonly timeline: EntryTimeline;

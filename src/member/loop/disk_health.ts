@@ -2,11 +2,11 @@ import { formatDuration } from "../../base/text/duration.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import { within } from "../../io/clock.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { LogWriter } from "../../replication/mod.ts";
 
-export interface DiskHealthParts extends Core {
+export interface DiskHealthParts extends Common {
   readonly writer: LogWriter;
   readonly leadership: Leadership;
   /** Whether something that applying needs, other than the current WAL write, waits for this member's disk. */

@@ -3,7 +3,7 @@ import type { Histogram } from "../../base/histogram.ts";
 import { type ConfState, NO_MEMBER, type Snapshot } from "../../cluster/raft/mod.ts";
 import type { WalSnapshot } from "../../storage/wal/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply_queue.ts";
-import { type Core, EntryTimeline, heldLogSizeMax, Jobs, logMemorySizeMax, TurnClock } from "../core/mod.ts";
+import { type Common, EntryTimeline, heldLogSizeMax, Jobs, logMemorySizeMax, TurnClock } from "../common/mod.ts";
 import type { Copies } from "../database/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { Capacity } from "../space/mod.ts";
@@ -12,7 +12,7 @@ import type { WalCatchUp } from "./wal_catch_up.ts";
 
 export interface LoopParts
   extends
-    Core,
+    Common,
     Pick<DriverParts, "wal" | "send" | "honorsFences" | "reconfiguration" | "saveSnapshot" | "logHold">,
     Omit<ApplyQueueParts, "driver" | "onEmptyEntry" | "onLoaded" | "timeline"> {
   readonly leadership: Leadership;

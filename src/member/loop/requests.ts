@@ -16,7 +16,7 @@ import {
   type RequestIds,
   type Settle,
   type Source,
-} from "../core/mod.ts";
+} from "../common/mod.ts";
 
 /**
  * Committed entries that wait to be applied; with more, new proposals are rejected with "too many requests" (as etcd).

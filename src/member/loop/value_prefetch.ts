@@ -1,7 +1,7 @@
 import { expectedRows } from "../../state/apply/mod.ts";
 import { type Load, RECORD_FULL } from "../../state/mvcc/mod.ts";
 import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
-import type { Replica } from "../core/mod.ts";
+import type { Replica } from "../common/mod.ts";
 
 /** Bytes of values held for entries that are not applied yet. Further entries read theirs when they are applied. */
 const PREFETCHED_SIZE_MAX = 16 << 20;

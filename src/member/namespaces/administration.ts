@@ -9,7 +9,7 @@ import {
   type RequestOpSchema,
   TxnRequestSchema,
 } from "../../gen/etcdserverpb/kv_pb.ts";
-import type { Caller, MemberError, Settle } from "../core/mod.ts";
+import type { Caller, MemberError, Settle } from "../common/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 import {
   type ChildDefinition,

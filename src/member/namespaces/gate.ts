@@ -13,7 +13,7 @@ import {
   type Patience,
   type Replica,
   type WaitingCall,
-} from "../core/mod.ts";
+} from "../common/mod.ts";
 import { Directory, type DirectoryParts } from "./directory.ts";
 import { type KeyedLoad, TenantForecast } from "./forecast.ts";
 import { Grantors, TenantSet } from "./grantors.ts";

@@ -6,7 +6,7 @@
  */
 import { bytesFromLatin1, latin1 } from "../../base/bytes.ts";
 import type { AuthStore, KeySpan } from "../../state/auth/mod.ts";
-import { type Caller, usersOf } from "../core/mod.ts";
+import { type Caller, usersOf } from "../common/mod.ts";
 import type { Directory } from "./directory.ts";
 import type { Namespace } from "./namespace.ts";
 import { spanReachesInto } from "./ranges.ts";

@@ -3,7 +3,7 @@ import { MAINTENANCE_METADATA } from "../../base/namespace_limits.ts";
 import { isPermittedSoFar, leaseAccess } from "../../state/apply/mod.ts";
 import type { AuthError, KeySpan, Requester } from "../../state/auth/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
-import { type Caller, checkAdmin, isRestricted, permittedSpans, type WaitingCall } from "../core/mod.ts";
+import { type Caller, checkAdmin, isRestricted, permittedSpans, type WaitingCall } from "../common/mod.ts";
 
 export type AccessKind = "read" | "write";
 

@@ -13,7 +13,7 @@ import {
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Caller, Read } from "../core/mod.ts";
+import type { Caller, Read } from "../common/mod.ts";
 import type { StateFacade } from "../facade/mod.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
 import { rangeId, rangeText, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";

@@ -1,6 +1,6 @@
 /** Assembles compaction, the limits on writes by free disk space and memory, and the monitoring of the quota. */
 
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import { startAutoCompaction } from "./auto_compaction.ts";
 import { Capacity, type CapacityLinks } from "./capacity.ts";
 import { CompactionQueue, type CompactionQueueParts } from "./compaction_queue.ts";
@@ -17,15 +17,15 @@ export interface SpaceSubsystem {
   readonly capacity: Capacity;
 }
 
-export function assembleSpace(core: Core, links: SpaceLinks): SpaceSubsystem {
-  const { compactionRetention, compactionBatchLimit, compactionSleepMs, quotaAlarmAutoDisarm = false } = core.options;
-  const alarm = new SpaceAlarm(core);
-  const compacting = { ...core, ...links, revision: () => core.keyspace.store.revision };
+export function assembleSpace(common: Common, links: SpaceLinks): SpaceSubsystem {
+  const { compactionRetention, compactionBatchLimit, compactionSleepMs, quotaAlarmAutoDisarm = false } = common.options;
+  const alarm = new SpaceAlarm(common);
+  const compacting = { ...common, ...links, revision: () => common.keyspace.store.revision };
   return {
     alarm,
-    monitor: new SpaceMonitor({ ...core, alarm, quotaAlarmAutoDisarm }),
-    compactions: new CompactionQueue({ ...core, ...links, compactionBatchLimit, compactionSleepMs }),
+    monitor: new SpaceMonitor({ ...common, alarm, quotaAlarmAutoDisarm }),
+    compactions: new CompactionQueue({ ...common, ...links, compactionBatchLimit, compactionSleepMs }),
     startAutoCompaction: () => compactionRetention && startAutoCompaction(compactionRetention, compacting),
-    capacity: new Capacity(core, links),
+    capacity: new Capacity(common, links),
   };
 }

@@ -7,9 +7,9 @@ import { formatDuration } from "../../base/text/duration.ts";
 import { CompactionRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import type { LogFields } from "../../io/log.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { CompactionRetention, Core } from "../core/mod.ts";
+import type { Common, CompactionRetention } from "../common/mod.ts";
 
-export interface AutoCompactionParts extends Pick<Core, "tasks" | "log" | "isLeader" | "propose"> {
+export interface AutoCompactionParts extends Pick<Common, "tasks" | "log" | "isLeader" | "propose"> {
   /** The store's revision. */
   readonly revision: () => number;
   /**
@@ -84,7 +84,7 @@ function revisionPolicy(revisions: number, { revision }: AutoCompactionParts): P
 
 /** Proposes a compaction and logs it. A revision that is already compacted counts as a success. */
 export function compact(
-  { tasks, log, propose }: Pick<Core, "tasks" | "log" | "propose">,
+  { tasks, log, propose }: Pick<Common, "tasks" | "log" | "propose">,
   mode: "periodic" | "revision" | "quota",
   revision: number,
   fields: LogFields,

@@ -1,7 +1,7 @@
 import type { Message } from "../../cluster/raft/mod.ts";
-import { backlogSizeMax, type Core, walBacklogSizeMax } from "../core/mod.ts";
+import { backlogSizeMax, type Common, walBacklogSizeMax } from "../common/mod.ts";
 
-export interface BacklogParts extends Pick<Core, "options" | "raft" | "replica"> {
+export interface BacklogParts extends Pick<Common, "options" | "raft" | "replica"> {
   /** The memory of the entries that are not durable in the WAL yet, in bytes. */
   readonly walBacklogSize: () => number;
   /** Whether a repair is running. It needs this member to keep applying entries, although checkpoints may fail. */

@@ -37,7 +37,7 @@ import {
   SHARE_END_RATIO,
 } from "./capacity_model.ts";
 import { type Ledger, planOf } from "../database/mod.ts";
-import { type Core, memoryLimitOf, type MemorySizes, SNAPSHOT_RETRY_MS } from "../core/mod.ts";
+import { type Common, memoryLimitOf, type MemorySizes, SNAPSHOT_RETRY_MS } from "../common/mod.ts";
 import { compact } from "./auto_compaction.ts";
 import { Backlog, type BacklogParts } from "./backlog.ts";
 import { type CapacityView, logChanges, type Refusal } from "./capacity_view.ts";
@@ -100,7 +100,7 @@ interface Call {
 export class Capacity {
   readonly peers: PeerCapacity;
   readonly backlog: Backlog;
-  readonly #parts: Core & CapacityLinks;
+  readonly #parts: Common & CapacityLinks;
   readonly #reclaimer: Reclaimer | undefined;
   readonly #backoff = new Backoff(BACKLOG_PATIENCE_MS, HAND_OVER_PAUSE_MS_MAX);
   #view: CapacityView;
@@ -131,8 +131,8 @@ export class Capacity {
   /** Calls for which no compaction can make space in the quota. */
   readonly #futile = new WeakSet<Call>();
 
-  constructor(core: Core, links: CapacityLinks) {
-    const parts = this.#parts = { ...core, ...links };
+  constructor(common: Common, links: CapacityLinks) {
+    const parts = this.#parts = { ...common, ...links };
     this.backlog = new Backlog(parts);
     this.#catchUpSize = CATCH_UP_SHARE * links.walUnusedSize();
     const sizes = { file: links.ledger(), memory: this.#memorySizes() };
@@ -142,7 +142,7 @@ export class Capacity {
       return { isShort: isShort(this.#view), isTight: isTight(diskUse(file)) || isTight(memoryUse(memory)) };
     };
     const peers = this.peers = new PeerCapacity({ ...parts, own });
-    this.#reclaimer = core.options.quotaAutoCompaction
+    this.#reclaimer = common.options.quotaAutoCompaction
       ? new Reclaimer({ ...parts, peers, needs: () => this.#needs(), onFutile: () => this.#onFutile() })
       : undefined;
   }

@@ -1,6 +1,6 @@
 /**
  * The capacity model: pure functions from what a member has measured to its state and its next action. Sizes are in
- * bytes. The database's `Ledger` accounts for the disk, and core/memory_limits.ts divides the memory.
+ * bytes. The database's `Ledger` accounts for the disk, and common/memory_limits.ts divides the memory.
  *
  * The disk and the memory each have a `Level`. The disk's reserve is free space that should stay unused
  * (storage/free_space.ts). Unevictable data is the part of the state that must stay in memory, such as the keys.
@@ -26,7 +26,7 @@ import {
   SLACK,
   stateSize,
   unevictableSizeMax,
-} from "../core/mod.ts";
+} from "../common/mod.ts";
 import {
   freeSizeAfterAppend,
   isRewriteDue,

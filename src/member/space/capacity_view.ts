@@ -5,7 +5,7 @@ import { type Condition, conditionOf, statusErrorsOf } from "../../base/conditio
 import type { Logger } from "../../io/log.ts";
 import { type CapacityState, Level } from "./capacity_model.ts";
 import { type Ledger, neededCapacity } from "../database/mod.ts";
-import { type MemberError, type MemorySizes, unevictableSizeMax } from "../core/mod.ts";
+import { type MemberError, type MemorySizes, unevictableSizeMax } from "../common/mod.ts";
 
 export type Refusal = Extract<MemberError, "disk_full" | "memory_full" | "no_quorum_space" | "too_many_requests">;
 

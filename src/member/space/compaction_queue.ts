@@ -1,9 +1,9 @@
 import { formatDuration } from "../../base/text/duration.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { pacedCompaction } from "./paced_compaction.ts";
-import { type Core, type DatabaseSizes, sizeFields } from "../core/mod.ts";
+import { type Common, type DatabaseSizes, sizeFields } from "../common/mod.ts";
 
-export interface CompactionQueueParts extends Pick<Core, "clock" | "log" | "statistics" | "runJob"> {
+export interface CompactionQueueParts extends Pick<Common, "clock" | "log" | "statistics" | "runJob"> {
   /** See MemberOptions. */
   readonly compactionBatchLimit: number;
   readonly compactionSleepMs: number;

@@ -6,7 +6,7 @@
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { parseObject } from "../../base/text/json_text.ts";
 import { idFromText, idText, quorumOf } from "../../cluster/membership/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 
 /** A full member repeats its report at this interval. A report expires after four intervals. */
 const REPORT_INTERVAL_MS = 1000;
@@ -18,7 +18,7 @@ export interface CapacityReport {
   readonly isTight: boolean;
 }
 
-export interface PeerCapacityParts extends Pick<Core, "raft" | "membership" | "memberId" | "nowMs"> {
+export interface PeerCapacityParts extends Pick<Common, "raft" | "membership" | "memberId" | "nowMs"> {
   readonly own: () => CapacityReport;
   readonly isActive: (id: bigint) => boolean;
   /** Sends a report, and resolves to the peer's, or to undefined if the peer does not respond. Never rejects. */

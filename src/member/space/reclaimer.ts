@@ -5,7 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { sizeToReclaim, triggerOf, type Use } from "./capacity_model.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import { compact } from "./auto_compaction.ts";
 import { type CompactionPoint, HistorySurvey } from "./history_survey.ts";
 import type { PeerCapacity } from "./peer_capacity.ts";
@@ -29,7 +29,7 @@ export interface Need extends Use {
   readonly isAwaited: boolean;
 }
 
-export interface ReclaimerParts extends Pick<Core, "tasks" | "log" | "keyspace" | "isLeader" | "propose" | "runJob"> {
+export interface ReclaimerParts extends Pick<Common, "tasks" | "log" | "keyspace" | "isLeader" | "propose" | "runJob"> {
   readonly peers: PeerCapacity;
   /** Returns the current usage of each resource. One is omitted while a running compaction distorts its usage. */
   readonly needs: () => readonly Need[];

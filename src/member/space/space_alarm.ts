@@ -1,8 +1,8 @@
 import { formatSize } from "../../base/text/size.ts";
 import { AlarmType } from "../../state/keyspace/mod.ts";
-import { alarmRequest, type Core } from "../core/mod.ts";
+import { alarmRequest, type Common } from "../common/mod.ts";
 
-export type SpaceAlarmParts = Pick<Core, "log" | "keyspace" | "memberId" | "membership" | "propose">;
+export type SpaceAlarmParts = Pick<Common, "log" | "keyspace" | "memberId" | "membership" | "propose">;
 
 /** This member's NOSPACE alarm, raised and cleared through the log like any other change. */
 export class SpaceAlarm {

@@ -1,7 +1,7 @@
 import { QUOTA_WARNING_RATIO } from "../../base/thresholds.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { jobOf, type JobState } from "../../base/steps.ts";
-import { type Core, MARGIN } from "../core/mod.ts";
+import { type Common, MARGIN } from "../common/mod.ts";
 import { type PrefixSize, surveyPrefixes } from "./prefix_survey.ts";
 import type { SpaceAlarm } from "./space_alarm.ts";
 
@@ -9,7 +9,7 @@ import type { SpaceAlarm } from "./space_alarm.ts";
 const SURVEY_NAMED_MAX = 5;
 
 export interface SpaceMonitorParts
-  extends Pick<Core, "tasks" | "log" | "keyspace" | "memberId" | "runJob" | "options"> {
+  extends Pick<Common, "tasks" | "log" | "keyspace" | "memberId" | "runJob" | "options"> {
   readonly alarm: SpaceAlarm;
   /** Whether the alarm is cleared once there is space again. */
   readonly quotaAlarmAutoDisarm: boolean;

@@ -15,7 +15,7 @@ import {
   type MemberOptions,
   PROGRESS_INTERVAL_MS,
   ReplayedState,
-} from "../core/mod.ts";
+} from "../common/mod.ts";
 import { utf8 } from "../../base/bytes.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import { ConfChangeSchema, ConfChangeType as ConfChangeTypeProto } from "../../gen/raftpb/raft_pb.ts";

@@ -1,6 +1,6 @@
 import { formatSize } from "../../base/text/size.ts";
 import type { Logger } from "../../io/log.ts";
-import { sizeFields } from "../core/mod.ts";
+import { sizeFields } from "../common/mod.ts";
 import type { MemberDatabase } from "../database/mod.ts";
 
 /**

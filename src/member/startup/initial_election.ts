@@ -1,9 +1,9 @@
 import { idText } from "../../cluster/membership/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import type { Loop } from "../loop/mod.ts";
 import type { Peers } from "../cluster/mod.ts";
 
-export interface InitialElectionParts extends Pick<Core, "clock" | "log" | "memberId"> {
+export interface InitialElectionParts extends Pick<Common, "clock" | "log" | "memberId"> {
   readonly electionTicks: number;
   readonly peers: Peers;
   readonly loop: Loop;

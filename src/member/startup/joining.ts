@@ -20,7 +20,7 @@ import {
 } from "../../cluster/membership/mod.ts";
 import type { AskUrl, PeerResponse } from "../../cluster/peer/mod.ts";
 import { learnersProblem } from "../cluster/mod.ts";
-import type { ClusterOrigin, ExistingCluster, InitialMember } from "../core/mod.ts";
+import type { ClusterOrigin, ExistingCluster, InitialMember } from "../common/mod.ts";
 import { PeerUrlComparison } from "./peer_urls.ts";
 
 export interface JoiningParts {

@@ -5,13 +5,13 @@
 import { hex } from "../../base/bytes.ts";
 import { Floor, hasServed, idFromText, idText, type OpenedData } from "../../cluster/membership/mod.ts";
 import { EntryType } from "../../cluster/raft/mod.ts";
-import type { Core, MemberOptions } from "../core/mod.ts";
+import type { Common, MemberOptions } from "../common/mod.ts";
 import type { FailoverFile } from "./failover_file.ts";
 import { IncarnationFile } from "./incarnation_file.ts";
 
 const MARK_SIZE = 8;
 
-export interface OpenedDataParts extends Pick<Core, "clusterId" | "raft" | "keyspace" | "membership"> {
+export interface OpenedDataParts extends Pick<Common, "clusterId" | "raft" | "keyspace" | "membership"> {
   readonly dataDirectory: string;
   readonly failover: FailoverFile;
   /**

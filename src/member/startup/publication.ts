@@ -4,13 +4,13 @@ import { Repeats } from "../../base/repeats.ts";
 import { ClusterMemberAttrSetRequestSchema } from "../../gen/membershippb/membership_pb.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Core, MemberError } from "../core/mod.ts";
+import type { Common, MemberError } from "../common/mod.ts";
 import type { Requests } from "../loop/mod.ts";
 
 /** The pause before a retry. Proposals may fail at once while the member installs a snapshot and catches up. */
 const RETRY_MS = 250;
 
-export interface PublicationParts extends Pick<Core, "tasks" | "log" | "memberId" | "clusterId" | "timeoutMs"> {
+export interface PublicationParts extends Pick<Common, "tasks" | "log" | "memberId" | "clusterId" | "timeoutMs"> {
   readonly name: string;
   readonly clientUrls: readonly string[];
   readonly requests: Requests;

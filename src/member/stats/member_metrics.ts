@@ -12,11 +12,11 @@ import {
   statusErrorsOf,
 } from "../../base/conditions/condition.ts";
 import type { Raft } from "../../cluster/raft/mod.ts";
-import type { Core, ProcessStatistics } from "../core/mod.ts";
+import type { Common, ProcessStatistics } from "../common/mod.ts";
 import { READING_NAMES, Readings, type Sources } from "./readings.ts";
 import { Series } from "./series.ts";
 
-export interface MemberMetricsParts extends Pick<Core, "tasks" | "raft" | "memberId" | "membership"> {
+export interface MemberMetricsParts extends Pick<Common, "tasks" | "raft" | "memberId" | "membership"> {
   readonly conditions: () => Condition[];
   readonly activePeerIds: () => bigint[];
   readonly host: () => ProcessStatistics;

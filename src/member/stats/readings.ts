@@ -1,6 +1,6 @@
 import type { Histogram } from "../../base/histogram.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { DatabaseSizes, ProcessStatistics, Statistics } from "../core/mod.ts";
+import type { DatabaseSizes, ProcessStatistics, Statistics } from "../common/mod.ts";
 import type { StateUsage } from "../facade/mod.ts";
 
 /** The inputs of one sample. */

@@ -8,7 +8,7 @@
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { parseObject } from "../../base/text/json_text.ts";
 import { type Incarnation, quorumOf, votersOf } from "../../cluster/membership/mod.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import { decodePage, encodePage } from "./page.ts";
 import type { TokenTable } from "./table.ts";
 
@@ -37,7 +37,7 @@ interface Peer {
   logoutIndex: number;
 }
 
-export interface TokenExchangeParts extends Pick<Core, "tasks" | "memberId" | "membership" | "raft"> {
+export interface TokenExchangeParts extends Pick<Common, "tasks" | "memberId" | "membership" | "raft"> {
   readonly table: TokenTable;
   readonly history: () => Incarnation;
   /** The peer is connected, and its log is not known to differ from this member's. */

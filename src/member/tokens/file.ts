@@ -8,14 +8,14 @@ import { assert } from "../../base/assert.ts";
 import type { Incarnation } from "../../cluster/membership/mod.ts";
 import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
 import { DiskError, type File } from "../../io/disk.ts";
-import type { Core } from "../core/mod.ts";
+import type { Common } from "../common/mod.ts";
 import { decodePage, encodePage, LINE_FEED } from "./page.ts";
 import type { TokenTable } from "./table.ts";
 
 /** The file is rewritten when it has grown to twice its size at the last rewrite, and by this much more. */
 const SLACK_SIZE = 256 * 1024;
 
-export interface TokenFileParts extends Pick<Core, "options" | "clock" | "log" | "keyspace"> {
+export interface TokenFileParts extends Pick<Common, "options" | "clock" | "log" | "keyspace"> {
   readonly table: TokenTable;
   readonly history: () => Incarnation;
 }

@@ -7,7 +7,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { within } from "../../io/clock.ts";
 import { type Outcome, withLoginFields } from "../../state/apply/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { type Core, type MemberError, TRUSTED_TOKENS_MS } from "../core/mod.ts";
+import { type Common, type MemberError, TRUSTED_TOKENS_MS } from "../common/mod.ts";
 import type { TokenExchange } from "./exchange.ts";
 import { isHashedKey } from "./names.ts";
 
@@ -16,7 +16,7 @@ const CONFIRMATION_MS_MAX = 1.25 * TRUSTED_TOKENS_MS;
 const CONFIRMATION_INTERVAL_MS = 50;
 
 export interface LogoutsParts
-  extends Pick<Core, "clock" | "tasks" | "keyspace" | "membership" | "memberId" | "propose"> {
+  extends Pick<Common, "clock" | "tasks" | "keyspace" | "membership" | "memberId" | "propose"> {
   /**
    * Whether the peer supported logouts when it was last connected. Undefined if it has not been connected since this
    * start.

@@ -4,7 +4,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Crypto } from "../../io/crypto.ts";
 import type { AppliedLogin, TokenListener } from "../../state/apply/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
-import type { MemberOptions } from "../core/mod.ts";
+import type { MemberOptions } from "../common/mod.ts";
 import { digestOf, hashedKeyOf, isHashedKey } from "./names.ts";
 
 /** The default TTL of a simple token (etcd's value). */

@@ -6,7 +6,7 @@ import { AuthUserChangePasswordRequestSchema } from "../../gen/etcdserverpb/auth
 import { within } from "../../io/clock.ts";
 import { failed, type LoginFields, type Outcome } from "../../state/apply/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Core, MemberError, Patience } from "../core/mod.ts";
+import type { Common, MemberError, Patience } from "../common/mod.ts";
 import { TokenExchange, type TokenExchangeParts } from "./exchange.ts";
 import { TokenFile, type TokenFileParts } from "./file.ts";
 import { type LogoutObstacle, Logouts, type LogoutsParts } from "./logouts.ts";
@@ -31,8 +31,8 @@ export interface SimpleTokensParts
     TokenFileParts,
     LogoutsParts,
     Omit<TokenExchangeParts, "onFetched">,
-    Pick<Core, "replica" | "linearizableRead"> {
-  readonly proposeAsRoot: Core["propose"];
+    Pick<Common, "replica" | "linearizableRead"> {
+  readonly proposeAsRoot: Common["propose"];
 }
 
 interface Waiter {

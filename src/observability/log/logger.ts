@@ -87,7 +87,7 @@ interface Channel {
 }
 
 /** The state that a logger shares with its named loggers. */
-interface LogCore {
+interface LogSink {
   rank: number;
   readonly sampler: Sampler;
   readonly repeats: Repeats;
@@ -96,24 +96,24 @@ interface LogCore {
 }
 
 class ChannelLogger implements ProcessLogger {
-  readonly #core: LogCore;
+  readonly #sink: LogSink;
   readonly #name: string;
 
-  constructor(core: LogCore, name: string) {
-    this.#core = core;
+  constructor(sink: LogSink, name: string) {
+    this.#sink = sink;
     this.#name = name;
   }
 
   get isDropping(): boolean {
-    return this.#core.channels.some(({ output }) => output.isDropping);
+    return this.#sink.channels.some(({ output }) => output.isDropping);
   }
 
   get droppedCount(): number {
-    return this.#core.channels.reduce((sum, { output }) => sum + output.droppedCount, 0);
+    return this.#sink.channels.reduce((sum, { output }) => sum + output.droppedCount, 0);
   }
 
   isEnabled(level: LogLevel): boolean {
-    return RANKS[level] >= this.#core.rank && this.#core.channels.length > 0;
+    return RANKS[level] >= this.#sink.rank && this.#sink.channels.length > 0;
   }
 
   debug(message: string, fields?: LogFields): void {
@@ -137,19 +137,19 @@ class ChannelLogger implements ProcessLogger {
   }
 
   named(name: string): Logger {
-    return new ChannelLogger(this.#core, this.#name === "" ? name : `${this.#name}.${name}`);
+    return new ChannelLogger(this.#sink, this.#name === "" ? name : `${this.#name}.${name}`);
   }
 
   setLevel(level: LogLevel): void {
-    this.#core.rank = RANKS[level];
+    this.#sink.rank = RANKS[level];
   }
 
   endQuietStart(): void {
-    for (const channel of this.#core.channels) channel.isQuiet = false;
+    for (const channel of this.#sink.channels) channel.isQuiet = false;
   }
 
   reopen(): void {
-    for (const { output } of this.#core.channels) {
+    for (const { output } of this.#sink.channels) {
       output.reopen().catch((error) =>
         this.error("cannot reopen the log file; continuing with the old one", { error })
       );
@@ -157,16 +157,16 @@ class ChannelLogger implements ProcessLogger {
   }
 
   async flush(): Promise<void> {
-    await Promise.all(this.#core.channels.map(({ output }) => output.flush()));
+    await Promise.all(this.#sink.channels.map(({ output }) => output.flush()));
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#core.channels.map(({ output }) => output.close()));
+    await Promise.all(this.#sink.channels.map(({ output }) => output.close()));
   }
 
   #write(level: LogLevel, message: string, fields: LogFields | undefined, isRoutine: boolean = false): void {
     if (!this.isEnabled(level)) return;
-    const { sampler, repeats, clock, channels } = this.#core;
+    const { sampler, repeats, clock, channels } = this.#sink;
     if (level === "warn" || level === "error") {
       const suppressedCount = repeats.admit(message, performance.now());
       if (suppressedCount === undefined) return;

@@ -4,7 +4,7 @@ import { KEELSON_VERSION } from "../../../src/base/version.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ConsoleMode, Inspect, Role, Severity } from "../../../src/gen/keelson/v1/inspect_pb.ts";
-import { NO_PROCESS_STATISTICS } from "../../../src/member/core/process_statistics.ts";
+import { NO_PROCESS_STATISTICS } from "../../../src/member/common/process_statistics.ts";
 import { Histogram } from "../../../src/base/histogram.ts";
 import { Code, RpcError } from "../../../src/transport/rpc/call/mod.ts";
 import { TestMember } from "../../harness/member.ts";

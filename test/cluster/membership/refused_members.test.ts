@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { silentLogger } from "../../../src/io/log.ts";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
-import { ReplayedState } from "../../../src/member/core/replayed_state.ts";
+import { ReplayedState } from "../../../src/member/common/replayed_state.ts";
 import { Membership } from "../../../src/cluster/membership/mod.ts";
 import { EntryType } from "../../../src/cluster/raft/mod.ts";
 import { addLearner, addVoter, promote, publish, remove, update } from "../../harness/membership_entries.ts";

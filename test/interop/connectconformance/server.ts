@@ -10,7 +10,7 @@ import { calledBy } from "../../../src/api/mod.ts";
 import { ClientServer } from "../../../src/http/mod.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { systemNetwork } from "../../../src/io/system/mod.ts";
-import { ANONYMOUS } from "../../../src/member/core/caller.ts";
+import { ANONYMOUS } from "../../../src/member/common/caller.ts";
 import { Security } from "../../../src/transport/tls/mod.ts";
 import { startDoors, tcpUrl } from "../../http/support.ts";
 import { Definitions, type ServerRequest } from "./definitions.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { PromotionResponse } from "../../../src/member/cluster/peer_client.ts";
 import { Promotions } from "../../../src/member/cluster/promotions.ts";
 import type { ReconfigurationSettle } from "../../../src/member/cluster/reconfiguration.ts";
-import { Statistics } from "../../../src/member/core/statistics.ts";
+import { Statistics } from "../../../src/member/common/statistics.ts";
 import { NO_MEMBER } from "../../../src/cluster/raft/mod.ts";
 import { TaskGroup } from "../../../src/io/tasks.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { LogHolds } from "../../../src/member/cluster/log_holds.ts";
 import { SnapshotSender } from "../../../src/member/cluster/snapshot_sender.ts";
-import { SNAPSHOT_RETRY_MS } from "../../../src/member/core/mod.ts";
+import { SNAPSHOT_RETRY_MS } from "../../../src/member/common/mod.ts";
 import type { SnapshotView } from "../../../src/cluster/peer/mod.ts";
 import { type Message, MessageType, newMessage } from "../../../src/cluster/raft/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Core } from "../../../src/member/core/mod.ts";
+import type { Common } from "../../../src/member/common/mod.ts";
 import { loadBeside } from "../../../src/member/database/load_beside.ts";
 import { revisionKey } from "../../../src/state/mvcc/mod.ts";
 import { seededEntropy } from "../../harness/member.ts";
@@ -13,8 +13,8 @@ async function load(revisions: number[]): Promise<RecordingLog> {
   const database = await opened(await fileOf(new Map([["key", rows]])));
   const log = new RecordingLog(), clock = new SimulatedClock({ readingMs: 5000 });
   const options = { electionTicks: 10, tickMs: 100, entropy: seededEntropy(1) };
-  const core = { options, log, clock, tasks: { throwIfStopped() {} } } as unknown as Core;
-  await clock.run(loadBeside(core, database, undefined));
+  const common = { options, log, clock, tasks: { throwIfStopped() {} } } as unknown as Common;
+  await clock.run(loadBeside(common, database, undefined));
   return log;
 }
 

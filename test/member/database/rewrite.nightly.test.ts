@@ -7,7 +7,7 @@ import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { type MessageBody, pathOf, startUnary, type UnaryMethod } from "../../../src/transport/rpc/call/mod.ts";
 import { writeAtomically } from "../../../src/io/atomic_file.ts";
 import { sleep } from "../../../src/io/clock.ts";
-import type { MemberOptions } from "../../../src/member/core/mod.ts";
+import type { MemberOptions } from "../../../src/member/common/mod.ts";
 import { VALUE_WINDOW_SIZE } from "../../../src/state/mvcc/mod.ts";
 import { READ_AHEAD_WINDOWS } from "../../../src/state/mvcc/revision_cursor.ts";
 import { TestMember } from "../../harness/member.ts";

@@ -13,7 +13,7 @@ import { Reader } from "../../../src/member/inspection/reader.ts";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { ANONYMOUS, type Caller } from "../../../src/member/mod.ts";
 import { Membership } from "../../../src/cluster/membership/mod.ts";
-import { Replica } from "../../../src/member/core/replica.ts";
+import { Replica } from "../../../src/member/common/replica.ts";
 
 class SpanReader extends Reader {
   readonly #spans: readonly KeySpan[];

@@ -5,7 +5,7 @@ import {
   CorruptionError,
 } from "../../../src/member/integrity/corruption.ts";
 import type { Keyspace } from "../../../src/state/keyspace/mod.ts";
-import type { CorruptionOptions } from "../../../src/member/core/options.ts";
+import type { CorruptionOptions } from "../../../src/member/common/options.ts";
 import type { IntegrityRequests, KvHash, PeerHashError, RepairResponse } from "../../../src/member/integrity/parts.ts";
 import { TaskGroup } from "../../../src/io/tasks.ts";
 import type { KeyValueHash, Store } from "../../../src/state/mvcc/mod.ts";

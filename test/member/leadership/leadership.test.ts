@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { silentLogger } from "../../../src/io/log.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
-import { Impairments } from "../../../src/member/core/impairments.ts";
+import { Impairments } from "../../../src/member/common/impairments.ts";
 import { Leadership, type LeadershipParts } from "../../../src/member/leadership/leadership.ts";
-import { Statistics } from "../../../src/member/core/statistics.ts";
+import { Statistics } from "../../../src/member/common/statistics.ts";
 import { type Entry, EntryType } from "../../../src/cluster/raft/mod.ts";
 
 test("an only voter reads alone, but not behind what a learner may have executed already", () => {

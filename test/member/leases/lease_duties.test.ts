@@ -6,7 +6,7 @@ import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 import { PeerClient } from "../../../src/member/cluster/mod.ts";
 import { LeaseDuties } from "../../../src/member/leases/lease_duties.ts";
 import { RenewalRecord } from "../../../src/member/leases/renewal_record.ts";
-import { Statistics } from "../../../src/member/core/statistics.ts";
+import { Statistics } from "../../../src/member/common/statistics.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 function leader(proposeAsLeader: (operation: number, body: Uint8Array) => void = () => {}) {

@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { systemClock } from "../../../src/io/system/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "../../../src/member/loop/apply_queue.ts";
-import type { Replica } from "../../../src/member/core/replica.ts";
-import { EntryTimeline } from "../../../src/member/core/entry_timeline.ts";
+import type { Replica } from "../../../src/member/common/replica.ts";
+import { EntryTimeline } from "../../../src/member/common/entry_timeline.ts";
 import { type Entry, EntryType } from "../../../src/cluster/raft/mod.ts";
 
 const PAGE_LENGTH = 32;

@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { SLICE_MS_MAX } from "../../../src/transport/admission/scheduler.ts";
-import { TURN_MS_MAX } from "../../../src/member/core/turn_clock.ts";
+import { TURN_MS_MAX } from "../../../src/member/common/turn_clock.ts";
 import { TXN_OPERATION_COST } from "../../../src/api/services/kv_writes.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";

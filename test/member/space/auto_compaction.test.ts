@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { fromBinary } from "@bufbuild/protobuf";
 import { startAutoCompaction } from "../../../src/member/space/auto_compaction.ts";
-import type { CompactionRetention } from "../../../src/member/core/options.ts";
+import type { CompactionRetention } from "../../../src/member/common/options.ts";
 import { failed, type Outcome, succeeded } from "../../../src/state/apply/mod.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { CompactionRequestSchema, KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";

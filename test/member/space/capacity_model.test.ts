@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { walGrowthCount } from "../../../src/member/core/memory_limits.ts";
+import { walGrowthCount } from "../../../src/member/common/memory_limits.ts";
 import { assess, diskUse, INITIAL_STATE, Level, sizeToReclaim } from "../../../src/member/space/capacity_model.ts";
 import { isRewriteDue, planOf } from "../../../src/member/database/checkpoint/ledger.ts";
 

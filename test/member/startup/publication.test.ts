@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { MemberError, Settle } from "../../../src/member/core/mod.ts";
+import type { MemberError, Settle } from "../../../src/member/common/mod.ts";
 import type { Requests } from "../../../src/member/loop/mod.ts";
 import { AttributePublication } from "../../../src/member/startup/publication.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";

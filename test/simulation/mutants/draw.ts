@@ -35,7 +35,7 @@ export const AREAS: readonly Area[] = [
     name: "capacity",
     world: "deployments",
     files: [
-      "member/core/memory_limits.ts",
+      "member/common/memory_limits.ts",
       "member/space/{backlog,capacity,capacity_model,reclaimer,peer_capacity}.ts",
     ],
   },

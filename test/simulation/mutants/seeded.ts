@@ -308,7 +308,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
   ],
   ["end-a-restore-at-a-gap", ["backup"], "backup/replay", '["whole", goal.tolerates].includes(ending.kind)', "true"],
   ["take-a-stalled-wal-for-a-gap", ["backup"], "archiver/lateness", "= mayArrive ?", "= false ?"],
-  ["turn-away-without-another-leader", ["memory"], "core/impairments", " && doServe)", ")"],
+  ["turn-away-without-another-leader", ["memory"], "common/impairments", " && doServe)", ")"],
   [
     "accept-connections-without-space",
     ["memory"],

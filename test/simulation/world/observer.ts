@@ -1,5 +1,5 @@
 /**
- * Writes down what members do, from outside: a few doors of the core are wrapped, once for the process that runs the
+ * Writes down what members do, from outside: a few methods of the product are wrapped, once for the process that runs the
  * simulation, and what goes through them belongs to the process that was entered last. The wrapped doors do what they did.
  */
 
@@ -11,9 +11,9 @@ import { Lessor } from "../../../src/state/lease/mod.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { LeaseRevokeRequestSchema } from "../../../src/gen/etcdserverpb/lease_pb.ts";
-import { PendingProposals } from "../../../src/member/core/proposals/pending_proposals.ts";
+import { PendingProposals } from "../../../src/member/common/proposals/pending_proposals.ts";
 import { SnapshotInstall } from "../../../src/member/database/snapshot_install.ts";
-import { Replica } from "../../../src/member/core/replica.ts";
+import { Replica } from "../../../src/member/common/replica.ts";
 import { hashState } from "../../../src/member/integrity/state_hash.ts";
 import type { Member } from "../../../src/member/mod.ts";
 import { type CompactionJob, RecordView, type Store } from "../../../src/state/mvcc/mod.ts";

@@ -34,7 +34,7 @@ import { isDiskFull, NO_RESERVE, NoSpace, writeAdvice } from "../../../storage/f
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
 import { StateReplaced } from "../../../replication/mod.ts";
 import { exceedsQuota, fitsRewrite, lacksReserve, planOf } from "./ledger.ts";
-import { StateBroken, type Statistics } from "../../core/mod.ts";
+import { StateBroken, type Statistics } from "../../common/mod.ts";
 import { captureState } from "../buckets.ts";
 import type { PositionedSnapshot, SnapshotState } from "../database_snapshot.ts";
 import { openedSnapshot, type SnapshotBytes } from "../opened_snapshot.ts";

@@ -15,7 +15,7 @@ import type { Pin, ValueLocations } from "../../../state/mvcc/mod.ts";
 import { areaSizeOf, type BoltDatabase } from "../../../storage/bolt/mod.ts";
 import type { Appendix, Database, WritePace, Written } from "../../../storage/database.ts";
 import type { RunningRewrite } from "./ledger.ts";
-import type { MemberOptions, Replica } from "../../core/mod.ts";
+import type { MemberOptions, Replica } from "../../common/mod.ts";
 import { type CapturedState, KeyBucket, otherBuckets } from "../buckets.ts";
 import { addedSizeOf, type CheckpointState } from "./state.ts";
 import { LeaseRows } from "../lease_rows.ts";

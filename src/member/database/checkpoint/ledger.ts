@@ -13,7 +13,7 @@
 
 import { assert } from "../../../base/assert.ts";
 import { DISK_SIZE_FACTOR, QUOTA_COMPATIBLE_RATIO, QUOTA_WARNING_RATIO } from "../../../base/thresholds.ts";
-import { BATCH_SHARE, MARGIN, SLACK } from "../../core/mod.ts";
+import { BATCH_SHARE, MARGIN, SLACK } from "../../common/mod.ts";
 
 /** At most this share of a disk is set aside for the WAL's growth, which matters on small disks. */
 const WAL_GROWTH_SHARE_MAX = 1 / 4;

@@ -2,7 +2,7 @@
 
 import { type Clock, sleep } from "../../../io/clock.ts";
 import type { WritePace } from "../../../storage/database.ts";
-import type { Impairments, Replica } from "../../core/mod.ts";
+import type { Impairments, Replica } from "../../common/mod.ts";
 
 /**
  * A long copy is throttled so that it and the clients' requests together use this share of the thread's time. An urgent

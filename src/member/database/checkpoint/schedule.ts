@@ -7,7 +7,7 @@
  * it to be as current as etcd's. And a restart applies only the entries that the file lacks.
  */
 
-import { backlogSizeMax, type MemberOptions, type Replica } from "../../core/mod.ts";
+import { backlogSizeMax, type MemberOptions, type Replica } from "../../common/mod.ts";
 import { type CheckpointFile, LEASE_SIZE } from "./file.ts";
 
 /** After `--snapshot-count` entries, a checkpoint is due once the WAL has grown by this many bytes. */

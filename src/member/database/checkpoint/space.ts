@@ -8,13 +8,13 @@ import { BACKUP_DIRECTORY_NAME, BASE_COPY_NAME } from "../../../storage/data_dir
 import { freeSpace } from "../../../storage/free_space.ts";
 import { SEGMENT_SIZE } from "../../../storage/wal/mod.ts";
 import { type Ledger, neededCapacity, planOf, rewriteCapacity } from "./ledger.ts";
-import { type Core, walGrowthCount } from "../../core/mod.ts";
+import { type Common, walGrowthCount } from "../../common/mod.ts";
 import type { CheckpointFile } from "./file.ts";
 
 /** A rewrite that ran out of space is tried again once this share of its size has been freed. */
 const REWRITE_RETRY_SHARE = 1 / 32;
 
-export interface DatabaseSpaceParts extends Pick<Core, "options" | "replica" | "directory"> {
+export interface DatabaseSpaceParts extends Pick<Common, "options" | "replica" | "directory"> {
   readonly file: CheckpointFile;
   /** Removes released WAL segments beyond this count. Never rejects. */
   readonly purge: (countMax: number) => Promise<void>;

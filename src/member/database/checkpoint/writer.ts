@@ -11,7 +11,7 @@ import { isDiskFull } from "../../../storage/free_space.ts";
 import { Scheduler } from "../../../transport/admission/mod.ts";
 import { StateReplaced } from "../../../replication/mod.ts";
 import { exceedsQuota, fitsRewrite, isNearLimit, planOf } from "./ledger.ts";
-import { type Core, ProgressLog, StateBroken } from "../../core/mod.ts";
+import { type Common, ProgressLog, StateBroken } from "../../common/mod.ts";
 import { IndexWriter } from "../index_writer.ts";
 import type { DatabaseSpace } from "./space.ts";
 import type { Capture, CheckpointFile } from "./file.ts";
@@ -40,7 +40,7 @@ export interface RewriteLinks {
   catchUp(): Promise<Durable<Capture>>;
 }
 
-export interface CheckpointWriterParts extends Pick<Core, "options" | "tasks" | "replica" | "directory"> {
+export interface CheckpointWriterParts extends Pick<Common, "options" | "tasks" | "replica" | "directory"> {
   readonly file: CheckpointFile;
   readonly space: DatabaseSpace;
   readonly copies: Copies;

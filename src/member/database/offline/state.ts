@@ -16,7 +16,7 @@ import type { Entry } from "../../../cluster/raft/mod.ts";
 import type { BoltDatabase, BucketSource } from "../../../storage/bolt/mod.ts";
 import type { IndexFile } from "../../../storage/index_file.ts";
 import { Bucket, captureState, KeyBucket, otherBuckets } from "../buckets.ts";
-import { confStateOf, ReplayedState } from "../../core/mod.ts";
+import { confStateOf, ReplayedState } from "../../common/mod.ts";
 import { LeaseRows } from "../lease_rows.ts";
 import { OfflineValueFile, type SpillPlace } from "./value_file.ts";
 import { readMeta, restoreState } from "../restore.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES } from "../../../../src/base/bytes.ts";
 import { Lease } from "../../../../src/gen/etcdserverpb/lease_pb.ts";
-import { isAbandoned } from "../../../../src/member/core/caller.ts";
+import { isAbandoned } from "../../../../src/member/common/caller.ts";
 import { type Method, pathOf, type UnaryCall } from "../../../../src/transport/rpc/call/mod.ts";
 import { RING_SIZE } from "../../../harness/relay.ts";
 import { until } from "../../../harness/until.ts";

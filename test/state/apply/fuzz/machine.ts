@@ -5,7 +5,7 @@ import { Reservation } from "../../../../src/transport/admission/reservation.ts"
 import { silentLogger } from "../../../../src/io/log.ts";
 import { Keyspace } from "../../../../src/state/keyspace/mod.ts";
 import { captureState, KeyBucket, otherBuckets } from "../../../../src/member/database/buckets.ts";
-import { confStateOf } from "../../../../src/member/core/conf_state.ts";
+import { confStateOf } from "../../../../src/member/common/conf_state.ts";
 import { LeaseRows } from "../../../../src/member/database/lease_rows.ts";
 import { readMeta, restoreState } from "../../../../src/member/database/restore.ts";
 import { hashState } from "../../../../src/member/integrity/state_hash.ts";

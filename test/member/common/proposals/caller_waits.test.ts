@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import type { Read } from "../../../../src/member/core/mod.ts";
-import { CallerWaits, TRUSTED_TOKENS_MS } from "../../../../src/member/core/proposals/caller_waits.ts";
-import type { Proposal } from "../../../../src/member/core/proposals/proposal.ts";
+import type { Read } from "../../../../src/member/common/mod.ts";
+import { CallerWaits, TRUSTED_TOKENS_MS } from "../../../../src/member/common/proposals/caller_waits.ts";
+import type { Proposal } from "../../../../src/member/common/proposals/proposal.ts";
 
 function setUp() {
   const reads: Read[] = [], pending: Proposal[] = [], clock = { nowMs: 0 };

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { ANONYMOUS } from "../../../../src/member/core/caller.ts";
-import { PendingProposals } from "../../../../src/member/core/proposals/pending_proposals.ts";
-import { OWN_SOURCE } from "../../../../src/member/core/proposals/proposal.ts";
-import { RequestIds } from "../../../../src/member/core/request_ids.ts";
-import { Statistics } from "../../../../src/member/core/statistics.ts";
+import { ANONYMOUS } from "../../../../src/member/common/caller.ts";
+import { PendingProposals } from "../../../../src/member/common/proposals/pending_proposals.ts";
+import { OWN_SOURCE } from "../../../../src/member/common/proposals/proposal.ts";
+import { RequestIds } from "../../../../src/member/common/request_ids.ts";
+import { Statistics } from "../../../../src/member/common/statistics.ts";
 import { RaftOperation } from "../../../../src/transport/wire/mod.ts";
 import { seededEntropy } from "../../../harness/member.ts";
 

@@ -4,7 +4,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { InternalRaftRequestSchema } from "../../../src/gen/etcdserverpb/raft_internal_pb.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { Keyspace } from "../../../src/state/keyspace/mod.ts";
-import { ReplayedState } from "../../../src/member/core/replayed_state.ts";
+import { ReplayedState } from "../../../src/member/common/replayed_state.ts";
 import { Membership } from "../../../src/cluster/membership/mod.ts";
 import type { CompactionJob } from "../../../src/state/mvcc/mod.ts";
 import { EntryType } from "../../../src/cluster/raft/mod.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { RAFT_READS_MAX } from "../../../src/cluster/raft/read_queue.ts";
-import { PendingReads } from "../../../src/member/core/pending_reads.ts";
-import { Statistics } from "../../../src/member/core/statistics.ts";
+import { PendingReads } from "../../../src/member/common/pending_reads.ts";
+import { Statistics } from "../../../src/member/common/statistics.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 
 const A = 1n;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Clock } from "../../../src/io/clock.ts";
-import { EntryTimeline } from "../../../src/member/core/entry_timeline.ts";
+import { EntryTimeline } from "../../../src/member/common/entry_timeline.ts";
 
 test("a slow answer is explained by the time that its entry was written, committed and applied", () => {
   let nowMs = 0;

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { APPLIED_WAITS_MAX, AppliedWaits } from "../../../src/member/core/applied_waits.ts";
+import { APPLIED_WAITS_MAX, AppliedWaits } from "../../../src/member/common/applied_waits.ts";
 
 test("whoever waits is told once the entry is applied, or after the timeout that it is not", () => {
   const waits = new AppliedWaits();

@@ -48,7 +48,7 @@ export interface LoopUpcalls extends Pick<PendingProposalsParts, "identifyAgain"
   readonly linearizableRead: (read: Read, call?: Patience) => void;
 }
 
-export interface Core extends OpenedState, LoopUpcalls {
+export interface Common extends OpenedState, LoopUpcalls {
   readonly clock: Clock;
   /** The member's background work. `Lifecycle` stops it. */
   readonly tasks: TaskGroup;
@@ -69,7 +69,7 @@ export interface Core extends OpenedState, LoopUpcalls {
   readonly whenCaughtUp: (settle: (isCaughtUp: boolean) => void) => void;
 }
 
-export function assembleCore(opened: OpenedState, upcalls: LoopUpcalls): Core {
+export function assembleCommon(opened: OpenedState, upcalls: LoopUpcalls): Common {
   const { options, memberId, raft, keyspace, membership, statistics } = opened;
   const { clock, log } = options;
   const nowMs = (): number => clock.monotonicMs();

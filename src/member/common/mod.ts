@@ -70,4 +70,4 @@ export { type OperationTimes, READ_ONLY_TXN, Statistics } from "./statistics.ts"
 export { EntryTimeline, type Phases } from "./entry_timeline.ts";
 export { TurnClock } from "./turn_clock.ts";
 export * from "./limits.ts";
-export { assembleCore, type Core, newKeyspace, newMembership, type OpenedState } from "./assemble.ts";
+export { assembleCommon, type Common, newKeyspace, newMembership, type OpenedState } from "./assemble.ts";
