@@ -53,7 +53,8 @@ const TIMEOUTS: ReadonlySet<LoginError> = new Set<LoginError>([
 
 /**
  * Hashes and verifies passwords, and issues tokens. No password reaches the WAL, which holds only password hashes and,
- * for a login, the user and the token's digest.
+ * for a login, the user and a digest of the token's secret. While a peer runs etcd or a release that needs the secret
+ * itself, a login's entry has it in plain text, as etcd's does (`SimpleTokens.loginFields`).
  */
 export class Logins {
   readonly #parts: LoginsParts;
