@@ -1,6 +1,7 @@
 import { Scheduler } from "../../transport/admission/mod.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import { type ConfState, NO_MEMBER, type Snapshot } from "../../cluster/raft/mod.ts";
+import { WriteGivenUp } from "../../io/disk.ts";
 import type { WalSnapshot } from "../../storage/wal/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply_queue.ts";
 import { type Common, EntryTimeline, heldLogSizeMax, Jobs, logMemorySizeMax, TurnClock } from "../common/mod.ts";
@@ -235,12 +236,13 @@ export class Loop {
     this.#parts.impairments.set("INSTALLING_SNAPSHOT", true);
   }
 
+  /** A stop gives the install up before it stops this loop, so WriteGivenUp is no failure. */
   #install(snapshot: Snapshot): void {
     this.#parts.installSnapshot(snapshot).then(() => {
       this.#parts.impairments.set("INSTALLING_SNAPSHOT", false);
       this.driver.onInstalled(snapshot);
       this.wake();
-    }, (error) => this.#isStopped || this.#fail(error as Error));
+    }, (error) => this.#isStopped || error instanceof WriteGivenUp || this.#fail(error as Error));
   }
 
   /** Ends the loop permanently. Only the first error is reported. */
