@@ -54,6 +54,10 @@ mtype writer = idle;
 // Checkpointer and SnapshotInstall: the indexes of the states that they are saving, or 0.
 byte captured, installing;
 bool isRecordPending, mayInstall;
+// A rewrite, and the index of the state in its new file. Other checkpoints may pass it while it is copying.
+mtype = { noRewrite, copying, replacing };
+mtype rewrite = noRewrite;
+byte rewritten;
 
 // Scratch variables, which are 0 between steps.
 byte t, i, n, applied;
@@ -278,9 +282,14 @@ inline stepWriter() {
 
 // Checkpointer.#save: capture a state and wait for the WAL, write the database or fail, and perhaps request a record.
 #define IS_CHECKPOINT_IDLE (!captured && !isRecordPending && writer != committingRecord && writer != savingRecord)
+#ifndef WITHOUT_PASSING_BLOCK
+#define MAY_CHECKPOINT (IS_CHECKPOINT_IDLE && rewrite != replacing)
+#else
+#define MAY_CHECKPOINT IS_CHECKPOINT_IDLE
+#endif
 inline stepCheckpoint() {
   if
-  :: IS_CHECKPOINT_IDLE && !installing && applicable > database ->
+  :: MAY_CHECKPOINT && !installing && applicable > database ->
     chooseApplied();
 #ifndef WITHOUT_CHECKPOINT_WAIT
     if :: applied > DURABLE_INDEX -> applied = 0 :: else fi;
@@ -295,20 +304,56 @@ inline stepCheckpoint() {
   fi
 }
 
-// SnapshotInstall.install
-inline install() {
-#ifndef WITHOUT_INSTALL_WAIT
-  mayInstall && IS_CHECKPOINT_IDLE;
+// Checkpointer.#rewrite and CheckpointFile.rewrite. Each round copies a captured state to a new file, which a restart
+// removes. The checkpoints that pass the rewrite are those of `stepCheckpoint`, and so is the record that follows it.
+#ifndef WITHOUT_PASSING_WAIT
+#define MAY_END_ROUND IS_CHECKPOINT_IDLE
 #else
-  mayInstall;
+#define MAY_END_ROUND true
 #endif
-  database = installing; applicable = MAX(applicable, installing); receivedFile = 0; installing = 0; mayInstall = false
+inline stepRewrite() {
+  if
+  :: rewrite == noRewrite && IS_CHECKPOINT_IDLE && !installing ->
+    chooseApplied();
+    if :: applied <= DURABLE_INDEX -> rewritten = applied; rewrite = copying :: else fi
+  // A round ends once no checkpoint is passing (`stopPassing`).
+#ifndef WITHOUT_CATCH_UP
+  :: rewrite == copying && MAY_END_ROUND && rewritten >= database -> rewrite = replacing
+#else
+  :: rewrite == copying && MAY_END_ROUND -> rewrite = replacing
+#endif
+  :: rewrite == copying && MAY_END_ROUND && rewritten < database && !installing ->
+    chooseApplied();
+#ifndef WITHOUT_CATCH_UP_WAIT
+    if :: applied > DURABLE_INDEX -> applied = rewritten :: else fi;
+#endif
+    rewritten = applied
+  :: rewrite == replacing -> database = rewritten; rewritten = 0; rewrite = noRewrite
+  :: rewrite != noRewrite && IS_CHECKPOINT_IDLE -> rewritten = 0; rewrite = noRewrite   // It fails or is given up.
+  fi
 }
 
-// Lifecycle.#stop and LogWriter.writeApplied. A power failure during a stop leaves what one before it could leave.
+// SnapshotInstall.install replaces the database file, and later the state in memory.
+#define IS_CHECKPOINTER_IDLE (IS_CHECKPOINT_IDLE && rewrite == noRewrite)
+inline stepInstall() {
+  if
+#ifndef WITHOUT_INSTALL_WAIT
+  :: mayInstall && IS_CHECKPOINTER_IDLE ->
+#else
+  :: mayInstall ->
+#endif
+    database = installing; receivedFile = 0; mayInstall = false
+  :: installing && !receivedFile -> applicable = MAX(applicable, installing); installing = 0
+  fi
+}
+
+// Lifecycle.#stop and LogWriter.writeApplied, from the moment at which the checkpoints have ended and the loop stops.
+// An install may be at any step then, and never ends: the state in memory stays one from before the snapshot. A power
+// failure during a stop leaves what one before it could leave.
 inline stop() {
-  IS_CHECKPOINT_IDLE && !installing;
-  isStopped = true; chooseApplied();
+  IS_CHECKPOINTER_IDLE;
+  isStopped = true;
+  if :: installing -> select (applied : 0 .. installing - 1) :: else -> chooseApplied() fi;
   do :: writer != idle -> stepWriter() :: else -> break od;
   if
   :: applied <= DURABLE_INDEX
@@ -321,6 +366,9 @@ inline stop() {
     do :: len(queuedEntries) > 0 || writer != idle -> stepWriter() :: else -> break od;
 #endif
   fi;
+#ifndef WITHOUT_STOP_DURING_INSTALL
+  if :: installing -> applied = database :: else fi;
+#endif
   database = applied; checkInvariants()
 }
 
@@ -337,7 +385,8 @@ inline restart() {
 #endif
   log = walLog; term = walTerm; durable = LENGTH(log); pendingSnapshot = 0; loggedTerm = term; loggedCommit = commit;
   clear(queuedEntries); clear(writingEntries); copy(none, queue[0]); copy(none, queue[1]); copy(none, writing);
-  last = 0; writer = idle; captured = 0; installing = 0; isRecordPending = false; mayInstall = false
+  last = 0; writer = idle; captured = 0; installing = 0; isRecordPending = false; mayInstall = false;
+  rewrite = noRewrite; rewritten = 0
 }
 
 // Clears what no later step reads, so that Spin recognizes equal states.
@@ -357,7 +406,8 @@ active proctype member() {
       :: !last && queue[0].count > 0 -> closeWrite(); last = 1                // AppendQueue.add begins another write.
       :: stepWriter()
       :: stepCheckpoint()
-      :: install()
+      :: stepRewrite()
+      :: stepInstall()
       :: stop(); d_step { restart() }
       :: d_step { restart() }
       fi;

@@ -46,6 +46,8 @@ chan log = [CAPACITY] of { Message };         // The committed entries that the 
 byte seenTerm = 1;
 mtype seenLeader;
 bool isFenced, isConfirmed, wasInterrupted;
+// `isFenced` is what the last stream to or from that member has announced, and a term can begin without a new stream.
+#define HONORS_FENCES (seenLeader != IGNORES_FENCES)
 
 // The sender's writes by `Stage`. A queued write that is not in `proposed` may also not have arrived yet.
 byte queued = ALL, fenced, unfenced, proposed;
@@ -171,10 +173,14 @@ inline send(what) {
   link[0] ! m
 }
 
+inline chooseOldConnection() {
+  slot = 1;
+  do :: len(link[slot]) > 0 -> slot++ :: else -> break od
+}
+
 // What is still in the connection may arrive at any later time.
 inline replaceConnection() {
-  slot = 1;
-  do :: len(link[slot]) > 0 -> slot++ :: else -> break od;
+  chooseOldConnection();
   do :: len(link[0]) > 0 -> link[0] ? m; link[slot] ! m :: else -> break od;
   skip
 }
@@ -185,6 +191,16 @@ inline changeRoute() {
   wasInterrupted = true;
 #endif
   replaceConnection()
+}
+
+// A stream opens, and announces what the leader really supports (`PeerStatus.streamOpened`). No loss is reported. The
+// unfenced proposals so far may be in POSTs, so every later proposal may overtake them, even a barrier.
+inline learnSupport() {
+  isFenced = HONORS_FENCES;
+  chooseOldConnection();
+  i = len(link[0]);
+  do :: i > 0 -> i--; link[0] ? m; link[(m.term == 0 -> slot : 0)] ! m :: else -> break od;
+  skip
 }
 
 // Sets `chosen` to the attempts in flight that were made before term `limit`.
@@ -218,7 +234,7 @@ inline repeatChosen(except) {
   endAttempts()
 }
 
-// `PendingProposals.drain`, for one write.
+// `Sender.drain`, for one write.
 inline drain(write) {
   mustWait = (ONLY(write) - 1) & queued & ~proposed;
 #ifndef WITHOUT_ARRIVAL_ORDER
@@ -254,12 +270,15 @@ inline raiseEpoch(next) {
   if
   :: fenced & ~chosen ->
     epoch++; suspects = fenced & ~chosen; barrierTerm = seenTerm; barrier = next;
+#ifdef WITHOUT_FENCED_SUSPECTS
+    ADD(suspects, unfenced & ~chosen);
+#endif
     if :: barrierCount < BARRIERS -> barrierCount++; send(BARRIER) :: else fi
   :: else
   fi
 }
 
-// `PendingProposals.review`, after a connection has broken.
+// `Sender.review`, after a connection has broken.
 inline reviewInterruption() {
   if
   :: !HAS_EPOCHS -> interrupted = fenced
@@ -293,6 +312,9 @@ inline onBarrierApplied() {
 #endif
   // Exception to property 3: newer writes have not waited for one that was lost before the leader confirmed epochs.
   ADD(mayBeOvertaken, chosen & interrupted);
+#ifdef WITHOUT_FENCED_SUSPECTS
+  ADD(fenced, chosen); REMOVE(unfenced, chosen);
+#endif
   repeatChosen(0)
 }
 
@@ -321,7 +343,7 @@ inline takeEntry() {
 }
 
 inline hearOfTerm() {
-  seenTerm = term; seenLeader = leader; isFenced = leader != IGNORES_FENCES;
+  seenTerm = term; seenLeader = leader; isFenced = HONORS_FENCES;
 #ifndef WITHOUT_CONFIRMATION_RESET
   isConfirmed = false;
 #endif
@@ -375,7 +397,10 @@ end: do
       d_step { takeEntry() }
     }
   :: d_step { FAULT(true); changeRoute() }
-  :: d_step { FAULT(seenTerm < term); isFenced = !isFenced } // The former leader is now another program.
+  // The sender has had no stream with the leader yet, the last one was with another program on that member, or the
+  // former leader is now another program.
+  :: d_step { FAULT(isFenced == HONORS_FENCES); isFenced = !isFenced }
+  :: d_step { isFenced != HONORS_FENCES -> learnSupport() }
   :: d_step { FAULT(true); restart() }
   od
 }
@@ -384,7 +409,7 @@ init {
   byte n;
   atomic {
     chooseLeader();
-    seenLeader = leader; isFenced = leader != IGNORES_FENCES;
+    seenLeader = leader; isFenced = HONORS_FENCES;
     run Leader(); run Sender();
     for (n : 0 .. WRITES - 1) { run Write(n) }
     for (n : 0 .. LINKS - 1) { run Connection(n) }
