@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { EXECUTABLE, isExecutableCurrent } from "../../src/build/source_stamp.ts";
 import { CACHE_ROOT, PROJECT_DIRECTORY, withLock } from "./cache.ts";
 
+const BUILD_TIMEOUT_MS = 900_000;
+
 let isChecked = false;
 
 /** The path of `dist/keelson`, which is built first unless it matches the sources. */
@@ -12,12 +14,15 @@ export function builtExecutable(): string {
   withLock(join(CACHE_ROOT, "executable.lock"), () => {
     if (isExecutableCurrent()) return;
     console.error("building dist/keelson...");
-    const { status, stdout, stderr } = spawnSync(process.execPath, ["build.ts"], {
-      cwd: PROJECT_DIRECTORY,
-      encoding: "utf8",
-    });
-    if (status !== 0) throw new Error(`cannot build dist/keelson\n${stdout}${stderr}`);
+    runBuild(PROJECT_DIRECTORY);
   });
   isChecked = true;
   return EXECUTABLE;
+}
+
+/** Runs the build.ts of `directory`, which writes `dist/keelson` there. */
+export function runBuild(directory: string, flags: readonly string[] = []): void {
+  const options = { cwd: directory, encoding: "utf8", timeout: BUILD_TIMEOUT_MS } as const;
+  const { status, stdout, stderr } = spawnSync(process.execPath, ["build.ts", ...flags], options);
+  if (status !== 0) throw new Error(`cannot build dist/keelson in ${directory}\n${stdout}${stderr}`);
 }

@@ -10,7 +10,8 @@
  *     that fails the run.
  *
  * Files: case.ts, requirement.ts, suite.ts (selection and totals), case_process.ts, starvation.ts, executable.ts,
- * packages.ts, cache.ts. test_with.ts gives the tests of `npm test` the same visible skip.
+ * variants.ts, program_options.ts, packages.ts, cache.ts. test_with.ts gives the tests of `npm test` the same
+ * visible skip.
  */
 export { type CaseDescription, findCases, tierOf, withEvidence } from "./case.ts";
 export type { Assignment } from "./case_process.ts";
@@ -24,6 +25,8 @@ export {
   type InstalledProgram,
   librariesFromNpm,
 } from "./packages.ts";
+export { programOptions } from "./program_options.ts";
 export { MissingRequirement, onPath, type Requirement, ROOT_USER, runSetup, SetupFailure } from "./requirement.ts";
 export { TooSlow } from "./starvation.ts";
 export { COMMON_OPTIONS, runSuite } from "./suite.ts";
+export { buildVariant, buildWithPreload, jitExecutable } from "./variants.ts";

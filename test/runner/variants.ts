@@ -1,0 +1,43 @@
+/** Executables other than `dist/keelson`. Each is made by build.ts from a copy of the sources, so it has the same options. */
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { hashSources } from "../../src/build/source_stamp.ts";
+import { CACHE_ROOT, installOnce, PROJECT_DIRECTORY } from "./cache.ts";
+import { runBuild } from "./executable.ts";
+
+const BUILD_INPUTS = ["src", "build.ts", "package.json", "package-lock.json", "tsconfig.json"];
+
+let sourceHash: string | undefined;
+
+/**
+ * Builds in `directory`, and returns the path of the executable. `change` gets the copy of `src` first. It must leave the
+ * sources type-correct, because the compiler checks them.
+ */
+export function buildVariant(
+  directory: string,
+  change: (sources: string) => void,
+  flags: readonly string[] = [],
+): string {
+  for (const name of BUILD_INPUTS) cpSync(join(PROJECT_DIRECTORY, name), join(directory, name), { recursive: true });
+  symlinkSync(join(PROJECT_DIRECTORY, "node_modules"), join(directory, "node_modules"));
+  change(join(directory, "src"));
+  runBuild(directory, flags);
+  return join(directory, "dist", "keelson");
+}
+
+/** Builds an executable that runs the module `script` before its command. The module may import only from `src`. */
+export function buildWithPreload(directory: string, script: string): string {
+  return buildVariant(directory, (sources) => {
+    const main = join(sources, "main.ts"), name = basename(script), text = readFileSync(main, "utf8");
+    writeFileSync(join(sources, name), readFileSync(script, "utf8").replace(/"(\.\.\/)+src\//g, '"./'));
+    // The first import may restart the process, so the module comes second.
+    writeFileSync(main, text.replace(/^import .*;$/m, `$& import "./${name}";`));
+  });
+}
+
+/** The path of what `npm run build -- --jit` makes. It is built first unless it matches the sources. */
+export function jitExecutable(): string {
+  const directory = join(CACHE_ROOT, "jit");
+  installOnce(directory, sourceHash ??= hashSources(), () => void buildVariant(directory, () => {}, ["--jit"]));
+  return join(directory, "dist", "keelson");
+}
