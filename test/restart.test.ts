@@ -6,7 +6,9 @@ import { areReservationsLimited, RUNTIME_OPTIONS } from "../src/restart.ts";
 import { startServer } from "./http/support.ts";
 import { LINUX } from "./runner/requirement.ts";
 import { testWith } from "./runner/test_with.ts";
+import { builtExecutable, programOptions } from "./runner/mod.ts";
 
+const KEELSON = builtExecutable();
 const directory = mkdtempSync(join(tmpdir(), "keelson-restart-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -20,7 +22,7 @@ async function buildProgram(): Promise<string> {
     console.log(JSON.stringify({ pid, argv0, args: argv.slice(2), env }));
     process.exit(3);`,
   );
-  const build = Bun.spawn([process.execPath, "build", source, "--compile", `--outfile=${program}`], {
+  const build = Bun.spawn([process.execPath, "build", source, ...programOptions(), `--outfile=${program}`], {
     stdout: "ignore",
   });
   expect(await build.exited).toBe(0);
@@ -68,7 +70,7 @@ testWith([LINUX], "the command of `lock` gets the user's runtime options, and no
   try {
     // A leading flag causes the restart.
     const args = [`--endpoints=127.0.0.1:${server.port}`, "lock", "a", "/usr/bin/env"];
-    const child = Bun.spawn([process.execPath, join(import.meta.dir, "../src/main.ts"), ...args], {
+    const child = Bun.spawn([KEELSON, ...args], {
       env: { UV_THREADPOOL_SIZE: "16" },
     });
     const names = (await new Response(child.stdout).text()).match(/^\w+/gm)?.toSorted();

@@ -2,13 +2,13 @@
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { CODE_OPTIONS } from "../../src/build/executable.ts";
 import { builtCheckoutOf, LAST_RELEASE } from "../drill/site/programs.ts";
 import { etcdCommand, type Server } from "../interop/process.ts";
 import { executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
 import { type Group, latency, type Row } from "./definitions.ts";
 import type { Figures } from "./measure.ts";
+import { programOptions } from "../runner/mod.ts";
 
 /** Keelson and etcd log this once they serve clients. */
 const READY = "notifying init daemon";
@@ -118,12 +118,6 @@ function urlFlags(scheme: string, port: number): string[] {
 async function buildEmpty(directory: string): Promise<string> {
   const path = join(directory, "empty");
   writeFileSync(`${path}.ts`, `console.log("${READY}"); setTimeout(() => {}, 60_000);`);
-  await executeOrThrow(process.execPath, [
-    "build",
-    `${path}.ts`,
-    "--compile",
-    ...CODE_OPTIONS.jit,
-    `--outfile=${path}`,
-  ]);
+  await executeOrThrow(process.execPath, ["build", `${path}.ts`, ...programOptions(), `--outfile=${path}`]);
   return path;
 }

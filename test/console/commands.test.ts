@@ -9,7 +9,9 @@ import { connect, prefixRange } from "../../src/client/mod.ts";
 import { startConsole } from "../http/support.ts";
 import { onPath } from "../runner/requirement.ts";
 import { testWith } from "../runner/test_with.ts";
+import { builtExecutable } from "../runner/mod.ts";
 
+const KEELSON = builtExecutable();
 const PASSWORD = `it's "$ecret" \\`;
 const TIMEOUT_MS = 60_000;
 
@@ -48,8 +50,8 @@ function start(...command: string[]): Bun.Subprocess<"ignore", "pipe", "inherit"
 }
 
 function shell(script: string): Promise<string> {
-  const programs = 'keelson() { ETCDCTL_PASSWORD=$PASSWORD "$0" src/main.ts "$@"; }; curl() { command curl -s "$@"; }';
-  return new Response(start("sh", "-c", `${programs}\n${script}`, process.execPath).stdout).text();
+  const programs = 'keelson() { ETCDCTL_PASSWORD=$PASSWORD "$0" "$@"; }; curl() { command curl -s "$@"; }';
+  return new Response(start("sh", "-c", `${programs}\n${script}`, KEELSON).stdout).text();
 }
 
 test("the watch of a key's history starts at the oldest revision that a compaction has left", async () => {
@@ -57,7 +59,7 @@ test("the watch of a key's history starts at the oldest revision that a compacti
   await root.call(KV.compact, { revision: 4n });
   for await (overview.value of ann.stream(Inspect.overview, {})) break;
   const [, ...words] = history.commandsOf("app/theme").keelson!.split(" ");
-  await using watch = start(process.execPath, "src/main.ts", ...words, "--password", PASSWORD);
+  await using watch = start(KEELSON, ...words, "--password", PASSWORD);
   expect(new TextDecoder().decode((await watch.stdout.getReader().read()).value)).toStartWith("PUT\n");
 }, TIMEOUT_MS);
 

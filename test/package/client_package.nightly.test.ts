@@ -9,9 +9,10 @@ import { makeClientPackage } from "../../src/build/release/npm.ts";
 import { blocksOf } from "../docs/page.ts";
 import { freePorts } from "../harness/free_ports.ts";
 import { startServer } from "../http/support.ts";
+import { builtExecutable } from "../runner/mod.ts";
 
 const root = join(import.meta.dirname, "../..");
-const keelson = [process.execPath, join(root, "src/main.ts")];
+const keelson = [builtExecutable()];
 const directory = mkdtempSync(join(tmpdir(), "keelson-client-"));
 const shell = new $.Shell().cwd(directory);
 

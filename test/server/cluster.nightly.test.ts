@@ -3,10 +3,11 @@ import { runTool } from "../cli/tool.ts";
 import { until } from "../harness/until.ts";
 import { Cluster, HASTY, initialCluster } from "../interop/cluster/cluster.ts";
 import { TemporaryHost } from "../interop/cluster/host.ts";
+import { builtExecutable } from "../runner/mod.ts";
 
 const TIMEOUT_MS = 240_000;
 
-const host = await TemporaryHost.create([process.execPath, "src/main.ts"]), processes = new Cluster(host);
+const host = await TemporaryHost.create([builtExecutable()]), processes = new Cluster(host);
 const place = (...names: string[]) => names.map((name) => processes.place({ name }));
 let members = place("a", "b", "c");
 const cluster = initialCluster(members);

@@ -5,7 +5,9 @@ import { parseArguments, Settings } from "../../src/config/mod.ts";
 import { defaultToDataVolume, withoutOverriddenDefaults } from "../../src/server/container.ts";
 import { LINUX } from "../runner/requirement.ts";
 import { testWith } from "../runner/test_with.ts";
+import { builtExecutable } from "../runner/mod.ts";
 
+const KEELSON = builtExecutable();
 const DEFAULTS = ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://localhost:2379"];
 const IMAGE = { KEELSON_IMAGE_ARGS: DEFAULTS.join(" ") };
 const LISTEN = { ETCD_LISTEN_CLIENT_URLS: "http://0.0.0.0:1" };
@@ -42,6 +44,6 @@ testWith([LINUX], "the data directory is on the image's volume if that is mounte
 });
 
 test("the first argument may name one of etcd's programs", async () => {
-  const child = Bun.spawn([process.execPath, "src/main.ts", "/usr/local/bin/etcdutl", "version"]);
+  const child = Bun.spawn([KEELSON, "/usr/local/bin/etcdutl", "version"]);
   expect(await new Response(child.stdout).text()).toStartWith("etcdutl version:");
 });

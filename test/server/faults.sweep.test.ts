@@ -3,10 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { CODE_OPTIONS } from "../../src/build/executable.ts";
+import { buildWithPreload } from "../runner/mod.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const SCRIPT = join(ROOT, "test/server/faulty_server.ts");
+const PRELOAD = join(ROOT, "test/server/seeded_faults.ts");
 const directory = mkdtempSync(join(tmpdir(), "keelson-faults-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -57,10 +58,7 @@ test("... and in Deno", async () => {
   await checkAll(deno, ["timer", "rejection", "socket"]);
 });
 
-test("... and when it is compiled, as the executable is", async () => {
-  const program = join(directory, "faulty_server");
-  const options = ["--compile", ...CODE_OPTIONS.jit, `--outfile=${program}`];
-  const build = Bun.spawnSync([process.execPath, "build", SCRIPT, ...options], { cwd: ROOT, stdout: "ignore" });
-  expect(build.exitCode).toBe(0);
-  await checkAll([program], ["timer", "rejection", "socket"]);
-});
+test("... and in the executable", async () => {
+  const program = buildWithPreload(join(directory, "build"), PRELOAD);
+  await checkAll([program], ["timer", "interval", "immediate", "microtask", "rejection", "socket"]);
+}, 600_000);

@@ -1,4 +1,4 @@
-/** A server that has the impairment which the file IMPAIRMENT_FILE names, whatever the owner of that impairment finds. */
+/** A preload that gives a server the impairment which the file IMPAIRMENT_FILE names, whatever its owner finds. */
 
 import { readFileSync } from "node:fs";
 import process from "node:process";
@@ -17,4 +17,3 @@ Member.start = async (options) => {
   }, 20);
   return member;
 };
-await import("../../src/main.ts");

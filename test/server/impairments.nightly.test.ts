@@ -1,7 +1,9 @@
 /** Every row of the table of impairments, as clients, probes, the autopilot and `status` see it on a follower of three. */
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { ApiError } from "../../src/api/mod.ts";
 import { IMPAIRMENT_CODES, IMPAIRMENTS } from "../../src/base/conditions/impairments.ts";
@@ -10,17 +12,21 @@ import { until } from "../harness/until.ts";
 import { Cluster, STEADY } from "../interop/cluster/cluster.ts";
 import { TemporaryHost } from "../interop/cluster/host.ts";
 import type { Member } from "../interop/cluster/member.ts";
-import { builtExecutable } from "../runner/mod.ts";
+import { buildWithPreload, builtExecutable } from "../runner/mod.ts";
 
 const SCRIPT = fileURLToPath(new URL("impaired_server.ts", import.meta.url));
 const WAITING = { timeoutMs: 30_000, pollMs: 50 };
+
+const directory = mkdtempSync(join(tmpdir(), "keelson-impaired-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+const impairedExecutable = buildWithPreload(directory, SCRIPT);
 
 describe.each([0, 2])("with %d front threads", (frontCount) => {
   let host: TemporaryHost, cluster: Cluster, subject: Member, tls: { ca: string }, token = "";
 
   beforeAll(async () => {
     host = await TemporaryHost.create([builtExecutable()]);
-    const command = ["env", `IMPAIRMENT_FILE=${host.directory}/impairment`, process.execPath, SCRIPT];
+    const command = ["env", `IMPAIRMENT_FILE=${host.directory}/impairment`, impairedExecutable];
     const impaired = { name: "c", command, flags: [`--front-threads=${frontCount}`, "--leader-priority=0"] };
     cluster = new Cluster(host, [{ name: "a" }, { name: "b" }, impaired], {
       tls: "secret",

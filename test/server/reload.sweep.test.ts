@@ -4,8 +4,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "../interop/cluster/cluster.ts";
 import { TemporaryHost } from "../interop/cluster/host.ts";
+import { builtExecutable } from "../runner/mod.ts";
 
-const host = await TemporaryHost.create([process.execPath, "src/main.ts"]);
+const host = await TemporaryHost.create([builtExecutable()]);
 afterAll(() => host.close());
 
 test("a configuration that changes in the middle of requests costs none of them", async () => {

@@ -6,8 +6,9 @@ import { join } from "node:path";
 import { runTool } from "../cli/tool.ts";
 import { Cluster } from "../interop/cluster/cluster.ts";
 import { TemporaryHost } from "../interop/cluster/host.ts";
+import { builtExecutable } from "../runner/mod.ts";
 
-const KEELSON = [process.execPath, "src/main.ts"];
+const KEELSON = [builtExecutable()];
 const host = await TemporaryHost.create(KEELSON);
 afterAll(() => host.close());
 

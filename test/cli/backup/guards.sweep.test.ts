@@ -4,13 +4,13 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import process from "node:process";
 import { recreate, writeStore } from "../../backup/disasters.ts";
 import { BackupWorld } from "../../backup/support.ts";
 import { freePorts } from "../../harness/free_ports.ts";
 import { runTool } from "../tool.ts";
+import { builtExecutable } from "../../runner/mod.ts";
 
-const MAIN = join(import.meta.dirname, "../../../src/main.ts");
+const KEELSON = builtExecutable();
 const REFUSAL = expect.stringContaining("the newest timeline has never held a key");
 
 let directory: string, url: string;
@@ -35,8 +35,8 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 test.each(["--restore-from", "--restore-if-empty --backup-to"])("%s refuses a wiped member's state", async (flags) => {
   const [peer, client] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  const { status, stderr } = spawnSync(process.execPath, [
-    ...[MAIN, ...flags.split(" "), url, "--data-dir", mkdtempSync(join(directory, "member-"))],
+  const { status, stderr } = spawnSync(KEELSON, [
+    ...[...flags.split(" "), url, "--data-dir", mkdtempSync(join(directory, "member-"))],
     ...["--cluster-peers", peer, "--cluster-address", peer, "--cluster-size", "1"],
     ...["--listen-client-urls", `http://${client}`],
   ], { encoding: "utf8", timeout: 110_000 });

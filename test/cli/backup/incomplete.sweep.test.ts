@@ -9,8 +9,9 @@ import { BackupWorld } from "../../backup/support.ts";
 import { freePorts } from "../../harness/free_ports.ts";
 import { until } from "../../harness/until.ts";
 import { runTool } from "../tool.ts";
+import { builtExecutable } from "../../runner/mod.ts";
 
-const MAIN = join(import.meta.dirname, "../../../src/main.ts");
+const KEELSON = builtExecutable();
 const TEXTS = { early: "the backup ends early, at revision", hole: "is missing or damaged: the last state before it" };
 const KINDS = ["early", "hole"] as const;
 
@@ -97,7 +98,7 @@ test.each(
   const [peer, client] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`), url = copyWith(kind);
   const place = fresh(), log = join(place, "log");
   const member = Bun.spawn([
-    ...[process.execPath, MAIN, ...flags.split(" "), url, "--data-dir", join(place, "data")],
+    ...[KEELSON, ...flags.split(" "), url, "--data-dir", join(place, "data")],
     ...["--cluster-peers", peer, "--cluster-address", peer, "--cluster-size", "1"],
     ...["--listen-client-urls", `http://${client}`],
   ], { stderr: Bun.file(log) });

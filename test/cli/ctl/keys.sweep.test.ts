@@ -12,7 +12,9 @@ import { CuttingProxy } from "../../client/cutting_proxy.ts";
 import { until } from "../../harness/until.ts";
 import { startServer } from "../../http/support.ts";
 import { runTool, type ToolOptions } from "../tool.ts";
+import { builtExecutable } from "../../runner/mod.ts";
 
+const KEELSON = builtExecutable();
 const server = await startServer();
 const etcd = connect(server.url);
 const directory = mkdtempSync(join(tmpdir(), "keelson-ctl-"));
@@ -29,8 +31,7 @@ const ctl = (args: string[], options: ToolOptions = {}) =>
 /** Only a shell can pass bytes that are not UTF-8. */
 async function bash(script: string): Promise<string> {
   const source = join(import.meta.dirname, "../../../src");
-  const head =
-    `k() { "${process.execPath}" "${source}/main.ts" "$@"; }; launcher="${source}/package/keelson.js"; exec 2>&1`;
+  const head = `k() { "${KEELSON}" "$@"; }; launcher="${source}/package/keelson.js"; exec 2>&1`;
   const child = Bun.spawn(["bash", "-c", `${head}\n${script}`], { cwd: directory, env: environment });
   return await new Response(child.stdout).text();
 }

@@ -20,7 +20,7 @@ export const poisonedBuffers: Case = {
   nightly: "builds an executable, and takes a minute",
   isTimed: true,
   async run(context) {
-    const executable = await buildPoisoned(join(context.directory, "build"));
+    const executable = buildPoisoned(join(context.directory, "build"));
     const load = await loadCluster(context, executable);
     // Transactions, leases and etcd's own Watch are left to the differential test.
     const subject = [executable, ...SMALL_CACHE_FLAGS].join(" ");

@@ -4,27 +4,29 @@
  *
  * A new pool or reused buffer in `src` needs a row in REWRITES. The build fails if a row no longer matches.
  */
-import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { executeOrThrow } from "../../processes/execute.ts";
-import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
+import { buildVariant } from "../../runner/mod.ts";
 
-const BUILD_INPUTS = ["src", "build.ts", "package.json", "package-lock.json", "tsconfig.json"];
-const BUILD_TIMEOUT_MS = 300_000;
-
-/** Every rewritten file gets these functions. A failed check is an assertion, which ends the member. */
+/**
+ * Every rewritten file gets these functions. A failed check is an assertion, which ends the member. The last line uses both,
+ * because an unused function is a type error.
+ */
 const HELPERS = `
 import { assert as assertPoison } from "BASE/assert.ts";
-function poison(bytes) {
-  return bytes.fill(0xdb);
+function poison<Bytes extends Uint8Array>(bytes: Bytes): Bytes {
+  bytes.fill(0xdb);
+  return bytes;
 }
-function untouched(bytes) {
-  const words = bytes && new Uint32Array(bytes.buffer, bytes.byteOffset, bytes.length >> 2);
+function untouched<Bytes extends Uint8Array>(bytes: Bytes | undefined): Bytes | undefined {
+  if (bytes === undefined) return bytes;
+  const words = new Uint32Array(bytes.buffer, bytes.byteOffset, bytes.length >> 2);
   let isIntact = true;
-  for (let i = 0; i < words?.length; i++) isIntact &&= words[i] === 0xdbdbdbdb;
+  for (let i = 0; i < words.length; i++) isIntact &&= words[i] === 0xdbdbdbdb;
   assertPoison(isIntact, "no buffer is written after its release");
   return bytes;
 }
+void [poison, untouched];
 `;
 
 /** Each text must occur exactly once in its file below `src`. In a replacement, `$&` stands for that text. */
@@ -63,17 +65,16 @@ const REWRITES: Readonly<Record<string, readonly (readonly [text: string, replac
 };
 
 /** Builds in `directory`, and returns the path of the executable. */
-export async function buildPoisoned(directory: string): Promise<string> {
-  for (const name of BUILD_INPUTS) cpSync(join(PROJECT_DIRECTORY, name), join(directory, name), { recursive: true });
-  symlinkSync(join(PROJECT_DIRECTORY, "node_modules"), join(directory, "node_modules"));
-  const root = join(directory, "src");
+export function buildPoisoned(directory: string): string {
+  return buildVariant(directory, poisonSources);
+}
+
+function poisonSources(root: string): void {
   const files = readdirSync(root, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".ts"));
   for (const file of new Set([...files, ...Object.keys(REWRITES)])) {
     const path = join(root, file), source = readFileSync(path, "utf8"), changed = rewrite(file, source);
     if (changed !== source) writeFileSync(path, changed + HELPERS.replace("BASE", join(root, "base")));
   }
-  await executeOrThrow(process.execPath, ["build.ts"], { directory, timeoutMs: BUILD_TIMEOUT_MS });
-  return join(directory, "dist", "keelson");
 }
 
 /** Every change keeps the numbers of the lines, for stack traces. */
@@ -85,6 +86,6 @@ function rewrite(file: string, source: string): string {
   }
   return source.replace(/(Buffer\.)?\ballocUnsafe\w*/g, (call, owner) => {
     if (owner === undefined) throw new Error(`src/${file} has ${call} in a new form; update ${import.meta.filename}`);
-    return `((size) => poison(${call}(size)))`;
+    return `((size: number) => poison(${call}(size)))`;
   });
 }

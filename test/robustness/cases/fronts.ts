@@ -1,14 +1,13 @@
 /** What only a member with front threads can get wrong. All other cases run with them, too, where ETCD_FRONT_THREADS is set. */
-import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { encodeEnvelope } from "@connectrpc/connect/protocol";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { autoFrontCount } from "../../../src/server/front_count.ts";
 import { delay, until, within } from "../../harness/until.ts";
 import { bytes, Client, encode, pathOf } from "../../processes/client.ts";
-import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
+import { buildVariant } from "../../runner/mod.ts";
 import { type Case, check, type Context } from "../context.ts";
-import { sourceCommand } from "../server.ts";
 
 const WITH_FRONTS = ["env", "ETCD_FRONT_THREADS=2"];
 /** So many connections all land on one of two fronts once in a billion times. */
@@ -16,6 +15,13 @@ const CONNECTIONS = 31;
 const END_MS_MAX = 20_000;
 /** Longer than a thread may be silent. */
 const PAUSE_MS = 12_000;
+/** The statement for each kind of fault. The sources have no switch for one. */
+const FAULTS: Readonly<Record<string, string>> = {
+  stall: "while (existsSync(process.env.STALL_FILE!)) {}",
+  throw: 'throw new Error("the seeded fault");',
+  timer: 'setTimeout(() => { throw new Error("the seeded fault"); });',
+  rejection: 'Promise.reject(new Error("the seeded fault"));',
+};
 
 export const fronts: Case = {
   name: "fronts",
@@ -26,8 +32,9 @@ export const fronts: Case = {
     const served = await shareEverything(context);
     await chooseCount(context);
     await putInParallel(context);
-    await superviseStall(context);
-    await endWithFault(context);
+    const faulty = buildFaulty(context);
+    await superviseStall(context, faulty);
+    await endWithFault(context, faulty);
     return `two fronts served ${served.join(" and ")} connections under one limit; a second member was refused their ` +
       "port; no large put was refused; a stall failed the probes, and a pause did not; each of three kinds of faults ended the process";
   },
@@ -96,18 +103,21 @@ async function putInParallel(context: Context): Promise<void> {
   await server.stop("SIGKILL");
 }
 
-/** The command of a member whose fronts run `statement` for each connection. The sources have no switch for a fault. */
-function commandWith(context: Context, statement: string): string[] {
-  const sources = join(context.directory, "src"), file = join(sources, "http", "server", "held_stream.ts");
-  cpSync(join(PROJECT_DIRECTORY, "src"), sources, { recursive: true });
-  writeFileSync(file, readFileSync(file, "utf8").replace("return held;", `${statement} $&`));
-  return [sourceCommand()[0], join(sources, "main.ts")];
+/** Builds an executable whose fronts meet, at each connection, the fault that SEEDED_FAULT names. */
+function buildFaulty(context: Context): string {
+  const cases = Object.entries(FAULTS).map(([name, statement]) => `if (fault === "${name}") ${statement}`);
+  return buildVariant(join(context.directory, "build"), (sources) => {
+    const file = join(sources, "http", "server", "held_stream.ts");
+    const text = readFileSync(file, "utf8")
+      .replace("return held;", `const fault = process.env.SEEDED_FAULT; ${cases.join(" ")} $&`);
+    writeFileSync(file, `${text}import { existsSync } from "node:fs";\n`);
+  });
 }
 
-async function superviseStall(context: Context): Promise<void> {
+async function superviseStall(context: Context, faulty: string): Promise<void> {
   const port = context.takePort(), probes = `http://127.0.0.1:${context.takePort()}`;
   const trigger = join(context.directory, "stall");
-  const command = commandWith(context, `while (require("node:fs").existsSync(${JSON.stringify(trigger)}));`);
+  const command = ["env", "SEEDED_FAULT=stall", `STALL_FILE=${trigger}`, faulty];
   const server = context.server({ port, wrapper: WITH_FRONTS, command, flags: [`--listen-metrics-urls=${probes}`] });
   const expectProbes = async (status: number) => {
     for (const path of ["/livez", "/readyz", "/health", "/health?serializable=true"]) {
@@ -137,13 +147,12 @@ async function superviseStall(context: Context): Promise<void> {
   check(/closed etcd server/.test(server.log()) && /stopping without it/.test(server.log()), server.logTail());
 }
 
-async function endWithFault(context: Context): Promise<void> {
-  const fault = 'new Error("the seeded fault")';
-  for (const statement of [`throw ${fault};`, `setTimeout(() => { throw ${fault}; });`, `Promise.reject(${fault});`]) {
-    const server = context.server({ wrapper: WITH_FRONTS, command: commandWith(context, statement) });
+async function endWithFault(context: Context, faulty: string): Promise<void> {
+  for (const fault of ["throw", "timer", "rejection"]) {
+    const server = context.server({ wrapper: WITH_FRONTS, command: ["env", `SEEDED_FAULT=${fault}`, faulty] });
     await server.start().catch(() => {});
     const { code } = await within(END_MS_MAX, server.end);
     const isTold = /"fatal".*front thread \d: the seeded fault.*held_stream/.test(server.lastLogLine());
-    check(code === 1 && isTold, `after "${statement}" the exit code is ${code}: ${server.lastLogLine()}`);
+    check(code === 1 && isTold, `after "${FAULTS[fault]}" the exit code is ${code}: ${server.lastLogLine()}`);
   }
 }
