@@ -33,6 +33,12 @@ test("each kept life still has the events that it was kept for", () => {
   }
 });
 
+test("one kept life mixes the two kinds of build, and compares their hashes after each episode", () => {
+  const mixed = KEPT.map((kept) => planOfKept(kept).setup.features).filter((features) => features.has("JIT members"));
+  expect(mixed).toHaveLength(1);
+  expect(mixed[0]).not.toContain("no locks");
+});
+
 test("seeds choose every event, and only in setups that allow it", () => {
   const steps = PLANS.flatMap(({ setup, episodes }) => episodes.flat().map(({ event }) => ({ event, setup })));
   expect(new Set(steps.map(({ event }) => event.name)).size).toBe(EVENTS.length);

@@ -64,6 +64,20 @@ export const KEPT: readonly Kept[] = [
     steps: { 9: "kill", 10: "recover", 11: "rollback", 12: "rollback" },
     about: "without locks: two rollbacks meet a recovery",
   },
+  {
+    nightly: NO_TIME,
+    seed: 516,
+    steps: {
+      4: "snapshot restore",
+      5: "compaction",
+      7: "churn",
+      15: "partition",
+      16: "power loss",
+      18: "wipe",
+      19: "kill",
+    },
+    about: "members that were compiled ahead of time have the same hashes as a member of the JIT build",
+  },
 ];
 
 export function planOfKept({ seed, without, steps }: Kept): Plan {

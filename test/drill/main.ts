@@ -25,7 +25,7 @@
 import { basename, join, resolve } from "node:path";
 import { readOptions, refuse } from "../harness/options.ts";
 import { programPath } from "../interop/tools.ts";
-import { builtExecutable, CACHE_ROOT, onPath, ROOT_USER, tierOf } from "../runner/mod.ts";
+import { builtExecutable, CACHE_ROOT, jitExecutable, onPath, ROOT_USER, tierOf } from "../runner/mod.ts";
 import { isInconclusiveForbidden } from "../runner/starvation.ts";
 import { Coverage } from "./coverage.ts";
 import { Isolation, type Outcome } from "./isolation.ts";
@@ -144,6 +144,7 @@ function provide(): void {
   if (flags.pairs || (listed?.some(({ setup }) => setup.features.has("last release")) ?? true)) {
     commandOf("keelson-last-release", []);
   }
+  if (flags.pairs || (listed?.some(({ setup }) => setup.features.has("JIT members")) ?? true)) jitExecutable();
 }
 
 async function drill(): Promise<number> {

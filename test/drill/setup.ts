@@ -21,6 +21,8 @@ const OPTIONS = {
   "WAL volume": 0.5,
   "etcd member": 0.3,
   "last release": 0.1,
+  // Every second machine runs the JIT build of the same sources.
+  "JIT members": 0.1,
   "small disk": 0.6,
   "memory limit": 0.4,
   "small cache": 0.5,
@@ -89,6 +91,7 @@ export function chooseSetup(seed: number, without: readonly Feature[] = []): Set
   }
   for (const feature of without) features.delete(feature);
   if (features.has("secret")) features.add("users");
+  if (size === 1) features.delete("JIT members");
   // etcd has neither a secret nor an autopilot.
   if (features.has("secret") || features.has("self-managing")) features.delete("etcd member");
   if (features.has("etcd member")) features.delete("last release");

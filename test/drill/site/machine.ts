@@ -13,6 +13,7 @@ import type { Disk } from "./disk.ts";
 import { flagsOf, memorySizeOf } from "./flags.ts";
 import { commandOf, mountsOf, type Program } from "./programs.ts";
 import type { Site } from "./site.ts";
+import { jitExecutable } from "../../runner/mod.ts";
 
 const RESTART_DELAY_MS = 2000;
 /** Kubernetes' default grace period. */
@@ -157,7 +158,7 @@ export class Machine implements Disposable {
     const { deployment, context, story, commonMounts } = this.#site;
     if (story.isClosed) throw new LifeEnded();
     if (this.pod !== undefined) return this.pod;
-    const programs = [...context.settings.subject, ...commandOf(this.program, context.settings.subject)];
+    const programs = [...context.settings.subject, ...this.#command()];
     const mounts = [...this.disk.mounts, ...mountsOf([...new Set(programs)]), ...commonMounts];
     if (this.#cgroup !== undefined) mounts.push({ source: this.#cgroup.root, target: this.#cgroup.root });
     this.pod = await deployment.createPod(this.index, { hostName: this.name, mounts });
@@ -178,7 +179,8 @@ export class Machine implements Disposable {
       if (!isDue()) return;
       errors.allow();
       this.#isUp = true;
-      story.command(this.label, [this.program, ...deployment.flagsOf(this.#options()), "&"].join(" "));
+      const program = this.#isJit ? "keelson-jit" : this.program;
+      story.command(this.label, [program, ...deployment.flagsOf(this.#options()), "&"].join(" "));
       this.#launch();
     });
   }
@@ -200,11 +202,19 @@ export class Machine implements Disposable {
     clearTimeout(timer);
   }
 
+  /** The JIT build is no guest: every invariant holds for it too. */
+  get #isJit(): boolean {
+    return this.program === "keelson" && this.#site.setup.features.has("JIT members") && this.index % 2 === 1;
+  }
+
+  #command(): readonly string[] {
+    return this.#isJit ? [jitExecutable()] : commandOf(this.program, this.#site.context.settings.subject);
+  }
+
   #options(): StartOptions {
-    const { setup, context, extraFlags, memberEnvironment } = this.#site;
-    const command = commandOf(this.program, context.settings.subject);
+    const { setup, extraFlags, memberEnvironment } = this.#site;
     return {
-      command: [...this.#cgroup?.entering ?? [], ...command],
+      command: [...this.#cgroup?.entering ?? [], ...this.#command()],
       flags: [...flagsOf(setup, this.program, this.name), ...this.clusterFlags, ...extraFlags],
       environment: { TMPDIR: "/scratch", ...memberEnvironment },
     };
