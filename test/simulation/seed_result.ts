@@ -21,3 +21,5 @@ export interface SeedResult {
   /** By the number of a probed mutant: how many decisions it would have changed. */
   readonly probeCounts?: Readonly<Record<number, number>>;
 }
+
+export type RunSeed = (options: SeedOptions) => SeedResult;

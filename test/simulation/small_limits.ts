@@ -79,17 +79,22 @@ export function isSmallLimit(declaration: string): boolean {
   return declaration.search(DECLARATION) >= 0;
 }
 
+/** Returns a source with the small limits in place of those that it declares. */
+export function withSmallLimitsIn(text: string): string {
+  return text.replace(DECLARATION, (_, declaration, name) => `${declaration}${LIMITS[name]};`);
+}
+
 /** `changes` are applied to the sources first. */
 export async function withSmallLimits<Module>(
   changes: readonly Change[],
   load: () => Promise<Module>,
 ): Promise<Module> {
   const missing = new Set(NAMES);
-  const shrink = (file: string) => (text: string): string =>
-    withChanges(text, file, changes).replace(DECLARATION, (_, declaration, name) => {
-      missing.delete(name);
-      return `${declaration}${LIMITS[name]};`;
-    });
+  const shrink = (file: string) => (text: string): string => {
+    const changed = withChanges(text, file, changes);
+    for (const [, , name] of changed.matchAll(DECLARATION)) missing.delete(name);
+    return withSmallLimitsIn(changed);
+  };
   const declaring = globSync("src/**/*.ts", { cwd: ROOT }).filter((file) => isSmallLimit(sourceOf(file)));
   const files = [...declaring, ...changes.map(({ file }) => file)];
   const module = await withChangedSources(new Map(files.map((file) => [file, shrink(file)])), load);

@@ -1,7 +1,6 @@
 /** A process that runs the seeds that its parent sends, in the world that its argument describes. See workers.ts. */
 
-import type { SeedOptions } from "./seed_result.ts";
-import type { Report } from "./workers.ts";
+import { serveSeeds } from "./serve.ts";
 import { loadWorld } from "./worlds.ts";
 
 let probeCounts: Record<number, number> = {};
@@ -12,10 +11,10 @@ function probeMutant<Value>(number: number, isChanged: Value): Value {
 }
 Object.assign(globalThis, { probeMutant });
 
-const loading = loadWorld(JSON.parse(process.argv[2]));
-process.on("message", async (options) => {
-  const { coverage, ...result } = await (await loading)(options as SeedOptions);
-  process.send!({ ...result, counts: [...coverage.counts], probeCounts } satisfies Report);
-  probeCounts = {};
-});
-process.on("disconnect", () => process.exit(0));
+serveSeeds(
+  loadWorld(JSON.parse(process.argv[2])).then((run) => (options) => {
+    const result = { ...run(options), probeCounts };
+    probeCounts = {};
+    return result;
+  }),
+);

@@ -1,13 +1,13 @@
 /** Runs seeds in other processes, each of which takes the next seed when it has finished one. A seed is the same in any. */
 
-import { type ChildProcess, fork } from "node:child_process";
+import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { engineEnvironment } from "./engine.ts";
 import type { SeedOptions, SeedResult } from "./seed_result.ts";
 import { Coverage } from "./world/coverage.ts";
-import type { ChangedWorld } from "./worlds.ts";
+import type { ChangedWorld, CompiledWorld } from "./worlds.ts";
 
 /** A result as it is sent from one process to another. */
 export type Report = Omit<SeedResult, "coverage"> & { readonly counts: readonly (readonly [string, number])[] };
@@ -30,7 +30,7 @@ export class LostSeed extends Error {
 
 /** Results in the order in which they are finished. The processes end when the caller stops reading. */
 export async function* runInProcesses(
-  world: ChangedWorld,
+  world: ChangedWorld | CompiledWorld,
   seeds: readonly number[],
   count: number,
   tellsStory = false,
@@ -55,7 +55,10 @@ export async function* runInProcesses(
   const seedCountMax = world.kind === "members" ? Infinity : DEPLOYMENTS_MAX;
   const env = engineEnvironment(Math.min(seeds.length / count, seedCountMax));
   const launch = (): void => {
-    const child = fork(WORKER, [JSON.stringify(world)], { env });
+    const args = [JSON.stringify(world)];
+    const child = "executable" in world
+      ? spawn(world.executable, args, { stdio: ["ignore", "inherit", "inherit", "ipc"] })
+      : fork(WORKER, args, { env });
     exits.push(once(child, "exit"));
     let leftCount = seedCountMax;
     child.on("message", (report) => {

@@ -2,7 +2,7 @@
 
 import type { Feature } from "./deployment/mod.ts";
 import { type Change, withChanges } from "./mutants/change.ts";
-import type { SeedOptions, SeedResult } from "./seed_result.ts";
+import type { RunSeed } from "./seed_result.ts";
 
 export const WORLD_KINDS = ["members", "deployments", "programs"] as const;
 
@@ -12,14 +12,10 @@ export type WorldChoice =
 
 export type ChangedWorld = WorldChoice & { readonly changes?: readonly Change[] };
 
-type RunSeed = (options: SeedOptions) => SeedResult;
+/** A world whose worker has been compiled ahead of time (compiled/build.ts). */
+export type CompiledWorld = WorldChoice & { readonly executable: string };
 
-export async function loadWorld(choice: ChangedWorld): Promise<(options: SeedOptions) => Promise<SeedResult>> {
-  const run = await load(choice);
-  return (options) => withRejections(run, options);
-}
-
-async function load(choice: ChangedWorld): Promise<RunSeed> {
+export async function loadWorld(choice: ChangedWorld): Promise<RunSeed> {
   const { changes = [] } = choice;
   const change = (text: string, file: string): string => withChanges(text, file, changes);
   if (choice.kind === "deployments") {
@@ -30,19 +26,4 @@ async function load(choice: ChangedWorld): Promise<RunSeed> {
   if (choice.kind === "programs") return (await import("./programs/mod.ts")).loadPrograms(change).runPrograms;
   const { withSmallLimits } = await import("./small_limits.ts");
   return (await withSmallLimits(changes, () => import("./seed.ts"))).runSeed;
-}
-
-/** An unhandled rejection would end a real process, so it is a violation of the seed. */
-async function withRejections(run: RunSeed, options: SeedOptions): Promise<SeedResult> {
-  const rejections: string[] = [];
-  const onRejection = (reason: unknown): void => {
-    if (reason instanceof Error && reason.name === "ProcessExit") return;
-    rejections.push(`crash: an unhandled rejection: ${reason instanceof Error ? reason.stack : reason}`);
-  };
-  process.on("unhandledRejection", onRejection);
-  const result = run(options);
-  // Rejections are reported in a later iteration of the real event loop.
-  await new Promise((resolve) => setImmediate(resolve));
-  process.off("unhandledRejection", onRejection);
-  return rejections.length === 0 ? result : { ...result, violations: [...result.violations, ...rejections] };
 }

@@ -90,24 +90,33 @@ function fetch(url: string, init: RequestInit): Promise<Response> {
   return current!.fetch(url, init);
 }
 
-/** From now on, for the life of the real process. */
+/** Returns a function that calls `simulated` while a process is current, and `real` otherwise. */
+function inProcesses<Real extends (...values: never[]) => unknown>(
+  real: Real,
+  simulated: (...values: never[]) => unknown,
+): Real {
+  return ((...values: never[]) => (current === undefined ? real : simulated)(...values)) as Real;
+}
+
+/**
+ * From now on, for the life of the real process. Each assignment names its object and its property, because a program
+ * that is compiled ahead of time can replace only what the compiler has seen it replace.
+ */
 export function replaceGlobals(): void {
-  const replace = (owner: object, name: string, simulated: (...values: never[]) => unknown): void => {
-    const real = Reflect.get(owner, name).bind(owner);
-    Reflect.set(owner, name, (...values: never[]) => (current === undefined ? real : simulated)(...values));
-  };
-  for (const [name, simulated] of Object.entries({ setTimeout, setInterval, setImmediate, fetch })) {
-    replace(globalThis, name, simulated);
-  }
-  for (const name of ["clearTimeout", "clearInterval", "clearImmediate"]) {
-    replace(globalThis, name, (timeout?: Timeout) => timeout?.cancel());
-  }
-  replace(AbortSignal, "timeout", timeoutSignal);
-  replace(performance, "now", () => current!.time.monotonicMs());
-  replace(Date, "now", () => current!.time.wallMs());
-  replace(Math, "random", () => current!.random.below(0xffffffff) / 0x100000000);
-  replace(crypto, "randomUUID", randomUUID);
-  replace(crypto, "getRandomValues", (target: Uint8Array) => {
+  const cancel = (timeout?: Timeout) => timeout?.cancel();
+  globalThis.setTimeout = inProcesses(globalThis.setTimeout, setTimeout);
+  globalThis.setInterval = inProcesses(globalThis.setInterval, setInterval);
+  globalThis.setImmediate = inProcesses(globalThis.setImmediate, setImmediate);
+  globalThis.clearTimeout = inProcesses(globalThis.clearTimeout, cancel);
+  globalThis.clearInterval = inProcesses(globalThis.clearInterval, cancel);
+  globalThis.clearImmediate = inProcesses(globalThis.clearImmediate, cancel);
+  globalThis.fetch = inProcesses(globalThis.fetch, fetch);
+  AbortSignal.timeout = inProcesses(AbortSignal.timeout.bind(AbortSignal), timeoutSignal);
+  performance.now = inProcesses(performance.now.bind(performance), () => current!.time.monotonicMs());
+  Date.now = inProcesses(Date.now, () => current!.time.wallMs());
+  Math.random = inProcesses(Math.random, () => current!.random.below(0xffffffff) / 0x100000000);
+  crypto.randomUUID = inProcesses(crypto.randomUUID.bind(crypto), randomUUID);
+  crypto.getRandomValues = inProcesses(crypto.getRandomValues.bind(crypto), (target: Uint8Array) => {
     current!.random.fill(new Uint8Array(target.buffer, target.byteOffset, target.byteLength));
     return target;
   });

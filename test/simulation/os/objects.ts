@@ -9,7 +9,7 @@ export class SimulatedObjects implements Objects {
   readonly #process = current!;
   readonly #all = current!.computer.cloud.objects;
 
-  constructor(address: string) {
+  constructor(address: string, _environment: object, _retries?: object) {
     this.address = address;
   }
 

@@ -26,6 +26,8 @@ export const backgroundZstd: BackgroundCompression | undefined = undefined;
 
 /** No threads and no bcrypt: the hash of a password is the password. */
 export class SystemPasswords implements PasswordHasher {
+  constructor(_concurrency: number) {}
+
   hash(password: Uint8Array): Promise<string> {
     return Promise.resolve(latin1(password));
   }
@@ -40,7 +42,7 @@ export async function exchangeNames(a: string, b: string): Promise<void> {
   await disk.exchange(a, b);
 }
 
-export function openLog(): ProcessLogger {
+export function openLog(_options: object): ProcessLogger {
   const process = current!;
   const write = (level: LogLevel) => (message: string, fields?: LogFields) => {
     if (process.exit === undefined) process.computer.cloud.observer.onLog(process, { level, message, fields });
@@ -71,7 +73,11 @@ export function openPool(): { readonly options: { readonly pool: AbortSignal }; 
 }
 
 /** The client's socket. */
-export function openSocket({ host, port }: Pick<Target, "host" | "port">, listener: SocketListener): Socket {
+export function openSocket(
+  { host, port }: Pick<Target, "host" | "port">,
+  listener: SocketListener,
+  _isCancelable = false,
+): Socket {
   const unsent: Uint8Array[] = [], { sockets } = current!;
   sockets.add(listener);
   let stream: ByteStream | undefined;

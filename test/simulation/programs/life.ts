@@ -162,6 +162,10 @@ class Life {
 
   async #judgeWrites(): Promise<void> {
     const stage = this.#stage, writes = stage.writes.map((write) => ({ ...write })), store = await this.#read();
+    // No other line shows stored data, which the comparison with the compiled world must cover.
+    for (const [key, { value, version }] of store) {
+      stage.story.tell(() => `stored: ${key}=${value}, version ${version}`);
+    }
     for (const { key, applied, told, mayBeResent, isBalanced, hasSpannedRestart } of writes) {
       const count = store.get(key)?.version ?? 0;
       stage.coverage.count(`writes that were told ${applied}, and ${count > 0 ? "were" : "were not"} applied`);
