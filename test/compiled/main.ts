@@ -37,7 +37,9 @@ async function problemsOf(output: string): Promise<string[]> {
   const loaded: string[] = JSON.parse(readFileSync(loadedPath, "utf8"));
   const tested = new Set(report.match(/(?<=<testcase [^>]* file=")[^"]+/g));
   // A package may have other entry points for the bundler than for the tests.
-  const own = loaded.filter((path) => isAbsolute(path) && !path.includes("/node_modules/"));
+  const own = loaded.filter((path) => isAbsolute(path) && !path.includes("/node_modules/"))
+    // The key of a JSON module ends with "?json".
+    .map((path) => path.replace(/\?json$/, ""));
   return [
     // A warning is a type error, or says that the code differs from an executable's.
     ...output.match(/^warn: TS\d+.*/gm) ?? [],
