@@ -326,8 +326,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
     ],
     isAtEdge: true,
   },
-  build: { imports: ["base", "build/reference", "package"], packages: "any", isAtEdge: true },
-  restart: { imports: [], isAtEdge: true },
+  build: { imports: ["base", "build/reference", "io/system", "package"], packages: "any", isAtEdge: true },
+  restart: { imports: [], packages: ["bun:ffi"], isAtEdge: true },
   main: { imports: ["restart", "cli"], isAtEdge: true },
 };
 

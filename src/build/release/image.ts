@@ -7,7 +7,8 @@
 import { $ } from "bun";
 import { createHash } from "node:crypto";
 import { chmod, copyFile, mkdir, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
+import { CRC32C_LIBRARY_PATH, crc32cLibrary } from "../../io/system/mod.ts";
 import { compress, packFolder } from "./archive.ts";
 
 /** Debian's cross-compilation packages of glibc, which any Debian machine can download, whatever its CPU. */
@@ -83,7 +84,7 @@ export async function makeImages(
   const work = resolve(`${folder}.image`);
   const root = join(work, "root");
   await mkdir(root, { recursive: true });
-  await fillRoot(folder, root);
+  await fillRoot(folder, root, architecture);
   for (const name of imagePackages(architecture)) await unpackPackage(name, packages, join(work, name), root);
   await addGlibc(work, root, architecture);
   await addCaBundle(work, root);
@@ -145,10 +146,12 @@ async function writeLayout(folder: string, image: Image): Promise<void> {
   for (const [name, value] of Object.entries(files)) await writeFile(join(folder, name), JSON.stringify(value));
 }
 
-async function fillRoot(folder: string, root: string): Promise<void> {
+async function fillRoot(folder: string, root: string, architecture: string): Promise<void> {
   const programs = join(root, "usr/local/bin");
   const documents = join(root, "usr/share/doc/keelson");
-  for (const each of [programs, documents, join(root, "etc")]) await mkdir(each, { recursive: true });
+  const library = join(root, CRC32C_LIBRARY_PATH);
+  for (const each of [programs, documents, dirname(library), join(root, "etc")]) await mkdir(each, { recursive: true });
+  await writeFile(library, crc32cLibrary(architecture === "amd64" ? "x64" : "arm64"));
   await copyFile(join(folder, "keelson"), join(programs, "keelson"));
   for (const name of OTHER_NAMES) await symlink("keelson", join(programs, name));
   for (const name of ["LICENSE", "THIRD-PARTY-LICENSES.md"]) await copyFile(join(folder, name), join(documents, name));

@@ -6,6 +6,7 @@
  *
  * It reads bytes[start, end), writes no memory, and changes only registers that belong to the caller.
  */
+import { sharedLibrary } from "./elf.ts";
 
 /**
  * x86-64, System V convention; needs SSE4.2 and PCLMULQDQ. `crc32` has a latency of three cycles but can start every
@@ -13,7 +14,7 @@
  * over the bytes after them: a carry-less product with x^(8n - 33) modulo the polynomial, reduced by `crc32`, skips n
  * bytes.
  */
-export const UPDATE_X64 = `
+const UPDATE_X64 = `
   89 f8                         |         mov eax, edi                      // eax: the state
   89 d2                         |         mov edx, edx
   48 01 d6                      |         add rsi, rdx                      // rsi: the next byte
@@ -60,7 +61,7 @@ export const UPDATE_X64 = `
 `;
 
 /** int32 features(): the feature bits that CPUID leaf 1 has in ecx. */
-export const FEATURES_X64 = `
+const FEATURES_X64 = `
   53                            |         push rbx                          // cpuid changes it
   b8 01 00 00 00                |         mov eax, 1
   0f a2                         |         cpuid
@@ -70,7 +71,7 @@ export const FEATURES_X64 = `
 `;
 
 /** ARMv8 with the CRC32 extension. The instruction's latency is one or two cycles there, so one stream is enough. */
-export const UPDATE_ARM64 = `
+const UPDATE_ARM64 = `
   21 40 22 8b                   |         add x1, x1, w2, uxtw              // x1: the next byte; w0: the state
   63 00 02 4b                   |         sub w3, w3, w2                    // w3: the bytes left
   04 00 00 14                   |         b eights
@@ -87,8 +88,14 @@ export const UPDATE_ARM64 = `
   c0 03 5f d6                   |         ret
 `;
 
+/** Returns the shared library for a CPU, which exports `update` and `features`. On ARM, `features` is not called. */
+export function crc32cLibrary(cpu: "x64" | "arm64"): Uint8Array {
+  const update = codeOf(cpu === "x64" ? UPDATE_X64 : UPDATE_ARM64);
+  return sharedLibrary(cpu, { update, features: cpu === "x64" ? codeOf(FEATURES_X64) : new Uint8Array() });
+}
+
 /** The machine code of a listing. */
-export function codeOf(listing: string): Uint8Array {
+function codeOf(listing: string): Uint8Array {
   const digits = listing.replace(/\|.*/g, "").trim().split(/\s+/);
   return Uint8Array.from(digits, (byte) => parseInt(byte, 16));
 }

@@ -11,8 +11,7 @@ export type Library<Name extends string> = Readonly<Record<Name, (...args: unkno
 
 interface DenoNamespace {
   dlopen(path: string, symbols: Record<string, unknown>): { symbols: Library<string> };
-  UnsafePointer: { of(bytes: Uint8Array): unknown; value(pointer: unknown): bigint; create(address: bigint): unknown };
-  UnsafeFnPointer: new (pointer: unknown, definition: unknown) => { call(...args: unknown[]): unknown };
+  UnsafePointer: { of(bytes: Uint8Array): unknown; value(pointer: unknown): bigint };
   UnsafePointerView: new (pointer: unknown) => { getInt32(): number };
 }
 
@@ -32,19 +31,6 @@ export async function openLibrary<Name extends string>(
   return dlopen(path, Object.fromEntries(symbols)).symbols as unknown as Library<Name>;
 }
 
-/** The machine code at `address`, as a function of the C calling convention. */
-export async function functionAt(address: bigint, signature: Signature): Promise<(...args: unknown[]) => unknown> {
-  const deno = denoNamespace();
-  if (deno !== undefined) {
-    const pointer = new deno.UnsafeFnPointer(deno.UnsafePointer.create(address), denoDefinition(signature));
-    return (...args) => pointer.call(...args);
-  }
-  const { CFunction } = await import("bun:ffi");
-  const [args, returns] = signature;
-  const ptr = Number(address) as import("bun:ffi").Pointer;
-  return CFunction({ ptr, args: [...args], returns }) as unknown as (...args: unknown[]) => unknown;
-}
-
 function denoDefinition([args, result]: Signature): unknown {
   return {
     parameters: args.map((type) => type === "ptr" ? "buffer" : type),
@@ -54,7 +40,8 @@ function denoDefinition([args, result]: Signature): unknown {
 
 /**
  * Throws an Error that names the likely setting if the runtime has got no executable memory. Bun then runs without its
- * JIT compiler, and cannot call the C library, through which a member locks its files.
+ * JIT compiler, and cannot call the C library, through which a member locks its files. An executable that was
+ * compiled ahead of time needs no executable memory.
  */
 export async function requireExecutableMemory(): Promise<void> {
   if (process.platform !== "linux") return;
