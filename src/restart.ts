@@ -13,7 +13,7 @@ import { readFileSync } from "node:fs";
  */
 export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   /**
-   * A function runs thirty times as long as by default before FTL, the top JIT tier, compiles it. That compiler takes
+   * Under the JIT, a function runs thirty times as long as by default before FTL, the top JIT tier, compiles it. That compiler takes
    * about 2 s for the code that handles a put and saves 9 µs per put, so it pays off after 200,000 puts. If it ran
    * earlier, it would take a quarter of the CPU time of a member that has just started, and restarts happen when a
    * cluster is in trouble.
@@ -57,8 +57,9 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
 };
 
 /**
- * By default the runtime reserves 6 GB that it never touches: 4 for the shapes of objects, 1 for compiled code and 1 as
- * the allocator's first arena. With these an idle member reserves 0.6 GB. They are not the default because the first
+ * By default the runtime reserves 6 GB that it never touches: 4 for the shapes of objects, 1 for the JIT's code and 1 as
+ * the allocator's first arena. With these an idle member reserves 0.6 GB. Compiled ahead of time, it also reserves 32
+ * GB for each thread's heap, but only as far as the address space allows, and not as writable memory. They are not the default because the first
  * two are hard limits. If the runtime crashes before this file runs, the user must set them: the manual's known
  * limits list them.
  */
@@ -68,6 +69,10 @@ export const SMALL_RESERVATIONS: Readonly<Record<string, string>> = {
   MIMALLOC_ARENA_RESERVE: "64MiB",
 };
 
+/** The build of an executable defines this constant. */
+declare const KEELSON_COMPILATION: string | undefined;
+const IS_AOT = typeof KEELSON_COMPILATION === "string" && KEELSON_COMPILATION === "aot";
+
 /** This variable marks the restarted process, so that it does not restart again. It lists the added variables. */
 const MARK = "KEELSON_RESTARTED";
 
@@ -76,9 +81,12 @@ export const ADDED_VARIABLES: readonly string[] = process.env[MARK]?.split(",") 
 
 // The restart has been tested only on Linux.
 if (isProgram() && process.platform === "linux" && process.env[MARK] === undefined) {
+  const isServing = isServer(process.argv.slice(2));
+  const mayLock = isServing && IS_AOT && limitsLockedMemory(readOrEmpty("/proc/self/limits"));
+  if (mayLock) limitAddressSpace();
   const options = {
-    ...(isServer(process.argv.slice(2)) && RUNTIME_OPTIONS),
-    ...(areReservationsLimited(readOrEmpty) && SMALL_RESERVATIONS),
+    ...(isServing && RUNTIME_OPTIONS),
+    ...((mayLock || areReservationsLimited(readOrEmpty)) && SMALL_RESERVATIONS),
   };
   if (Object.keys(options).length > 0) restart(options);
 }
@@ -106,6 +114,26 @@ function isServer(args: readonly string[]): boolean {
 export function areReservationsLimited(read: (path: string) => string): boolean {
   return read("/proc/sys/vm/overcommit_memory").trim() === "2" ||
     /^Max (?:data size|address space) +\d/m.test(read("/proc/self/limits"));
+}
+
+/**
+ * Whether `--memory-mlock` would need small reservations, because they count against a finite `ulimit -l`. Compiled
+ * ahead of time, the runtime reserves 32 GB for each thread. A limit below 6 GB, such as the usual 8 MB, is not meant
+ * for locking a member.
+ */
+export function limitsLockedMemory(limits: string): boolean {
+  return Number(/^Max locked memory +(\d+)/m.exec(limits)?.[1]) > 6e9 && /^Max address space +unlimited/m.test(limits);
+}
+
+/** Under any limit on address space, the runtime reserves a heap only as it grows. This limit is never reached. */
+function limitAddressSpace(): void {
+  const RLIMIT_AS = 9, limits = BigInt64Array.of(1n << 50n, -1n);
+  try {
+    const { dlopen } = process.getBuiltinModule("bun:ffi") as typeof import("bun:ffi");
+    dlopen("libc.so.6", { setrlimit: { args: ["i32", "ptr"] } }).symbols.setrlimit(RLIMIT_AS, limits);
+  } catch {
+    // The start reports a C library that cannot be called.
+  }
 }
 
 function readOrEmpty(path: string): string {

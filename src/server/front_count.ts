@@ -18,8 +18,9 @@ const AUTO_COUNT_MIN = 2;
 const AUTO_COUNT_MAX = 8;
 /**
  * The bytes of the process's memory limit that are required per front thread. A thread takes about 25 MB, or 50 MB
- * under load, which the member's memory reserve does not cover. A thread also reserves up to 70 MB of `ulimit -d` and
- * 140 MB of `ulimit -v`. The value is a little less than 500 MB, because the kernel rounds a limit down to whole pages.
+ * under load, which the member's memory reserve does not cover. Under the JIT, a thread also reserves up to 70 MB of
+ * `ulimit -d` and 140 MB of `ulimit -v`. Compiled ahead of time, it reserves less under those limits. The value is
+ * a little less than 500 MB, because the kernel rounds a limit down to whole pages.
  */
 const MEMORY_PER_THREAD = 499e6;
 

@@ -1,9 +1,9 @@
 /** Machines that are unlike the one that we build on. */
 import { match, ok, strictEqual } from "node:assert/strict";
-import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
-import { execute } from "../../processes/execute.ts";
+import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { MissingRequirement, onPath, ROOT_USER } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
 import { commandOf, memberFlags, Program } from "../forms.ts";
@@ -74,13 +74,63 @@ export const strictOvercommit: Case = {
     await member.stop("SIGTERM");
     const { code, stderr } = await execute(program, [...words, "defrag", `--data-dir=${context.directory}/data`]);
     strictEqual(code, 0, stderr);
-
-    const starved = new Program(context, [program, ...words, ...flags], {
-      BUN_JSC_jitMemoryReservationSize: String(2 ** 30),
-    });
-    strictEqual(await starved.serves(), false);
-    match(starved.log(), /ulimit -d.*vm.overcommit_memory=2/);
     return `${Number(reserved) >> 10} MB reserved`;
+  },
+};
+
+/** As a preloaded library, this leaves a process the 512 GB of address space that a 39-bit kernel has. */
+const NARROW_ADDRESSES = `#include <sys/mman.h>
+static void *reserve(unsigned long size) { return mmap(0, size, 0, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0); }
+__attribute__((constructor)) static void narrow(void) {
+  void *kept = reserve(510UL << 30);
+  for (unsigned long size = 1UL << 46; size >= 1UL << 30;) if (reserve(size) == MAP_FAILED) size /= 2;
+  munmap(kept, 510UL << 30);
+}`;
+
+/** This is the lowest `ulimit -l` under which the JIT build can lock its memory. */
+const LOCKED_SIZE = 6.4e9;
+
+export const addressSpace: Case = {
+  name: "address_space",
+  about: "a member with front threads serves logins under `ulimit`, with locked memory, and in 39 bits of addresses",
+  nightly: "needs a C compiler",
+  needs: [ROOT_USER, onPath("cc"), onPath("unshare")],
+  async run(context) {
+    const subject = commandOf(context, "subject"), library = join(context.directory, "narrow.so");
+    await executeOrThrow("cc", ["-shared", "-fPIC", "-xc", "-", "-o", library], { input: NARROW_ADDRESSES });
+    // A sandbox may forbid raising `ulimit -l`. So the member only sees that limit, and its size is compared below.
+    const limits = join(context.directory, "limits");
+    const ownLimits = readFileSync("/proc/self/limits", "utf8");
+    writeFileSync(limits, ownLimits.replace(/^(Max locked memory +)\w+ +\w+/m, `$1${LOCKED_SIZE} ${LOCKED_SIZE}`));
+    const settings = [
+      ["ulimit -v 1400000; exec", "--front-threads=2"],
+      ["ulimit -d 900000; exec", "--front-threads=2"],
+      [`LD_PRELOAD=${library} exec`, "--front-threads=24"],
+      [`mount --bind ${limits} /proc/$$/limits; exec`, "--front-threads=8", "--memory-mlock"],
+    ];
+    for (const [setting, ...own] of settings) {
+      const { flags, client } = memberFlags(context);
+      const member = new Program(context, [
+        "unshare",
+        "--mount",
+        "sh",
+        "-ec",
+        `${setting} "$@"`,
+        "sh",
+        ...subject,
+        ...flags,
+        ...own,
+      ]);
+      ok(await member.serves(), `${setting}\n${member.log()}`);
+      const run = (...args: string[]) =>
+        executeOrThrow(subject[0], [...subject.slice(1), ...args, "--endpoints", client]);
+      await run("user", "add", "root:word");
+      await run("auth", "enable");
+      await Promise.all(["a", "b", "c"].map((key) => run("put", key, "value", "--user=root:word")));
+      const size = 1024 * Number(/^VmSize:\s+(\d+)/m.exec(readFileSync(`/proc/${member.pid}/status`, "utf8"))![1]);
+      if (own.includes("--memory-mlock")) ok(size < LOCKED_SIZE, `${size} bytes would count against the limit`);
+      strictEqual((await member.stop("SIGTERM")).signal, "SIGTERM", `${setting}\n${member.log()}`);
+    }
   },
 };
 

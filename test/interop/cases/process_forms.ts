@@ -1,7 +1,9 @@
+import { deepStrictEqual, match } from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import { execute } from "../../processes/execute.ts";
-import { MissingRequirement, onPath, ROOT_USER } from "../../runner/mod.ts";
+import { MissingRequirement, onPath, PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
 import { commandOf, expectAlike, memberFlags, type Outcomes, Program } from "../forms.ts";
 import type { ServerKind } from "../process.ts";
@@ -81,7 +83,7 @@ os.execvp(sys.argv[2], sys.argv[2:])
 
 export const hardenedUnits: Case = {
   name: "hardened_units",
-  about: "under the restrictions of hardened systemd units a member works, or names the setting in its way",
+  about: "under the restrictions of hardened systemd units the executable works, and the sources name their obstacle",
   release: "its environment is rare",
   needs: [onPath("python3")],
   async run(context) {
@@ -90,7 +92,12 @@ export const hardenedUnits: Case = {
     const start = (setting: string, flags: readonly string[]): Program =>
       new Program(context, ["python3", "-c", CONFINE, setting, ...subject, ...flags], { INVOCATION_ID: "1" });
 
-    for (const setting of ["RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX", "SystemCallFilter=~@resources"]) {
+    const settings = [
+      "RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX",
+      "SystemCallFilter=~@resources",
+      "MemoryDenyWriteExecute=yes",
+    ];
+    for (const setting of settings) {
       const { flags, client } = memberFlags(context);
       const member = start(setting, flags);
       await member.serves();
@@ -99,10 +106,15 @@ export const hardenedUnits: Case = {
       if (code !== 0) throw new Error(`${setting}: the member does not work\n${member.log()}`);
       await member.stop();
     }
-    const member = start("MemoryDenyWriteExecute=yes", memberFlags(context).flags);
-    if (!await member.serves() && !member.log().includes("MemoryDenyWriteExecute")) {
-      throw new Error(`the member does not name MemoryDenyWriteExecute\n${member.log()}`);
-    }
+    // The JIT compiler needs executable memory, whether a policy denies it or a limit leaves no space for it.
+    const sources = [process.execPath, join(PROJECT_DIRECTORY, "src/main.ts"), ...memberFlags(context).flags];
+    const denied = new Program(context, ["python3", "-c", CONFINE, "MemoryDenyWriteExecute=yes", ...sources]);
+    const starved = new Program(context, ["sh", "-c", 'ulimit -c 0; ulimit -d 900000; exec "$@"', "sh", ...sources], {
+      BUN_JSC_jitMemoryReservationSize: String(2 ** 30),
+    });
+    deepStrictEqual([await denied.serves(), await starved.serves()], [false, false]);
+    match(denied.log(), /MemoryDenyWriteExecute/);
+    match(starved.log(), /ulimit -d.*vm.overcommit_memory=2/);
     return "3 settings";
   },
 };
