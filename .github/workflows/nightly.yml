@@ -20,8 +20,8 @@ jobs:
     uses: ./.github/workflows/debian.yml
     with:
       name: build
-      command: npm ci && npm run release
-      minutes: 60
+      command: apt-get install -y libc6-arm64-cross qemu-user-static && npm ci && npm run release
+      minutes: 90
       builds-release: true
 
   platforms:

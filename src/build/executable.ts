@@ -32,16 +32,18 @@ export const CODE_OPTIONS: Readonly<Record<Compilation, readonly string[]>> = {
 };
 
 export interface BuildOptions {
-  /** Bun compiles ahead of time only for the system on which it runs. */
   readonly compilation: Compilation;
   readonly commit?: string;
-  /** Bun's name of the target system, such as `linux-arm64`. The default is this system. */
+  /** The command that runs Bun. Ahead of time, Bun compiles only for the CPU on which it runs. */
+  readonly bun?: readonly string[];
+  /** For a JIT build, Bun's name of the target system, such as `windows-x64`. The default is this system. */
   readonly target?: string;
 }
 
 /**
  * Builds the executable `output`. `runtime` holds Bun's own executable for the target system, and is modified in place.
- * The output's bytes depend on its file name, but not on its folder.
+ * The output's bytes depend on its file name, but not on its folder. Compiled ahead of time, it also holds the path of
+ * the checkout.
  *
  * By default a compiled program loads `.env` and `bunfig.toml` from its working directory, and a preload named there
  * runs code: a server must not do that, so both are switched off. `sealRuntime` disables the environment variables that
@@ -50,7 +52,7 @@ export interface BuildOptions {
  * Resolves to the sizes of the console in it.
  */
 export async function buildExecutable(runtime: Buffer, output: string, options: BuildOptions): Promise<ConsoleSizes> {
-  const { compilation, commit, target } = options, sealed = `${output}.runtime`;
+  const { compilation, commit, bun = [process.execPath], target } = options, sealed = `${output}.runtime`;
   sealRuntime(runtime);
   await writeFile(sealed, runtime, { mode: 0o755 });
   // The server finds the embedded console by this file name (server/console_page).
@@ -59,7 +61,7 @@ export async function buildExecutable(runtime: Buffer, output: string, options: 
   await writeFile(console, packFiles(files));
 
   const command = [
-    process.execPath,
+    ...bun,
     "build",
     ...ENTRY_POINTS,
     console,
@@ -83,10 +85,11 @@ export async function buildExecutable(runtime: Buffer, output: string, options: 
   if (target !== undefined) command.push(`--target=bun-${target}`);
   if (commit !== undefined) command.push(`--define=KEELSON_GIT_SHA=${JSON.stringify(commit)}`);
 
-  const code = await Bun.spawn(command, { stdout: "ignore", stderr: "inherit" }).exited;
+  // The compiler's notes on dynamic imports and worker threads would only confuse a user, unless the build has failed.
+  const { exitCode, stderr } = await Bun.$`${command}`.quiet().nothrow();
   await rm(sealed);
   await rm(console);
-  if (code !== 0) throw new Error(`the build failed: ${command.join(" ")}`);
+  if (exitCode !== 0) throw new Error(`the build failed: ${command.join(" ")}\n${stderr}`);
   // Remove the source map files, since the executable embeds them.
   const folder = dirname(output);
   for (const name of await readdir(folder)) if (name.endsWith(".map")) await rm(`${folder}/${name}`);

@@ -29,24 +29,19 @@ function isOfThisMachine({ scheme, host }: Config["listenClientUrls"][number]): 
 
 /** Returns the console's files that are embedded in the executable. When run from the sources, it builds them. */
 export async function consoleFiles(): Promise<ConsoleFiles> {
-  // The build removes the code after this branch. The builder would keep Bun's bundler in the executable.
+  // The build removes the code after this branch, which would keep Bun's bundler in the executable.
   if (typeof KEELSON_COMPILATION === "string") {
     const packed = Bun.embeddedFiles.find((file) => (file as File).name === PACKED)!;
     return packedFiles(new Uint8Array(await packed.arrayBuffer()));
   }
-  if (typeof Bun === "undefined") return await buildInBun();
-  // The path is computed, because a literal import would bundle the builder into the npm package's server.
-  const { buildConsole } = await import(new URL("../build/console.ts", import.meta.url).href) as {
-    buildConsole: () => Promise<{ readonly files: readonly PackedFile[] }>;
-  };
-  return (await buildConsole()).files;
-}
-
-/**
- * Builds the web console in a Bun child process, for a server that runs on Deno. The builder needs Bun, which is
- * installed with the other dependencies.
- */
-async function buildInBun(): Promise<ConsoleFiles> {
+  if (typeof Bun !== "undefined") {
+    // The path is computed, because a literal import would bundle the builder into the npm package's server.
+    const { buildConsole } = await import(new URL("../build/console.ts", import.meta.url).href) as {
+      buildConsole: () => Promise<{ readonly files: readonly PackedFile[] }>;
+    };
+    return (await buildConsole()).files;
+  }
+  // On Deno, the builder runs in a child process. It needs Bun, which is installed with the other dependencies.
   const { execFile } = await import("node:child_process");
   const { promisify } = await import("node:util");
   const { fileURLToPath } = await import("node:url");

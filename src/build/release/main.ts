@@ -1,6 +1,7 @@
 /**
- * `npm run release` builds the downloads for Linux, macOS and Windows in dist/release, all on one Linux machine.
- * `npm run release -- --check` builds them again in another folder, and checks that every byte is the same.
+ * `npm run release` builds the downloads for Linux, macOS and Windows in dist/release, all on one Linux machine for
+ * x64.
+ * `npm run release -- --check` builds them again in a second checkout, and checks that every byte is the same.
  * `--only linux-x64` limits the build to one system, or to several that are separated by commas.
  *
  * docs/install.md describes the prerequisites, the files and how they were tested. In reading order: `runtimes` fetches
@@ -22,7 +23,7 @@ import { imagePackages, makeImages } from "./image.ts";
 import { signForMac } from "./mac_signature.ts";
 import { makeClientPackage, makeNpmPackage, makeNpxPackage } from "./npm.ts";
 import { makePackages } from "./packages.ts";
-import { fetchRuntime, TARGETS } from "./runtimes.ts";
+import { buildOptionsFor, fetchRuntime, TARGETS } from "./runtimes.ts";
 
 const OUTPUT = "dist/release";
 const CHECKSUMS = "SHA256SUMS";
@@ -35,9 +36,9 @@ const only = values.only?.split(",") ?? TARGETS.map(({ name }) => name);
 const unknown = only.find((name) => !TARGETS.some((target) => target.name === name));
 if (unknown !== undefined) throw new Error(`nothing is made for ${unknown}`);
 if (values.check) await checkRelease();
-else await makeRelease(OUTPUT);
+else await makeRelease();
 
-async function makeRelease(output: string): Promise<void> {
+async function makeRelease(): Promise<void> {
   const commit = await readCommit();
   if (commit === undefined) throw new Error("a release is made of a commit, and there is no git repository here");
   const changes = await $`git status --porcelain`.text();
@@ -46,51 +47,47 @@ async function makeRelease(output: string): Promise<void> {
   const date = new Date(Number(await $`git log -1 --format=%ct`.text()) * 1000);
   const { version } = JSON.parse(await readFile("package.json", "utf8"));
 
-  await rm(output, { recursive: true, force: true });
-  await mkdir(output, { recursive: true });
+  await rm(OUTPUT, { recursive: true, force: true });
+  await mkdir(OUTPUT, { recursive: true });
   const parts = await findParts();
-  await writeFile(join(output, `keelson-${version}.cdx.json`), billOfMaterials(version, date, parts));
+  await writeFile(join(OUTPUT, `keelson-${version}.cdx.json`), billOfMaterials(version, date, parts));
   const licences = await licenceTexts(parts);
 
   for (const target of TARGETS.filter(({ name }) => only.includes(name))) {
     const name = `keelson-${version}-${target.name}`;
-    const folder = join(output, name);
+    const folder = join(OUTPUT, name);
     const { os } = target.npm;
     const executable = join(folder, os === "win32" ? "keelson.exe" : "keelson");
     await mkdir(folder);
-    await buildExecutable(await fetchRuntime(target.runtime), executable, {
-      compilation: target.name === "linux-x64" ? "aot" : "jit",
-      commit,
-      target: target.name,
-    });
+    await buildExecutable(await fetchRuntime(target.runtime), executable, { ...await buildOptionsFor(target), commit });
     if (os === "darwin") await writeFile(executable, signForMac(await readFile(executable)));
     await copyFile("LICENSE", join(folder, "LICENSE"));
     await writeFile(join(folder, "THIRD-PARTY-LICENSES.md"), licences);
-    if (os === "win32") await packZip(output, name, `${folder}.zip`, date);
-    else await compress(await packFolder(output, name, `${folder}.tar`, date));
-    await makeNpmPackage(folder, output, version, target, date);
+    if (os === "win32") await packZip(OUTPUT, name, `${folder}.zip`, date);
+    else await compress(await packFolder(OUTPUT, name, `${folder}.tar`, date));
+    await makeNpmPackage(folder, OUTPUT, version, target, date);
     if (target.debian !== undefined) {
-      await makePackages(folder, output, version, target.debian, date);
+      await makePackages(folder, OUTPUT, version, target.debian, date);
       const packages = `${folder}.debs`;
       await mkdir(packages);
       await $`apt-get download -qq ${imagePackages(target.debian)}`.cwd(packages).quiet();
-      await makeImages(folder, packages, output, version, target.debian, date);
+      await makeImages(folder, packages, OUTPUT, version, target.debian, date);
       await rm(packages, { recursive: true });
     }
     await rm(folder, { recursive: true });
-    console.log(`${output}: ${target.name} is made`);
+    console.log(`${OUTPUT}: ${target.name} is made`);
   }
-  await makeNpxPackage(output, version, date);
-  await makeClientPackage(output, version, date);
-  await makeChart(output, version, date);
-  await writeChecksums(output);
+  await makeNpxPackage(OUTPUT, version, date);
+  await makeClientPackage(OUTPUT, version, date);
+  await makeChart(OUTPUT, version, date);
+  await writeChecksums();
 }
 
 /** Writes the checksum file, and signs it if KEELSON_SIGNING_KEY names the file of an SSH key. */
-async function writeChecksums(output: string): Promise<void> {
-  const names = (await readdir(output)).sort();
-  const sums = await $`sha256sum ${names}`.cwd(output).text();
-  const path = join(output, CHECKSUMS);
+async function writeChecksums(): Promise<void> {
+  const names = (await readdir(OUTPUT)).sort();
+  const sums = await $`sha256sum ${names}`.cwd(OUTPUT).text();
+  const path = join(OUTPUT, CHECKSUMS);
   await writeFile(path, sums);
   console.log(sums.trimEnd());
   const key = process.env.KEELSON_SIGNING_KEY;
@@ -104,8 +101,9 @@ async function checkRelease(): Promise<void> {
   });
   const folder = await mkdtemp(join(tmpdir(), "keelson-release-"));
   try {
-    await makeRelease(folder);
-    const second = new Set((await readFile(join(folder, CHECKSUMS), "utf8")).split("\n"));
+    await $`git clone --quiet . ${folder}`;
+    await $`npm ci && npm run release -- --only ${only.join()}`.cwd(folder);
+    const second = new Set((await readFile(join(folder, OUTPUT, CHECKSUMS), "utf8")).split("\n"));
     const lines = first.trimEnd().split("\n");
     const different = lines.filter((line) => !second.has(line));
     if (different.length > 0) throw new Error(`the second build made other files:\n${different.join("\n")}`);

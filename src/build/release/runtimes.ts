@@ -2,8 +2,9 @@
 
 import { $ } from "bun";
 import { createHash } from "node:crypto";
-import { mkdir, readFile } from "node:fs/promises";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { BuildOptions } from "../executable.ts";
 
 export interface Platform {
   /** Bun's name for the target, which also appears in the release's file names. */
@@ -32,6 +33,27 @@ export const TARGETS: readonly Platform[] = [
 ];
 
 const CACHE = ".cache/release";
+
+/**
+ * This runs a command with the working directory mounted at a fixed path, because the compiler writes that path into
+ * the executable. Only root can write to that path on a user's machine.
+ */
+const AT_FIXED_PATH = [
+  ...["unshare", "--user", "--map-root-user", "--mount"],
+  ...["sh", "-ec", 'mount --rbind . /usr/src; cd /usr/src; exec "$@"', "sh"],
+];
+
+/**
+ * How an x64 machine builds the released executable of a target. Linux is compiled ahead of time by glibc's Bun for the
+ * same CPU, which also checks that musl's runtime can run its code. The output must be a path within the checkout.
+ */
+export async function buildOptionsFor({ name, npm }: Platform): Promise<BuildOptions> {
+  if (npm.os !== "linux") return { compilation: "jit", target: name };
+  const runtime = npm.cpu === "x64" ? "bun-linux-x64" : "bun-linux-aarch64", program = join(CACHE, runtime);
+  await writeFile(program, await fetchRuntime(runtime), { mode: 0o755 });
+  const emulator = npm.cpu === "x64" ? [] : ["qemu-aarch64-static", "-L", "/usr/aarch64-linux-gnu"];
+  return { compilation: "aot", bun: [...AT_FIXED_PATH, ...emulator, program] };
+}
 
 /** The contents of Bun's executable: exactly the one that package-lock.json names. */
 export async function fetchRuntime(name: string): Promise<Buffer> {

@@ -1,9 +1,9 @@
 /** The executables of a release that this machine cannot start by itself. */
 import { match, strictEqual } from "node:assert/strict";
 import { cpSync, mkdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { buildExecutable } from "../../../src/build/executable.ts";
-import { fetchRuntime, TARGETS } from "../../../src/build/release/runtimes.ts";
+import { buildOptionsFor, fetchRuntime, TARGETS } from "../../../src/build/release/runtimes.ts";
 import { Process } from "../../processes/process.ts";
 import { onPath, PROJECT_DIRECTORY, type Requirement, runSetup } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
@@ -70,16 +70,20 @@ function download(runtime: string): Requirement {
 }
 
 function platform(name: string, system: ForeignSystem): Case {
-  const { runtime } = TARGETS.find((target) => target.name === name)!;
+  const target = TARGETS.find((target) => target.name === name)!, { runtime } = target;
   return {
     name: `platform_${name.replaceAll("-", "_")}`,
     about: `the executable for ${name} does its main job, as the member and as the tools`,
     release: "builds an executable, and needs the libraries of its system",
-    timeoutMs: 1_800_000,
-    needs: [onPath("unshare"), onPath("apt-get"), system, download(runtime)],
+    timeoutMs: 3_600_000,
+    needs: [onPath("unshare"), onPath("apt-get"), onPath("qemu-aarch64-static"), system, download(runtime)],
     async run(context) {
       const directory = realpathSync(context.directory), executable = join(directory, "keelson");
-      await buildExecutable(await fetchRuntime(runtime), executable, { compilation: "jit", target: name });
+      const built = join("dist", name, "keelson");
+      mkdirSync(dirname(built), { recursive: true });
+      await buildExecutable(await fetchRuntime(runtime), built, await buildOptionsFor(target));
+      cpSync(built, executable);
+      rmSync(dirname(built), { recursive: true });
       await doMainJob(context, system.command(directory, executable));
       await surviveKills(context, system.command(directory, executable), directory);
     },
