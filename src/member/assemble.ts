@@ -83,7 +83,7 @@ export function assemble(
     wal,
     retention: walCatchUp,
     checkpoint,
-    recordSnapshot: (snapshot) => loop.recordSnapshot(snapshot),
+    recordSnapshot: (snapshot) => loop.driver.log.record(snapshot),
     whenDurable: (capture) => loop.driver.log.whenDurable(capture),
     beforeCheckpoint: () => tokens.save(),
     // Fetch the peers' auth tokens before installing a snapshot. Otherwise the tokens of open streams would be refused

@@ -131,7 +131,7 @@ export class Member implements MemberDatabase {
 
   /** The longest iteration of the member's loop so far, in milliseconds. */
   get turnLongestMs(): number {
-    return this.#parts.loop.turnLongestMs;
+    return this.#parts.loop.turn.longestMs;
   }
 
   /** Breaks down the latency of the current request, which arrived at `sinceMs`. See `EntryTimeline.phases`. */
@@ -139,7 +139,7 @@ export class Member implements MemberDatabase {
 
   /** The durations of the iterations of the member's loop. */
   get turnSeconds(): Histogram {
-    return this.#parts.loop.turnSeconds;
+    return this.#parts.loop.turn.seconds;
   }
 
   get raftStatus(): RaftStatus {

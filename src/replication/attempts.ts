@@ -5,13 +5,6 @@
 import { assert } from "../base/assert.ts";
 import { isWithRaft, type StagedProposal } from "./stages.ts";
 
-/** The conditions that determine whether an attempt can still succeed. */
-interface Circumstances {
-  readonly term: number;
-  readonly isFenced: boolean;
-  readonly version: number;
-}
-
 export class Attempts<Proposal extends StagedProposal> {
   #count = 0;
   /** The highest attempt number among the proposals that were applied. */
@@ -28,7 +21,7 @@ export class Attempts<Proposal extends StagedProposal> {
    * term, the leader's support for fencing or the state's version differs from `#selectedIn`.
    */
   #awaited: Proposal[] = [];
-  #selectedIn: Circumstances = { term: 0, isFenced: true, version: 0 };
+  #selectedIn = { term: 0, isFenced: true, version: 0 };
 
   /** Bytes of the fenced attempts that are in flight. */
   windowSize = 0;

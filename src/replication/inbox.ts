@@ -8,12 +8,6 @@ import { type Message, MessageType } from "../cluster/raft/mod.ts";
 export const INBOX_MESSAGES_MAX = 4096;
 export const INBOX_SIZE_MAX = 64 * 1024 * 1024;
 
-/** The outcome of a snapshot that was sent to a member. */
-export interface SnapshotReport {
-  readonly id: bigint;
-  readonly hasArrived: boolean;
-}
-
 /**
  * Messages from other members, and reports about them, since the last turn. If the inbox is full, a message is dropped
  * as if the network had lost it.
@@ -23,13 +17,18 @@ export class Inbox {
   #size = 0;
   /** The number of messages dropped because the inbox was full. */
   droppedCount = 0;
-  readonly #unreachable = new Set<bigint>();
-  readonly #gone = new Set<bigint>();
-  #snapshotReports: SnapshotReport[] = [];
+  /** The members to which messages were lost, and those whose process has ended. Each is in a set at most once. */
+  readonly unreachable = new Set<bigint>();
+  readonly gone = new Set<bigint>();
+  /** The outcomes of snapshots that were sent. This needs no limit, because each transfer has one. */
+  readonly snapshotReports: { readonly id: bigint; readonly hasArrived: boolean }[] = [];
 
   get isEmpty(): boolean {
-    return this.#messages.size === 0 && this.#unreachable.size === 0 && this.#gone.size === 0 &&
-      this.#snapshotReports.length === 0;
+    return this.#messages.size === 0 && !this.hasReports;
+  }
+
+  get hasReports(): boolean {
+    return this.unreachable.size > 0 || this.gone.size > 0 || this.snapshotReports.length > 0;
   }
 
   add(message: Message): void {
@@ -49,42 +48,6 @@ export class Inbox {
     if (message !== undefined) this.#size -= sizeOf(message);
     return message;
   }
-
-  /** Needs no limit, because the set has at most one entry per member. */
-  addUnreachable(id: bigint): void {
-    this.#unreachable.add(id);
-  }
-
-  takeUnreachable(): readonly bigint[] {
-    return takeAll(this.#unreachable);
-  }
-
-  /** Needs no limit, because the set has at most one entry per member. */
-  addGone(id: bigint): void {
-    this.#gone.add(id);
-  }
-
-  takeGone(): readonly bigint[] {
-    return takeAll(this.#gone);
-  }
-
-  /** Needs no limit, because there is one report per snapshot that was being sent. */
-  addSnapshotReport(report: SnapshotReport): void {
-    this.#snapshotReports.push(report);
-  }
-
-  takeSnapshotReports(): readonly SnapshotReport[] {
-    const reports = this.#snapshotReports;
-    if (reports.length > 0) this.#snapshotReports = [];
-    return reports;
-  }
-}
-
-function takeAll(ids: Set<bigint>): readonly bigint[] {
-  if (ids.size === 0) return [];
-  const taken = [...ids];
-  ids.clear();
-  return taken;
 }
 
 function sizeOf({ entries, context }: Message): number {

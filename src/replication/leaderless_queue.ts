@@ -8,12 +8,6 @@ export const FORWARDED_HELD_MAX = 4096;
 export const FORWARDED_HELD_SIZE_MAX = 64 * 1024 * 1024;
 export const FORWARDED_HELD_MS_MAX = 5000;
 
-interface Held {
-  readonly data: Uint8Array;
-  readonly fence: Fence | undefined;
-  readonly sinceMs: number;
-}
-
 /**
  * Proposals that other members have forwarded while this member cannot use them: it is transferring its leadership, has
  * lost its leader, or does not admit them. Raft would drop them silently, and their clients would wait until they time out,
@@ -24,7 +18,7 @@ interface Held {
  * not propose it again, so it goes to the next leader.
  */
 export class LeaderlessQueue {
-  #held: Held[] = [];
+  #held: { readonly data: Uint8Array; readonly fence: Fence | undefined; readonly sinceMs: number }[] = [];
   #size = 0;
 
   /** Queues a proposal, or drops it if the queue is full. */

@@ -1,14 +1,12 @@
 import { assert } from "../base/assert.ts";
-import type { HardState, Message, Ready, Snapshot } from "../cluster/raft/mod.ts";
+import type { Entry, HardState, Message, Ready, Snapshot } from "../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../io/disk.ts";
 import type { WalSnapshot } from "../storage/wal/mod.ts";
 import { type Append, AppendQueue, newAppend } from "./append_queue.ts";
 import type { DriverParts } from "./parts.ts";
 
 /** A copy of the applied state, or of anything that follows from it. `index` is the last entry that it contains. */
-interface Indexed {
-  readonly index: number;
-}
+type Indexed = Pick<Entry, "index">;
 
 /**
  * A state whose entries are all durable in the WAL. Only such a state may be saved, because no program can start on a
@@ -28,16 +26,8 @@ export type { Durable };
 /** Certifies any applied state. A stopped writer hands it out once the WAL has all applied entries. */
 export type Certify = <State extends Indexed>(state: State) => Durable<State>;
 
-/** A caller that waits until the WAL has the entries up to `index`. */
-interface DurableWait {
-  readonly index: number;
-  readonly resolve: () => void;
-  readonly reject: (error: Error) => void;
-}
-
-/** A database checkpoint whose snapshot record has yet to be written to the WAL. */
-interface PendingRecord {
-  readonly snapshot: WalSnapshot;
+/** A caller that waits for the WAL. */
+interface Wait {
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
 }
@@ -47,19 +37,23 @@ interface PendingRecord {
  * into the next ones.
  */
 export class LogWriter {
+  /** The number of writes begun so far. */
+  writeCount = 0;
+  /** Whether the WAL has a durable hard state, so that a restart would not be treated as a first start. */
+  hasBegun: boolean;
   readonly #parts: DriverParts;
   readonly #queue = new AppendQueue();
-  #waits: DurableWait[] = [];
-  #record: PendingRecord | undefined;
+  /** The callers that wait until the WAL has the entries up to `index`. */
+  #waits: (Wait & Indexed)[] = [];
+  /** A database checkpoint whose snapshot record has yet to be written to the WAL. */
+  #record: (Wait & { readonly snapshot: WalSnapshot }) | undefined;
   /** The write in progress. */
   #writing: Append | undefined;
-  #writeCount = 0;
   /** The newest hard state given to the WAL, and the newest commit index that is durable there. */
   #logged: HardState;
   #durableCommit: number;
   /** The commit index at the last tick. */
   #commitAtTick = 0;
-  #hasBegun: boolean;
   #isStopped = false;
   /** Whether `writeApplied` has written the last entries, of which Raft is not told any more. */
   #isComplete = false;
@@ -69,7 +63,7 @@ export class LogWriter {
     this.#parts = parts;
     this.#logged = parts.raft.hardState;
     this.#durableCommit = parts.raft.commitIndex;
-    this.#hasBegun = parts.raft.term > 0;
+    this.hasBegun = parts.raft.term > 0;
   }
 
   get isWriting(): boolean {
@@ -79,16 +73,6 @@ export class LogWriter {
   /** The memory that the entries take which are not durable yet, in bytes. */
   get unwrittenSize(): number {
     return this.#queue.size + (this.#writing?.size ?? 0);
-  }
-
-  /** The number of writes begun so far. */
-  get writeCount(): number {
-    return this.#writeCount;
-  }
-
-  /** Whether the WAL has a durable hard state, so that a restart would not be treated as a first start. */
-  get hasBegun(): boolean {
-    return this.#hasBegun;
   }
 
   /** Whether a restart would find this entry committed. */
@@ -111,7 +95,7 @@ export class LogWriter {
   start(): void {
     if (this.isWriting || this.#isStopped) return;
     const next = this.#queue.first;
-    if (this.#record !== undefined) this.#saveRecord(this.#record);
+    if (this.#record !== undefined) this.#saveRecord(this.#record, this.#record.snapshot);
     else if (next.snapshot !== undefined) this.#replaceLog(next.snapshot);
     // A commit index alone is a hint and not worth a write at once: it goes with the next append.
     else if (next.mustSync || next.messages.length > 0) {
@@ -162,6 +146,7 @@ export class LogWriter {
    * call may be pending. Rejects if a snapshot replaces the log, or if the WAL fails.
    */
   record(snapshot: WalSnapshot): Promise<void> {
+    this.#parts.wake();
     return new Promise((resolve, reject) => {
       if (this.#isStopped) return reject(stopped());
       if (this.#queue.first.snapshot !== undefined || this.#parts.replica.isInstalling) {
@@ -241,7 +226,7 @@ export class LogWriter {
   }
 
   /** Writes the commit index and then the snapshot's record, since readers of the WAL ignore an uncommitted record. */
-  #saveRecord({ snapshot, resolve, reject }: PendingRecord): void {
+  #saveRecord({ resolve, reject }: Wait, snapshot: WalSnapshot): void {
     const { raft, replica, wal } = this.#parts;
     this.#record = undefined;
     // Only entries that are both applied and durable are known to be in the WAL as they were committed.
@@ -264,7 +249,7 @@ export class LogWriter {
   #write(written: Promise<void>, append: Append): void {
     assert(!this.isWriting, "one write to the WAL is in flight");
     this.#writing = append;
-    this.#writeCount++;
+    this.writeCount++;
     const { timeline } = this.#parts;
     const lastIndex = append.entries.at(-1)?.index;
     if (lastIndex !== undefined) timeline.onWriteBegun(lastIndex);
@@ -282,7 +267,7 @@ export class LogWriter {
 
   #noteDurable({ hardState, entries, mustSync }: Append): void {
     if (hardState === undefined || !mustSync) return;
-    this.#hasBegun = true;
+    this.hasBegun = true;
     // On replay, a commit index does not cover the entries of the same WAL write, so cap it below the first of them.
     this.#durableCommit = Math.min(hardState.commit, entries.length > 0 ? entries[0].index - 1 : Infinity);
   }

@@ -58,6 +58,8 @@ export interface DriverParts {
 
   // --- time and measurements
 
+  /** Schedules a turn of the member's loop. */
+  readonly wake: () => void;
   /** When the current turn of the member's loop began, and whether it has reached its time limit. */
   readonly turn: { startMs: number; isPast(): boolean };
   readonly timeline: { onWriteBegun(index: number): void; onWritten(index: number): void };

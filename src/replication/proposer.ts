@@ -16,7 +16,7 @@ export class Proposer {
   readonly #parts: DriverParts;
   readonly #log: LogWriter;
   readonly #forwarded = new LeaderlessQueue();
-  #ofLeader: Uint8Array[] = [];
+  readonly #ofLeader: Uint8Array[] = [];
 
   constructor(parts: DriverParts, log: LogWriter) {
     this.#parts = parts;
@@ -87,8 +87,7 @@ export class Proposer {
 
   #proposeAsLeader(): void {
     if (this.#ofLeader.length === 0) return;
-    const ofLeader = this.#ofLeader;
-    this.#ofLeader = [];
+    const ofLeader = this.#ofLeader.splice(0);
     if (this.#parts.leadership.isLeading) { for (const data of ofLeader) this.#parts.raft.propose(data); }
   }
 }

@@ -21,15 +21,8 @@ export class RaftMessages {
 
   /** Passes received messages to Raft, within the time limit of this iteration of the member's loop. */
   receive(): void {
-    const { raft, inbox, admission, sender, turn } = this.#parts;
-    if (inbox.isEmpty) return;
-    for (const { id, hasArrived } of inbox.takeSnapshotReports()) raft.reportSnapshot(id, hasArrived);
-    for (const id of inbox.takeUnreachable()) {
-      raft.reportUnreachable(id);
-      // A member that has lost its leader may still have proposals on the way to it.
-      if (id === raft.leader || raft.leader === NO_MEMBER) sender.onInterrupted();
-    }
-    for (const id of inbox.takeGone()) raft.reportGone(id);
+    const { raft, inbox, admission, turn } = this.#parts;
+    if (inbox.hasReports) this.#takeReports();
     for (let count = 1;; count++) {
       const message = inbox.next();
       if (message === undefined) return;
@@ -40,6 +33,19 @@ export class RaftMessages {
       else if (!isDropped && !this.#proposer.hold(message, turn.startMs)) raft.step(message);
       if (count % MESSAGES_PER_CLOCK_READING === 0 && turn.isPast()) return;
     }
+  }
+
+  #takeReports(): void {
+    const { raft, sender, inbox: { snapshotReports, unreachable, gone } } = this.#parts;
+    for (const { id, hasArrived } of snapshotReports.splice(0)) raft.reportSnapshot(id, hasArrived);
+    for (const id of unreachable) {
+      raft.reportUnreachable(id);
+      // A member that has lost its leader may still have proposals on the way to it.
+      if (id === raft.leader || raft.leader === NO_MEMBER) sender.onInterrupted();
+    }
+    for (const id of gone) raft.reportGone(id);
+    unreachable.clear();
+    gone.clear();
   }
 
   /** Records the leader's commit index. A heartbeat's `commit` is not used: it is capped at what was acknowledged. */

@@ -1,5 +1,13 @@
-/** What a restart must do with the WAL that it finds. */
+/** How Raft is set up for this driver, and what a restart must do with the WAL that it finds. */
 import type { OpenedWal, WalSnapshot } from "../storage/wal/mod.ts";
+
+/** The options with which Raft replicates and applies entries while this member's disk is stalled. */
+export const RAFT_EXTENSIONS = { appliesBeforeDurable: true, usesReceipts: true } as const;
+
+/** The commit index of a restart. That of the WAL is a hint and may be behind, but all that was saved was committed. */
+export function restartCommit({ commit }: OpenedWal["hardState"], savedIndex: number): number {
+  return Math.max(commit, savedIndex);
+}
 
 /**
  * Writes the snapshot record `start` again if the WAL's last snapshot record is another one. Readers use the last

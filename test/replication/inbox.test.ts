@@ -53,18 +53,10 @@ test("what finds it full is dropped, by number and by size", () => {
   expect(large.next()!.index).toBe(3);
 });
 
-test("a member is reported unreachable once, and every snapshot", () => {
-  const inbox = new Inbox();
-  inbox.addUnreachable(2n);
-  inbox.addUnreachable(2n);
-  inbox.addSnapshotReport({ id: 3n, hasArrived: true });
-  expect(inbox.isEmpty).toBe(false);
-  expect(inbox.takeUnreachable()).toEqual([2n]);
-  expect(inbox.takeSnapshotReports()).toEqual([{ id: 3n, hasArrived: true }]);
-  expect(inbox.isEmpty).toBe(true);
-  inbox.addGone(4n);
-  expect(inbox.isEmpty).toBe(false);
-  expect(inbox.takeGone()).toEqual([4n]);
-  expect(inbox.takeGone()).toEqual([]);
-  expect(inbox.isEmpty).toBe(true);
+test("a report of any kind keeps the inbox from being empty", () => {
+  const [unreachable, gone, reported, empty] = Array.from({ length: 4 }, () => new Inbox());
+  unreachable.unreachable.add(2n);
+  gone.gone.add(2n);
+  reported.snapshotReports.push({ id: 2n, hasArrived: true });
+  expect([unreachable, gone, reported, empty].map(({ isEmpty }) => isEmpty)).toEqual([false, false, false, true]);
 });

@@ -65,7 +65,11 @@ test("a checkpoint's record that overtakes queued writes stays committed, and ta
   const append = ({ term, commit }: HardState) => Promise.resolve(void states.push(`${term}/${commit}`));
   const writer = new LogWriter({
     ...{ raft, replica: { appliedIndex: 3 }, timeline: { onWriteBegun: ignore, onWritten: ignore } },
-    ...{ wal: { append, saveSnapshot: ignore, releaseTo: ignore }, onWritten: () => raft.durableIndex ||= 1 },
+    ...{
+      wake: ignore,
+      wal: { append, saveSnapshot: ignore, releaseTo: ignore },
+      onWritten: () => raft.durableIndex ||= 1,
+    },
   } as unknown as DriverParts);
   for (const [index, term, commit] of [[1, 1, 0], [2, 1, 0], [3, 2, 3]]) {
     const hardState = raft.hardState = { term, vote: 0n, commit };
@@ -95,6 +99,7 @@ function writerBehindState() {
     onReplacing: () => replica.isInstalling = true,
     sender: { onSkipped: ignore },
     onReplaced: () => events.push("install"),
+    wake: ignore,
     onWritten: written.resolve,
   } as unknown as DriverParts);
   writer.add({ entries: entries(2, 2, 1), mustSync: true } as unknown as Ready);

@@ -188,14 +188,14 @@ export class Peers implements TransportHandler {
 
   reportUnreachable(id: bigint): void {
     if (!this.#isRunning) return;
-    this.#parts.inbox.addUnreachable(id);
+    this.#parts.inbox.unreachable.add(id);
     this.#parts.wake();
   }
 
   reportGone(id: bigint): void {
     if (!this.#isRunning) return;
     this.#parts.onGone(id);
-    this.#parts.inbox.addGone(id);
+    this.#parts.inbox.gone.add(id);
     this.#parts.wake();
   }
 
@@ -218,7 +218,7 @@ export class Peers implements TransportHandler {
   }
 
   #report(id: bigint, hasArrived: boolean): void {
-    this.#parts.inbox.addSnapshotReport({ id, hasArrived });
+    this.#parts.inbox.snapshotReports.push({ id, hasArrived });
     this.#parts.wake();
   }
 

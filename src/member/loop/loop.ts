@@ -1,8 +1,6 @@
 import { Scheduler } from "../../transport/admission/mod.ts";
-import type { Histogram } from "../../base/histogram.ts";
 import { type ConfState, NO_MEMBER, type Snapshot } from "../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../io/disk.ts";
-import type { WalSnapshot } from "../../storage/wal/mod.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply_queue.ts";
 import { type Common, EntryTimeline, heldLogSizeMax, Jobs, logMemorySizeMax, TurnClock } from "../common/mod.ts";
 import type { Copies } from "../database/mod.ts";
@@ -42,9 +40,9 @@ export class Loop {
   readonly jobs: Jobs;
   readonly driver: Driver;
   readonly timeline: EntryTimeline;
+  readonly turn: TurnClock;
   readonly #parts: LoopParts;
   readonly #queue: ApplyQueue;
-  readonly #turn: TurnClock;
   readonly #scheduler: Scheduler;
   #isScheduled = false;
   /** Whether this turn advances unsynced watchers. The turn right after an append does not, to keep latency low. */
@@ -56,7 +54,7 @@ export class Loop {
 
   constructor(parts: LoopParts) {
     this.#parts = parts;
-    this.#turn = new TurnClock(parts.clock);
+    this.turn = new TurnClock(parts.clock);
     this.#scheduler = Scheduler.of(parts.clock);
     this.jobs = new Jobs({
       scheduler: this.#scheduler,
@@ -68,7 +66,7 @@ export class Loop {
       onFault: (error) => this.#fail(error),
     });
     const { options, raft, capacity, copies, directory, walCatchUp } = parts;
-    this.timeline = new EntryTimeline(parts.clock, this.#turn);
+    this.timeline = new EntryTimeline(parts.clock, this.turn);
     this.driver = new Driver({
       ...parts,
       sender: parts.proposals,
@@ -83,7 +81,7 @@ export class Loop {
       logSizeMax: () => logMemorySizeMax(options),
       heldSizeMax: (snapshotSize) => heldLogSizeMax(options, snapshotSize),
       onCompacting: (index) => walCatchUp.onCompacting(index),
-      turn: this.#turn,
+      turn: this.turn,
       timeline: this.timeline,
     });
     raft.offerOlderLog(walCatchUp);
@@ -111,16 +109,6 @@ export class Loop {
     return this.#queue.awaitsDisk;
   }
 
-  /** The longest turn so far, in milliseconds. */
-  get turnLongestMs(): number {
-    return this.#turn.longestMs;
-  }
-
-  /** How long turns took. */
-  get turnSeconds(): Histogram {
-    return this.#turn.seconds;
-  }
-
   /** Schedules a turn, which runs after pending I/O has been read. */
   wake(): void {
     if (this.#isScheduled || this.#isStopped) return;
@@ -145,13 +133,6 @@ export class Loop {
     this.wake();
   }
 
-  /** Records a checkpoint in the WAL, between two appends, and releases the segments that are no longer needed. */
-  recordSnapshot(snapshot: WalSnapshot): Promise<void> {
-    const recorded = this.driver.log.record(snapshot);
-    this.wake();
-    return recorded;
-  }
-
   /** Stops taking turns. Resolves once the WAL write and the WAL reads in progress have ended. */
   async stop(): Promise<void> {
     this.#isStopped = true;
@@ -167,14 +148,14 @@ export class Loop {
 
   #takeTurn(): void {
     if (this.#isStopped) return;
-    this.#turn.begin();
-    this.#scheduler.leave(this.#turn.startMs);
+    this.turn.begin();
+    this.#scheduler.leave(this.turn.startMs);
     try {
       if (this.#work()) this.wake();
     } catch (error) {
       this.#fail(error as Error);
     }
-    this.#turn.end();
+    this.turn.end();
   }
 
   /** Runs one turn. Returns true if more work remains. */
@@ -182,8 +163,8 @@ export class Loop {
     const { raft, replica, reads, inbox, walCatchUp, serveWatchers } = this.#parts;
     this.driver.messages.receive();
     walCatchUp.resume();
-    this.driver.proposer.propose(this.#turn.startMs);
-    if (!reads.isEmpty && raft.leader !== NO_MEMBER) reads.ask(this.#turn.startMs, raft.leader);
+    this.driver.proposer.propose(this.turn.startMs);
+    if (!reads.isEmpty && raft.leader !== NO_MEMBER) reads.ask(this.turn.startMs, raft.leader);
     this.#takeReady();
     // The disk works on the next append while the entries of the last one are applied.
     this.driver.log.start();
@@ -200,7 +181,7 @@ export class Loop {
    * While background jobs have work, applying entries stops after half of a turn's time limit, so that the jobs run
    * often enough.
    */
-  readonly #isApplyTimeUp = (): boolean => this.#turn.isPast(this.jobs.hasWork ? 1 / 2 : 1);
+  readonly #isApplyTimeUp = (): boolean => this.turn.isPast(this.jobs.hasWork ? 1 / 2 : 1);
 
   #takeReady(): void {
     const { raft, leadership, reads } = this.#parts;
@@ -225,8 +206,8 @@ export class Loop {
     if (this.#queue.isCommitAwaited) this.driver.log.syncCommit();
     this.driver.memory.compact();
     if (this.#parts.replica.isBroken) return;
-    this.#parts.onProgress(this.#turn.startMs);
-    if (changesState) this.#parts.onStateChanged(this.#turn.startMs);
+    this.#parts.onProgress(this.turn.startMs);
+    if (changesState) this.#parts.onStateChanged(this.turn.startMs);
   }
 
   /** Gives up everything that waits to be applied: the leader's snapshot contains it. */

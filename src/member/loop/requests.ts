@@ -1,19 +1,15 @@
 import { REVISION_MAX } from "../../base/limits.ts";
-import type { Clock } from "../../io/clock.ts";
-import { NO_MEMBER, type Raft } from "../../cluster/raft/mod.ts";
+import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import { encodeRaftRequest, encodeRequester } from "../../transport/wire/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { Capacity } from "../space/mod.ts";
 import {
+  type Common,
   isPatient,
   KEY_WRITES,
   OWN_SOURCE,
   type Patience,
-  type PendingProposals,
-  type PendingReads,
   type Read,
-  type Replica,
-  type RequestIds,
   type Settle,
   type Source,
 } from "../common/mod.ts";
@@ -25,22 +21,13 @@ const UNAPPLIED_ENTRIES_MAX = 5000;
 /** Bytes of proposals that a member keeps outside its log; beyond it new ones are rejected with "too many requests". */
 export const PROPOSALS_SIZE_MAX = 256 * 1024 * 1024;
 
-export interface RequestsParts {
-  readonly clock: Clock;
-  readonly raft: Raft;
-  readonly replica: Replica;
+export interface RequestsParts
+  extends Pick<Common, "clock" | "raft" | "replica" | "proposals" | "reads" | "ids" | "timeoutMs" | "wake"> {
   readonly leadership: Leadership;
-  readonly proposals: PendingProposals;
-  readonly reads: PendingReads;
-  readonly ids: RequestIds;
   readonly capacity: Capacity;
-  /** How long a proposal or read may wait before it fails. `expire` lets some calls with a deadline wait longer. */
-  readonly timeoutMs: number;
   readonly electionTimeoutMs: number;
   /** Queues a proposal that only a leader may make. The loop's next iteration drops it unless this member leads. */
   readonly addAsLeader: (data: Uint8Array) => void;
-  /** Schedules an iteration of the member's loop. */
-  readonly wake: () => void;
 }
 
 /** Writes and linearizable reads, of clients and of this member's own duties. */

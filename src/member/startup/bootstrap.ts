@@ -40,7 +40,7 @@ import {
 } from "../../cluster/raft/mod.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
-import { supersedeUncommitted } from "../../replication/mod.ts";
+import { RAFT_EXTENSIONS, restartCommit, supersedeUncommitted } from "../../replication/mod.ts";
 import { DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import {
@@ -293,8 +293,7 @@ async function resume(
   const { forcesNewCluster = false, log } = options;
   const { breakage } = replay;
   if (breakage !== undefined && forcesNewCluster) throw breakage;
-  // The commit index in the log is a hint and may be behind; what is in the database was committed.
-  const applied = Math.max(hardState.commit, state.checkpoint.index);
+  const applied = restartCommit(hardState, state.checkpoint.index);
   const kept = forcesNewCluster ? tail.filter(({ index }) => index <= applied) : tail;
   for (const entry of kept) {
     if (entry.type === EntryType.NORMAL) refuseOldRequest(membership, readEntry(entry.data));
@@ -441,8 +440,7 @@ function makeRaft(
     // Without a transport there is no peer to ask, and no quorum to lose.
     preVote: options.transport !== undefined && (options.preVote ?? true),
     checkQuorum: options.transport !== undefined,
-    appliesBeforeDurable: true,
-    usesReceipts: true,
+    ...RAFT_EXTENSIONS,
     committedSizeMax: COMMITTED_SIZE_MAX,
   });
 }

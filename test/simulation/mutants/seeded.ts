@@ -174,7 +174,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     "state.commitTo(message.commit); state.leaderChecksEpochs = true;",
   ],
   // The rules by which a member serves while its disk is stalled.
-  ["apply-only-durable-entries", "bootstrap", "appliesBeforeDurable: true,", ""],
+  ["apply-only-durable-entries", "replication/restart", "appliesBeforeDurable: true,", ""],
   ["checkpoint-ahead-of-the-wal", "checkpointer", "await whenDurable(capture);", "{ value: capture };"],
   [
     "stop-ahead-of-the-wal",
@@ -185,7 +185,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   // These two do not compile, so they stand for a cast.
   ["catch-up-ahead-of-the-wal", "checkpointer", "await this.#prepareWrite(capture);", "{ value: capture };"],
   ["stop-with-an-incomplete-wal", "lifecycle", "    return certify;", "return certify ?? ((value) => ({ value }));"],
-  ["send-no-receipts", "bootstrap", "usesReceipts: true,", ""],
+  ["send-no-receipts", "replication/restart", "usesReceipts: true", ""],
   ["commit-by-receipts", "raft/receipts", "progress.received = index;", "progress.received = progress.match = index;"],
   ["send-receipts-unasked", "raft/following", "message.index > 0 && state.settings", "state.settings"],
   ["ignore-the-wal-backlog", "space/backlog", "this.#parts.walBacklogSize() >", "0 >"],

@@ -18,7 +18,7 @@ import { AccessChangePause, PROMPT_REPEATS_MAX } from "./access_change_pause.ts"
 import { CallerWaits, type CallerWaitsParts } from "./caller_waits.ts";
 import {
   administersUsers,
-  isOutdated,
+  hasUser,
   KEY_WRITES,
   type Objection,
   type Proposal,
@@ -144,12 +144,7 @@ export class PendingProposals extends Sender<Proposal> {
    * For a proposal that was sent to a leader, `error` chooses the error from its arrival time. Such a proposal may
    * still be applied later, which the client cannot know.
    */
-  expire(
-    nowMs: number,
-    timeoutMs: number,
-    error: (sinceMs: number) => MemberError,
-    backlog?: Backlog,
-  ): void {
+  expire(nowMs: number, timeoutMs: number, error: (sinceMs: number) => MemberError, backlog?: Backlog): void {
     if (nowMs - this.#oldestMs < timeoutMs) return;
     this.#oldestMs = nowMs;
     const { statistics } = this.#parts;
@@ -181,8 +176,9 @@ export class PendingProposals extends Sender<Proposal> {
     return this.#parts.keyspace.auth.revision;
   }
 
+  /** Whether users or roles have changed since its caller was identified. */
   protected isOutdated(proposal: Proposal): boolean {
-    return isOutdated(proposal, this.version);
+    return proposal.authRevision < this.version && hasUser(proposal);
   }
 
   /**

@@ -105,11 +105,6 @@ export function administersUsers(proposal: Proposal): boolean {
   return isAuthOperation(proposal.operation) && hasUser(proposal);
 }
 
-/** Whether users or roles have changed since its caller was identified. */
-export function isOutdated(proposal: Proposal, authRevision: number): boolean {
-  return proposal.authRevision < authRevision && hasUser(proposal);
-}
-
 /**
  * Why the caller's token is no longer valid, which applying would not notice. A simple token can be logged out at any
  * moment. Any other token is checked only if the write has waited, since it may have expired meanwhile.
