@@ -4,6 +4,7 @@ import { silentLogger } from "../../../src/io/log.ts";
 import { findSnapshot, Wal } from "../../../src/storage/wal/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { MEMBER_DEFAULTS } from "../../harness/member.ts";
+import type { Operation } from "../../harness/simulated_disk.ts";
 import { put, untilEqual, valueAt } from "../cluster_support.ts";
 
 const WAL = "data/member/wal";
@@ -51,5 +52,34 @@ test.each([
   await cluster.restart(follower);
   expect(found).toEqual(start);
   expect(valueAt(follower, "key")).toBe("last");
+  await cluster.stopAll();
+});
+
+test("a start that finds a received snapshot after a kill survives a power failure", async () => {
+  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 }), leader = await cluster.untilLeader();
+  const [follower] = cluster.others(leader), never = new Promise<void>(() => {});
+  let syncsLeft = Infinity;
+  const latency = ({ kind, path }: Operation) =>
+    kind === "sync" && path.includes(WAL) && syncsLeft-- <= 0 ? never : Promise.resolve();
+  cluster.crash(follower, { seed: 1, latency });
+  await cluster.restart(follower);
+  await cluster.healthy();
+  cluster.isolate(follower);
+  for (let i = 0; i < 150; i++) await put(cluster, leader, "key", `${i}`);
+  // The snapshot's record becomes durable, and the hard state that commits it reaches only the page cache.
+  syncsLeft = 1;
+  cluster.network.heal();
+  await cluster.until(() => syncsLeft < 0);
+  expect(follower.running.impairments.has("INSTALLING_SNAPSHOT")).toBe(true);
+  const killed = follower.disk.kill({ seed: 1, latency });
+  cluster.crash(follower);
+  follower.disk = killed;
+  void cluster.begin(follower);
+  await cluster.clock.advance(1000);
+
+  follower.disk = killed.crash({ seed: 1 }, 0);
+  await cluster.restart(follower);
+  await untilEqual(cluster);
+  expect(valueAt(follower, "key")).toBe("149");
   await cluster.stopAll();
 });
