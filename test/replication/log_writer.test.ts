@@ -1,20 +1,13 @@
 import { expect, test } from "bun:test";
-import { EMPTY_CONF_STATE, type Entry, type HardState, type Ready } from "../../src/cluster/raft/mod.ts";
-import { silentLogger } from "../../src/io/log.ts";
-import { LogWriter, StateReplaced } from "../../src/replication/log_writer.ts";
-import type { DriverParts } from "../../src/replication/parts.ts";
-import { findSnapshot, Wal, type WalSnapshot } from "../../src/storage/wal/mod.ts";
-import { SimulatedClock } from "../harness/simulated_clock.ts";
+import { EMPTY_CONF_STATE, type Entry, MessageType } from "../../src/cluster/raft/mod.ts";
+import { StateReplaced } from "../../src/replication/mod.ts";
+import { findSnapshot, Wal } from "../../src/storage/wal/mod.ts";
 import { type Operation, SimulatedDisk } from "../harness/simulated_disk.ts";
+import { append, message, startFollower, WAL } from "./follower.ts";
 
-const options = { directory: "wal", clock: new SimulatedClock(), log: silentLogger, segmentSize: 65_536 };
-const snapshot = { index: 10, term: 3, confState: { ...EMPTY_CONF_STATE, voters: [7n] }, data: new Uint8Array(0) };
-
-/** Entries [first, last] of a term. Each is longer than a sector, so that a write can be torn between them. */
-function entries(first: number, last: number, term: number): Entry[] {
-  const data = new Uint8Array(600).fill(term);
-  return Array.from({ length: last - first + 1 }, (_, i) => ({ term, index: first + i, type: 0, data }));
-}
+const confState = { ...EMPTY_CONF_STATE, voters: [1n, 2n, 3n] };
+const snapshot = { index: 10, term: 3, confState, data: new Uint8Array(0) };
+const SNAPSHOT = message(MessageType.SNAPSHOT, { term: 3, snapshot });
 
 /** What a power loss could leave at any moment while a log of term 1 is replaced by the snapshot and entries 11 to 13. */
 async function interruptedReplacements(lastIndex: number): Promise<SimulatedDisk[]> {
@@ -22,25 +15,12 @@ async function interruptedReplacements(lastIndex: number): Promise<SimulatedDisk
   const fault = ({ kind }: Operation): undefined => {
     if (kind === "sync") { for (let seed = 0; seed < 50; seed++) copies?.push(disk.copy({ seed })); }
   };
-  const disk: SimulatedDisk = new SimulatedDisk({ seed: 1, fault });
-  const wal = await Wal.create(disk, { ...options, metadata: { memberId: 7n, clusterId: 9n } });
-  await wal.append({ term: 1, vote: 0n, commit: 0 }, entries(1, lastIndex, 1), true);
+  const disk: SimulatedDisk = new SimulatedDisk({ seed: 1, fault }), { receive, write } = await startFollower({ disk });
+  receive(append(1, lastIndex));
+  await write();
   copies = [];
-  await new Promise((onWritten, onFailed) => {
-    const ignore = (): void => {};
-    const writer = new LogWriter({
-      ...{ wal, onWritten, onFailed, saveSnapshot: ignore, onReplacing: ignore, onReplaced: ignore },
-      ...{
-        raft: { hardState: { term: 1, vote: 0n, commit: 0 } },
-        replica: {},
-        sender: { onSkipped: ignore },
-        timeline: { onWriteBegun: ignore, onWritten: ignore },
-      },
-    } as unknown as DriverParts);
-    const hardState = { term: 3, vote: 0n, commit: 12 };
-    writer.add({ snapshot, entries: entries(11, 13, 3), hardState } as unknown as Ready);
-    writer.start();
-  });
+  receive(SNAPSHOT, append(11, 13, { term: 3, commit: 12 }));
+  await write();
   return copies;
 }
 
@@ -48,7 +28,7 @@ async function interruptedReplacements(lastIndex: number): Promise<SimulatedDisk
 async function found(disk: SimulatedDisk): Promise<string> {
   const from = await findSnapshot(disk, "wal") ?? { index: 0, term: 0 }, committed: Entry[] = [];
   const visitor = { metadata() {}, entry: (entry: Entry) => void committed.push(entry) };
-  const { wal, tail } = await Wal.open(disk, { ...options, from }, visitor);
+  const { wal, tail } = await Wal.open(disk, { ...WAL, from }, visitor);
   await wal.close();
   return `${from.index}:${[...committed, ...tail].map(({ term }) => term).join("")}`;
 }
@@ -59,87 +39,80 @@ test.each([5, 12])("a crash leaves either the old log of %i entries or the recei
   expect([...logs].sort()).toEqual([`0:${"1".repeat(lastIndex)}`, "10:", "10:3", "10:33", "10:333"]);
 });
 
-test("a checkpoint's record that overtakes queued writes stays committed, and takes no later term with it", async () => {
-  const states: string[] = [], ignore = (): void => {}, data = new Uint8Array(4 << 20);
-  const raft = { hardState: { term: 1, vote: 0n, commit: 0 }, durableIndex: 0 };
-  const append = ({ term, commit }: HardState) => Promise.resolve(void states.push(`${term}/${commit}`));
-  const writer = new LogWriter({
-    ...{ raft, replica: { appliedIndex: 3 }, timeline: { onWriteBegun: ignore, onWritten: ignore } },
-    ...{
-      wake: ignore,
-      wal: { append, saveSnapshot: ignore, releaseTo: ignore },
-      onWritten: () => raft.durableIndex ||= 1,
-    },
-  } as unknown as DriverParts);
-  for (const [index, term, commit] of [[1, 1, 0], [2, 1, 0], [3, 2, 3]]) {
-    const hardState = raft.hardState = { term, vote: 0n, commit };
-    writer.add({ entries: [{ term, index, type: 0, data }], hardState, mustSync: true } as unknown as Ready);
-  }
-  writer.start();
-  await writer.whenDurable({ index: 1 });
-  const recorded = writer.record({ ...snapshot, index: 1, term: 1 });
-  while (writer.unwrittenSize > 0) await Promise.resolve(writer.start());
-  await recorded;
-  expect(states).toEqual(["1/0", "1/1", "1/1", "2/3"]);
-});
-
-/** A member has applied entry 2, which still waits for the WAL. `events` lists what the writer has finished or begun. */
-function writerBehindState() {
-  const events: string[] = [], ignore = (): void => {}, hardState = { term: 1, vote: 0n, commit: 1 };
-  const raft = { hardState, durableIndex: 1 }, replica = { appliedIndex: 2, isInstalling: false };
-  const written = Promise.withResolvers<void>();
-  const finish = (event: string) => Promise.resolve().then(() => void events.push(event));
-  const writer = new LogWriter({
-    ...{ raft, replica, timeline: { onWriteBegun: ignore, onWritten: ignore }, saveSnapshot: ignore },
-    wal: {
-      append: ({ commit }: HardState) => finish(`commit ${commit}`),
-      saveSnapshot: ({ index }: WalSnapshot) => finish(`record ${index}`),
-      releaseTo: ignore,
-    },
-    onReplacing: () => replica.isInstalling = true,
-    sender: { onSkipped: ignore },
-    onReplaced: () => events.push("install"),
-    wake: ignore,
-    onWritten: written.resolve,
-  } as unknown as DriverParts);
-  writer.add({ entries: entries(2, 2, 1), mustSync: true } as unknown as Ready);
-  const receiveSnapshot = (): void => {
-    raft.durableIndex = 0;
-    writer.add({ snapshot, entries: [], hardState: { term: 3, vote: 0n, commit: 10 } } as unknown as Ready);
-  };
-  const record = () => writer.record({ ...snapshot, index: 1, term: 1 }).catch((error) => error);
-  return { writer, events, receiveSnapshot, record, written: written.promise };
+/** The WAL has entries 1 and 2, and no commit index. From then on, `events` lists what it has finished. */
+async function followerWithTwoEntries() {
+  const events: string[] = [], follower = await startFollower({ parts: { onReplaced: () => events.push("install") } });
+  const { wal, driver: { log } } = follower, appendTo = wal.append.bind(wal), save = wal.saveSnapshot.bind(wal);
+  follower.receive(append(1, 2));
+  await follower.write();
+  wal.append = (state, ...rest) =>
+    appendTo(state, ...rest).then(() => void events.push(`${state?.term}/${state?.commit}`));
+  wal.saveSnapshot = (record) => save(record).then(() => void events.push(`record ${record.index}`));
+  const record = () => log.record({ index: 2, term: 1, confState }).catch((error) => error);
+  return { ...follower, log, events, record };
 }
 
-test("a received snapshot is installed only after the WAL has committed its record", async () => {
-  const { writer, events, receiveSnapshot, written } = writerBehindState();
-  receiveSnapshot();
-  writer.start();
-  await written;
-  expect(events).toEqual(["record 10", "commit 10", "install"]);
+test("a checkpoint's record that overtakes queued writes stays committed, and takes no later term with it", async () => {
+  const { receive, write, events, record } = await followerWithTwoEntries();
+  // This entry fills a write of its own.
+  receive(append(3, 3, { commit: 1 }, new Uint8Array(4 << 20)));
+  receive(append(4, 4, { term: 2, logTerm: 1, commit: 4 }));
+  await Promise.all([record(), write()]);
+  expect(events).toEqual(["1/2", "record 2", "1/2", "2/4"]);
 });
 
-test("a received snapshot drops a checkpoint's record that waits", async () => {
-  const { writer, receiveSnapshot, record } = writerBehindState(), recorded = record();
-  receiveSnapshot();
-  writer.start();
-  expect(await recorded).toBeInstanceOf(StateReplaced);
+/** Entry 3 is applied, and still waits for the WAL. */
+async function followerAheadOfWal() {
+  const follower = await followerWithTwoEntries();
+  follower.receive(append(3, 3, { commit: 3 }));
+  return follower;
+}
+
+test("a state is durable once the WAL has its entries", async () => {
+  const { log, write, events } = await followerAheadOfWal();
+  const wait = (index: number) => log.whenDurable({ index }).then(({ value }) => events.push(`durable ${value.index}`));
+  await Promise.all([wait(3), wait(2), write()]);
+  expect(events).toEqual(["durable 2", "1/3", "durable 3"]);
+});
+
+test("a received snapshot is installed only after the WAL has committed its record", async () => {
+  const { receive, write, events } = await followerAheadOfWal();
+  receive(SNAPSHOT);
+  await write();
+  expect(events).toEqual(["record 10", "3/10", "install"]);
+});
+
+test("a received snapshot drops a checkpoint's record that waits, and a wait for the old entries", async () => {
+  const { log, receive, write, record } = await followerAheadOfWal();
+  const outcomes = Promise.all([record(), log.whenDurable({ index: 3 }).catch((error) => error)]);
+  receive(SNAPSHOT);
+  await write();
+  expect(await outcomes).toEqual([expect.any(StateReplaced), expect.any(StateReplaced)]);
 });
 
 test("a checkpoint's record is refused while a received snapshot is queued or being installed", async () => {
-  const { writer, receiveSnapshot, record, written } = writerBehindState();
-  receiveSnapshot();
+  const { receive, write, record } = await followerAheadOfWal();
+  receive(SNAPSHOT);
   const whileQueued = record();
-  writer.start();
-  await written;
+  await write();
   const whileInstalling = record();
-  writer.start();
+  await write();
   expect([await whileQueued, await whileInstalling]).toEqual([expect.any(StateReplaced), expect.any(StateReplaced)]);
 });
 
 test("a stop reports that the WAL lacks applied entries that a received snapshot has superseded", async () => {
-  const { writer, events, receiveSnapshot } = writerBehindState();
-  receiveSnapshot();
-  await writer.stop();
-  expect([await writer.writeApplied(), events]).toEqual([undefined, []]);
+  const { log, receive, events } = await followerAheadOfWal();
+  receive(SNAPSHOT);
+  await log.stop();
+  expect([await log.writeApplied(), events]).toEqual([undefined, []]);
+});
+
+test("a stop ends the waits for the WAL, and a state is durable again once the applied entries are written", async () => {
+  const { log, record, events } = await followerAheadOfWal(),
+    wait = () => log.whenDurable({ index: 3 }).catch(() => "no");
+  const waiting = [wait(), record().then((error) => error && "no")];
+  await log.stop();
+  expect(await Promise.all([...waiting, wait()])).toEqual(["no", "no", "no"]);
+  await log.writeApplied();
+  expect([await wait(), events]).toMatchObject([{ value: { index: 3 } }, ["1/3"]]);
 });

@@ -1,40 +1,48 @@
 import { expect, test } from "bun:test";
-import { RaftMessages } from "../../src/replication/raft_messages.ts";
-import type { DriverParts } from "../../src/replication/parts.ts";
-import { type Message, MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
+import { type Message, MessageType } from "../../src/cluster/raft/mod.ts";
+import { append, message, startFollower } from "./follower.ts";
 
-/** Which of these responses wait for the WAL, by their positions. */
-function sentOf(...steps: (Partial<Message> | "tick")[]): number[] {
-  const sent: number[] = [];
-  let position = 0;
-  const log = { sendWhenDurable: () => sent.push(position) };
-  const messages = new RaftMessages({} as DriverParts, log as never, {} as never);
-  for (const step of steps) {
-    if (step === "tick") messages.tick();
-    else messages.sendWhenDurable([{ ...newMessage(MessageType.APPEND_RESPONSE, 1n), term: 2, index: 7, ...step }]);
-    position++;
+const { HEARTBEAT, HEARTBEAT_RESPONSE, READ_INDEX, VOTE } = MessageType;
+
+/** The positions of the steps to which the follower responds. */
+async function respondedTo(...steps: (Message | "tick")[]): Promise<number[]> {
+  const { driver, receive, write, sent } = await startFollower(), positions: number[] = [];
+  for (const [position, step] of steps.entries()) {
+    if (step === "tick") driver.tick();
+    else receive(step);
+    await write();
+    if (sent.splice(0).length > 0) positions.push(position);
   }
-  return sent;
+  return positions;
 }
 
-test("a follower acknowledges an index once, and again after a tick in case that was lost", () => {
-  expect(sentOf({}, {}, {}, "tick", {}, {})).toEqual([0, 4]);
+test("a follower acknowledges an index once, and again after a tick in case that was lost", async () => {
+  const same = append(1, 7);
+  expect(await respondedTo(same, same, same, "tick", same, same)).toEqual([0, 4]);
 });
 
-test("another index, term or leader is no repetition", () => {
-  expect(sentOf({}, { index: 8 }, {}, { term: 3 }, {}, { to: 2n })).toEqual([0, 1, 2, 3, 4, 5]);
+test("another index, term or leader is no repetition", async () => {
+  const later = { ...append(1, 8), term: 2 };
+  expect(await respondedTo(append(1, 7), append(1, 8), later, { ...later, from: 3n })).toEqual([0, 1, 2, 3]);
 });
 
-test("votes are always sent", () => {
-  const vote = { type: MessageType.VOTE_RESPONSE };
-  expect(sentOf({}, vote, vote)).toEqual([0, 1, 2]);
+test("votes are always sent", async () => {
+  expect(await respondedTo(message(VOTE), message(VOTE))).toEqual([0, 1]);
 });
 
-test("of the heartbeat responses of one turn, only the last is sent", () => {
-  const { HEARTBEAT_RESPONSE, PROPOSAL } = MessageType, sent: Message[] = [];
-  const parts = { raft: { role: "follower" }, send: (messages: Message[]) => sent.push(...messages) };
-  const ready = [HEARTBEAT_RESPONSE, PROPOSAL, HEARTBEAT_RESPONSE, HEARTBEAT_RESPONSE]
-    .map((type, i) => ({ ...newMessage(type, 1n), context: Uint8Array.of(i) }));
-  new RaftMessages(parts as unknown as DriverParts, {} as never, {} as never).send(ready);
-  expect(sent).toEqual([ready[1], ready[3]]);
+test("of the heartbeat responses of one turn, only the last is sent", async () => {
+  const { receive, sent } = await startFollower(),
+    heartbeat = (i: number) => message(HEARTBEAT, { context: Uint8Array.of(i) });
+  receive(heartbeat(0), message(READ_INDEX, { from: 3n, term: 0 }), heartbeat(2), heartbeat(3));
+  expect(sent).toMatchObject([{ type: READ_INDEX }, { type: HEARTBEAT_RESPONSE, context: Uint8Array.of(3) }]);
+});
+
+test("the leader's commit index is noted from appends and heartbeats, but not from an earlier term", async () => {
+  const { receive, statistics } = await startFollower();
+  const steps = [
+    append(1, 1, { term: 2, commit: 5 }),
+    message(HEARTBEAT, { term: 2, index: 7 }),
+    append(1, 1, { commit: 9 }),
+  ];
+  expect(steps.map((step) => (receive(step), statistics.announcedCommitIndex))).toEqual([5, 7, 7]);
 });
