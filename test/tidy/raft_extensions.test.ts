@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { globSync, readFileSync } from "node:fs";
+import { OUTSIDE, REMOVALS } from "../replication/group/removals.ts";
 
 const read = (path: string): string => readFileSync(path, "utf8");
 const captures = (text: string, pattern: RegExp): string[][] =>
@@ -22,6 +23,12 @@ test("the page lists exactly the rules that each model can remove", () => {
   ]);
   const listed = SECTIONS.map(({ model, rules }) => [model, rules.map(({ name }) => name).sort()]);
   expect(Object.fromEntries(listed)).toEqual(Object.fromEntries(modeled));
+});
+
+test("the random test of replication can remove each rule, unless the rule lies outside its reach", () => {
+  expect([...Object.keys(REMOVALS), ...OUTSIDE].sort()).toEqual(RULES.map(({ name }) => name).sort());
+  const stale = Object.values(REMOVALS).flat().filter(([file, before]) => read(file).split(before).length !== 2);
+  expect(stale).toEqual([]);
 });
 
 test("each rule names functions that exist", () => {

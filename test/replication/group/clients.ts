@@ -1,0 +1,136 @@
+import { type LeaderLink, Sender } from "../../../src/replication/mod.ts";
+import { type Context, ELECTION_TICKS, TICK_MS } from "./setup.ts";
+import { type Content, encode, Kind, type Write } from "./writes.ts";
+
+const TIMEOUT_MS = 7000;
+
+/** The callers of one process. They stand where the member has `PendingProposals`. */
+export class Clients extends Sender<Write> {
+  /** The applied state's version. */
+  version = 0;
+  acknowledgedCount = 0;
+  readonly statistics: { repeatedProposalCount: number };
+  readonly #context: Context;
+  readonly #member: number;
+  readonly #read: (onSuccess: () => void) => void;
+  /** For each kind, the highest number of an acknowledged write. */
+  readonly #newest = [0, 0, 0];
+  #isAtBarrier = false;
+  #readMs = -Infinity;
+
+  constructor(context: Context, member: number, read: (onSuccess: () => void) => void) {
+    const { random, writes } = context, statistics = { repeatedProposalCount: 0 };
+    const newBarrier = () => {
+      const id = writes.nextNumber();
+      context.coverage.count("barriers");
+      return { id, data: encode({ kind: Kind.BARRIER, number: id, member, id, version: 0 }) };
+    };
+    super({ options: { entropy: random, tickMs: TICK_MS, electionTicks: ELECTION_TICKS }, statistics, newBarrier });
+    this.statistics = statistics;
+    this.#context = context;
+    this.#member = member;
+    this.#read = read;
+  }
+
+  write(kind: number): void {
+    const { setup, random, writes, scheduler, story } = this.#context, { version } = this, id = writes.nextNumber();
+    // Some entries are longer than a sector, so that a power failure can tear a write between two of them.
+    const data = encode({ kind, number: id, member: this.#member, id, version }, random.chance(0.1) ? 600 : 0);
+    const attempt = { stage: "queued", term: 0, attempt: 0, attemptMs: 0, wasInterrupted: false } as const;
+    // A leader with this limit, which production does not set, drops proposals silently.
+    if (setup.raft.uncommittedSizeMax !== Infinity) writes.allowOvertaking(id);
+    story.tell(() => `member ${this.#member} accepts write ${id} of kind ${kind}`);
+    this.accept({ id, order: id, number: id, kind, version, data, sinceMs: scheduler.nowMs, ...attempt });
+  }
+
+  onEntry(content: Content, index: number): void {
+    if (content.member !== this.#member) return;
+    const { writes, coverage, story } = this.#context, write = this.pending.get(content.id);
+    story.tell(() => `member ${this.#member} applies ${index}: ${JSON.stringify(content)}`);
+    if (write?.stage === "unfenced" || write?.wasInterrupted) writes.allowOvertaking(write.number);
+    this.#isAtBarrier = true;
+    this.onApplied(content.id);
+    this.#isAtBarrier = false;
+    if (write === undefined) return;
+    if (writes.isRefused(content, index)) return this.repeat(write);
+    writes.onAcknowledged(write.number, this.#newest[write.kind]);
+    this.#newest[write.kind] = Math.max(this.#newest[write.kind], write.number);
+    this.acknowledgedCount++;
+    coverage.count("acknowledged writes");
+    this.remove(write);
+  }
+
+  expire(): void {
+    const { writes, scheduler } = this.#context;
+    for (const write of this.pending.values()) {
+      if (scheduler.nowMs - write.sinceMs < TIMEOUT_MS) break;
+      if (write.stage === "queued") writes.onReportedAsNotApplied(write.number);
+      this.remove(write);
+    }
+    this.pruneQueue();
+  }
+
+  /** Call it when a full leader may hold back any attempt in flight. */
+  allowOvertaking(): void {
+    for (const write of this.#inFlight()) this.#context.writes.allowOvertaking(write.number);
+  }
+
+  override review(nowMs: number, link: LeaderLink): void {
+    if (this.wasInterrupted && !link.checksEpochs) this.#noteInterruption();
+    super.review(nowMs, link);
+  }
+
+  protected override repeat(write: Write): void {
+    const { writes, coverage, story } = this.#context;
+    const proof = write.stage === "applied" ? "a refusal" : this.#isAtBarrier ? "a barrier" : "a later term";
+    if (proof === "a barrier" && write.wasInterrupted) writes.allowOvertaking(write.number);
+    write.wasInterrupted = false;
+    coverage.count(`writes repeated after ${proof}`);
+    story.tell(() => `member ${this.#member} repeats write ${write.number} after ${proof}`);
+    super.repeat(write);
+  }
+
+  protected holds(write: Write): boolean {
+    const { random, writes } = this.#context, { version } = this;
+    if (random.chance(write.kind === Kind.CHANGE ? 0.5 : 0.02)) return true;
+    if (random.chance(0.005) && write.attempt > 0) {
+      writes.onReportedAsNotApplied(write.number);
+      this.remove(write);
+    } else if (this.isOutdated(write)) {
+      const id = writes.nextNumber();
+      this.replace(write, id, encode({ ...write, member: this.#member, id, version }));
+      write.version = version;
+    }
+    return false;
+  }
+
+  protected mayBePassed({ kind }: Write): boolean {
+    return kind === Kind.CHANGE;
+  }
+
+  protected isOutdated({ kind, version }: Write): boolean {
+    return kind === Kind.CHECKED && version < this.version;
+  }
+
+  protected giveUp(write: Write): void {
+    if (write.stage === "fenced") this.remove(write);
+  }
+
+  protected read(onSuccess: () => void): void {
+    const { nowMs } = this.#context.scheduler;
+    if (nowMs - this.#readMs < TICK_MS) return;
+    this.#readMs = nowMs;
+    this.#read(() => {
+      this.#noteInterruption();
+      onSuccess();
+    });
+  }
+
+  #noteInterruption(): void {
+    for (const write of this.#inFlight()) write.wasInterrupted = true;
+  }
+
+  #inFlight(): Write[] {
+    return this.pending.values().filter(({ stage }) => stage !== "queued");
+  }
+}

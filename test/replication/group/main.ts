@@ -1,0 +1,102 @@
+/**
+ * Raft's random test, through the production driver.
+ *
+ * npx bun test/replication/group/main.ts --seeds N [--seed-start S]    ends at the first seed that fails
+ * npx bun test/replication/group/main.ts --seed N [--story]            one seed
+ * npx bun test/replication/group/main.ts --without RULE --seeds N      with one rule of removals.ts removed
+ * npx bun test/replication/group/main.ts --removals [--seeds N]        each removal must fail one of N (3000) seeds
+ */
+
+import { withChangedSources } from "../../harness/changed_sources.ts";
+import { readOptions, refuse } from "../../harness/options.ts";
+import { execute } from "../../processes/execute.ts";
+import { Coverage } from "../../simulation/world/coverage.ts";
+import { REMOVALS } from "./removals.ts";
+
+/** With these limits a backlog has several pieces, and the log leaves memory early. */
+const LIMITS = [
+  ["src/replication/append_queue.ts", "APPEND_SIZE", 600],
+  ["src/replication/log_memory.ts", "LOG_COMPACTION_SLACK", 5],
+  ["src/replication/proposer.ts", "FORWARD_WINDOW_SIZE", 2000],
+  ["src/storage/wal/wal.ts", "WAL_BUFFER_SIZE", 4096],
+] as const;
+const REMOVAL_MS_MAX = 1_200_000;
+
+const values = readOptions({
+  "seed": { type: "string" },
+  "story": { type: "boolean" },
+  "seeds": { type: "string" },
+  "seed-start": { type: "string" },
+  "without": { type: "string" },
+  "removals": { type: "boolean" },
+});
+
+function positive(option: "seed" | "seeds" | "seed-start", fallback: number): number {
+  const number = Number(values[option] ?? fallback);
+  if (!Number.isSafeInteger(number) || number < 1) refuse(`--${option} ${values[option]} is not a positive integer`);
+  return number;
+}
+
+function load(rule: string | undefined) {
+  const changes = new Map<string, (text: string) => string>();
+  const add = (file: string, before: string | RegExp, after: string): void => {
+    const earlier = changes.get(file) ?? ((text) => text);
+    changes.set(file, (text) => {
+      const parts = earlier(text).split(before);
+      if (parts.length !== 2) throw new Error(`${before} is not exactly once in ${file}`);
+      return parts.join(after);
+    });
+  };
+  for (const [file, name, limit] of LIMITS) add(file, new RegExp(`const ${name} = [^;]+`), `const ${name} = ${limit}`);
+  if (rule !== undefined && !Object.hasOwn(REMOVALS, rule)) refuse(`--without ${rule} is not in removals.ts`);
+  for (const change of rule === undefined ? [] : REMOVALS[rule]) add(...change);
+  return withChangedSources(changes, () => import("./seed.ts"));
+}
+
+async function runSeeds(first: number, count: number): Promise<boolean> {
+  const { runSeed } = await load(values.without), coverage = new Coverage(), startUsage = process.cpuUsage();
+  let eventCount = 0;
+  for (let seed = first; seed < first + count; seed++) {
+    const { group, failure } = runSeed(seed, values.story ?? false);
+    if (values.story) await Bun.write(Bun.stdout, `${group.story.lines.join("\n")}\n`);
+    if (failure !== undefined) {
+      console.log(`seed ${seed} failed: ${count === 1 ? failure.stack : failure.message}`);
+      return false;
+    }
+    coverage.add(group.coverage);
+    eventCount += group.scheduler.eventCount;
+  }
+  const { user, system } = process.cpuUsage(startUsage), seconds = (user + system) / 1e6;
+  for (const [name, met] of [...coverage.counts].sort()) console.log(`${String(met).padStart(10)}  ${name}`);
+  const rate = Math.round(eventCount / seconds);
+  console.log(
+    `${count} clean seeds, ${eventCount} events, ${seconds.toFixed(1)} s of CPU time: ${rate} events a second`,
+  );
+  return true;
+}
+
+/** A removal is found if it fails a seed that is clean without it. Each needs a process, since it changes the sources. */
+async function runRemovals(): Promise<boolean> {
+  const run = (...args: string[]) =>
+    execute(process.execPath, [import.meta.path, ...args], { timeoutMs: REMOVAL_MS_MAX });
+  const { runSeed } = await load(undefined), rules = Object.keys(REMOVALS);
+  const range = ["--seeds", `${positive("seeds", 3000)}`, "--seed-start", `${positive("seed-start", 1)}`];
+  let foundCount = 0;
+  for (const rule of rules) {
+    const { stdout, stderr } = await run("--without", rule, ...range), failure = /^seed (\d+) failed: .*/m.exec(stdout);
+    const isFound = failure !== null && runSeed(Number(failure[1]), false).failure === undefined;
+    if (isFound) foundCount++;
+    console.log(`${isFound ? "ok  " : "FAIL"} ${rule}: ${failure?.[0] ?? (stderr || "not found")}`);
+  }
+  console.log(`${foundCount} of ${rules.length} removals found`);
+  return foundCount === rules.length;
+}
+
+function run(): Promise<boolean> {
+  if (values.removals) return runRemovals();
+  if (values.seed !== undefined) return runSeeds(positive("seed", 1), 1);
+  if (values.seeds === undefined) refuse("one of --seed, --seeds and --removals is required");
+  return runSeeds(positive("seed-start", 1), positive("seeds", 1));
+}
+
+process.exit(await run() ? 0 : 1);
