@@ -112,7 +112,7 @@ export class State {
 
   /** Whether this member is the only voter. A leader that was just removed is not, even if a single voter is left. */
   get isOnlyVoter(): boolean {
-    return this.tracker.isSingleton && this.tracker.isVoter(this.id);
+    return this.tracker.isSingleton && this.tracker.configuration.voters[0] === this.id;
   }
 
   /** Whether this member may become leader. */

@@ -36,18 +36,24 @@ export function call(
   });
 }
 
-/** Builds the HTTP response for `message`, which the unary method at `path` has returned. Rejects with an RpcError. */
-export async function respond(
+/** Builds the HTTP response for `message`, which the unary method at `path` has returned. Fails with an RpcError. */
+export function respond(
+  request: HttpRequest,
+  path: string,
+  message: LocalMessage,
+  format: UnaryFormat,
+): Response | Promise<Response> {
+  const isSmall = message instanceof Uint8Array && message.length <= UNCOUNTED_SIZE_MAX;
+  return isSmall ? wholeResponse(request, format.encode(message)) : respondCounted(request, path, message, format);
+}
+
+async function respondCounted(
   request: HttpRequest,
   path: string,
   message: LocalMessage,
   format: UnaryFormat,
 ): Promise<Response> {
-  const size = sizeOf(message);
-  if (message instanceof Uint8Array && size <= UNCOUNTED_SIZE_MAX) {
-    return wholeResponse(request, format.encode(message));
-  }
-  const room = new ConversionRoom(request.budget, path, request);
+  const size = sizeOf(message), room = new ConversionRoom(request.budget, path, request);
   if (size <= WHOLE_RESPONSE_SIZE_MAX) {
     const bytes = await gatherResponse(request, message, room);
     if (size <= (format.atOnceSizeMax ?? AT_ONCE_SIZE_MAX)) return wholeResponse(request, format.encode(bytes));

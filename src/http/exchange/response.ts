@@ -33,7 +33,8 @@ export class DirectResponse extends Response {
   hasHeaders = false;
 
   constructor(status: number, send: DirectResponse["send"]) {
-    super(null, { status });
+    // Without options, the constructor takes half the time.
+    super(null, status === 200 ? undefined : { status });
     this.send = send;
   }
 
@@ -56,7 +57,8 @@ const originals = new WeakMap<ReadableStream, DirectResponse>();
 export function wholeResponse({ method }: HttpRequest, { status = 200, fields, body }: Content): Response {
   // Hono copies the response to a HEAD request without its body, which would lose a `DirectResponse`.
   if (method === "HEAD") {
-    return new Response(null, { status, headers: withSize(fields, body?.length) as [string, string][] });
+    const all = body === undefined ? fields : [...fields, ["content-length", `${body.length}`]];
+    return new Response(null, { status, headers: all as [string, string][] });
   }
   return new DirectResponse(status, (request) => {
     respond(request, status, fields, body?.length);
@@ -109,12 +111,10 @@ async function sendOrdinary(request: HttpRequest, { status, headers, body }: Res
   end(request);
 }
 
-function withSize(fields: readonly HttpField[], size: number | undefined): readonly HttpField[] {
-  return size === undefined ? fields : [...fields, ["content-length", String(size)]];
-}
-
 function respond(request: HttpRequest, status: number, fields: readonly HttpField[], size: number | undefined): void {
-  request.outlet.respond(status, withSize(fields.concat(request.responseFields), size));
+  const all = fields.concat(request.responseFields);
+  if (size !== undefined) all.push(["content-length", `${size}`]);
+  request.outlet.respond(status, all);
 }
 
 /** Returns a promise only if the outlet applies backpressure. */

@@ -57,16 +57,20 @@ const WEB_TYPES = ["application/grpc-web+proto", "application/grpc-web+json", "a
 
 /** Returns undefined if the content type is not supported for this kind of method. */
 export function protocolOf(type: string | undefined, isStream: boolean): Protocol | undefined {
+  const protocol = parseType(type);
+  return protocol?.isWeb || protocol?.hasEnvelopes === isStream ? protocol : undefined;
+}
+
+const parseType = rememberLast((type: string | undefined): Protocol | undefined => {
   // Strip the charset parameter, since the library accepts only some of its spellings.
   type = type?.replace(/(?<=json)\s*;\s*charset=(?:utf-8|"utf-8")$/i, "");
   const webType = web.parseContentType(type ?? null);
   if (webType?.text) return webType.binary ? WEB_TEXT : undefined;
   if (webType !== undefined) return webType.binary ? WEB_PROTO : WEB_JSON;
   const connectType = connect.parseContentType(type ?? null);
-  if (connectType?.stream !== isStream) return undefined;
-  if (isStream) return connectType.binary ? STREAM_PROTO : STREAM_JSON;
-  return connectType.binary ? UNARY_PROTO : UNARY_JSON;
-}
+  if (connectType?.stream) return connectType.binary ? STREAM_PROTO : STREAM_JSON;
+  return connectType && (connectType.binary ? UNARY_PROTO : UNARY_JSON);
+});
 
 const acceptsGzip = rememberLast((value: string) => accepts(value, "gzip"));
 

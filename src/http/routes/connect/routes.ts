@@ -71,7 +71,7 @@ async function serveDirect(request: RpcRequest, method: UnaryMethod): Promise<Re
   const { http } = request, room = request.openRoom();
   const response = await request.readMessage(room)
     .then((message) => call(http, method, request.asProtobuf(message), room, request.context));
-  return await respond(http, method.path, response, new ConnectFormat(request));
+  return respond(http, method.path, response, new ConnectFormat(request));
 }
 
 /**

@@ -83,7 +83,7 @@ function unaryRoute(method: UnaryMethod, { output }: DescMethod, type: MessageTy
     const response = await readMessage(request, context.metadata, room, type).then((message) =>
       call(request, method, message, room, context)
     );
-    return await respond(request, method.path, response, format);
+    return respond(request, method.path, response, format);
   };
 }
 

@@ -109,7 +109,7 @@ abstract class LocalCall implements Call {
   readonly #begun: number;
   #isClosed = false;
   #cause: RpcError | undefined;
-  #cancelListeners: ((cause: RpcError) => void)[] = [];
+  #cancelListeners: ((cause: RpcError) => void)[] | undefined;
 
   constructor({ path, metrics = UNCOUNTED }: Method, options: LocalCallOptions) {
     this.path = path;
@@ -130,7 +130,7 @@ abstract class LocalCall implements Call {
 
   onCancel(listener: (cause: RpcError) => void): void {
     if (this.#cause !== undefined) listener(this.#cause);
-    else if (!this.#isClosed) this.#cancelListeners.push(listener);
+    else if (!this.#isClosed) (this.#cancelListeners ??= []).push(listener);
   }
 
   /** Cancels the call for its caller. If the handler has already finished, only its unread responses are dropped. */
@@ -146,7 +146,7 @@ abstract class LocalCall implements Call {
 
   /** Closes the call as canceled. Returns a function that runs the handler's `onCancel` listeners. */
   protected closeCancelled(cause: RpcError): () => void {
-    const listeners = this.#cancelListeners;
+    const listeners = this.#cancelListeners ?? [];
     this.close(cause.code);
     this.#cause = cause;
     return () => {
@@ -158,7 +158,7 @@ abstract class LocalCall implements Call {
   protected close(code: Code): void {
     this.#isClosed = true;
     this.metrics.end(code, this.#begun);
-    this.#cancelListeners = [];
+    this.#cancelListeners = undefined;
   }
 
   /** Tells the caller that nothing more will come. */
