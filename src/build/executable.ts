@@ -19,14 +19,30 @@ export const ENTRY_POINTS: readonly string[] = [
 /** An executable holds machine code that was compiled ahead of time, or bytecode for the JIT compiler. */
 export type Compilation = "aot" | "jit";
 
-/** The options with which `bun build` transforms the code. Both keep the identifiers, for stack traces and profiles. */
+/** The order in which the compiler lays out the functions that a member runs. `npm run generate:order` records it. */
+export const CODE_ORDER = "src/build/code.order";
+
+/**
+ * By default a compiled program loads `.env` and `bunfig.toml` from its working directory, and a preload named there
+ * runs code: a server must not do that. `--trim` removes Bun's command line, and the APIs that the program does not use.
+ */
+const COMMON_OPTIONS = [
+  ...["--compile", "--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
+  ...["--trim", "--disallow-code-generation-from-strings=strict"],
+];
+
+/** The options with which `bun build` makes a program. Both keep the identifiers, for stack traces and profiles. */
 export const CODE_OPTIONS: Readonly<Record<Compilation, readonly string[]>> = {
-  aot: ["--aot", "--no-compile-function-source"],
+  aot: [...COMMON_OPTIONS, "--aot", "--no-compile-function-source"],
+  // With bytecode, the code is parsed and compiled at build time, not at each start or first call of a function. With
+  // splitting, each command loads only its own code, which halves the CPU time of `keelson get`.
   jit: [
-    ...["--minify-syntax", "--minify-whitespace", "--format=esm", "--sourcemap"],
-    // With bytecode, the code is parsed and compiled at build time, not at each start or first call of a function.
+    ...COMMON_OPTIONS,
+    "--minify-syntax",
+    "--minify-whitespace",
+    "--format=esm",
+    "--sourcemap",
     "--bytecode",
-    // With splitting, each command loads only its own code, which halves the CPU time of `keelson get`.
     "--splitting",
   ],
 };
@@ -38,6 +54,8 @@ export interface BuildOptions {
   readonly bun?: readonly string[];
   /** For a JIT build, Bun's name of the target system, such as `windows-x64`. The default is this system. */
   readonly target?: string;
+  /** Further flags of `bun build`, for example to profile. */
+  readonly flags?: readonly string[];
 }
 
 /**
@@ -45,14 +63,10 @@ export interface BuildOptions {
  * The output's bytes depend on its file name, but not on its folder. Compiled ahead of time, it also holds the path of
  * the checkout.
  *
- * By default a compiled program loads `.env` and `bunfig.toml` from its working directory, and a preload named there
- * runs code: a server must not do that, so both are switched off. `sealRuntime` disables the environment variables that
- * could do the same.
- *
  * Resolves to the sizes of the console in it.
  */
 export async function buildExecutable(runtime: Buffer, output: string, options: BuildOptions): Promise<ConsoleSizes> {
-  const { compilation, commit, bun = [process.execPath], target } = options, sealed = `${output}.runtime`;
+  const { compilation, commit, bun = [process.execPath], target, flags = [] } = options, sealed = `${output}.runtime`;
   sealRuntime(runtime);
   await writeFile(sealed, runtime, { mode: 0o755 });
   // The server finds the embedded console by this file name (server/console_page).
@@ -69,19 +83,15 @@ export async function buildExecutable(runtime: Buffer, output: string, options: 
     "--root=src",
     "--loader=.pack:file",
     "--asset-naming=[name].[ext]",
-    "--compile",
     ...CODE_OPTIONS[compilation],
+    ...flags,
     `--define=KEELSON_COMPILATION="${compilation}"`,
-    // This removes Bun's command line and the APIs that Keelson does not use.
-    "--trim",
-    "--disallow-code-generation-from-strings=strict",
     // Otherwise dependencies would have this checkout's path compiled in, which is useless to the executable.
     '--define=__dirname="/"',
-    "--no-compile-autoload-dotenv",
-    "--no-compile-autoload-bunfig",
     `--compile-executable-path=${sealed}`,
     `--outfile=${output}`,
   ];
+  if (compilation === "aot") command.push(`--aot-order=${CODE_ORDER}`);
   if (target !== undefined) command.push(`--target=bun-${target}`);
   if (commit !== undefined) command.push(`--define=KEELSON_GIT_SHA=${JSON.stringify(commit)}`);
 

@@ -3,8 +3,5 @@ import { CODE_OPTIONS, type Compilation } from "../../src/build/executable.ts";
 
 /** The default is the kind of build that is shipped for this system. */
 export function programOptions(compilation: Compilation = process.platform === "linux" ? "aot" : "jit"): string[] {
-  return [
-    ...["--compile", ...CODE_OPTIONS[compilation], "--trim", "--disallow-code-generation-from-strings=strict"],
-    ...["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
-  ];
+  return [...CODE_OPTIONS[compilation]];
 }
