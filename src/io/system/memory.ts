@@ -31,21 +31,21 @@ export async function dropStartupCode(): Promise<void> {
 }
 
 /**
- * Finds in /proc/self/smaps the read-only, unmodified mappings of the executable at `path`, up to the end of its code.
- * Later mappings hold data that became read-only after it was changed, and an emulated /proc, such as QEMU's, does not
- * show the change.
+ * Finds in /proc/self/smaps the unmodified mappings of the executable at `path` that hold its code, or precede it.
+ * Other read-only mappings may hold data that was changed before, and an emulated /proc, such as QEMU's, does not show
+ * the change.
  */
 export function unchangedMappings(mappings: string, path: string): { address: number; size: number }[] {
   const found = [];
-  let countUpToCode = 0;
+  let isAfterCode = false;
   for (const mapping of mappings.split(/^(?=[0-9a-f]+-[0-9a-f]+ )/m)) {
     const [, start, end, code, file] = /^([0-9a-f]+)-([0-9a-f]+) r-([x-])p \S+ \S+ \S+ +(.*)/.exec(mapping) ?? [];
-    if (file !== path) continue;
+    if (file !== path || (isAfterCode && code !== "x")) continue;
+    isAfterCode = code === "x";
     const address = parseInt(start!, 16);
     if (/^Anonymous: +0 kB$/m.test(mapping)) found.push({ address, size: parseInt(end!, 16) - address });
-    if (code === "x") countUpToCode = found.length;
   }
-  return found.slice(0, countUpToCode);
+  return found;
 }
 
 /**

@@ -37,7 +37,8 @@ testWith([LINUX], "a program runs on when its code was dropped, and has less res
 });
 
 test("data that became read-only is kept, even if /proc does not show that it was changed", () => {
-  const mappings = ["1000-2000 r--p", "2000-3000 r-xp", "3000-4000 rw-p", "4000-5000 r--p"]
+  // The code that was compiled ahead of time is mapped last.
+  const mappings = ["1000-2000 r--p", "2000-3000 r-xp", "3000-4000 rw-p", "4000-5000 r--p", "8000-9000 r-xp"]
     .map((range) => `${range} 00000000 fe:00 1 /keelson\nAnonymous: 0 kB\n`).join("");
-  expect(unchangedMappings(mappings, "/keelson").map(({ address }) => address)).toEqual([0x1000, 0x2000]);
+  expect(unchangedMappings(mappings, "/keelson").map(({ address }) => address)).toEqual([0x1000, 0x2000, 0x8000]);
 });
