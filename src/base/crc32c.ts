@@ -2,15 +2,12 @@
  * CRC-32C (Castagnoli, reflected polynomial 0x82F63B78), as Go's hash/crc32 computes it, for WAL records and HashKV.
  *
  * Slicing by 16: sixteen bytes per round through sixteen tables of 256 entries, kept in one typed array (16 KiB, it
- * stays in the first-level cache): about 1.8 GB/s on Bun and 1.6 GB/s on Deno. Long ranges are read as words: 2.5 and
- * 2.1. Where the CPU has an instruction for it, io/system installs that with `accelerateCrc32c`. Results are the same.
+ * stays in the first-level cache): about 2 GB/s. In compiled code, reading whole words is no faster. Where the CPU has
+ * an instruction for it, io/system installs that with `accelerateCrc32c`, which is ten times as fast.
  */
 
 const POLYNOMIAL = 0x82f63b78;
 const SLICES = 16;
-/** From this size on, reading 32-bit words saves more than creating their view costs. */
-const WORDS_SIZE_MIN = 2048;
-const IS_LITTLE_ENDIAN = new Uint8Array(new Uint32Array([1]).buffer)[0] === 1;
 
 const TABLES = buildTables();
 
@@ -72,42 +69,7 @@ export function accelerateCrc32c(candidate: Crc32cAccelerator): boolean {
 
 /** `updateCrc32c` without an accelerator. */
 export function updateCrc32cByTables(crc: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
-  if (end - start < WORDS_SIZE_MIN || !IS_LITTLE_ENDIAN) return ~updateByBytes(~crc, bytes, start, end) >>> 0;
-  const wordsStart = start + (-(bytes.byteOffset + start) & 3);
-  const wordsEnd = end - (end - wordsStart) % 16;
-  const words = new Int32Array(bytes.buffer, bytes.byteOffset + wordsStart, (wordsEnd - wordsStart) / 4);
-  const state = updateByWords(updateByBytes(~crc, bytes, start, wordsStart), words);
-  return ~updateByBytes(state, bytes, wordsEnd, end) >>> 0;
-}
-
-/**
- * Four words per round. Terms that do not depend on the state come first, so that the CPU can begin a round
- * before the last one is done.
- */
-function updateByWords(state: number, words: Int32Array): number {
-  const tables = TABLES;
-  for (let i = 0; i < words.length; i += 4) {
-    const second = words[i + 1];
-    const third = words[i + 2];
-    const fourth = words[i + 3];
-    const others = tables[2816 + (second & 0xff)] ^
-      tables[2560 + ((second >>> 8) & 0xff)] ^
-      tables[2304 + ((second >>> 16) & 0xff)] ^
-      tables[2048 + (second >>> 24)] ^
-      tables[1792 + (third & 0xff)] ^
-      tables[1536 + ((third >>> 8) & 0xff)] ^
-      tables[1280 + ((third >>> 16) & 0xff)] ^
-      tables[1024 + (third >>> 24)] ^
-      tables[768 + (fourth & 0xff)] ^
-      tables[512 + ((fourth >>> 8) & 0xff)] ^
-      tables[256 + ((fourth >>> 16) & 0xff)] ^
-      tables[fourth >>> 24];
-    const first = state ^ words[i];
-    state = others ^
-      (tables[3840 + (first & 0xff)] ^ tables[3584 + ((first >>> 8) & 0xff)]) ^
-      (tables[3328 + ((first >>> 16) & 0xff)] ^ tables[3072 + (first >>> 24)]);
-  }
-  return state;
+  return ~updateByBytes(~crc, bytes, start, end) >>> 0;
 }
 
 function updateByBytes(state: number, bytes: Uint8Array, start: number, end: number): number {

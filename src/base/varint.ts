@@ -210,15 +210,11 @@ export class WireReader {
   }
 
   double(): number {
-    const start = this.position;
-    this.#advance(8);
-    return new DataView(this.bytes.buffer, this.bytes.byteOffset + start).getFloat64(0, true);
+    return new DataView(this.bytes.buffer, this.bytes.byteOffset + this.#advance(8)).getFloat64(0, true);
   }
 
   float(): number {
-    const start = this.position;
-    this.#advance(4);
-    return new DataView(this.bytes.buffer, this.bytes.byteOffset + start).getFloat32(0, true);
+    return new DataView(this.bytes.buffer, this.bytes.byteOffset + this.#advance(4)).getFloat32(0, true);
   }
 
   /** The length of a bytes, string or message field; its contents start at `position`, which the caller moves on. */
@@ -230,26 +226,20 @@ export class WireReader {
 
   /** A bytes field as a view of the input, valid as long as the input is. */
   view(): Uint8Array {
-    const length = this.length();
-    const start = this.position;
-    this.position = start + length;
-    return this.bytes.subarray(start, start + length);
+    const start = this.#advance(this.uint64());
+    return this.bytes.subarray(start, this.position);
   }
 
   /** A bytes field as a copy. */
   copy(): Uint8Array {
-    const length = this.length();
-    const start = this.position;
-    this.position = start + length;
-    return this.bytes.slice(start, start + length);
+    const start = this.#advance(this.uint64());
+    return this.bytes.slice(start, this.position);
   }
 
   /** Returns a reader for a nested message, and advances past it. */
   message(): WireReader {
-    const length = this.length();
-    const start = this.position;
-    this.position = start + length;
-    return new WireReader(this.bytes, start, start + length);
+    const start = this.#advance(this.uint64());
+    return new WireReader(this.bytes, start, this.position);
   }
 
   /** Skips the value of the field whose tag was just read. */
@@ -286,9 +276,10 @@ export class WireReader {
     }
   }
 
-  #advance(size: number): void {
+  /** Moves past `size` bytes, and returns their start. */
+  #advance(size: number): number {
     if (size > this.end - this.position) throw new WireError("unexpected end of message");
-    this.position += size;
+    return (this.position += size) - size;
   }
 
   /** Leaves the 64 bits in `#low` and `#high` (both unsigned). */
