@@ -3,7 +3,6 @@
 import { mkdir, readFile, stat } from "node:fs/promises";
 import { parseArgs } from "node:util";
 import { buildExecutable, readCommit } from "./src/build/executable.ts";
-import { hashSources, recordBuild } from "./src/build/source_stamp.ts";
 
 const OUTPUT = process.platform === "win32" ? "dist/keelson.exe" : "dist/keelson";
 
@@ -12,10 +11,7 @@ const compilation = values.jit ? "jit" : "aot";
 
 await mkdir("dist", { recursive: true });
 const commit = await readCommit();
-const sourceHash = hashSources();
 const page = await buildExecutable(await readFile(process.execPath), OUTPUT, { compilation, commit });
-// The tests run the default build, so they replace any other.
-if (!values.jit || process.platform !== "linux") recordBuild(sourceHash);
 const { size } = await stat(OUTPUT);
 const kilobytes = (bytes: number) => `${(bytes / 1000).toFixed(1)} KB`;
 console.log(

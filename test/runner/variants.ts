@@ -1,9 +1,9 @@
 /** Executables other than `dist/keelson`. Each is made by build.ts from a copy of the sources, so it has the same options. */
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { hashSources } from "../../src/build/source_stamp.ts";
 import { CACHE_ROOT, installOnce, PROJECT_DIRECTORY } from "./cache.ts";
 import { runBuild } from "./executable.ts";
+import { hashSources } from "./source_stamp.ts";
 
 const BUILD_INPUTS = ["src", "build.ts", "package.json", "package-lock.json", "tsconfig.json"];
 
