@@ -1,5 +1,4 @@
 import type { Environment } from "../config/mod.ts";
-import { deferJit } from "../io/system/jit/mod.ts";
 import { recoverBytes } from "./raw_arguments.ts";
 import { findKeyTool, hasMemberFlags } from "./tool_root.ts";
 
@@ -44,8 +43,6 @@ async function dispatch(argv: readonly string[], environment: Environment, added
 }
 
 async function runServer(argv: readonly string[], environment: Environment): Promise<number> {
-  // The server re-enables the JIT compiler later.
-  deferJit();
   return await (await import("../server/mod.ts")).run(argv, environment);
 }
 

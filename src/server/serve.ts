@@ -5,8 +5,7 @@ import process from "node:process";
 import { isTerminal } from "../terminal/mod.ts";
 import { startRejoining } from "./autopilot/mod.ts";
 import { bannerText } from "./banner.ts";
-import { dropStartupCode, lockMemory, requireExecutableMemory, systemDisk } from "../io/system/mod.ts";
-import { resumeJit } from "../io/system/jit/mod.ts";
+import { dropStartupCode, lockMemory, requireExecutableMemory } from "../io/system/mod.ts";
 import { MemberRemovedError } from "../member/mod.ts";
 import type { Config, LiveConfig } from "../config/mod.ts";
 import { identifyDataDirectory } from "./data_directory.ts";
@@ -15,13 +14,6 @@ import { tellReady } from "./ready.ts";
 import { startFields } from "./start_fields.ts";
 import { startServer } from "./server.ts";
 import { nextStopSignal, type RunningServer, runUntilEnd, type StopSignal, tellRemoved } from "./signals.ts";
-
-/**
- * From this database size on, the JIT compiler is enabled while the database loads. With 20,000 revisions in 2 MB, a
- * start takes a third longer without it. With a few large values, the compiler adds less than a tenth to the start
- * time.
- */
-const JIT_DATABASE_SIZE_MIN = 1 << 20;
 
 /** Runs a member; returns the exit code of the process. */
 export async function serve(config: Config, log: ProcessLogger, live: LiveConfig): Promise<number> {
@@ -36,9 +28,6 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
     });
     log.info("starting an etcd server", startFields(live.atStart, found === "member"));
     if (config.memoryMlock) await lockMemory();
-    // Errors are ignored here, because the member reports an unreadable file when it opens it.
-    const database = await systemDisk.stat(`${config.dataDir}/member/snap/db`).catch(() => undefined);
-    if (database !== undefined && database.size >= JIT_DATABASE_SIZE_MIN) resumeJit();
     // A signal ends a start at once. But a caller that has had a response may rely on an orderly stop.
     const start = () => startServer(config, log, live, () => signal ??= nextStopSignal());
     server = await (config.autopilot === undefined ? start() : startRejoining(config, log, start));
@@ -50,7 +39,6 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
     log.fatal("failed to start", { error });
     return 1;
   }
-  resumeJit();
   const end = runUntilEnd(server, log, signal);
   await tellReady(log);
   log.endQuietStart();

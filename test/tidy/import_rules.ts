@@ -60,7 +60,6 @@ export const RULES: Readonly<Record<string, Rule>> = {
     isAtEdge: true,
   },
   "io/system": { imports: ["base", "io"], packages: "any", isAtEdge: true },
-  "io/system/jit": { imports: [], isAtEdge: true },
 
   "transport/tls": { imports: ["base", "io"], isAtEdge: true },
   "transport/tokens": { imports: ["base", "io", "io/outbound"], packages: ["jose"], isAtEdge: true },
@@ -254,7 +253,6 @@ export const RULES: Readonly<Record<string, Rule>> = {
         "base",
         "io",
         "io/system",
-        "io/system/jit",
         ...RPC,
         "transport/tls",
         "transport/tokens",
@@ -290,7 +288,6 @@ export const RULES: Readonly<Record<string, Rule>> = {
         "base",
         "io",
         "io/system",
-        "io/system/jit",
         "io/stores",
         "io/outbound",
         ...RPC,

@@ -14,7 +14,7 @@
  *
  * Read: library, cached_read, macos/, windows/, libc, elf, crc32c_code, crc32c, init_daemon, journal, read_threads,
  * file_lock, disk_error, direct_read, gradual_free, disk, paths, net/, clock, entropy, crypto, threads,
- * password_worker, passwords, faults, zstd, stream_writer, memory, process_limits, descriptor_limit, own_command, jit/.
+ * password_worker, passwords, faults, zstd, stream_writer, memory, process_limits, descriptor_limit, own_command.
  */
 export { systemClock } from "./clock.ts";
 export { systemCrypto } from "./crypto.ts";
