@@ -13,10 +13,10 @@ import { readFileSync } from "node:fs";
  */
 export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
   /**
-   * Under the JIT, a function runs thirty times as long as by default before FTL, the top JIT tier, compiles it. That compiler takes
-   * about 2 s for the code that handles a put and saves 9 µs per put, so it pays off after 200,000 puts. If it ran
-   * earlier, it would take a quarter of the CPU time of a member that has just started, and restarts happen when a
-   * cluster is in trouble.
+   * In a JIT build, a function runs thirty times as long as by default before FTL, the top tier, compiles it. That
+   * compiler takes about 2 s for the code that handles a put and saves 9 µs per put, so it pays off after 200,000 puts.
+   * If it ran earlier, it would take a quarter of the CPU time of a member that has just started, and restarts happen
+   * when a cluster is in trouble.
    */
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "2000000",
   /**
@@ -57,21 +57,16 @@ export const RUNTIME_OPTIONS: Readonly<Record<string, string>> = {
 };
 
 /**
- * By default the runtime reserves 6 GB that it never touches: 4 for the shapes of objects, 1 for the JIT's code and 1 as
- * the allocator's first arena. With these an idle member reserves 0.6 GB. Compiled ahead of time, it also reserves 32
- * GB for each thread's heap, but only as far as the address space allows, and not as writable memory. They are not the default because the first
- * two are hard limits. If the runtime crashes before this file runs, the user must set them: the manual's known
- * limits list them.
+ * By default the runtime reserves 6 GB that it never touches: 4 for the shapes of objects, 1 for the JIT's code and 1
+ * as the allocator's first arena. With these options an idle member reserves 0.6 GB. They are not the default because
+ * the first two are hard limits. If the runtime crashes before this file runs, the user must set them: the manual's
+ * known limits list them.
  */
 export const SMALL_RESERVATIONS: Readonly<Record<string, string>> = {
   BUN_JSC_structureHeapSizeInKB: String(256 << 10),
   BUN_JSC_jitMemoryReservationSize: String(128 << 20),
   MIMALLOC_ARENA_RESERVE: "64MiB",
 };
-
-/** The build of an executable defines this constant. */
-declare const KEELSON_COMPILATION: string | undefined;
-const IS_AOT = typeof KEELSON_COMPILATION === "string" && KEELSON_COMPILATION === "aot";
 
 /** This variable marks the restarted process, so that it does not restart again. It lists the added variables. */
 const MARK = "KEELSON_RESTARTED";
@@ -81,13 +76,10 @@ export const ADDED_VARIABLES: readonly string[] = process.env[MARK]?.split(",") 
 
 // The restart has been tested only on Linux.
 if (isProgram() && process.platform === "linux" && process.env[MARK] === undefined) {
-  const isServing = isServer(process.argv.slice(2));
-  const mayLock = isServing && IS_AOT && limitsLockedMemory(readOrEmpty("/proc/self/limits"));
-  if (mayLock) limitAddressSpace();
-  const options = {
-    ...(isServing && RUNTIME_OPTIONS),
-    ...((mayLock || areReservationsLimited(readOrEmpty)) && SMALL_RESERVATIONS),
-  };
+  const isServing = isServer(process.argv.slice(2)), limits = readOrEmpty("/proc/self/limits");
+  const isSmall = areReservationsLimited(readOrEmpty) || (isServing && hasLargeLockLimit(limits));
+  if (isSmall && isServing && /^Max address space +unlimited/m.test(limits)) limitAddressSpace();
+  const options = { ...(isServing && RUNTIME_OPTIONS), ...(isSmall && SMALL_RESERVATIONS) };
   if (Object.keys(options).length > 0) restart(options);
 }
 delete process.env[MARK];
@@ -117,15 +109,17 @@ export function areReservationsLimited(read: (path: string) => string): boolean 
 }
 
 /**
- * Whether `--memory-mlock` would need small reservations, because they count against a finite `ulimit -l`. Compiled
- * ahead of time, the runtime reserves 32 GB for each thread. A limit below 6 GB, such as the usual 8 MB, is not meant
- * for locking a member.
+ * Whether `ulimit -l` is finite, and large enough for `--memory-mlock` with the default reservations of a JIT build.
+ * Reservations count against that limit. The usual 8 MB is not meant for locking a member.
  */
-export function limitsLockedMemory(limits: string): boolean {
-  return Number(/^Max locked memory +(\d+)/m.exec(limits)?.[1]) > 6e9 && /^Max address space +unlimited/m.test(limits);
+export function hasLargeLockLimit(limits: string): boolean {
+  return Number(/^Max locked memory +(\d+)/m.exec(limits)?.[1]) > 6e9;
 }
 
-/** Under any limit on address space, the runtime reserves a heap only as it grows. This limit is never reached. */
+/**
+ * Compiled ahead of time, the runtime reserves 32 GB for each thread's heap. Under any limit on address space, it
+ * instead reserves a heap as it grows. So this sets a limit that is never reached.
+ */
 function limitAddressSpace(): void {
   const RLIMIT_AS = 9, limits = BigInt64Array.of(1n << 50n, -1n);
   try {

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { areReservationsLimited, limitsLockedMemory, RUNTIME_OPTIONS } from "../src/restart.ts";
+import { areReservationsLimited, hasLargeLockLimit, RUNTIME_OPTIONS } from "../src/restart.ts";
 import { startServer } from "./http/support.ts";
 import { LINUX } from "./runner/requirement.ts";
 import { testWith } from "./runner/test_with.ts";
@@ -65,15 +65,10 @@ test.each([
   expect(areReservationsLimited((path) => path.endsWith("limits") ? limits : mode)).toBe(isLimited);
 });
 
-test.each([
-  ["8388608", "unlimited", false],
-  ["8000000000", "unlimited", true],
-  ["8000000000", "9000000000", false],
-  ["unlimited", "unlimited", false],
-])("with `ulimit -l` of %s and `ulimit -v` of %s, a server limits its address space: %j", (locked, size, expected) => {
-  const limits = `Max locked memory  ${locked}  ${locked}  bytes\nMax address space  ${size}  ${size}  bytes`;
-  expect(limitsLockedMemory(limits)).toBe(expected);
-});
+test.each([["8388608", false], ["8000000000", true], ["unlimited", false]])(
+  "with `ulimit -l` of %s, a server keeps its reservations small: %j",
+  (size, expected) => expect(hasLargeLockLimit(`Max locked memory  ${size}  ${size}  bytes`)).toBe(expected),
+);
 
 testWith([LINUX], "the command of `lock` gets the user's runtime options, and none of ours", async () => {
   const server = await startServer();

@@ -60,8 +60,7 @@ export interface BuildOptions {
 
 /**
  * Builds the executable `output`. `runtime` holds Bun's own executable for the target system, and is modified in place.
- * The output's bytes depend on its file name, but not on its folder. Compiled ahead of time, it also holds the path of
- * the checkout.
+ * The output holds its own file name. Compiled ahead of time, it also holds its folder and the path of the checkout.
  *
  * Resolves to the sizes of the console in it.
  */

@@ -8,7 +8,7 @@ import type { Member } from "../member/mod.ts";
 import type { Config } from "../config/mod.ts";
 
 /** The build of an executable defines this constant. */
-declare const KEELSON_COMPILATION: string | undefined;
+declare const KEELSON_COMPILATION: "aot" | "jit" | undefined;
 
 /** The file in the executable that holds the page (build/executable). */
 const PACKED = "console.pack";
@@ -29,7 +29,7 @@ function isOfThisMachine({ scheme, host }: Config["listenClientUrls"][number]): 
 
 /** Returns the console's files that are embedded in the executable. When run from the sources, it builds them. */
 export async function consoleFiles(): Promise<ConsoleFiles> {
-  // The build removes the code after this branch, which would keep Bun's bundler in the executable.
+  // The build removes the code after this branch, so that no executable holds the console's builder.
   if (typeof KEELSON_COMPILATION === "string") {
     const packed = Bun.embeddedFiles.find((file) => (file as File).name === PACKED)!;
     return packedFiles(new Uint8Array(await packed.arrayBuffer()));

@@ -36,10 +36,11 @@ const CACHE = ".cache/release";
 
 /**
  * This runs a command with the working directory mounted at a fixed path, because the compiler writes that path into
- * the executable. Only root can write to that path on a user's machine.
+ * the executable. The executable may look for files there, so it must be a path that only root can write to. Root needs
+ * no user namespace, and would lose its access to other users' files in one.
  */
 const AT_FIXED_PATH = [
-  ...["unshare", "--user", "--map-root-user", "--mount"],
+  ...["unshare", "--mount", ...process.getuid?.() === 0 ? [] : ["--user", "--map-root-user"]],
   ...["sh", "-ec", 'mount --rbind . /usr/src; cd /usr/src; exec "$@"', "sh"],
 ];
 

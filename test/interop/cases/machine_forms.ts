@@ -104,7 +104,7 @@ export const addressSpace: Case = {
     writeFileSync(limits, ownLimits.replace(/^(Max locked memory +)\w+ +\w+/m, `$1${LOCKED_SIZE} ${LOCKED_SIZE}`));
     const settings = [
       ["ulimit -v 1400000; exec", "--front-threads=2"],
-      ["ulimit -d 900000; exec", "--front-threads=2"],
+      ["ulimit -d 900000; exec", "--front-threads=2", "--memory-mlock"],
       [`LD_PRELOAD=${library} exec`, "--front-threads=24"],
       [`mount --bind ${limits} /proc/$$/limits; exec`, "--front-threads=8", "--memory-mlock"],
     ];
