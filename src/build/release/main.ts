@@ -103,9 +103,8 @@ async function checkRelease(): Promise<void> {
   try {
     await $`git clone --quiet . ${folder}`;
     await $`npm ci && npm run release -- --only ${only.join()}`.cwd(folder);
-    const second = new Set((await readFile(join(folder, OUTPUT, CHECKSUMS), "utf8")).split("\n"));
-    const lines = first.trimEnd().split("\n");
-    const different = lines.filter((line) => !second.has(line));
+    const lines = (await readFile(join(folder, OUTPUT, CHECKSUMS), "utf8")).trimEnd().split("\n");
+    const different = lines.filter((line) => !first.includes(`${line}\n`));
     if (different.length > 0) throw new Error(`the second build made other files:\n${different.join("\n")}`);
     console.log(`both builds are equal: ${lines.length} files`);
   } finally {

@@ -53,7 +53,8 @@ export async function buildOptionsFor({ name, npm }: Platform): Promise<BuildOpt
   const runtime = npm.cpu === "x64" ? "bun-linux-x64" : "bun-linux-aarch64", program = join(CACHE, runtime);
   await writeFile(program, await fetchRuntime(runtime), { mode: 0o755 });
   const emulator = npm.cpu === "x64" ? [] : ["qemu-aarch64-static", "-L", "/usr/aarch64-linux-gnu"];
-  return { compilation: "aot", bun: [...AT_FIXED_PATH, ...emulator, program] };
+  // With several threads, the compiler orders the fields of some objects differently from one run to the next.
+  return { compilation: "aot", bun: [...AT_FIXED_PATH, ...emulator, program], flags: ["--aot-threads=1"] };
 }
 
 /** The contents of Bun's executable: exactly the one that package-lock.json names. */
