@@ -35,6 +35,6 @@ export { Inbox } from "./inbox.ts";
 export { FORWARDED_HELD_MS_MAX } from "./leaderless_queue.ts";
 export { type Certify, type Durable, type LogWriter, StateReplaced } from "./log_writer.ts";
 export type { DriverParts, LogHold } from "./parts.ts";
-export { RAFT_EXTENSIONS, restartCommit, supersedeUncommitted, syncWal } from "./restart.ts";
+export { RAFT_EXTENSIONS, restartCommit, supersedeUncommitted } from "./restart.ts";
 export { Sender } from "./sender.ts";
 export type { LeaderLink, StagedProposal } from "./stages.ts";

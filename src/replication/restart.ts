@@ -1,6 +1,5 @@
 /** How Raft is set up for this driver, and what a restart must do with the WAL that it finds. */
-import type { Disk } from "../io/disk.ts";
-import { type OpenedWal, Wal, type WalSnapshot } from "../storage/wal/mod.ts";
+import type { OpenedWal, WalSnapshot } from "../storage/wal/mod.ts";
 
 /** The options with which Raft replicates and applies entries while this member's disk is stalled. */
 export const RAFT_EXTENSIONS = { appliesBeforeDurable: true, usesReceipts: true } as const;
@@ -8,14 +7,6 @@ export const RAFT_EXTENSIONS = { appliesBeforeDurable: true, usesReceipts: true 
 /** The commit index of a restart. That of the WAL is a hint and may be behind, but all that was saved was committed. */
 export function restartCommit({ commit }: OpenedWal["hardState"], savedIndex: number): number {
   return Math.max(commit, savedIndex);
-}
-
-/**
- * Makes all that the WAL shows durable. Call it before a start puts a received database in place: after a kill, the hard
- * state that commits its snapshot may be only in the page cache, and a power failure would leave the database ahead.
- */
-export async function syncWal(disk: Disk, options: Parameters<typeof Wal.open>[1]): Promise<void> {
-  await (await Wal.open(disk, options, { metadata() {}, entry() {} })).wal.close();
 }
 
 /**

@@ -12,8 +12,7 @@ import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { EMPTY_CONF_STATE } from "../../cluster/raft/mod.ts";
 import { type BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { type DataDirectory, DataDirectoryError } from "../../storage/data_directory.ts";
-import { syncWal } from "../../replication/mod.ts";
-import type { WalSnapshot } from "../../storage/wal/mod.ts";
+import { syncWal, type WalSnapshot } from "../../storage/wal/mod.ts";
 import { conditionOf } from "../../base/conditions/condition.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { DiskError } from "../../io/disk.ts";
@@ -81,7 +80,7 @@ export async function loadDatabase(
   target: DatabaseTarget,
   snapshot: WalSnapshot,
 ): Promise<LoadedDatabase> {
-  const { disk, log, clock, walSegmentSize } = options, { database } = directory;
+  const { disk, log, clock } = options, { database } = directory;
   const startMs = clock.monotonicMs();
   let found = await read(database.path, () => database.read());
   let meta = found === undefined ? EMPTY_META : await read(database.path, () => readMeta(found!));
@@ -91,7 +90,9 @@ export async function loadDatabase(
     log.info("Skipping snapshot backend", { "consistent-index": meta.index, "snapshot-index": snapshot.index });
   } else {
     log.info("Recovering from snapshot backend", { "consistent-index": meta.index, "snapshot-index": snapshot.index });
-    await syncWal(disk, { directory: directory.walPath, segmentSize: walSegmentSize, from: snapshot, clock, log });
+    // After a kill, the hard state that commits the snapshot may be only in the page cache, and a power failure would
+    // leave the database ahead of the WAL. The WAL is repaired later, when the old database has freed its space.
+    await syncWal(disk, { directory: directory.walPath, from: snapshot, clock, log });
     found = await recoverReceived(directory, snapshot.index, meta.index, found);
     meta = await read(database.path, () => readMeta(found!));
     if (meta.index < snapshot.index) throw mismatch(directory, meta.index, snapshot.index);

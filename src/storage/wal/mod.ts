@@ -29,4 +29,4 @@ export { LogFollower, LogGoneError } from "./follower.ts";
 export type { WalPosition, WalVisitor } from "./reader.ts";
 export type { WalMetadata, WalSnapshot } from "./record.ts";
 export { parseSegmentName, SEGMENT_SIZE, segmentName } from "./segment.ts";
-export { type OpenedWal, Wal, type WalObserver } from "./wal.ts";
+export { type OpenedWal, syncWal, Wal, type WalObserver } from "./wal.ts";

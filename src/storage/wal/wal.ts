@@ -16,8 +16,8 @@
  *             records of the next segment, preallocated as N.tmp, and sync it. Only then rename it, and sync the
  *             directory before the append resolves. So a segment with a successor is complete, and every file with a
  *             segment's name has its first three records.
- *   open      Copy a torn tail aside, and durably cut it off before anything is appended. Write the end of the log
- *             again and sync it, since after a killed process or a failed sync it may be only in the page cache.
+ *   open      Write the end of the log again and sync it, since after a killed process or a failed sync it may be only
+ *             in the page cache. Then copy a torn tail aside, and durably cut it off before anything is appended.
  *
  * The file is long so that the order of all these steps can be read in one place.
  */
@@ -234,36 +234,16 @@ export class Wal {
    * Locks and reads the log: `visitor` gets the committed entries after `from`. Rejects with WalError if the log is
    * locked, damaged or does not fit `from`, or if the disk fails.
    */
-  static async open(disk: Disk, options: WalOpenOptions, visitor: WalVisitor): Promise<OpenedWal> {
-    const { directory, from } = options;
-    const names = selectSegments(directory, await listSegments(disk, directory, options.log), from.index);
-    const segments: Segment[] = [];
-    try {
-      for (const name of names) {
-        const file = await disk.open(`${directory}/${name.name}`, { write: true, awaitsUnlock: true });
-        segments.push({ name, file });
-        await lock(file, `${directory}/${name.name}`);
-      }
-      const reader = new LogReader(from, visitor);
-      let end: SegmentEnd = { offset: 0, size: 0, tornEnd: undefined };
-      for (const [position, { name, file }] of segments.entries()) {
-        end = await reader.readSegment(file, `${directory}/${name.name}`, position === segments.length - 1);
-      }
-      const tail = reader.finish();
+  static open(disk: Disk, options: WalOpenOptions, visitor: WalVisitor): Promise<OpenedWal> {
+    return readAndSync(disk, options, visitor, async (segments, reader, tail, end) => {
       const { metadata, hardState, lastIndex, snapshots, crc } = reader;
       assert(metadata !== undefined, "every segment has metadata");
       const isAllocated = await prepareTail(disk, options, segments[segments.length - 1], end);
-      await disk.syncDirectory(directory);
-      await syncParent(disk, directory);
       const wal = new Wal(disk, options, { metadata, segments, hardState, lastIndex, offset: end.offset, crc });
       // If preallocation failed, write no zeros ahead of appends: on a full disk they would take the space of entries.
       if (!isAllocated) wal.#zeroedOffset = Infinity;
       return { wal, metadata, hardState, tail, lastIndex, snapshots };
-    } catch (error) {
-      for (const { file } of segments) await file.close();
-      if (!(error instanceof DiskError)) throw error;
-      throw new WalError(error.path, 0, `cannot open the WAL: ${error.message}`, adviceFor(error), { cause: error });
-    }
+    });
   }
 
   /** The index of the last appended entry, or of a snapshot recorded since then if that is higher. */
@@ -553,9 +533,52 @@ async function lock(file: File, path: string): Promise<void> {
 }
 
 /**
- * Makes the last segment ready to be appended to: a torn tail is cut off, and all that was read is durable. Returns
- * false if its space could not be preallocated.
+ * Makes all that the WAL shows durable, and rejects as `Wal.open` does. It only writes over existing bytes, and neither
+ * repairs a torn tail nor preallocates, so it also works on a full disk.
  */
+export function syncWal(disk: Disk, options: WalOpenOptions): Promise<void> {
+  return readAndSync(disk, options, { metadata() {}, entry() {} }, async (segments) => {
+    for (const { file } of segments) await file.close();
+  });
+}
+
+/** Takes over the locked segments of a log that has been read. `tail` has the entries that may not be committed. */
+type Use<T> = (segments: Segment[], reader: LogReader, tail: Entry[], end: SegmentEnd) => Promise<T>;
+
+/** Locks and reads the log, makes what it has read durable, and calls `use`. On a failure, it closes the segments. */
+async function readAndSync<T>(disk: Disk, options: WalOpenOptions, visitor: WalVisitor, use: Use<T>): Promise<T> {
+  const { directory, from } = options;
+  const names = selectSegments(directory, await listSegments(disk, directory, options.log), from.index);
+  const segments: Segment[] = [];
+  try {
+    for (const name of names) {
+      const file = await disk.open(`${directory}/${name.name}`, { write: true, awaitsUnlock: true });
+      segments.push({ name, file });
+      await lock(file, `${directory}/${name.name}`);
+    }
+    const reader = new LogReader(from, visitor);
+    let end: SegmentEnd = { offset: 0, size: 0, tornEnd: undefined };
+    for (const [position, { name, file }] of segments.entries()) {
+      end = await reader.readSegment(file, `${directory}/${name.name}`, position === segments.length - 1);
+    }
+    const tail = reader.finish(), { file } = segments[segments.length - 1];
+    // If a sync failed before this start, the page cache may hold pages that never reached the disk and count as clean.
+    // Later syncs do not write them; only writing them again does. The failed write had at most WAL_WRITE_SIZE_MAX bytes.
+    const start = Math.max(0, end.offset - WAL_WRITE_SIZE_MAX);
+    const last = new Uint8Array(end.offset - start);
+    await readFully(file, last, start);
+    await file.writeDurable(last, start);
+    await disk.syncDirectory(directory);
+    await syncParent(disk, directory);
+    return await use(segments, reader, tail, end);
+  } catch (error) {
+    for (const { file } of segments) await file.close();
+    if (!(error instanceof DiskError)) throw error;
+    throw new WalError(error.path, 0, `cannot open the WAL: ${error.message}`, adviceFor(error), { cause: error });
+  }
+}
+
+/** Cuts off a torn tail, and preallocates the rest of the last segment. Returns false if it could not preallocate. */
 async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, end: SegmentEnd): Promise<boolean> {
   const { directory, log } = options;
   const { file, name } = segment;
@@ -565,13 +588,8 @@ async function prepareTail(disk: Disk, options: WalOptions, segment: Segment, en
     await copyAside(disk, file, `${path}.broken`, end.tornEnd);
     await disk.syncDirectory(directory);
     await file.truncate(end.offset);
+    await file.syncData();
   }
-  // If a sync failed before this start, the page cache may hold pages that never reached the disk and count as clean.
-  // Later syncs do not write them; only writing them again does. The failed write had at most WAL_WRITE_SIZE_MAX bytes.
-  const start = Math.max(0, end.offset - WAL_WRITE_SIZE_MAX);
-  const last = new Uint8Array(end.offset - start);
-  await readFully(file, last, start);
-  await file.writeDurable(last, start);
   // Drop the segment's unused part from the page cache. The search for a torn tail has cached it as large folios, each
   // of which Linux would account as a whole for every append (see `#zeroAhead`).
   if (end.size > end.offset) file.advise?.("drop", end.offset, end.size - end.offset);

@@ -83,3 +83,43 @@ test("a start that finds a received snapshot after a kill survives a power failu
   expect(valueAt(follower, "key")).toBe("149");
   await cluster.stopAll();
 });
+
+test("a start that finds a received snapshot and a torn tail needs no free space", async () => {
+  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 }), leader = await cluster.untilLeader();
+  const [follower] = cluster.others(leader), never = new Promise<void>(() => {});
+  // The old database is larger than the copy of the torn tail, which gets its space.
+  for (let i = 0; i < 100; i++) await put(cluster, leader, `key${i}`, "x".repeat(5000));
+  await cluster.clock.advance(500);
+  await cluster.stop(follower);
+  let isAtRename = false, isWalStalled = false;
+  const latency = ({ kind, path }: Operation) => {
+    const isInstall = kind === "rename" && path.endsWith(".snap.db");
+    isAtRename ||= isInstall;
+    return isInstall || (isWalStalled && kind === "sync" && path.includes(WAL)) ? never : Promise.resolve();
+  };
+  cluster.crash(follower, { seed: 1, latency });
+  await cluster.restart(follower);
+  await cluster.healthy();
+  cluster.isolate(follower);
+  for (let i = 0; i < 150; i++) await put(cluster, leader, "key", `${i}`);
+  cluster.network.heal();
+  await cluster.until(() => isAtRename);
+  await cluster.clock.advance(300);
+  isWalStalled = true;
+  await put(cluster, leader, "torn", "y".repeat(3000));
+  await cluster.clock.advance(100);
+
+  let repairCount = 0;
+  for (const disk of [1, 2, 3, 4, 5, 6].map((seed) => follower.disk.copy({ seed }, 0.5))) {
+    cluster.crash(follower);
+    cluster.isolate(follower);
+    follower.disk = disk;
+    disk.capacity = 1e9;
+    disk.capacity -= disk.room;
+    await cluster.restart(follower);
+    expect(valueAt(follower, "key")).toBe("149");
+    if ((await disk.list(WAL)).some((name) => name.endsWith(".broken"))) repairCount++;
+  }
+  expect(repairCount).toBeGreaterThan(0);
+  await cluster.stopAll();
+});

@@ -1,8 +1,8 @@
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { EMPTY_CONF_STATE, type Entry, type Snapshot } from "../../../src/cluster/raft/mod.ts";
 import { silentLogger } from "../../../src/io/log.ts";
-import { supersedeUncommitted, syncWal } from "../../../src/replication/mod.ts";
-import { findSnapshot, purgeSegments, Wal } from "../../../src/storage/wal/mod.ts";
+import { supersedeUncommitted } from "../../../src/replication/mod.ts";
+import { findSnapshot, purgeSegments, syncWal, Wal } from "../../../src/storage/wal/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { SimulatedDisk, type SimulatedDiskOptions } from "../../harness/simulated_disk.ts";
 import { expectThat } from "./checker.ts";

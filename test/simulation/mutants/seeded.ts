@@ -60,7 +60,7 @@ type Replacement = [module: string, before: string, after: string];
 /** Rows with the same name are one bug. */
 const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ["commit-earlier-term", "raft/replication", "if (!state.log.matches(index, state.term)) return false;", ""],
-  ["keep-torn-tail", "wal", "    await file.truncate(end.offset);\n  }\n  //", "}\n//"],
+  ["keep-torn-tail", "wal", "await file.truncate(end.offset);\n    await file.syncData();", ""],
   ["renew-expired-lease", "lessor", " || this.#schedule.expiryMs(lease) <= now", ""],
   ["skip-fsync", "wal", "file.writeDurable(rest,", "file.write(rest,"],
   ["skip-directory-fsync", "wal", "await this.#timed(this.#disk.syncDirectory(directory));", ""],
