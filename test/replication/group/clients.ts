@@ -1,4 +1,5 @@
 import { type LeaderLink, Sender } from "../../../src/replication/mod.ts";
+import { expectThat } from "./checker.ts";
 import { type Context, ELECTION_TICKS, TICK_MS } from "./setup.ts";
 import { type Content, encode, Kind, type Write } from "./writes.ts";
 
@@ -73,6 +74,12 @@ export class Clients extends Sender<Write> {
   /** Call it when a full leader may hold back any attempt in flight. */
   allowOvertaking(): void {
     for (const write of this.#inFlight()) this.#context.writes.allowOvertaking(write.number);
+  }
+
+  /** Checks that no fenced attempt of an earlier term is left, since it would hold back all newer writes. */
+  checkDecidedBefore(term: number): void {
+    const left = this.pending.values().find((write) => write.stage === "fenced" && write.term < term);
+    expectThat(left === undefined, () => `write ${left!.number} is undecided although term ${term} is applied`);
   }
 
   override review(nowMs: number, link: LeaderLink): void {

@@ -21,6 +21,8 @@ export class Machine {
   database = NO_SNAPSHOT;
   /** The databases that were received from a leader and are not installed yet. */
   received: Snapshot[] = [];
+  /** The indexes of the received snapshots whose `.snap` file is durable. */
+  readonly snapFiles = new Set<number>();
   stored: StoredLog | undefined;
   /** The index of the last membership change that a process has applied. */
   changeIndex = 0;
@@ -55,6 +57,8 @@ export class Machine {
     expectThat(this.#hasState(start.index), () => `${name} cannot start: it has no database for ${start.index}`);
     if (this.database.index < start.index) {
       await syncWal(disk, { ...WAL, from: start });
+      const durable = await findSnapshot(disk.copy({ seed: 1 }, 0), WAL.directory);
+      expectThat(durable?.index === start.index, () => `${name} installs ${start.index} before its WAL is durable`);
       this.database = this.received.find(({ index }) => index === start.index)!;
     }
     this.received = [];
@@ -93,7 +97,8 @@ export class Machine {
   }
 
   #hasState(start: number): boolean {
-    return this.database.index >= start || this.received.some(({ index }) => index === start);
+    const isReceived = this.snapFiles.has(start) && this.received.some(({ index }) => index === start);
+    return this.database.index >= start || isReceived;
   }
 
   #diskOptions(): SimulatedDiskOptions {

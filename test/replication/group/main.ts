@@ -11,7 +11,7 @@ import { withChangedSources } from "../../harness/changed_sources.ts";
 import { readOptions, refuse } from "../../harness/options.ts";
 import { execute } from "../../processes/execute.ts";
 import { Coverage } from "../../simulation/world/coverage.ts";
-import { REMOVALS } from "./removals.ts";
+import { OTHER_REMOVALS, REMOVALS } from "./removals.ts";
 
 /** With these limits a backlog has several pieces, and the log leaves memory early. */
 const LIMITS = [
@@ -20,6 +20,7 @@ const LIMITS = [
   ["src/replication/proposer.ts", "FORWARD_WINDOW_SIZE", 2000],
   ["src/storage/wal/wal.ts", "WAL_BUFFER_SIZE", 4096],
 ] as const;
+const ALL_REMOVALS = { ...REMOVALS, ...OTHER_REMOVALS };
 const REMOVAL_MS_MAX = 1_200_000;
 
 const values = readOptions({
@@ -48,8 +49,8 @@ function load(rule: string | undefined) {
     });
   };
   for (const [file, name, limit] of LIMITS) add(file, new RegExp(`const ${name} = [^;]+`), `const ${name} = ${limit}`);
-  if (rule !== undefined && !Object.hasOwn(REMOVALS, rule)) refuse(`--without ${rule} is not in removals.ts`);
-  for (const change of rule === undefined ? [] : REMOVALS[rule]) add(...change);
+  if (rule !== undefined && !Object.hasOwn(ALL_REMOVALS, rule)) refuse(`--without ${rule} is not in removals.ts`);
+  for (const change of rule === undefined ? [] : ALL_REMOVALS[rule]) add(...change);
   return withChangedSources(changes, () => import("./seed.ts"));
 }
 
@@ -79,7 +80,7 @@ async function runSeeds(first: number, count: number): Promise<boolean> {
 async function runRemovals(): Promise<boolean> {
   const run = (...args: string[]) =>
     execute(process.execPath, [import.meta.path, ...args], { timeoutMs: REMOVAL_MS_MAX });
-  const { runSeed } = await load(undefined), rules = Object.keys(REMOVALS);
+  const { runSeed } = await load(undefined), rules = Object.keys(ALL_REMOVALS);
   const range = ["--seeds", `${positive("seeds", 3000)}`, "--seed-start", `${positive("seed-start", 1)}`];
   let foundCount = 0;
   for (const rule of rules) {

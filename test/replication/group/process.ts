@@ -94,7 +94,7 @@ export class Process {
       honorsFences: (peer) => program !== "etcd" && around.honorsFences(id, peer),
       holdsWrites: () => isFull() && random.chance(0.5),
       reconfiguration: { take: () => false, propose() {} },
-      saveSnapshot: () => machine.operate("files"),
+      saveSnapshot: ({ index }) => machine.operate("files").then(() => void machine.snapFiles.add(index)),
       discardSnapshot: (snapshot) => machine.discard(snapshot),
       onReplacing: () => {
         this.#unapplied = [];
@@ -193,6 +193,7 @@ export class Process {
     while (raft.hasReady) {
       const ready = raft.ready();
       checker.onEntries(raft, ready.entries);
+      raft.checkAppended(ready.entries);
       driver.take(ready);
       this.#unapplied.push(...ready.committedEntries);
       for (const { index, context } of ready.readStates) this.#confirmRead(context[0] << 8 | context[1], index);
@@ -262,6 +263,7 @@ export class Process {
     this.replica.isInstalling = false;
     this.#context.coverage.count("installed snapshots");
     this.driver.onInstalled(snapshot);
+    this.clients.checkDecidedBefore(snapshot.term);
     this.wake();
   }
 

@@ -8,6 +8,7 @@ type Change = readonly [file: string, before: string, after: string];
 const RAFT = "src/cluster/raft", MODULE = "src/replication";
 const ATTEMPTS = `${MODULE}/attempts.ts`, BARRIER = `${MODULE}/barrier.ts`, SENDER = `${MODULE}/sender.ts`;
 const WRITER = `${MODULE}/log_writer.ts`, PROPOSAL = `${RAFT}/proposal.ts`, STORAGE = `${RAFT}/storage_messages.ts`;
+const READS = `${RAFT}/read_index.ts`;
 
 /** The rules that lie in the peer transport or in the member, where this test does not reach. */
 export const OUTSIDE = [
@@ -76,4 +77,24 @@ export const REMOVALS: Readonly<Record<string, readonly Change[]>> = {
   STOP_REFUSAL: [[WRITER, "!== undefined) return undefined;", "!== undefined) return certify;"]],
   RECORD_SUPERSEDING: [[`${MODULE}/restart.ts`, "await wal.saveSnapshot(start);", ";"]],
   RESTART_COMMIT: [[`${MODULE}/restart.ts`, "Math.max(commit, savedIndex)", "commit"]],
+};
+
+/** The same for Raft's own rules, and for the steps that have no name in that document. */
+export const OTHER_REMOVALS: Readonly<Record<string, readonly Change[]>> = {
+  CAMPAIGN_AFTER_CHANGE: [[`${RAFT}/election.ts`, "if (hasUnappliedConfChange(state)) return;", ""]],
+  ONE_CHANGE: [[PROPOSAL, "if (state.pendingConfIndex > state.apply.applied) return true;", ""]],
+  INHERITED_CHANGE: [[`${RAFT}/roles.ts`, "state.pendingConfIndex = state.log.lastIndex;", ""]],
+  READ_AFTER_COMMIT: [[
+    READS,
+    "if (!state.hasCommittedInTerm) state.reads.addEarly",
+    "if (false) state.reads.addEarly",
+  ]],
+  READ_QUORUM: [[READS, 'state.isOnlyVoter || state.settings.readMode === "lease"', "true"]],
+  START_SYNC: [[
+    "src/storage/wal/wal.ts",
+    "return readAndSync(disk, options, {",
+    "return; readAndSync(disk, options, {",
+  ]],
+  SNAP_FILE: [[WRITER, "await saveSnapshot(snapshot);", ""]],
+  INSTALLED_TERM: [[`${MODULE}/driver.ts`, "Snapshot): void {", "Snapshot): void { term = 0;"]],
 };

@@ -9,6 +9,7 @@ import { Kind } from "./writes.ts";
 
 const FAULTY_MS = 20_000;
 const HEALING_MS_MAX = 60_000;
+const ELECTION_FAULTS = ["a member campaigns", "leadership is transferred", "a member is isolated", "the leader ends"];
 
 export function runSeed(seed: number, tellsStory: boolean): { group: Group; failure?: Error } {
   const group = new Group(seed, tellsStory);
@@ -42,14 +43,26 @@ function disturb(group: Group): void {
   repeat(setup.checkpointIntervalMs, () => anyProcess()?.checkpoint(random.chance(0.3)));
 
   const share = random.pick([0.2, 0.5]), names = Object.keys(FAULTS).filter(() => random.chance(share));
-  repeat(names.length === 0 ? Infinity : random.pick([200, 500, 1000]), () => {
-    const name = random.pick(names), machine = random.pick(group.machines), ms = random.between(0, 2000);
+  const cause = (name: string): void => {
+    const machine = random.pick(group.machines), ms = random.between(0, 2000);
     story.tell(() => `${name} (member ${machine.id}, ${ms} ms)`);
     coverage.count(name);
     FAULTS[name](group, machine, ms);
-  });
+  };
+  repeat(names.length === 0 ? Infinity : random.pick([200, 500, 1000]), () => cause(random.pick(names)));
   const cutChance = random.pick([0, 0, 0.8]), endChance = random.pick([0, 0.5]);
-  group.onElected = (id) => scheduler.nowMs < endMs && random.chance(cutChance) && cutOffLeader(group, id);
+  if (setup.isUnstable) {
+    repeat(60, () => cause("the membership changes"));
+    repeat(400, () => cause(random.pick(ELECTION_FAULTS)));
+    repeat(60, () => group.processes.forEach((process) => process.raft.role === "leader" && process.read()));
+  }
+  group.onElected = (id) => {
+    if (scheduler.nowMs >= endMs) return;
+    if (random.chance(cutChance)) cutOffLeader(group, id);
+    if (!setup.isUnstable) return;
+    // A new leader does not know yet which of its entries are committed.
+    scheduler.after(0, () => (group.processOf(id)?.read(), cause("the membership changes")));
+  };
   group.onReplacing = (id) => {
     if (scheduler.nowMs >= endMs || !random.chance(endChance)) return;
     const machine = group.machineOf(id);

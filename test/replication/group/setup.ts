@@ -26,6 +26,8 @@ export interface Setup {
   readonly programs: readonly Program[];
   /** Whether voters may be removed or made learners. */
   readonly mayLoseVoters: boolean;
+  /** Whether membership changes, elections and reads are frequent, as Raft's own rules need it. */
+  readonly isUnstable: boolean;
   /** The chance that a message is lost, and that it is doubled or overtaken. Proposals and snapshots are spared. */
   readonly disorder: number;
   readonly writeIntervalMs: number;
@@ -61,6 +63,7 @@ export function drawSetup(random: Random): Setup {
       random.chance(0.5) ? ["etcd"] : ["keelson"],
     ]),
     mayLoseVoters: random.chance(0.5),
+    isUnstable: random.chance(0.25),
     disorder: random.pick([0, 0, 0.03]),
     writeIntervalMs: random.pick([15, 40, 150]),
     changeShare: random.pick([0, 0, 0.1]),
