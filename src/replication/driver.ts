@@ -9,6 +9,10 @@ import { RaftMessages } from "./raft_messages.ts";
  * Connects Raft to the WAL, the peers and this member's proposals. In each turn, the member calls `messages.receive`,
  * `proposer.propose`, `take` for each Ready, and `log.start`. It then applies committed entries, reports each one with
  * `onApplied`, and calls `memory.compact`.
+ *
+ * The member applies a membership change only if `log.isCommitDurable`. Otherwise it calls `log.syncCommit`, and
+ * applies nothing more in that turn. After a change it calls `memory.offerSnapshot`, since a new member needs a
+ * snapshot that lists it.
  */
 export class Driver {
   readonly log: LogWriter;
@@ -57,6 +61,6 @@ export class Driver {
     } catch (error) {
       return this.#parts.onFailed(error as Error);
     }
-    this.#parts.onWritten(messages);
+    this.#parts.onWritten();
   }
 }

@@ -26,6 +26,9 @@ export type { Durable };
 /** Certifies any applied state. A stopped writer hands it out once the WAL has all applied entries. */
 export type Certify = <State extends Indexed>(state: State) => Durable<State>;
 
+/** The writer's `onWritten` also gets the messages that waited for the write. */
+type WriterParts = Omit<DriverParts, "onWritten"> & { readonly onWritten: (messages: readonly Message[]) => void };
+
 /** A caller that waits for the WAL. */
 interface Wait {
   readonly resolve: () => void;
@@ -41,7 +44,7 @@ export class LogWriter {
   writeCount = 0;
   /** Whether the WAL has a durable hard state, so that a restart would not be treated as a first start. */
   hasBegun: boolean;
-  readonly #parts: DriverParts;
+  readonly #parts: WriterParts;
   readonly #queue = new AppendQueue();
   /** The callers that wait until the WAL has the entries up to `index`. */
   #waits: (Wait & Indexed)[] = [];
@@ -59,7 +62,7 @@ export class LogWriter {
   #isComplete = false;
   #idle: (() => void) | undefined;
 
-  constructor(parts: DriverParts) {
+  constructor(parts: WriterParts) {
     this.#parts = parts;
     this.#logged = parts.raft.hardState;
     this.#durableCommit = parts.raft.commitIndex;
@@ -104,7 +107,10 @@ export class LogWriter {
     }
   }
 
-  /** Writes the commit index at once, for an entry that may be applied only once its commit index is durable. */
+  /**
+   * Makes the commit index durable without waiting for the next append. Call it while the next entry to apply is a
+   * membership change for which `isCommitDurable` is false. That entry and all later ones wait for this write.
+   */
   syncCommit(): void {
     this.#queue.last.hardState = this.#parts.raft.hardState;
     this.#queue.last.mustSync = true;

@@ -16,14 +16,16 @@
  * 1. One WAL write is in flight. Whatever arrives meanwhile goes into the next ones.
  * 2. A message that promises durability (an acknowledgement, a vote, a vote request) is sent after its WAL write. All
  *    other messages are sent at once, so that heartbeats and reads do not wait for the disk.
- * 3. Committed entries are applied without waiting for this member's WAL, but no saved state is ahead of the WAL.
- *    Saving needs a `Durable`, which only `LogWriter` issues.
+ * 3. Committed entries are applied without waiting for this member's WAL, except for a membership change. That waits
+ *    until its commit index is durable, and later entries wait behind it. A restart could otherwise forget the change,
+ *    and the member would ask removed members for their votes. No saved state is ahead of the WAL: a checkpoint needs a
+ *    `Durable`, which only `LogWriter` issues.
  * 4. A power failure at any moment leaves a WAL on which the member can start.
  * 5. A proposal is made again only if its earlier attempt is known to have had no effect, so none is applied twice.
  * 6. An entry leaves memory only once it is applied and durable.
  *
- * The commit index is written with the next append, or after an idle tick. A follower acknowledges the same log index
- * at most once per tick, and heartbeats once per turn.
+ * The commit index is written with the next append, after an idle tick, or at once for a membership change. A follower
+ * acknowledges the same log index at most once per tick, and heartbeats once per turn.
  *
  * Absent: applying entries, the database, reads, timeouts of callers, and how messages travel.
  *

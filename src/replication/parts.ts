@@ -1,4 +1,7 @@
-/** All that replication needs from the member that runs it. */
+/**
+ * What `Driver` needs from the member that runs it. The member also extends `Sender`: it implements the abstract
+ * members, and passes `SenderParts`, which include `BarrierParts`.
+ */
 import type { Entry, Message, Raft, Snapshot } from "../cluster/raft/mod.ts";
 import type { Wal } from "../storage/wal/mod.ts";
 import type { Inbox } from "./inbox.ts";
@@ -9,6 +12,10 @@ export interface DriverParts {
   readonly raft: Raft;
   readonly wal: Wal;
   readonly inbox: Inbox;
+  /**
+   * The member's subclass of `Sender`. Only the member can tell which proposal an entry holds, so it calls `onApplied`
+   * itself.
+   */
   readonly sender: Omit<Sender<StagedProposal>, "onApplied">;
   /** The state machine's last applied entry, and whether a received snapshot is about to replace its state. */
   readonly replica: { applied: Pick<Entry, "index" | "term">; appliedIndex: number; isInstalling: boolean };
@@ -41,8 +48,8 @@ export interface DriverParts {
   readonly onReplacing: () => void;
   /** Called once the WAL continues after the snapshot. The member installs it, and then calls `Driver.onInstalled`. */
   readonly onReplaced: (snapshot: Snapshot) => void;
-  /** Called when a write is durable, with the messages that waited for it. The next turn is then due. */
-  readonly onWritten: (messages: readonly Message[]) => void;
+  /** Called when a write is durable and the messages that waited for it are sent. The next turn is then due. */
+  readonly onWritten: () => void;
   readonly onFailed: (reason: Error) => void;
 
   // --- the log in memory
@@ -62,7 +69,9 @@ export interface DriverParts {
   readonly wake: () => void;
   /** When the current turn of the member's loop began, and whether it has reached its time limit. */
   readonly turn: { startMs: number; isPast(): boolean };
+  /** Is told the last index of each WAL write, so that the server log can show the disk's share of a slow request. */
   readonly timeline: { onWriteBegun(index: number): void; onWritten(index: number): void };
+  /** Replication stores here the commit index that the leader last sent, which may be beyond this member's log. */
   readonly statistics: { announcedCommitIndex: number };
 }
 

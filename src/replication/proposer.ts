@@ -23,7 +23,11 @@ export class Proposer {
     this.#log = log;
   }
 
-  /** Queues a proposal that only a leader may make. The loop's next iteration drops it unless this member leads. */
+  /**
+   * Queues a proposal that only a leader may make: the revocation of an expired lease, or a checkpoint of leases. Both
+   * rest on the leader's timers, so they are never forwarded or repeated. The next turn drops the proposal unless this
+   * member leads.
+   */
   addAsLeader(data: Uint8Array): void {
     this.#ofLeader.push(data);
   }

@@ -14,7 +14,14 @@ export interface SenderParts extends BarrierParts {
   readonly statistics: { repeatedProposalCount: number };
 }
 
-/** The member extends this class with what its proposals mean: it accepts them, checks them, and tells their callers. */
+/**
+ * The member extends this class with what its proposals mean: it accepts them, checks them, and tells their callers.
+ *
+ * `version`, `isOutdated`, `replace` and `mayBePassed` serve entries that are valid only in one version of the state.
+ * In the member, that version is the auth revision. An entry carries the revision at which its caller was identified,
+ * and every member refuses it if users or roles have changed since. Its proposal is then outdated: it is queued again,
+ * and `prepareAttempt` identifies the caller again and calls `replace` with an entry that has the current revision.
+ */
 export abstract class Sender<Proposal extends StagedProposal> {
   /** Bytes of the proposals that are not settled yet, and of those among them that are queued. */
   pendingSize = 0;
@@ -42,13 +49,22 @@ export abstract class Sender<Proposal extends StagedProposal> {
     this.barrier = new Barrier(parts);
   }
 
-  /** Called before each attempt. Returns true if the proposal has to stay queued. It may also settle the proposal. */
-  protected abstract holds(proposal: Proposal, nowMs: number, term: number): boolean;
-  /** Whether this proposal, while it waits, holds back only the later ones for which this is true too. */
+  /**
+   * Called before each attempt. It may settle the proposal with `remove`, or encode it again with `replace`. Returns
+   * "wait" if the proposal has to stay queued.
+   */
+  protected abstract prepareAttempt(proposal: Proposal, nowMs: number, term: number): "wait" | "done";
+  /**
+   * Whether other kinds of proposals may overtake this one while it waits in the queue. Proposals that may be passed
+   * keep their order among themselves. In the member, they are the calls that administer users and roles.
+   */
   protected abstract mayBePassed(proposal: Proposal): boolean;
-  /** Whether the state machine will refuse the proposal's entry, so that it will be repeated. Newer ones wait for it. */
+  /**
+   * Whether the entry was encoded for an earlier `version`, so that the state machine will refuse it. Newer proposals
+   * wait while such an entry is in flight, because they would overtake its repetition.
+   */
   protected abstract isOutdated(proposal: Proposal): boolean;
-  /** A number that changes whenever a proposal may have become outdated. */
+  /** The version of the applied state. Proposals in flight are searched for outdated ones only when it changes. */
   protected abstract get version(): number;
   /** Called for a proposal that cannot be repeated, and was unseen at `proof`. If "unfenced", it may still be applied. */
   protected abstract giveUp(proposal: Proposal, proof: "barrier" | "later term"): void;
@@ -148,7 +164,7 @@ export abstract class Sender<Proposal extends StagedProposal> {
     this.#enqueue(proposal);
   }
 
-  /** Gives a proposal another entry. Call it only from `holds`. */
+  /** Gives an outdated proposal a new entry and ID. It keeps its place in the order. Only `prepareAttempt` calls it. */
   protected replace(proposal: Proposal, id: number, data: Uint8Array): void {
     this.pendingSize += data.length - proposal.data.length;
     this.pending.delete(proposal.id);
@@ -157,7 +173,10 @@ export abstract class Sender<Proposal extends StagedProposal> {
     this.pending.add(proposal);
   }
 
-  /** Settles a proposal in any other stage. If it was queued, none of its attempts ever takes effect. */
+  /**
+   * Settles a proposal and forgets it. If it was queued, none of its attempts ever takes effect. If Raft has it, its
+   * entry may still be applied.
+   */
   protected remove(proposal: Proposal): void {
     this.#setStage(proposal, "settled");
     this.pending.delete(proposal.id);
@@ -170,6 +189,7 @@ export abstract class Sender<Proposal extends StagedProposal> {
     for (const proposal of this.#takeQueue()) if (proposal.stage === "queued") this.#enqueue(proposal);
   }
 
+  /** The forward window limits the bytes that a follower has in flight, so that the leader does not drop them. */
   #isWindowFull(link: LeaderLink): boolean {
     return this.#attempts.windowSize >= link.windowSize;
   }
@@ -177,7 +197,8 @@ export abstract class Sender<Proposal extends StagedProposal> {
   /**
    * Limits how long the queue waits for earlier attempts if no barrier can find those that were dropped. After an
    * election timeout, this member makes a linearizable read. If the read succeeds and the attempts have still not been
-   * applied, the queue stops waiting for them.
+   * applied, the queue stops waiting for them. That gives up the order of writes, since such an attempt may still be
+   * applied after a newer one.
    */
   #limitWait(nowMs: number): void {
     const { tickMs, electionTicks } = this.#parts.options,
@@ -189,9 +210,9 @@ export abstract class Sender<Proposal extends StagedProposal> {
     });
   }
 
-  /** Makes an attempt, unless `holds` settles the proposal. Returns false if it has to stay in the queue. */
+  /** Makes an attempt, unless `prepareAttempt` settles the proposal. Returns false if it has to stay in the queue. */
   #offer(proposal: Proposal, nowMs: number, link: LeaderLink): boolean {
-    if (this.holds(proposal, nowMs, link.term)) return false;
+    if (this.prepareAttempt(proposal, nowMs, link.term) === "wait") return false;
     if (proposal.stage !== "queued") return true;
     if (!link.propose(proposal.data, link.isFenced ? this.barrier.fenceIn(link.term) : undefined)) return false;
     if (proposal.attempt > 0) this.#parts.statistics.repeatedProposalCount++;

@@ -1,6 +1,6 @@
 /**
- * npm run test:compiled               the core's quick tests, compiled ahead of time as the executable is
- * npm run test:compiled -- --sweeps   its sweeps instead
+ * npm run test:compiled               the quick tests of FOLDERS, compiled ahead of time as the executable is
+ * npm run test:compiled -- --sweeps   their sweeps instead
  *
  * `bun test --aot` also passes if it has interpreted a module, or compiled a file without its types. This run then fails.
  */
@@ -10,13 +10,13 @@ import { isAbsolute, join, resolve } from "node:path";
 import { readOptions } from "../harness/options.ts";
 import { CACHE_ROOT, PROJECT_DIRECTORY } from "../runner/cache.ts";
 
-const CORE = ["base", "cluster", "member", "replication", "state", "storage", "transport"];
+const FOLDERS = ["base", "cluster", "member", "replication", "state", "storage", "transport"];
 /** These test their subject in a child process, which would run it from source. */
 const LEFT_OUT = ["test/transport/tls/system_authorities.test.ts"];
 
 const { sweeps } = readOptions({ sweeps: { type: "boolean", default: false } });
 process.chdir(PROJECT_DIRECTORY);
-const files = globSync(`test/{${CORE}}/**/*.test.ts`).sort()
+const files = globSync(`test/{${FOLDERS}}/**/*.test.ts`).sort()
   .filter((file) => sweeps ? file.endsWith(".sweep.test.ts") : !/\.(sweep|nightly)\.test\.ts$/.test(file))
   .filter((file) => !LEFT_OUT.includes(file));
 

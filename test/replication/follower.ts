@@ -27,7 +27,7 @@ export const WAL = { directory: "wal", clock: new SimulatedClock(), log: silentL
 
 class NoClients extends Sender<StagedProposal> {
   protected version = 0;
-  protected holds = () => false;
+  protected prepareAttempt = () => "done" as const;
   protected mayBePassed = () => false;
   protected isOutdated = () => false;
   protected giveUp() {}

@@ -4,7 +4,8 @@
  *
  * It knows nothing of peers or leadership.
  *
- * - Every write of the file takes a `Durable<Capture>`, so the file is never ahead of the WAL.
+ * - The file is never ahead of the WAL. Every checkpoint takes a `Durable<Capture>`, and a received database replaces
+ *   the file only once the WAL has durably committed its snapshot.
  * - A checkpoint either appends to the file or rewrites it. An append adds new revisions and rewrites the small
  *   buckets. It never touches pages of the old state, so a snapshot for a client is a view of the open file.
  * - Compacted rows stay in the file, and loading repeats the compaction, as in etcd. No row may be missing between

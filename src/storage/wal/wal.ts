@@ -563,7 +563,8 @@ async function readAndSync<T>(disk: Disk, options: WalOpenOptions, visitor: WalV
     }
     const tail = reader.finish(), { file } = segments[segments.length - 1];
     // If a sync failed before this start, the page cache may hold pages that never reached the disk and count as clean.
-    // Later syncs do not write them; only writing them again does. The failed write had at most WAL_WRITE_SIZE_MAX bytes.
+    // Later syncs do not write them; only writing them again does. The failed write had at most WAL_WRITE_SIZE_MAX
+    // bytes.
     const start = Math.max(0, end.offset - WAL_WRITE_SIZE_MAX);
     const last = new Uint8Array(end.offset - start);
     await readFully(file, last, start);

@@ -112,7 +112,6 @@ test("a start that finds a received snapshot and a torn tail needs no free space
   let repairCount = 0;
   for (const disk of [1, 2, 3, 4, 5, 6].map((seed) => follower.disk.copy({ seed }, 0.5))) {
     cluster.crash(follower);
-    cluster.isolate(follower);
     follower.disk = disk;
     disk.capacity = 1e9;
     disk.capacity -= disk.room;

@@ -97,9 +97,9 @@ export class Clients extends Sender<Write> {
     super.repeat(write);
   }
 
-  protected holds(write: Write): boolean {
+  protected prepareAttempt(write: Write): "wait" | "done" {
     const { random, writes } = this.#context, { version } = this;
-    if (random.chance(write.kind === Kind.CHANGE ? 0.5 : 0.02)) return true;
+    if (random.chance(write.kind === Kind.CHANGE ? 0.5 : 0.02)) return "wait";
     if (random.chance(0.005) && write.attempt > 0) {
       writes.onReportedAsNotApplied(write.number);
       this.remove(write);
@@ -108,7 +108,7 @@ export class Clients extends Sender<Write> {
       this.replace(write, id, encode({ ...write, member: this.#member, id, version }));
       write.version = version;
     }
-    return false;
+    return "done";
   }
 
   protected mayBePassed({ kind }: Write): boolean {

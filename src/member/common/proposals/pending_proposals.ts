@@ -204,10 +204,10 @@ export class PendingProposals extends Sender<Proposal> {
    * Checks a proposal again just before it goes to Raft, and fails it if it is now refused. One that had to wait is
    * also admitted again. It is dropped if its call has ended, because it could overwrite what its client wrote later.
    */
-  protected holds(proposal: Proposal, nowMs: number, term: number): boolean {
-    if (this.#pause.holds(proposal, nowMs)) return true;
+  protected prepareAttempt(proposal: Proposal, nowMs: number, term: number): "wait" | "done" {
+    if (this.#pause.holds(proposal, nowMs)) return "wait";
     if (this.appliedTerm === term) this.#waits.prepare(proposal, term);
-    if (this.#waits.holds(proposal, term)) return true;
+    if (this.#waits.holds(proposal, term)) return "wait";
     const hasWaited = proposal.attempt > 0 || nowMs - proposal.sinceMs >= this.#parts.options.tickMs;
     if (hasWaited && isAbandoned(proposal.source.call)) this.#end(proposal, undefined, "not_taken");
     else {
@@ -215,7 +215,7 @@ export class PendingProposals extends Sender<Proposal> {
       if (refusal !== undefined) this.#end(proposal, failed(refusal), undefined);
       else if (hasWaited) this.#admitAgain(proposal);
     }
-    return false;
+    return "done";
   }
 
   protected override repeat(proposal: Proposal): void {
