@@ -1,4 +1,7 @@
-/** How Raft is set up for this driver, and what a restart must do with the WAL that it finds. */
+/**
+ * How Raft is set up for this driver, and what a restart must do with the WAL that it finds. A restart that finds a
+ * received database also calls `syncWal` (storage/wal) before it installs that file.
+ */
 import type { OpenedWal, WalSnapshot } from "../storage/wal/mod.ts";
 
 /** The options with which Raft replicates and applies entries while this member's disk is stalled. */

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type Message, MessageType } from "../../src/cluster/raft/mod.ts";
+import { EMPTY_CONF_STATE, type Message, MessageType } from "../../src/cluster/raft/mod.ts";
 import { append, message, startFollower } from "./follower.ts";
 
 const { HEARTBEAT, HEARTBEAT_RESPONSE, READ_INDEX, VOTE } = MessageType;
@@ -45,4 +45,13 @@ test("the leader's commit index is noted from appends and heartbeats, but not fr
     append(1, 1, { commit: 9 }),
   ];
   expect(steps.map((step) => (receive(step), statistics.announcedCommitIndex))).toEqual([5, 7, 7]);
+});
+
+test("the database of a snapshot that Raft refuses is discarded", async () => {
+  let count = 0;
+  const { receive } = await startFollower({ parts: { discardSnapshot: () => void count++ } });
+  receive(append(1, 5, { commit: 5 }));
+  const confState = { ...EMPTY_CONF_STATE, voters: [1n, 2n, 3n] };
+  receive(message(MessageType.SNAPSHOT, { snapshot: { index: 3, term: 1, confState, data: new Uint8Array() } }));
+  expect(count).toBe(1);
 });

@@ -534,7 +534,7 @@ async function lock(file: File, path: string): Promise<void> {
 
 /**
  * Makes all that the WAL shows durable, and rejects as `Wal.open` does. It only writes over existing bytes, and neither
- * repairs a torn tail nor preallocates, so it also works on a full disk.
+ * repairs a torn tail nor preallocates, so it also works on a full disk, unless the file system is copy-on-write.
  */
 export function syncWal(disk: Disk, options: WalOpenOptions): Promise<void> {
   return readAndSync(disk, options, { metadata() {}, entry() {} }, async (segments) => {

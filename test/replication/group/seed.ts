@@ -110,10 +110,11 @@ function checkService(group: Group, members: readonly Process[]): void {
     expectThat(clients.acknowledgedCount > acknowledgedCount, () => `member ${id} cannot write in a healthy group`);
   }
   group.run(4 * TICK_MS);
-  for (const { id, raft, clients, driver } of members) {
+  for (const { id, raft, clients, driver, inbox } of members) {
     const { commit } = group.machineOf(id).stored!.hardState;
     expectThat(commit === raft.commitIndex, () => `the WAL of idle member ${id} commits only ${commit}`);
     const size = clients.pendingSize + clients.queuedSize + driver.log.unwrittenSize;
     expectThat(size === 0, () => `idle member ${id} counts ${size} bytes of proposals and entries`);
+    expectThat(inbox.gone.size === 0, () => `idle member ${id} still has reports of lost peers`);
   }
 }
