@@ -36,7 +36,7 @@ const CACHE = ".cache/release";
 
 /**
  * This runs a command with the working directory mounted at a fixed path, because the compiler writes that path into
- * the executable. The executable may look for files there, so it must be a path that only root can write to. Root needs
+ * the executable. It checks at each start whether some files exist there, so that is a system directory. Root needs
  * no user namespace, and would lose its access to other users' files in one.
  */
 const AT_FIXED_PATH = [

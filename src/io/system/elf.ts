@@ -26,7 +26,8 @@ export function sharedLibrary(cpu: keyof typeof MACHINES, functions: Readonly<Re
     pack("44888888", type, flags, offset, address, address, size, size, type === PT_LOAD ? DATA_ADDRESS : 8);
   file.set(concatBytes([
     utf8("\x7fELF\x02\x01\x01".padEnd(16, "\0")),
-    // This is a shared object with four program headers of 56 bytes at offset 64, and without sections.
+    // The fields are type (a shared object), machine, version, entry point, the offsets of the program headers and the
+    // section headers, flags, this header's size, a program header's size, their count, and three about sections.
     pack("2248884222222", 3, MACHINES[cpu], 1, 0, 64, 0, 0, 64, 56, 4, 0, 0, 0),
     segment(PT_LOAD, READ_EXECUTE, 0, 0, file.length),
     segment(PT_LOAD, READ_WRITE, 0, DATA_ADDRESS, file.length),
