@@ -78,7 +78,9 @@ export const ADDED_VARIABLES: readonly string[] = process.env[MARK]?.split(",") 
 if (isProgram() && process.platform === "linux" && process.env[MARK] === undefined) {
   const isServing = isServer(process.argv.slice(2)), limits = readOrEmpty("/proc/self/limits");
   const isSmall = areReservationsLimited(readOrEmpty) || (isServing && hasLargeLockLimit(limits));
-  if (isSmall && isServing && /^Max address space +unlimited/m.test(limits)) limitAddressSpace();
+  // An operator who has reduced the reservations by hand needs those of the heaps reduced too.
+  const limitsHeaps = isServing && (isSmall || process.env["BUN_JSC_structureHeapSizeInKB"] !== undefined);
+  if (limitsHeaps && /^Max address space +unlimited/m.test(limits)) limitAddressSpace();
   const options = { ...(isServing && RUNTIME_OPTIONS), ...(isSmall && SMALL_RESERVATIONS) };
   if (Object.keys(options).length > 0) restart(options);
 }

@@ -2,6 +2,7 @@
 import { match, ok, strictEqual } from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { SMALL_RESERVATIONS } from "../../../src/restart.ts";
 import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { MissingRequirement, onPath, ROOT_USER } from "../../runner/mod.ts";
@@ -105,6 +106,7 @@ export const addressSpace: Case = {
     const settings = [
       ["ulimit -v 1400000; exec", "--front-threads=2"],
       ["ulimit -d 900000; exec", "--front-threads=2", "--memory-mlock"],
+      [`${Object.entries(SMALL_RESERVATIONS).map((entry) => entry.join("=")).join(" ")} exec`, "--memory-mlock"],
       [`LD_PRELOAD=${library} exec`, "--front-threads=24"],
       [`mount --bind ${limits} /proc/$$/limits; exec`, "--front-threads=8", "--memory-mlock"],
     ];
