@@ -1,6 +1,7 @@
 /**
  * Moves the clients of Connect, gRPC-Web and /kv away from a member that cannot serve. A browser cannot leave a
- * connection by itself, so a load balancer could never move it. Native gRPC and the gateway behave as in etcd.
+ * connection by itself, so a load balancer could never move it. Without a quorum, native gRPC and the gateway
+ * behave as in etcd.
  *
  * When the outage begins, their connections are retired (they accept no further requests) and their watches end. A
  * client may come back before the balancer has noticed, so a response that fails during the outage closes its
@@ -12,6 +13,9 @@
  *   one.
  * - The longer the outage, the longer a new connection is kept. Otherwise each retry of a client would cost a TLS
  *   handshake.
+ *
+ * None of that applies while the member turns clients away. A refused response then closes its connection at once, on
+ * any route, since a client that keeps its connection alive would otherwise never reach another member.
  */
 
 import type { MiddlewareHandler } from "hono";
@@ -59,6 +63,7 @@ export class Availability {
   #serving = new AbortController();
   #error: RpcError | undefined;
   #outageSinceMs = 0;
+  #turnsAway = false;
 
   constructor(stopSignal: AbortSignal, clock: Clock) {
     this.#stopSignal = stopSignal;
@@ -75,7 +80,10 @@ export class Availability {
     return servedMs <= this.#clock.monotonicMs() - unableMs;
   }
 
+  readonly isTurningAway = (): boolean => this.#turnsAway;
+
   setOutage(outage: Outage | undefined): void {
+    this.#turnsAway = outage?.turnsAway === true;
     if (this.#stopSignal.aborted) return;
     if (this.#error === undefined) this.#outageSinceMs = this.#clock.monotonicMs();
     else this.#serving = new AbortController();
@@ -99,7 +107,7 @@ export class Availability {
     }
     const nowMs = this.#clock.monotonicMs();
     if (isServed(response, request)) connection.servedMs = nowMs;
-    else if (this.#error !== undefined && nowMs >= connection.keptUntilMs) request.outlet.retireConnection();
+    else if (this.#turnsAway || (this.#error && nowMs >= connection.keptUntilMs)) request.outlet.retireConnection();
   };
 
   #add(budget: MemoryBudget): Movable {

@@ -12,6 +12,8 @@ export interface Outlet {
   beginStream(isWatch: boolean): number;
   /** Makes the connection that carries this response accept no further requests. */
   retireConnection(): void;
+  /** If this is set and returns true, a response with a 5xx status retires its connection. */
+  isTurningAway?: () => boolean;
   /** Sends the status and headers. It must be called once, before any `write`. */
   respond(status: number, fields: readonly HttpField[]): void;
   /** Begins an HTTP chunk or WebSocket message of `size` bytes. Without this call, each write forms its own. */

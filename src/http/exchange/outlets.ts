@@ -58,6 +58,7 @@ function requestOf(
 let lastDate = { second: NaN, field: ["date", ""] as HttpField };
 
 abstract class ExchangeOutlet<Exchange extends Http1Exchange | Http2Exchange> {
+  isTurningAway: (() => boolean) | undefined = undefined;
   protected readonly exchange: Exchange;
   readonly #clock: Clock;
 
@@ -77,6 +78,7 @@ abstract class ExchangeOutlet<Exchange extends Http1Exchange | Http2Exchange> {
   }
 
   respond(status: number, fields: readonly HttpField[]): void {
+    if (status >= 500 && this.isTurningAway?.()) this.retireConnection();
     const second = Math.floor(this.#clock.wallMs() / 1000);
     if (second !== lastDate.second) lastDate = { second, field: ["date", new Date(1000 * second).toUTCString()] };
     this.exchange.respond(status, [lastDate.field, ...fields]);

@@ -157,8 +157,10 @@ export class ClientServer {
     const methods = options.methods.map((method) => certificates.explaining(method));
     const app = createClientApp({ ...settings, ...options, methods, stopSignal, access, availability });
     let refusal: HttpApp | undefined;
-    const appOf: AppOf = (request) =>
-      request.tryAdmit() ? app : refusal ??= createRefusalApp(tryLater("TOO_MANY_HTTP_REQUESTS"), access);
+    const appOf: AppOf = (request) => {
+      request.outlet.isTurningAway = availability.isTurningAway;
+      return request.tryAdmit() ? app : refusal ??= createRefusalApp(tryLater("TOO_MANY_HTTP_REQUESTS"), access);
+    };
     const application = new GrpcRouter(options.methods, {
       clock,
       receiveMessageSizeMax: settings.maxRequestSize,

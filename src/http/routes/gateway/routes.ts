@@ -30,6 +30,9 @@ import { forwardMessages, type MessageType, readMessage } from "./request.ts";
 import { lineFormat } from "./stream_format.ts";
 import { jsonFormat } from "./unary_format.ts";
 
+/** The User-Agent of Patroni before 4.0.6, which stays with a member that responds with 503. */
+const OLD_PATRONI = /^Patroni\/(?:[0-3]\.|4\.0\.[0-5] )/;
+
 type Route = (request: HttpRequest, context: CallContext) => Promise<Response>;
 
 /**
@@ -44,11 +47,23 @@ export function gatewayRoutes(options: ServiceOptions): HttpApp {
     const method = methods.get(target), descriptor = descriptors.get(target);
     if (method !== undefined && descriptor === undefined) throw new Error(`no descriptor for ${target}`);
     const route = method && routeOf(method, descriptor!, options);
-    routes.all(path, ({ env }) => serve(env, route));
+    routes.all(path, ({ env }) => sendPatroniAway(env) ?? serve(env, route));
   }
   routes.all(GATEWAY_PATH, ({ req }) => redirect(req.method, `${GATEWAY_PATH}/`));
   routes.all(`${GATEWAY_PATH}/*`, ({ env }) => wholeResponse(env, gatewayErrorContent(NOT_FOUND)));
   return routes;
+}
+
+/**
+ * Redirects an old Patroni to the same URL while this member turns clients away. If Patroni knows three members, it
+ * allows no redirect, counts this one as a failed connection, and tries the next member. With one URL it follows the
+ * redirect on a new connection, which a load balancer gives to another member. Nothing has been proposed, so both are
+ * safe. The member list is still served, because Patroni finds the other members with it.
+ */
+function sendPatroniAway({ outlet, headers, method, path }: HttpRequest): Response | undefined {
+  if (!outlet.isTurningAway?.() || !OLD_PATRONI.test(headers.get("user-agent") ?? "")) return undefined;
+  outlet.retireConnection();
+  return path.endsWith("/member/list") ? undefined : redirect(method, path);
 }
 
 async function serve(request: HttpRequest, route: Route | undefined): Promise<Response> {
