@@ -51,7 +51,7 @@ export async function diagnose(settings: ClientSettings): Promise<EndpointState[
 async function stateOf(endpoint: string, settings: ClientSettings): Promise<EndpointState> {
   // Make one attempt without retries. Its timeout is long enough that the diagnosis deadline expires first.
   const timeouts = { dialTimeoutMs: 0, commandTimeoutMs: 2 * DIAGNOSIS_MS_MAX };
-  const caller = openCaller({ ...settings, ...timeouts, endpoints: [endpoint], login: undefined });
+  const caller = openCaller({ ...settings, ...timeouts, endpoints: [endpoint], login: undefined, isDiagnosing: true });
   const serving: EndpointState = {
     state: "serving",
     ...about(endpoint, "is up and has a leader, but did not respond in time."),

@@ -19,7 +19,7 @@ export function openCaller(settings: ClientSettings): Caller {
       : tls,
     // As in etcdctl, a short --dial-timeout does not cut off a handshake that is in progress.
     connectTimeoutMs: Math.max(settings.dialTimeoutMs, settings.commandTimeoutMs),
-    isSoleEndpoint: endpoints.length === 1,
+    isSoleEndpoint: settings.isDiagnosing && endpoints.length === 1,
     pings: { intervalMs: settings.keepaliveMs, timeoutMs: settings.keepaliveTimeoutMs },
     ...settings.responseSizeMax > 0 ? { responseSizeMax: settings.responseSizeMax } : {},
   };

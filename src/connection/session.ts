@@ -111,14 +111,17 @@ export class Session {
   }
 
   /** Returns a session with the same settings that uses only this endpoint. */
-  at(endpoint: string): Session {
-    return new Session(this.#invocation, { ...this.settings, endpoints: [endpoint] }, this.display);
+  at(endpoint: string, { isDiagnosing = this.settings.isDiagnosing } = {}): Session {
+    return new Session(this.#invocation, { ...this.settings, endpoints: [endpoint], isDiagnosing }, this.display);
   }
 }
 
 /** Throws a CommandError if the settings or the output format are invalid, or if the login fails. */
-export async function openSession(invocation: Invocation, logsIn = true): Promise<Session> {
-  const settings = await readSettings(invocation.flags, invocation.console);
+export async function openSession(
+  invocation: Invocation,
+  { logsIn = true, isDiagnosing = false } = {},
+): Promise<Session> {
+  const settings = { ...await readSettings(invocation.flags, invocation.console), isDiagnosing };
   const session = new Session(invocation, settings, await displayOf(invocation.flags, invocation.console));
   if (logsIn && settings.login?.kind === "password") await session.logIn();
   return session;

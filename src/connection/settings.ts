@@ -26,6 +26,11 @@ export interface ClientSettings {
   readonly tls: TlsSettings | undefined;
   readonly skipsVerification: boolean;
   readonly login: Login | undefined;
+  /**
+   * Whether the calls diagnose the only endpoint, so that a member without space should admit them. No other command may
+   * ask for that: behind a load balancer it would stay with that member, and fail. Default: false.
+   */
+  readonly isDiagnosing?: boolean;
 }
 
 export type Login =

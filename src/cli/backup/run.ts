@@ -33,7 +33,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   }
   const stop = new AbortController();
   const parent = flags.boolean("for-parent") ? new ParentMember(() => stop.abort()) : undefined;
-  const session = parent === undefined ? await openSession(invocation, false) : undefined;
+  const session = parent === undefined ? await openSession(invocation, { logsIn: false }) : undefined;
   const source: BackupSource = parent ?? memberSource(session!);
   const log = parent?.log ?? await console.log();
   const dataDirectory = flags.string("data-dir");

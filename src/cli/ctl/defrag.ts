@@ -8,7 +8,7 @@ import { openSession, withFirstLine } from "../../connection/mod.ts";
 
 export async function defragmentMembers(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
-  const session = await openSession(invocation);
+  const session = await openSession(invocation, { isDiagnosing: true });
   let failures = 0;
   for (const endpoint of await endpointsOf(session, flags.boolean("cluster"))) {
     const at = session.at(endpoint);

@@ -26,7 +26,7 @@ export async function endpointsOf(session: Session, isWholeCluster: boolean): Pr
 
 export async function endpointHealth(invocation: Invocation): Promise<void> {
   // Each endpoint gets its own connection and login, so that an unhealthy member cannot fail the others' checks.
-  const session = await openSession(invocation, false);
+  const session = await openSession(invocation, { logsIn: false, isDiagnosing: true });
   const endpoints = await endpointsOf(session, invocation.flags.boolean("cluster"));
   const checks = await Promise.all(endpoints.map((endpoint) => healthOf(endpoint, session.at(endpoint))));
   const list = checks.map(({ health }) => health);
@@ -86,14 +86,14 @@ async function healthOf(endpoint: string, session: Session): Promise<HealthCheck
 }
 
 export async function endpointStatus(invocation: Invocation): Promise<number> {
-  const session = await openSession(invocation);
+  const session = await openSession(invocation, { isDiagnosing: true });
   const { responses, failure } = await askEach(session, invocation, Maintenance.status, {}, "status");
   session.show("endpointStatus", responses);
   return failure === undefined ? ExitCode.SUCCESS : ExitCode.ERROR;
 }
 
 export async function endpointHashKv(invocation: Invocation): Promise<void> {
-  const session = await openSession(invocation);
+  const session = await openSession(invocation, { isDiagnosing: true });
   const revision = invocation.flags.integer("rev");
   const { responses, failure } = await askEach(session, invocation, Maintenance.hashKv, { revision }, "hash");
   session.show("endpointHashKv", responses);
@@ -132,7 +132,8 @@ export async function moveLeader(invocation: Invocation): Promise<void> {
   const to = await findId(session);
   const { endpoints } = session.settings;
   for (const endpoint of endpoints) {
-    const at = session.at(endpoint);
+    // With several endpoints, each is asked whether it leads, and a member without space must not end that search.
+    const at = session.at(endpoint, { isDiagnosing: endpoints.length > 1 });
     const { header, leader } = await at.call(Maintenance.status, {});
     if (header?.member_id !== leader) continue;
     session.show("moveLeader", { response: await at.call(Maintenance.moveLeader, { targetID: to }), from: leader, to });

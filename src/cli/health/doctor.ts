@@ -25,7 +25,7 @@ const DEFAULT_PORTS = [2379, 2380];
 export async function examine(invocation: Invocation): Promise<number> {
   const { console, flags } = invocation;
   const style = styleOf(console.isOutputTerminal && console.environment.NO_COLOR === undefined);
-  const { settings, display } = await openSession(invocation, false);
+  const { settings, display } = await openSession(invocation, { logsIn: false, isDiagnosing: true });
   const isForPrograms = isJson(display.format);
   const found: Finding[] = [];
   const tell = (findings: readonly Finding[]) => {

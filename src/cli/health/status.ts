@@ -21,7 +21,7 @@ const ENTER = "\x1b[?1049h\x1b[?25l", LEAVE = "\x1b[?25h\x1b[?1049l";
 
 export async function showStatus(invocation: Invocation): Promise<number> {
   const { console, flags } = invocation;
-  const session = await openSession(invocation, false);
+  const session = await openSession(invocation, { logsIn: false, isDiagnosing: true });
   if (flags.boolean("watch")) return await watchStatus(session, console);
   const isForPrograms = isJson(session.display.format);
   const style = styleOf(console.isOutputTerminal && console.environment.NO_COLOR === undefined);

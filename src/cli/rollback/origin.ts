@@ -26,7 +26,7 @@ const REQUEST_SIZE_MAX = 2 ** 31 - 1;
 
 /** Opens a session whose message size limits default to the values above. Throws a CommandError. */
 export async function openCluster(invocation: Invocation): Promise<Session> {
-  const { settings, display, caller } = await openSession(invocation, false);
+  const { settings, display, caller } = await openSession(invocation, { logsIn: false });
   caller.close();
   const session = new Session(invocation, {
     ...settings,

@@ -49,7 +49,7 @@ export const Setting = {
   MAX_HEADER_LIST_SIZE: 6,
   /**
    * Keelson's own, which other servers ignore (frozen: on the wire). As the first setting of a connection, it says that
-   * an operator's command has named only this member, and so cannot move to another.
+   * an operator's command diagnoses only this member, and so cannot move to another.
    */
   SOLE_ENDPOINT: 0xf0e7,
 } as const;
