@@ -51,8 +51,10 @@ export class FrequentHeartbeats {
       if (method.kind !== "bidi_streaming" || method.path !== pathOf(Watch.method.watch)) return method;
       const handle = (call: StreamCall): void | Promise<void> => {
         const handled = method.handle(call);
-        if (call.metadata.get(HEARTBEATS_METADATA) === "true") this.add(call, EMPTY_BYTES);
-        return handled;
+        if (call.metadata.get(HEARTBEATS_METADATA) !== "true") return handled;
+        this.add(call, EMPTY_BYTES);
+        // A client expects heartbeats only after the first. It would never notice a stream that is lost before that.
+        return Promise.resolve(handled).then(() => void (call.isClosed || call.send(EMPTY_BYTES)));
       };
       return { ...method, handle };
     });

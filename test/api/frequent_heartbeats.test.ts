@@ -15,3 +15,17 @@ test("a heartbeat whose read has failed is sent a tick later, and not an interva
   await clock.advance(100);
   expect([readCount, sentCount]).toEqual([2, 1]);
 });
+
+test("etcd's Watch gets its first heartbeat at once, unless it is refused or has asked for none", async () => {
+  const sentCountOf = async (asks: string, handle: () => void | Promise<void>) => {
+    const frequent = new FrequentHeartbeats(new SimulatedClock(), () => Promise.resolve());
+    const [watch] = frequent.offerIn([{ kind: "bidi_streaming", path: "/etcdserverpb.Watch/Watch", handle }]);
+    let sentCount = 0;
+    const call = { metadata: new Map([["keelson-heartbeats", asks]]), isClosed: false, send: () => ++sentCount > 0 };
+    await Promise.allSettled([watch.handle(call as never, EMPTY_BYTES)]);
+    return sentCount;
+  };
+  expect(await sentCountOf("true", () => {})).toBe(1);
+  expect(await sentCountOf("true", () => Promise.reject(new Error("refused")))).toBe(0);
+  expect(await sentCountOf("", () => {})).toBe(0);
+});

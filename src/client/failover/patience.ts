@@ -43,19 +43,21 @@ export function expiredCalls(link: Link, { nowMs, endpoints }: View): OpenCall[]
 }
 
 /**
- * Returns the calls on a connection pool that are still very late although a probe has succeeded. They may have reached
- * a different, silent member.
+ * Returns the calls that are still very late although a probe has succeeded. On a connection pool they may have reached
+ * a different, silent member. On any other connection, only a stream whose heartbeats stay overdue counts: a proxy that
+ * does not reveal itself may have lost it.
  */
 export function strayCalls(link: Link, { nowMs, endpoints }: View): OpenCall[] {
-  const longMs = longPatience(link);
-  return [...link.transport.isSpread ? link.calls : []].filter((open) => {
+  const longMs = longPatience(link), { isSpread } = link.transport;
+  return [...link.calls].filter((open) => {
     const { path, sinceMs, listener: { patienceMs = longMs(open), silenceMsMax = Infinity } } = open;
     const sentMs = Math.max(sinceMs, open.hedgedMs);
     const silentMs = nowMs - sentMs - open.uploadMs - MARGIN * link.lastProbe.latencyMs;
-    if (!PROMPT.test(path)) return false;
+    if (!PROMPT.test(path) || !(isSpread || open.hasResponded)) return false;
     // For a stream, count only its silence before the connection came under suspicion. After an election, heartbeats
-    // resume at about the time when the probe succeeds.
-    if (open.hasResponded) return silentMs - (nowMs - link.suspicion!.sinceMs) >= silenceMsMax;
+    // resume at about the time when the probe succeeds. Without a sign of a proxy, wait twice as long, so that the
+    // silence has outlasted an earlier successful probe too.
+    if (open.hasResponded) return silentMs - (nowMs - link.suspicion!.sinceMs) >= (isSpread ? 1 : 2) * silenceMsMax;
     // With several URLs, each is most likely a single member, so the call is merely slow and waits at least its
     // `longPatience`. So does a lease keep-alive, because `Lease` itself sends another one if the response is late.
     if (endpoints.length > 1 || path.endsWith("KeepAlive")) return silentMs >= Math.max(longMs(open), patienceMs);
