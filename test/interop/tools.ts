@@ -73,7 +73,8 @@ export type Program =
   | typeof OPTIONAL_PROGRAMS[number]
   | typeof TOOLS[number]
   | typeof OTHER_VERSIONS[number]
-  | typeof OWN_MODULES[number];
+  | typeof OWN_MODULES[number]
+  | "statefulset-1.37";
 
 interface Recipe {
   /** The folder of its go.mod. */
@@ -104,6 +105,9 @@ function recipeOf(program: Program): Recipe {
     return { module: ".", goPackage: `./${program}`, sources: [program] };
   }
   if (isIn(OWN_MODULES, program)) return { module: program, goPackage: ".", sources: [program] };
+  if (program === "statefulset-1.37") {
+    return { module: "kube-apiserver-1.37", goPackage: "./statefulset", sources: ["kube-apiserver-1.37/statefulset"] };
+  }
   return { module: program, goPackage: "tool", sources: program.startsWith("bolt") ? ["bolt"] : [] };
 }
 

@@ -14,6 +14,7 @@ import { CHART_READINESS } from "../../harness/chart_probe.ts";
 import { until } from "../../harness/until.ts";
 import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import type { Case, Context } from "../context.ts";
+import { KUBECTL } from "../deploy/control_plane.ts";
 import { keepWriting, startClient, WRITER } from "../helm/client.ts";
 import { driftOf } from "../helm/drift.ts";
 import { type PodObject, serviceHost } from "../helm/kubelet.ts";
@@ -25,6 +26,7 @@ import { SLOW } from "../kubernetes/api_server.ts";
 import { API_SERVER } from "../kubernetes/install.ts";
 
 const MONITORING = "monitoring.coreos.com";
+const RELEASE_WITH_MIN_READY = "592073c2";
 
 const EVERY_OPTION = {
   size: 5,
@@ -66,7 +68,7 @@ interface Rendered {
   readonly kind: string;
   readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
   readonly spec: {
-    readonly minReadySeconds: number;
+    readonly minReadySeconds?: number;
     readonly template: PodObject & { readonly spec: Readonly<Record<string, unknown>> };
   };
 }
@@ -85,7 +87,6 @@ async function expectValuesToApply(release: Release): Promise<void> {
   ok(/KEELSON_FRONT_THREADS_AUTO_BYTES[^}]*requests\.memory/.test(JSON.stringify(spec)), "auto follows the request");
   const limited = await statefulSetOf(release, { frontThreads: "auto", resources: { limits: { memory: "4Gi" } } });
   ok(!JSON.stringify(limited).includes("KEELSON_FRONT_THREADS_AUTO_BYTES"), "auto follows a limit instead");
-  ok(limited.spec.minReadySeconds > 30, "a rolling update outlasts the usual DNS cache");
   strictEqual(metadata.labels.team, "a");
   deepStrictEqual(Object.keys(spec.affinity!), ["nodeAffinity", "podAntiAffinity"]);
   deepStrictEqual(spec.topologySpreadConstraints, EVERY_OPTION.topologySpreadConstraints);
@@ -121,25 +122,40 @@ async function expectReadinessTiming(release: Release): Promise<void> {
     [{ extraEnv: [{ name: "ETCD_ELECTION_TIMEOUT", value: "4000" }] }, every(4)],
     [{ extraArgs: ["--election-timeout=5000"], readiness }, readiness],
   ];
-  const paused = { initialDelaySeconds: 35 };
-  const pauses: [values: object, timing: object, version: string][] = [
-    [{}, paused, "1.27.0"],
-    [{}, paused, "v1.33.4-gke.100"],
-    [{}, {}, "v1.34.0-eks-1"],
-    [{ size: 1 }, {}, "1.33.4"],
-    [{ updateStrategy: "OnDelete" }, paused, "1.33.4"],
-  ];
-  for (const [values, timing, version = "1.34.0"] of [...timings, ...pauses]) {
-    const { spec } = await statefulSetOf(release, values, CHART, "--kube-version", version);
-    const [{ readinessProbe }] = spec.template.spec.containers;
-    deepStrictEqual(readinessProbe, { httpGet: { path: "/readyz", port: "metrics" }, ...CHART_READINESS, ...timing });
+  for (const [values, timing] of timings) {
+    const [{ readinessProbe }] = (await statefulSetOf(release, values)).spec.template.spec.containers;
+    const probe = { httpGet: { path: "/readyz", port: "metrics" }, initialDelaySeconds: 35, ...CHART_READINESS };
+    deepStrictEqual(readinessProbe, { ...probe, ...timing });
   }
-  // The chart's checks take a changed checksum for a restart of the pods, which scaling must not need.
-  const checksums = await Promise.all([[1, "1.33.4"], [3, "1.33.4"], [3, "1.34.0"]].map(async ([size, version]) => {
-    const { metadata } = await statefulSetOf(release, { size }, CHART, "--kube-version", `${version}`);
-    return (metadata as { annotations?: Record<string, string> }).annotations!["keelson/pod-checksum"];
-  }));
-  deepStrictEqual(checksums, Array(3).fill(checksums[0]));
+  // Argo CD cannot read the live template, so neither scaling nor an upgrade of Kubernetes may change it.
+  const { template } = (await statefulSetOf(release, {})).spec;
+  const variants: [values: object, version: string][] = [
+    [{}, "1.27.0"],
+    [{}, "v1.37.0-eks-1"],
+    [{ size: 1 }, "1.34.0"],
+    [{ size: 1, replicas: 3 }, "1.34.0"],
+    [{ replicas: 0 }, "1.34.0"],
+    [{ updateStrategy: "OnDelete" }, "1.33.4"],
+  ];
+  for (const [values, version] of variants) {
+    const { spec } = await statefulSetOf(release, values, CHART, "--kube-version", version);
+    deepStrictEqual([spec.template, spec.minReadySeconds], [template, undefined]);
+  }
+}
+
+/** An upgrade that keeps the image must still exchange the pause of 0.9.0 for the readiness delay, in one step. */
+async function expectPauseAfterUpgrade({ directory }: Context, release: Release): Promise<void> {
+  await release.shell(`git archive ${RELEASE_WITH_MIN_READY} deploy | tar -x -C ${directory}`);
+  const values = { image: { tag: "same" }, preUpgradeCheck: false };
+  const pauses = async () => {
+    const { spec } = (await release.get<Rendered>(STATEFUL_SET))!;
+    return [spec.minReadySeconds, spec.template.spec.containers[0].readinessProbe.initialDelaySeconds];
+  };
+  await release.apply(values, join(directory, "deploy/helm/keelson"));
+  deepStrictEqual(await pauses(), [35, undefined]);
+  await release.apply(values);
+  deepStrictEqual(await pauses(), [undefined, 35]);
+  strictEqual((await release.helm("uninstall", "db")).code, 0);
 }
 
 async function jobPodsOf(release: Release, component: string, values: object, ...flags: string[]) {
@@ -230,7 +246,7 @@ export const helmChart: Case = {
   name: "helm_chart",
   about: "helm lint and the API server accept the chart; bad values are refused; the Secret is never replaced",
   nightly: TIER_REASON,
-  needs: [HELM, API_SERVER],
+  needs: [HELM, KUBECTL, API_SERVER],
   async run(context) {
     const release = await Release.prepare(context);
     const lint = await release.helm("lint", "--strict", CHART);
@@ -264,6 +280,7 @@ export const helmChart: Case = {
     const secret = await release.secret();
     await release.apply({ ...EVERY_OPTION, size: 7 });
     strictEqual((await release.helm("uninstall", "db")).code, 0);
+    await expectPauseAfterUpgrade(context, release);
     await release.apply({});
     strictEqual(await release.secret(), secret);
     await release.expectRefusal({ insecure: true }, /insecure cannot change/);

@@ -10,6 +10,7 @@ import { CORE, NAMESPACE, type Release } from "./release.ts";
 
 interface Probe {
   readonly httpGet: { readonly path: string; readonly port: string };
+  readonly initialDelaySeconds?: number;
   readonly periodSeconds: number;
   readonly timeoutSeconds: number;
   readonly failureThreshold: number;
@@ -65,6 +66,8 @@ export interface Node {
   readonly network: PodNetwork;
   /** The commands of images that do not hold the subject, by repository. */
   readonly images: Map<string, readonly string[]>;
+  /** Whether probes wait for their `initialDelaySeconds`. This node caches no DNS record, so most cases save that time. */
+  readonly delaysReadiness?: boolean;
 }
 
 /** A kubelet needs up to 90 s to update files, each at its own time. Here it is up to this long. */
@@ -83,6 +86,7 @@ export function serviceHost(name: string): string {
 export class KubeletPod {
   readonly object: PodObject;
   readonly pod: Pod;
+  readonly createdMs: number = performance.now();
   isReady = false;
   /** The container has been sent a signal. */
   isStopped = false;
@@ -173,7 +177,8 @@ export class KubeletPod {
 
   /** Undefined: the probe is not due, or has not yet failed often enough. */
   async #probe(probe: Probe): Promise<boolean | undefined> {
-    const state = this.#probes.get(probe) ?? { dueMs: 0, failureCount: 0 };
+    const delayMs = this.#node.delaysReadiness ? 1000 * (probe.initialDelaySeconds ?? 0) : 0;
+    const state = this.#probes.get(probe) ?? { dueMs: this.createdMs + delayMs, failureCount: 0 };
     if (performance.now() < state.dueMs) return undefined;
     const port = this.object.spec.containers[0].ports.find(({ name }) => name === probe.httpGet.port)!.containerPort;
     const signal = AbortSignal.timeout(probe.timeoutSeconds * 1000);

@@ -29,6 +29,12 @@ interface StatefulSet {
   readonly status: { readonly observedGeneration?: number; readonly updateRevision?: string };
 }
 
+interface WorkerOptions {
+  /** The path of a program that replaces the StatefulSet controller of the controller manager. */
+  readonly statefulSetController?: string;
+  readonly delaysReadiness?: boolean;
+}
+
 export const POD_NEEDS = [HELM, KUBECTL, API_SERVER, CONTROLLER_MANAGER, ROOT_USER];
 
 const NODE_NAME = "worker";
@@ -45,18 +51,26 @@ export class Worker {
   #objects: readonly PodObject[] = [];
   #failure: unknown;
 
-  static async start(context: Context): Promise<Worker> {
+  static async start(
+    context: Context,
+    { statefulSetController, delaysReadiness }: WorkerOptions = {},
+  ): Promise<Worker> {
     const network = await startNetwork(context);
     const release = await Release.prepare(context, [network.gateway]);
     await release.send("POST", "/api/v1/nodes", { metadata: { name: NODE_NAME }, status: await serveLogs(context) });
-    context.adopt(
-      new Process(join(context.directory, "controller-manager.log")).launch([
-        CONTROLLER_MANAGER.path,
-        `--kubeconfig=${join(context.directory, "kubeconfig")}`,
-        ...["--controllers=statefulset,job,endpointslice,garbagecollector", "--leader-elect=false", "--secure-port=0"],
-      ]),
-    );
-    const worker = new Worker({ context, release, network, images: new Map() });
+    const kubeconfig = join(context.directory, "kubeconfig");
+    const launch = (name: string, ...command: string[]) =>
+      context.adopt(new Process(join(context.directory, `${name}.log`)).launch(command));
+    const controllers = `${statefulSetController ? "" : "statefulset,"}job,endpointslice,garbagecollector`;
+    const flags = [
+      `--kubeconfig=${kubeconfig}`,
+      `--controllers=${controllers}`,
+      "--leader-elect=false",
+      "--secure-port=0",
+    ];
+    launch("controller-manager", CONTROLLER_MANAGER.path, ...flags);
+    if (statefulSetController) launch("statefulset-controller", statefulSetController, kubeconfig);
+    const worker = new Worker({ context, release, network, images: new Map(), delaysReadiness });
     worker.forward(Number(new URL(release.api.url).port));
     release.during = async (work) => {
       let isDone = false;
@@ -195,9 +209,7 @@ export class Worker {
     await running.tick();
     if (running.isReady === wasReady) return;
     const status = running.isReady ? "True" : "False";
-    // This node caches no DNS record, so an earlier time spares each rolling update the chart's minReadySeconds.
-    const lastTransitionTime = new Date(Date.now() - 60_000);
-    await this.#report(running, { conditions: [{ type: "Ready", status, lastTransitionTime }] });
+    await this.#report(running, { conditions: [{ type: "Ready", status, lastTransitionTime: new Date() }] });
   }
 
   async #report({ object: { metadata: { name, uid } }, isStopped }: KubeletPod, status: object): Promise<void> {

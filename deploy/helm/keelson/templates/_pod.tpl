@@ -94,6 +94,12 @@ spec:
       {{- $readiness := .Values.readiness | default dict }}
       readinessProbe:
         httpGet: { path: /readyz, port: metrics }
+        {{- /*
+        This is the pause after each pod of a rolling update. A new pod can serve as soon as it reaches its peers, but they
+        dial its old address while DNS caches that, usually for 30 s. If all pods were replaced within that time, none
+        would reach another.
+        */}}
+        initialDelaySeconds: 35
         periodSeconds: {{ $readiness.periodSeconds | default $election }}
         timeoutSeconds: {{ $readiness.timeoutSeconds | default $election }}
         failureThreshold: {{ $readiness.failureThreshold | default 2 }}
@@ -157,30 +163,25 @@ spec:
 {{- end -}}
 
 {{/*
-The pause after each pod of a rolling update. A new pod can serve as soon as it reaches its peers, but they dial its old
-address while DNS caches that, usually for 30 s. If all pods were replaced within that time, none would reach another.
-*/}}
-{{- define "keelson.pauseSeconds" -}}
-35
-{{- end -}}
-
-{{/*
-The pod template of the StatefulSet. Before 1.34, Kubernetes ignores minReadySeconds for Parallel pods
-(kubernetes#119234), so readiness has the pause. That delay changes only together with the rest of the template, because
-scaling must restart no pod.
+The pod template of the StatefulSet. A single pod has no peers to wait for, so it omits the readiness delay. But scaling
+must restart no pod, so the delay changes only together with the rest of the template. That takes the live StatefulSet.
+Where the chart cannot read the cluster, as under Argo CD, even a list is empty, and a single pod has the delay too.
 */}}
 {{- define "keelson.pausedPod" -}}
 {{- $pod := include "keelson.pod" . | fromYaml -}}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "keelson.name" .) -}}
-{{- $isPaused := and (gt (include "keelson.replicas" . | int) 1) (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) -}}
+{{- $isPaused := true -}}
 {{- if eq (dig "metadata" "annotations" "keelson/pod-checksum" "" $live) (include "keelson.podChecksum" .) -}}
   {{- $isPaused = dig "spec" "template" "spec" "containers" (list dict) $live | first | dig "readinessProbe" "initialDelaySeconds" 0 -}}
+{{- else if and (eq (int .Values.size) 1) (le (include "keelson.replicas" . | int) 1) -}}
+  {{- /* Helm keeps its releases in Secrets, so it may list those. */ -}}
+  {{- $isPaused = not (or $live (lookup "v1" "Secret" .Release.Namespace "")) -}}
 {{- end -}}
 {{- if $isPaused -}}
-  {{- $_ := set (first $pod.spec.containers).readinessProbe "initialDelaySeconds" (include "keelson.pauseSeconds" . | int) -}}
-  {{- toYaml $pod -}}
-{{- else -}}
   {{- include "keelson.pod" . -}}
+{{- else -}}
+  {{- $_ := unset (first $pod.spec.containers).readinessProbe "initialDelaySeconds" -}}
+  {{- toYaml $pod -}}
 {{- end -}}
 {{- end -}}
 

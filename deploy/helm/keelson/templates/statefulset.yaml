@@ -21,7 +21,7 @@ spec:
   serviceName: {{ include "keelson.name" . }}-peers
   # No member is ready before the others run.
   podManagementPolicy: Parallel
-  minReadySeconds: {{ include "keelson.pauseSeconds" . }}
+  # There is no minReadySeconds. Kubernetes 1.37 would delete at once all old pods that have been ready for less time.
   {{- if eq (.Values.updateStrategy | default "") "OnDelete" }}
   updateStrategy: { type: OnDelete }
   {{- else }}
