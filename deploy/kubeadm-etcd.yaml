@@ -55,7 +55,7 @@ spec:
           drop: [ALL]
           add: [DAC_OVERRIDE] # the CIS benchmark gives the data to etcd:etcd
       startupProbe: # a member that rebuilds its data or has a slow disk is not ready, but must not be killed
-        httpGet: { host: 127.0.0.1, port: 2381, path: /readyz/startup }
+        httpGet: { host: 127.0.0.1, port: 2381, path: /livez }
         periodSeconds: 10
         timeoutSeconds: 15
         failureThreshold: 24

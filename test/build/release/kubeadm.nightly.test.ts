@@ -26,6 +26,9 @@ test("a server with the command line of the manifest answers its probes, and cli
     .replace(/\b238([01])\b|\b2379\b/g, (_, digit: string) => String(ports[Number(digit ?? 2)]));
   const [{ command, startupProbe, livenessProbe, readinessProbe }] = parse(text).spec.containers;
   expect(command[0]).toBe("etcd");
+  // Going back changes only the image, so every probe must be one that etcd and all earlier releases serve.
+  expect([startupProbe, livenessProbe, readinessProbe].map(({ httpGet }) => httpGet.path))
+    .toEqual(["/livez", "/livez", "/readyz"]);
 
   const authority = await Authority.create("etcd-ca");
   mkdirSync(join(directory, "pki"));

@@ -1,3 +1,4 @@
+import { deepStrictEqual } from "node:assert/strict";
 import { copyFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { blocksOf } from "../../docs/page.ts";
@@ -37,6 +38,7 @@ export const kubeadm: Case = {
       for (const node of plane.nodes) await shell(node, block("image import"));
       for (const node of plane.nodes) {
         await shell(node, block("switch_image keelson"));
+        await expectLivenessAtStart(node);
         await writer.advance();
       }
 
@@ -57,6 +59,7 @@ export const kubeadm: Case = {
       if (left.length > 0) throw new Error(`kubeadm reset left ${left} in the data directory`);
       await third.run("bash", "-euc", block("mkdir -p /etc/kubernetes/patches"));
       await plane.join(third);
+      await expectLivenessAtStart(third);
       await writer.advance();
 
       await shell(third, block("downgrade enable"));
@@ -70,6 +73,12 @@ export const kubeadm: Case = {
     return await writer.judge();
   },
 };
+
+/** The startup probe must not ask for readiness, but the readiness probe must. */
+async function expectLivenessAtStart(node: Node): Promise<void> {
+  const [{ startupProbe, readinessProbe }] = (await node.readPod("etcd")).spec.containers;
+  deepStrictEqual([startupProbe.httpGet.path, readinessProbe.httpGet.path], ["/livez", "/readyz"]);
+}
 
 /** Creates ConfigMaps through the API server, one after the other. */
 class Writer {
