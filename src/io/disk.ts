@@ -25,6 +25,10 @@ export class DiskError extends Error {
   }
 }
 
+export function isDiskFull(error: unknown): error is DiskError {
+  return error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT");
+}
+
 /** Ends a write whose result is not wanted any more, as at a stop. Nothing has failed. */
 export class WriteGivenUp extends Error {}
 

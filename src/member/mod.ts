@@ -78,7 +78,7 @@ export {
   type StateDigest,
 } from "./database/mod.ts";
 export { type AutopilotEvent, neededMemory, unevictableSizeMax } from "./common/mod.ts";
-export { fitsRewrite, neededCapacity, needsOf } from "./database/mod.ts";
+export { neededCapacity, needsOf } from "./database/mod.ts";
 export { Level } from "./space/mod.ts";
 export { Member } from "./member.ts";
 export {

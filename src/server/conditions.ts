@@ -47,7 +47,7 @@ export interface ProcessState extends QuorumWatchParts {
   /** The limit that recently caused unauthenticated clients (guests) to be refused, if any. */
   readonly guestLimit?: GuestLimit;
   readonly frontStall?: Condition;
-  readonly backup?: Pick<BackupSupervisor["statistics"], "lagMs" | "sharedWith" | "retentionWarning">;
+  readonly backup?: Pick<BackupSupervisor["statistics"], "lagMs" | "sharedWith" | "spaceWarning" | "retentionWarning">;
 }
 
 export function processConditions(state: ProcessState): Condition[] {
@@ -60,6 +60,7 @@ export function processConditions(state: ProcessState): Condition[] {
     condition("BACKUP_LATE", { lagMs: Math.round(backup.lagMs / 1000) * 1000 }),
     !!backup?.sharedWith.length &&
     condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
+    backup?.spaceWarning,
     backup?.retentionWarning,
     ...certificateConditions(state.expiries, clock.wallMs()),
     ...Object.entries(state.failing ?? {}).map(([code, isFailing]) => isFailing && conditionOf(code as ConditionCode)),

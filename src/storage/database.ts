@@ -14,10 +14,10 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { type Disk, type File, WriteGivenUp } from "../io/disk.ts";
+import { type Disk, type File, isDiskFull, WriteGivenUp } from "../io/disk.ts";
 import { BoltDatabase, BoltError, type BoltSnapshot, BoltWriter, type BucketSource, Seal } from "./bolt/mod.ts";
 import { DataDirectoryError } from "./error.ts";
-import { closeRemoved, isDiskFull, NO_RESERVE, NoSpace, requireRestSpace, trim, WriteBack } from "./free_space.ts";
+import { closeRemoved, NO_RESERVE, NoSpace, requireRestSpace, trim, WriteBack } from "./free_space.ts";
 import { parentOf } from "../io/path.ts";
 
 /** etcd removes files with this prefix when it starts. */

@@ -43,10 +43,6 @@ export class NoSpace extends DiskError {
   }
 }
 
-export function isDiskFull(error: unknown): error is DiskError {
-  return error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT");
-}
-
 /** Returns advice for the operator after a failed write to the data directory. */
 export function writeAdvice(error: unknown): string {
   return error instanceof DiskError && error.code === "EBUSY"
@@ -73,6 +69,19 @@ export function receivedReserveMax(size: number, replacedSize: number): number {
  */
 export function retentionReserve(space: DiskSpace, databaseSize: number): number {
   return (DISK_SIZE_FACTOR - 1) * databaseSize + reserveOf(space) + 4 * SEGMENT_SIZE;
+}
+
+/**
+ * Returns the disk space that must stay free beside the backup's copy of the database: the reserve, and two segments if
+ * the WAL is on the same volume. The archiver checks this, and the member's ledger makes room for it.
+ */
+export function baseReserve(space: DiskSpace, walSpace: DiskSpace, segmentSize: number = SEGMENT_SIZE): number {
+  return reserveOf(space) + (isSameVolume(space, walSpace) ? 2 * segmentSize : 0);
+}
+
+/** Volumes of the same size are assumed to be one. If that is wrong, space is needlessly set aside, and nothing worse. */
+export function isSameVolume(a: DiskSpace, b: DiskSpace): boolean {
+  return a.totalSize === b.totalSize;
 }
 
 /**

@@ -29,9 +29,8 @@
  */
 
 import { updateCrc32c } from "../base/crc32c.ts";
-import { type Disk, DiskError, type File } from "../io/disk.ts";
+import { type Disk, DiskError, type File, isDiskFull } from "../io/disk.ts";
 import type { Fingerprint } from "./bolt/mod.ts";
-import { isDiskFull } from "./free_space.ts";
 import { cleanPath, parentOf } from "../io/path.ts";
 
 const MAGIC = 0x78646e696c65656bn;

@@ -1,5 +1,6 @@
 /** A member on a simulated disk, an archiver beside it, and a naive model of all states that there ever were. */
 import { expect } from "bun:test";
+import type { Disk } from "../../src/io/disk.ts";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import {
   Archive,
@@ -195,13 +196,14 @@ export class BackupWorld {
       every: (ms, callback) => real.every(ms, callback),
       defer: (callback) => real.defer(callback),
     };
+    // Only the archiver sees `freeSize`, so that the member keeps writing.
+    const space = () => Promise.resolve({ freeSize: this.freeSize, totalSize: 1e12 });
     return new Archiver({
       ...TOOLS,
       objects: this.objects,
-      disk,
+      disk: new Proxy(disk, { get: (_, name: keyof Disk) => name === "space" ? space : disk[name]?.bind(disk) }),
       clock,
       entropy: seededEntropy(++this.#archiverCount),
-      spaceOf: () => Promise.resolve({ freeSize: this.freeSize, totalSize: 1e12 }),
       restoredFrom: () => Promise.resolve(""),
       source: this.source(),
       walDirectory: "data/member/wal",

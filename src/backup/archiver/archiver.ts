@@ -134,6 +134,7 @@ export class Archiver {
       verifiedMs: end === undefined ? 0 : this.#survey.verifiedMs,
       sharedWith: this.#isOnDuty ? this.#rivals.clusterIds : [],
       isUpkeepFailing: this.#isOnDuty && this.#upkeep.isFailing,
+      spaceWarning: this.#isOnDuty ? this.#upkeep.spaceWarning : undefined,
       retentionWarning: this.#grace.warning,
     };
   }
@@ -374,7 +375,7 @@ export class Archiver {
     );
     const reason = kind as Origin["reason"];
     const previousCluster = this.#observer.previousCluster || await this.#options.restoredFrom();
-    const { manifest: base, poll } = await uploadBase(this.#options, this.#observer, before, timeline, {
+    const { manifest: base, poll } = await uploadBase(this.#options, this.#observer, this.#upkeep, before, timeline, {
       reason,
       previousCluster,
       history: await this.#options.recordedIncarnation?.(run.cluster),
@@ -447,9 +448,11 @@ export class Archiver {
     const isOld = Math.abs(clock.wallMs() - base.ms) >= baseIntervalMs || base.name === this.#unpointedBase;
     const isLogLarge = logSize > Math.max(baseLogSize, base.size);
     const poll = this.#observer.last!;
+    // Another archiver may have stored the base for which this one lacked the space.
+    if (!(isOld || isLogLarge)) this.#upkeep.spaceWarning = undefined;
     if (!(isOld || isLogLarge) || poll.run !== writer.run || clock.monotonicMs() < this.#nextBaseMs) return;
     this.#upkeep.start("base", async () => {
-      this.#uploaded = await uploadBase(this.#options, this.#observer, poll, timeline, base.origin);
+      this.#uploaded = await uploadBase(this.#options, this.#observer, this.#upkeep, poll, timeline, base.origin);
     }, (error) => {
       this.#nextBaseMs = clock.monotonicMs() + BASE_PAUSE_MS;
       log.warn("failed to store a new base; the previous base and the WAL after it remain", { "error": error.message });

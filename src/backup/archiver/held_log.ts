@@ -14,14 +14,12 @@ import { retentionReserve } from "../../storage/free_space.ts";
 import { LogFollower, LogGoneError, parseSegmentName, SEGMENT_SIZE, WalError } from "../../storage/wal/mod.ts";
 import { CHUNK_SIZE } from "../format.ts";
 import { LOOKBACK_ENTRIES } from "../log_cursor.ts";
-import type { SpaceOf } from "./space.ts";
 
 const PREFIX = "log-";
 
 export interface HeldLogParts {
   readonly disk: Disk;
   readonly log: Logger;
-  readonly spaceOf: SpaceOf;
   readonly walDirectory: string;
   /** The directory for the hard links. It must be on the WAL's file system. */
   readonly workDirectory: string;
@@ -48,7 +46,7 @@ export class HeldLog {
 
   /** Hard-links the WAL segments that are needed to continue after entry `index`, and removes the other links. */
   async hold(index: number, databaseSize: number): Promise<void> {
-    const { disk, spaceOf, walDirectory, holdSize } = this.#parts;
+    const { disk, walDirectory, holdSize } = this.#parts;
     try {
       if (await disk.stat(this.directory) === undefined) await disk.makeDirectory(this.directory);
       const present = await segmentsIn(disk, walDirectory);
@@ -57,7 +55,7 @@ export class HeldLog {
       const all = new Map([...held, ...present].map((segment) => [segment.name, segment]));
       const sorted = [...all.values()].sort((a, b) => a.sequence - b.sequence);
       const first = Math.max(0, sorted.findLastIndex(({ firstIndex }) => firstIndex <= index - LOOKBACK_ENTRIES));
-      const space = await spaceOf(walDirectory);
+      const space = await disk.space(walDirectory);
       const reserve = retentionReserve(space, databaseSize);
       const countMax = Math.max(1, Math.floor(holdSize / SEGMENT_SIZE));
       const wanted = new Set(

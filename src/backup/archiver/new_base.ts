@@ -2,9 +2,10 @@
  * Creates a base: copies the member's database to a local file, identifies its last entry in the WAL, and uploads it.
  */
 
-import { formatSize } from "../../base/text/size.ts";
+import { condition } from "../../base/conditions/condition.ts";
 import { endRangesAt, recentRanges, type TermRange } from "../../cluster/membership/mod.ts";
 import { BASE_COPY_NAME } from "../../storage/data_directory.ts";
+import { baseReserve } from "../../storage/free_space.ts";
 import type { WalMetadata } from "../../storage/wal/mod.ts";
 import { readFacts, storePieces } from "../database_file.ts";
 import { BackupError } from "../error.ts";
@@ -14,7 +15,7 @@ import { basePointerName, folderOf, manifestName, pathFrom } from "../names.ts";
 import { basesFrom, pointTo, storePointer } from "../pointers.ts";
 import type { Observer, ObserverParts, Poll } from "./observer.ts";
 import { appliedOf, openCursor, type WalParts } from "./resume.ts";
-import { baseReserve } from "./space.ts";
+import type { Upkeep } from "./upkeep.ts";
 import type { Timeline } from "../timeline.ts";
 
 /**
@@ -40,20 +41,27 @@ export interface NewBase {
 
 /**
  * Copies the member's database and uploads it as a base backup, except for the manifest, which is returned. Rejects
- * with BackupError if the disk is too full, or if the member restarts or has no quorum.
+ * with BackupError if the disk is too full, which it also records in `upkeep`, or if the member restarts or has no
+ * quorum.
  */
 export async function uploadBase(
   parts: BaseParts,
   observer: Observer,
+  upkeep: Upkeep,
   before: Poll,
   timeline: Timeline,
   origin: Omit<Origin, "ms"> & Partial<Origin>,
 ): Promise<NewBase> {
-  const { disk, source, workDirectory } = parts;
+  const { disk, source, workDirectory, walDirectory } = parts;
   const path = copyPathOf(parts);
   await disk.makeDirectory(workDirectory);
   await disk.remove(path);
-  await requireSpace(parts, before.status.databaseSize);
+  const space = await disk.space(workDirectory), freeBytes = space.freeSize;
+  const neededBytes = before.status.databaseSize + baseReserve(space, await disk.space(walDirectory));
+  upkeep.spaceWarning = freeBytes < neededBytes
+    ? condition("BACKUP_LACKS_SPACE", { neededBytes, freeBytes })
+    : undefined;
+  if (upkeep.spaceWarning !== undefined) throw new BackupError(`${workDirectory} ${upkeep.spaceWarning.text}`);
   // Opening the WAL fails if the data directory is another member's. Check that before anything large is copied.
   await (await openCursor(parts, before, Infinity)).close();
   const file = await disk.open(path, { write: true, create: true });
@@ -117,16 +125,6 @@ export function copyPathOf({ workDirectory }: BaseParts): string {
 /** Throws unless a quorum has confirmed the member's state, so that a partitioned member's stale state is not used. */
 export function requireCurrent({ status }: Poll): void {
   if (!status.isCurrent) throw new BackupError("the member cannot confirm that it is up to date: it has no quorum");
-}
-
-async function requireSpace({ spaceOf, workDirectory }: BaseParts, databaseSize: number): Promise<void> {
-  const space = await spaceOf(workDirectory);
-  const needed = databaseSize + baseReserve(space);
-  if (space.freeSize >= needed) return;
-  throw new BackupError(
-    `not enough free space for a base in ${workDirectory}: the copy of the database and the member's reserve need ` +
-      `${formatSize(needed)}, and ${formatSize(space.freeSize)} is free`,
-  );
 }
 
 /**

@@ -190,6 +190,11 @@ export const MEMBER_ROWS = {
     "wait until it has caught up; if it lasts, its log gives the reason, and `member promote ID` promotes it",
   ],
   BACKUP_LATE: ["problem", "is {lagMs} behind in archiving writes", BACKUP_REMEDY],
+  BACKUP_LACKS_SPACE: [
+    "warning",
+    "has not enough free space for a base of the backup: the copy of the database and the reserve need {neededBytes}, and {freeBytes} is free",
+    DISK_REMEDY,
+  ],
   BACKUP_UPKEEP_FAILING: [
     "warning",
     "cannot store a new base of its backup, or delete expired ones, so the backup grows",

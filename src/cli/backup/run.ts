@@ -44,7 +44,6 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     crypto: systemCrypto,
     compression: systemCompression,
     entropy: systemEntropy,
-    spaceOf: (directory) => systemDisk.space(directory),
     restoredFrom: () => restoredFrom(dataDirectory),
     recordedIncarnation: (cluster) => recordedIncarnation(dataDirectory, cluster),
     rangesOf: (member) => rangesOf(dataDirectory, member),

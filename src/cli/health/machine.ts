@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { type Condition, condition, conditionOf } from "../../base/conditions/condition.ts";
 import { FSYNC_WARNING_MS } from "../../base/thresholds.ts";
-import { descriptorLimit, systemDisk } from "../../io/system/mod.ts";
+import { descriptorLimit, diskError, spaceOf, systemDisk } from "../../io/system/mod.ts";
 import { readQuarantine } from "../../member/mod.ts";
 
 /** The maximum number of fsyncs with which `doctor` measures a disk, and their total time limit. */
@@ -46,7 +46,7 @@ export function diskConditions(directory: string): Condition[] {
       rmSync(path, { force: true });
     }
   } catch (error) {
-    return [condition("VOLUME_UNWRITABLE", { error: (error as Error).message })];
+    return [condition("VOLUME_UNWRITABLE", { error: diskError(error, "write", path).message })];
   }
   const p99Ms = times.sort((a, b) => a - b)[Math.ceil(times.length * 0.99) - 1];
   const speed = p99Ms > SYNC_MS_BAD ? "VOLUME_TOO_SLOW" : p99Ms > FSYNC_WARNING_MS ? "VOLUME_SLOW" : "VOLUME_FAST";
@@ -55,11 +55,11 @@ export function diskConditions(directory: string): Condition[] {
 
 function volumeConditions(directory: string): Condition[] {
   try {
-    const { type, bavail, blocks, bsize } = statfsSync(directory);
+    const stats = statfsSync(directory), { type } = stats, { freeSize, totalSize } = spaceOf(stats);
     return [
       type === TMPFS && conditionOf("VOLUME_VOLATILE"),
       type in REMOTE_FILE_SYSTEMS && condition("VOLUME_REMOTE", { fileSystem: REMOTE_FILE_SYSTEMS[type] }),
-      bavail < blocks * FREE_SHARE_MIN && condition("VOLUME_LOW", { freeBytes: bavail * bsize }),
+      freeSize < totalSize * FREE_SHARE_MIN && condition("VOLUME_LOW", { freeBytes: freeSize }),
     ].filter((one) => one !== false);
   } catch (error) {
     return [condition("VOLUME_UNCHECKED", { error: (error as Error).message })];

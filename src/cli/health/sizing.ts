@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { QUOTA_COMPATIBLE_RATIO, VALUE_CACHE_WARNING_RATIO } from "../../base/thresholds.ts";
 import { DiskError } from "../../io/disk.ts";
-import { memoryLimit, systemDisk } from "../../io/system/mod.ts";
-import { fitsRewrite, neededCapacity, neededMemory, needsOf } from "../../member/mod.ts";
+import { memoryLimit, spaceOf, systemDisk } from "../../io/system/mod.ts";
+import { neededCapacity, neededMemory, needsOf } from "../../member/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
 import { metricOf } from "./measure.ts";
 
@@ -99,9 +99,11 @@ export function etcdQuotaConditions(page: string): Condition[] {
 /** Checks the free space for a database rewrite, if `directory` is a readable data directory. */
 export function rewriteConditions(directory: string): Condition[] {
   try {
-    const { size } = statSync(join(directory, "member/snap/db"));
-    const { bavail, bsize } = statfsSync(directory);
-    return [rewriteCondition(size, bavail * bsize)];
+    // A rewrite does not exceed the size of the file.
+    const neededBytes = statSync(join(directory, "member/snap/db")).size;
+    const freeBytes = spaceOf(statfsSync(directory)).freeSize;
+    const code = neededBytes <= freeBytes ? "REWRITE_FITS" : "REWRITE_TOO_LARGE";
+    return freeBytes === Infinity ? [] : [condition(code, { neededBytes, freeBytes })];
   } catch {
     return [];
   }
@@ -129,10 +131,4 @@ export async function takeoverConditions(directory: string): Promise<Condition[]
   } finally {
     await file.close();
   }
-}
-
-/** `neededBytes` is the size of the database file, which a rewrite does not exceed. */
-export function rewriteCondition(neededBytes: number, freeBytes: number): Condition {
-  const fits = fitsRewrite({ size: neededBytes, freshSize: neededBytes, capacity: neededBytes + freeBytes });
-  return condition(fits ? "REWRITE_FITS" : "REWRITE_TOO_LARGE", { neededBytes, freeBytes });
 }

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { EMPTY_BYTES, uint64Bytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { REVISION_MAX } from "../../base/limits.ts";
 import { AlarmMember } from "../../client/messages/mod.ts";
-import { DiskError } from "../../io/disk.ts";
+import { DiskError, isDiskFull } from "../../io/disk.ts";
 import { silentLogger } from "../../io/log.ts";
 import {
   canonicalPath,
@@ -211,7 +211,7 @@ export async function writeMember(
 export function asRestoreError(reason: unknown): unknown {
   // A WalError's text is written for a member that starts, and would mislead here.
   const error = reason instanceof WalError && reason.cause instanceof DiskError ? reason.cause : reason;
-  if (error instanceof DiskError && (error.code === "ENOSPC" || error.code === "EDQUOT")) {
+  if (isDiskFull(error)) {
     return new CommandError(
       ExitCode.ERROR,
       `${error.message}; nothing was restored: free some space, or choose another directory\n` +

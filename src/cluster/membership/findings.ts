@@ -179,8 +179,10 @@ function ofBackup(members: readonly MemberHealth[]): Condition | false {
   // The member that stores the backup may be down. "Nothing to restore" would then make an operator recover without the
   // backup.
   const isAnyDown = members.some(({ name, response }) => name !== "" && response === undefined);
+  const empty = conditionOf(isAnyDown ? "BACKUP_UNKNOWN" : "BACKUP_EMPTY");
+  const cause = !isAnyDown && find(members.flatMap(({ conditions }) => conditions), "BACKUP_LACKS_SPACE");
   // The first copy of a large database takes a while.
-  return { ...conditionOf(isAnyDown ? "BACKUP_UNKNOWN" : "BACKUP_EMPTY"), severity: isLate ? "problem" : "warning" };
+  return { ...empty, remedy: (cause || empty).remedy, severity: isLate ? "problem" : "warning" };
 }
 
 function ofNamespaces(members: readonly MemberHealth[]): Found {

@@ -4,7 +4,7 @@
  */
 
 import { writeAtomically } from "../atomic_file.ts";
-import { type Disk, DiskError } from "../disk.ts";
+import { type Disk, DiskError, isDiskFull } from "../disk.ts";
 import { type Objects, ObjectsError, type StoredObject } from "../objects.ts";
 
 const PART_PREFIX = ".part-";
@@ -142,11 +142,7 @@ async function checked<T>(action: () => Promise<T>): Promise<T> {
   } catch (error) {
     if (!(error instanceof DiskError)) throw error;
     const { code, message } = error;
-    const kind = ["ENOSPC", "EDQUOT"].includes(code)
-      ? "full"
-      : ["EACCES", "EPERM", "EROFS"].includes(code)
-      ? "refused"
-      : "away";
+    const kind = isDiskFull(error) ? "full" : ["EACCES", "EPERM", "EROFS"].includes(code) ? "refused" : "away";
     throw new ObjectsError(kind, message, { cause: error });
   }
 }

@@ -46,11 +46,20 @@ const DIRECTORY_SYNC_ACCESS = IS_WINDOWS ? O_WRONLY : O_RDONLY;
 const WITHOUT_FLUSH: readonly number[] = [EINVAL, EOPNOTSUPP, constants.errno.ENOTSUP, constants.errno.ENOTTY];
 
 const WITHOUT_STATFS: readonly string[] = ["ENOSYS", "ENOTSUP", "EOPNOTSUPP", "EINVAL", "EPERM"];
-const NO_SIZE = { type: 0, bavail: 0, bfree: 0, blocks: 0, bsize: 0 };
+const NO_SIZE: DiskSpace = { freeSize: Infinity, totalSize: 0 };
 /** The statfs type of ext2, ext3 and ext4. Only on these can root use the blocks that are free but not "available". */
 const EXT_TYPE = 0xef53;
 /** ext4 keeps up to this many free blocks for its own metadata. Not even root can write them. */
 const EXT_OWN_BLOCKS_MAX = 4096;
+
+/**
+ * Converts the result of statfs. Blocks are counted in units of `frsize`, where the system has that. `bsize` is only the
+ * preferred size of a write, and 256 times as large on virtiofs. Some network file systems report no size at all.
+ */
+export function spaceOf({ type, bavail, bfree, blocks, bsize, frsize }: fs.StatsFs): DiskSpace {
+  const freeBlocks = type === EXT_TYPE && isHostRoot() ? Math.max(bavail, bfree - EXT_OWN_BLOCKS_MAX) : bavail;
+  return blocks === 0 ? NO_SIZE : { freeSize: freeBlocks * (frsize || bsize), totalSize: blocks * (frsize || bsize) };
+}
 
 let hostRoot: boolean | undefined;
 
@@ -337,15 +346,9 @@ class SystemDisk implements Disk {
   }
 
   async space(path: string): Promise<DiskSpace> {
-    // Some network file systems report no size at all, and some sandboxes have no statfs.
-    const { type, bavail, bfree, blocks, bsize } = await run<fs.StatsFs>(
-      "statfs",
-      path,
-      (done) => fs.statfs(path, done),
-    )
-      .catch((error: DiskError) => WITHOUT_STATFS.includes(error.code) ? NO_SIZE : Promise.reject(error));
-    const freeBlocks = type === EXT_TYPE && isHostRoot() ? Math.max(bavail, bfree - EXT_OWN_BLOCKS_MAX) : bavail;
-    return { freeSize: blocks === 0 ? Infinity : freeBlocks * bsize, totalSize: blocks * bsize };
+    // Some sandboxes have no statfs.
+    return await run<fs.StatsFs>("statfs", path, (done) => fs.statfs(path, done))
+      .then(spaceOf, (error: DiskError) => WITHOUT_STATFS.includes(error.code) ? NO_SIZE : Promise.reject(error));
   }
 
   async makeDirectory(path: string): Promise<void> {

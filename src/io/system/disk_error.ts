@@ -5,11 +5,12 @@ import { DiskError } from "../disk.ts";
 type SystemError = Error & { code?: string };
 
 export function diskError(error: unknown, operation: string, path: string): DiskError {
-  const { code, message } = error as SystemError;
+  const { message, code = codeOf(Number(/\(os error (\d+)\)$/.exec(message)?.[1])) ?? "EIO" } = error as SystemError;
   // Extract the description from "ENOSPC: no space left on device, write", or from Deno's "No space left on device (os
-  // error 28)".
+  // error 28)". For rarer errors, such as EDQUOT, Deno has no code, and Bun has no description.
   const detail = message.replace(/^[A-Z0-9_]+: /, "").replace(/ \(os error \d+\)$|,.*/s, "");
-  return new DiskError(code ?? "EIO", operation, path, detail.charAt(0).toLowerCase() + detail.slice(1));
+  const text = detail === "unknown error" ? ERRORS[code] : detail.charAt(0).toLowerCase() + detail.slice(1);
+  return new DiskError(code, operation, path, text);
 }
 
 /** Runs a callback-style operation of node:fs; failures become DiskError. */
@@ -24,7 +25,7 @@ export function run<T>(
 }
 
 /** The errors that libc is likely to return here. */
-const ERRORS = {
+const ERRORS: Readonly<Record<string, string>> = {
   EPERM: "operation not permitted",
   ENOENT: "no such file or directory",
   EIO: "i/o error",
@@ -39,9 +40,11 @@ const ERRORS = {
   EDQUOT: "disk quota exceeded",
 };
 
+function codeOf(errno: number): string | undefined {
+  return Object.keys(ERRORS).find((code) => (constants.errno as Readonly<Record<string, number>>)[code] === errno);
+}
+
 export function errnoError(errno: number, operation: string, path: string): DiskError {
-  const codes = constants.errno as Readonly<Record<string, number>>;
-  const [code, detail] = Object.entries(ERRORS).find(([code]) => codes[code] === errno) ??
-    [`E${errno}`, `error ${errno}`];
-  return new DiskError(code, operation, path, detail);
+  const code = codeOf(errno) ?? `E${errno}`;
+  return new DiskError(code, operation, path, ERRORS[code] ?? `error ${errno}`);
 }

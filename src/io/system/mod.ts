@@ -18,7 +18,8 @@
  */
 export { systemClock } from "./clock.ts";
 export { systemCrypto } from "./crypto.ts";
-export { CAN_RENAME_BUSY_DIRECTORY, EXCHANGE_SUFFIX, exchangeNames, systemDisk } from "./disk.ts";
+export { CAN_RENAME_BUSY_DIRECTORY, EXCHANGE_SUFFIX, exchangeNames, spaceOf, systemDisk } from "./disk.ts";
+export { diskError } from "./disk_error.ts";
 export { systemEntropy } from "./entropy.ts";
 export { endOnFault } from "./faults.ts";
 export { notifyInitDaemon } from "./init_daemon.ts";

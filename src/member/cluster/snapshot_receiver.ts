@@ -1,9 +1,9 @@
 import { formatSize } from "../../base/text/size.ts";
-import type { File } from "../../io/disk.ts";
+import { type File, isDiskFull } from "../../io/disk.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import type { Message } from "../../cluster/raft/mod.ts";
 import { BoltDatabase } from "../../storage/bolt/mod.ts";
-import { isDiskFull, NoSpace } from "../../storage/free_space.ts";
+import { NoSpace } from "../../storage/free_space.ts";
 import type { SnapshotDirectory } from "../../storage/snapshot_directory.ts";
 import { readMeta } from "../database/mod.ts";
 import { type Common, ProgressLog } from "../common/mod.ts";

@@ -25,7 +25,7 @@
 import { assert } from "../../base/assert.ts";
 import { WAL_WRITE_SIZE_MAX } from "./limits.ts";
 import type { Clock } from "../../io/clock.ts";
-import { type Disk, DiskError, type File } from "../../io/disk.ts";
+import { type Disk, DiskError, type File, isDiskFull } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import type { Entry, HardState } from "../../cluster/raft/mod.ts";
 import { parentOf } from "../../io/path.ts";
@@ -450,7 +450,7 @@ export class Wal {
       next = await (this.#next = this.#allocateNext());
     }
     if (!(next instanceof DiskError)) return next;
-    if (!isFull(next)) throw next;
+    if (!isDiskFull(next)) throw next;
     this.#cutOffset = end + Math.ceil(this.#segmentSize / CUT_RETRY_FRACTION);
     return undefined;
   }
@@ -516,13 +516,9 @@ export class Wal {
   }
 }
 
-function isFull(error: DiskError): boolean {
-  return error.code === "ENOSPC" || error.code === "EDQUOT";
-}
-
 function adviceFor(error: DiskError): string {
   if (error.code === "EACCES" || error.code === "EPERM") return "give this user write access to the WAL directory";
-  return isFull(error)
+  return isDiskFull(error)
     ? "free some space and restart; no acknowledged write is lost"
     : "check the disk before starting again, nothing that was acknowledged is lost if it can still be read";
 }

@@ -224,8 +224,13 @@ test("when the disk runs short, held segments are released and no base is copied
   await world.pass(2);
   expect(world.failures.at(-1)).toContain("not enough free space for a base");
   expect(world.archiver.statistics.restorableMs).toBe(0);
+  expect(world.archiver.statistics.spaceWarning).toMatchObject({
+    code: "BACKUP_LACKS_SPACE",
+    facts: { freeBytes: 3e8 },
+  });
   world.freeSize = 1e12;
   await world.pass(1);
+  expect(world.archiver.statistics.spaceWarning).toBeUndefined();
   await world.expectNewest();
   await world.server.stop();
 });

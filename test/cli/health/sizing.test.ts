@@ -1,10 +1,15 @@
 import { expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, rmSync, statfsSync, truncateSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import {
   etcdQuotaConditions,
   frontConditions,
   memoryConditions,
-  rewriteCondition,
+  rewriteConditions,
 } from "../../../src/cli/health/sizing.ts";
+import { LINUX } from "../../runner/requirement.ts";
+import { testWith } from "../../runner/test_with.ts";
 
 function page(limit: string, cache: string, data: string): string {
   return `keelson_memory_limit_bytes ${limit}\nkeelson_unevictable_bytes 1e+08\nkeelson_value_cache_limit_bytes ${cache}\n` +
@@ -39,8 +44,21 @@ test("it warns of a cache that exceeds half of the memory before any data fills 
   ]);
 });
 
-test("it warns if a rewrite may not fit on the disk", () => {
-  expect([3e9, 1e9].map((free) => rewriteCondition(2e9, free).severity)).toEqual(["fine", "warning"]);
+testWith([LINUX], "it warns if a rewrite may not fit on the disk", () => {
+  const directory = mkdtempSync(join(tmpdir(), "keelson-sizing-")), path = join(directory, "member/snap/db");
+  const severities = () => rewriteConditions(directory).map(({ severity }) => severity);
+  try {
+    expect(severities()).toEqual([]);
+    mkdirSync(join(directory, "member/snap"), { recursive: true });
+    writeFileSync(path, "small");
+    expect(severities()).toEqual(["fine"]);
+    // The file is sparse, and takes no space.
+    const { blocks, frsize } = statfsSync(directory);
+    truncateSync(path, blocks * frsize + 1);
+    expect(severities()).toEqual(["warning"]);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
 });
 
 test("it names the quota that etcd would need once the data takes more than three quarters", () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { conditionOf } from "../../../src/base/conditions/condition.ts";
+import { type Condition, conditionOf } from "../../../src/base/conditions/condition.ts";
 import { fromReadiness, fromRefusal, fromStatusErrors } from "../../../src/base/conditions/older_texts.ts";
 import { CERTIFICATE_WARNING_DAYS, MEMORY_WARNING_RATIO, QUOTA_WARNING_RATIO } from "../../../src/base/thresholds.ts";
 import {
@@ -258,6 +258,15 @@ test("a backup that is late, or has nothing to restore, is a finding", () => {
   expect(judged(0, 0)).toEqual(["warning backup: has nothing to restore yet"]);
   expect(judged(3600, 1.7e9)).toEqual(["problem backup: is 1h0m0s behind in archiving writes"]);
   expect(backupOf("")).toEqual({});
+});
+
+test("an empty backup gets the advice for the member's disk if that has no space for a base", () => {
+  const measured = { backup: { lagMs: 0, isRestorable: false } };
+  const remedies = (...conditions: Condition[]) =>
+    findingsOf(cluster({ ...member("a", {}), measured, conditions })).map(({ remedy }) => remedy);
+  const enlarge = expect.stringMatching(/^enlarge the volume/);
+  expect(remedies()).toEqual([expect.stringContaining("--backup-to")]);
+  expect(remedies(conditionOf("BACKUP_LACKS_SPACE", { neededBytes: 2e8, freeBytes: 1e8 }))).toEqual([enlarge, enlarge]);
 });
 
 test("a late backup is reported once, whether or not the member's metrics can be read", () => {

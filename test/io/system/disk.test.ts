@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtemp, rm, stat } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { statfsSync } from "node:fs";
+import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
-import { systemDisk } from "../../../src/io/system/mod.ts";
+import { diskError, spaceOf, systemDisk } from "../../../src/io/system/mod.ts";
 import { LINUX } from "../../runner/requirement.ts";
 import { testWith } from "../../runner/test_with.ts";
 
@@ -90,4 +91,22 @@ testWith([LINUX], "a write to a full device fails with the system's code", async
   const error = await full.write(new Uint8Array(1), 0).catch((error) => error);
   await full.close();
   expect(error).toMatchObject({ code: "ENOSPC", message: "write /dev/full: no space left on device" });
+});
+
+testWith([LINUX], "an error for which the runtime has no text, or no code, still names its cause", () => {
+  const failure = (message: string, code?: string) =>
+    diskError(Object.assign(new Error(message), { code }), "write", "f");
+  const quota = { code: "EDQUOT", message: "write f: disk quota exceeded" };
+  expect(failure("EDQUOT: unknown error, write", "EDQUOT")).toMatchObject(quota);
+  expect(failure(`Disk quota exceeded (os error ${constants.errno.EDQUOT})`)).toMatchObject(quota);
+  expect(failure("ESTALE: unknown error, write", "ESTALE").message).toBe("write f: ESTALE");
+  expect(failure("Odd failure (os error 9999)")).toMatchObject({ code: "EIO", message: "write f: odd failure" });
+});
+
+testWith([LINUX], "space is counted in fragments, not in the preferred size of a write", () => {
+  expect(statfsSync(root).frsize).toBeGreaterThan(0);
+  const virtiofs = { ...statfsSync(root), type: 0x65735546, blocks: 1000, bavail: 10, bsize: 1 << 20, frsize: 4096 };
+  expect(spaceOf(virtiofs)).toEqual({ freeSize: 40_960, totalSize: 4_096_000 });
+  expect(spaceOf({ ...virtiofs, frsize: 0, bsize: 512 })).toEqual({ freeSize: 5120, totalSize: 512_000 });
+  expect(spaceOf({ ...virtiofs, blocks: 0 })).toEqual({ freeSize: Infinity, totalSize: 0 });
 });

@@ -2,7 +2,7 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { DeleteRangeRequestSchema, KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import { DeleteRangeRequestSchema, KV, PutRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
@@ -108,6 +108,30 @@ test("a full member releases the WAL that a checkpoint makes unnecessary, and ac
   await leaveFree(cluster, 150_000, machine);
   await cluster.clock.advance(3000);
   expect(await put(cluster, machine, "key", VALUE)).toBe("done");
+  await cluster.stopAll();
+});
+
+test.each([true, false])("old WAL segments give way to a base only if there is a backup (%p)", async (hasBackup) => {
+  const walSegmentSize = 1 << 18;
+  const cluster = await SimulatedCluster.start(1, { walSegmentSize, snapshotCount: 10, checkpointLogSize: 1 });
+  const machine = await cluster.untilLeader(), { disk } = machine;
+  if (hasBackup) await cluster.wait(disk.makeDirectory("data/backup"));
+  // The value of a refused put fills the WAL, but not the database.
+  const refused = toBinary(
+    PutRequestSchema,
+    create(PutRequestSchema, { key: utf8("key"), value: utf8(VALUE), lease: 1n }),
+  );
+  for (let i = 0; i < 200; i++) {
+    machine.running.facade.propose(ANONYMOUS, RaftOperation.PUT, refused, () => {});
+    await cluster.clock.advance(50);
+  }
+  await cluster.wait(machine.running.defragment());
+  const segmentCount = () => [...disk.contents().keys()].filter((path) => path.endsWith(".wal")).length;
+  expect(segmentCount()).toBe(5);
+  // That is enough for a rewrite, but the archiver wants the reserve of 200 kB and two segments beside its copy.
+  await leaveFree(cluster, 600_000, machine);
+  await cluster.clock.advance(3000);
+  expect([segmentCount(), disk.room > 200_000 + 3 * walSegmentSize]).toEqual(hasBackup ? [1, true] : [5, false]);
   await cluster.stopAll();
 });
 

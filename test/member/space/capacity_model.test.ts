@@ -15,6 +15,7 @@ const sizes = (size: number, fresh: number, { pending = 0, quota = Infinity, cap
   quotaSize: quota * MIB,
   capacity: capacity * MIB,
   reserveSize: 10 * MIB,
+  baseReserveSize: Infinity,
   walGrowthSize: wal * MIB,
   heldSize: 0,
   keptSize: 0,
@@ -87,14 +88,14 @@ describe("a file", () => {
   test("lets writes wait before their WAL takes the space of a rewrite that is due and fits", () => {
     const waits = (size: number, pending: number, wal: number) =>
       planOf(sizes(size, 100, { capacity: 500, pending, wal })).holdsPuts;
-    expect([waits(300, 50, 64), waits(300, 51, 64)]).toEqual([false, true]);
+    expect([waits(300, 47, 64), waits(300, 48, 64)]).toEqual([false, true]);
     // The rewrite is not due, it does not fit, or the WAL has its own disk.
     expect([waits(0, 90, 64), waits(450, 90, 64), waits(300, 90, 0)]).toEqual([false, false, false]);
   });
 
   test("lets writes wait for a running rewrite, unless they take none of its space", () => {
     const waits = (size: number, isPassed: boolean, wal: number) =>
-      [0, 20, 21].map((pending) =>
+      [0, 15.9, 16.1].map((pending) =>
         planOf({
           ...sizes(300, 50, { capacity: 500, pending, wal }),
           rewrite: { size: size * MIB, isPassed },

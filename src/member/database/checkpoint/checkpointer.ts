@@ -28,12 +28,11 @@ import { Backoff } from "../../../base/backoff.ts";
 import { formatDuration } from "../../../base/text/duration.ts";
 import { idText } from "../../../cluster/membership/mod.ts";
 import type { ConfState, Snapshot } from "../../../cluster/raft/mod.ts";
-import type { Certify, Durable } from "../../../replication/mod.ts";
-import { WriteGivenUp } from "../../../io/disk.ts";
-import { isDiskFull, NO_RESERVE, NoSpace, writeAdvice } from "../../../storage/free_space.ts";
+import { type Certify, type Durable, StateReplaced } from "../../../replication/mod.ts";
+import { isDiskFull, WriteGivenUp } from "../../../io/disk.ts";
+import { NO_RESERVE, NoSpace, writeAdvice } from "../../../storage/free_space.ts";
 import { purgeSegments, type SegmentRetention, type Wal, type WalSnapshot } from "../../../storage/wal/mod.ts";
-import { StateReplaced } from "../../../replication/mod.ts";
-import { exceedsQuota, fitsRewrite, lacksReserve, planOf } from "./ledger.ts";
+import { exceedsQuota, fitsRewrite, lacksReserve, planOf, sizeBeside } from "./ledger.ts";
 import { StateBroken, type Statistics } from "../../common/mod.ts";
 import { captureState } from "../buckets.ts";
 import type { PositionedSnapshot, SnapshotState } from "../database_snapshot.ts";
@@ -293,7 +292,7 @@ export class Checkpointer {
     // A request never waits for a reader that is not ended, and an operator's rewrite ends none.
     if (plan.missingSize > 0 && (!plan.endsReaders || cause === "defragmentation")) {
       const what = "a new database file beside an old one that is still being read";
-      const freeSize = ledger.capacity - ledger.size - ledger.heldSize;
+      const freeSize = sizeBeside(0, ledger);
       const error = new NoSpace(what, freeSize + plan.missingSize, freeSize, NO_RESERVE);
       return this.#reject((request) => request.cause === cause, error);
     }

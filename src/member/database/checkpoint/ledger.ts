@@ -9,6 +9,10 @@
  * way: the former are freed once their readers end, and the latter are only a cache. The exceptions are a replaced
  * file that a peer or the backup reads, and the copy that the backup uploads. Those transfers are never ended, so their
  * files join the capacity only when they are done.
+ *
+ * A new file's size is only an estimate, so there are two questions. `fitsRewrite` says whether a rewrite is worth a
+ * try, once everything else has given way. `sizeBeside` is the cautious view: it counts clients' files and a margin,
+ * and says how much others may take meanwhile.
  */
 
 import { assert } from "../../../base/assert.ts";
@@ -37,6 +41,8 @@ export interface Ledger {
   readonly capacity: number;
   /** The free disk space that should stay unused. See storage/free_space.ts. */
   readonly reserveSize: number;
+  /** The free space that the archiver requires beside its copy. It is Infinity if no backup uses this disk. */
+  readonly baseReserveSize: number;
   /** The size of the database file. */
   readonly size: number;
   /** Replaced files that a client still reads, or from which a running compaction has yet to release the store. */
@@ -81,11 +87,10 @@ export function planOf(ledger: Ledger, mustRewrite: boolean = false): Plan {
 }
 
 function planOfCheckpoint(ledger: Ledger, mustRewrite: boolean): Plan {
-  const { capacity, reserveSize, size, heldSize, keptSize, freeingSize, pendingSize, freshSize } = ledger;
-  const freeSize = capacity - size - heldSize, rewriteLack = withMargin(freshSize) - freeSize;
-  const besideRewrite = sizeBeside(freshSize, ledger);
+  const { capacity, reserveSize, heldSize, keptSize, freeingSize, pendingSize, freshSize } = ledger;
+  const rewriteLack = -sizeBeside(freshSize, ledger), besideRewrite = sizeBesideRewrite(freshSize, ledger);
   // An append may use the reserve only if a rewrite can free it again.
-  const besideAppend = freeSize - withMargin(pendingSize) - (besideRewrite < 0 ? reserveSize : 0);
+  const besideAppend = sizeBeside(pendingSize, ledger) - (besideRewrite < 0 ? reserveSize : 0);
 
   // A rewrite that does not fit beside a client's file is postponed for as long as that is safe.
   const isPostponed = heldSize > 0 && rewriteLack > 0 && besideAppend >= 0 && canPostpone(ledger);
@@ -100,10 +105,7 @@ function planOfCheckpoint(ledger: Ledger, mustRewrite: boolean): Plan {
   const missingSize = awaitsKept ? rewriteLack : endsReaders ? lack : 0;
   const mustWait = missingSize > 0 || (freeingSize > 0 && freeingSize + ledger.indexSize > leftSize);
   const action = mustWait ? "wait" : isRewrite ? "rewrite" : "append";
-  assert(
-    action !== "append" || !(mayFit(ledger) && isLastChance(ledger)),
-    "no append takes the last space in which a rewrite fits",
-  );
+  assert(action !== "append" || !(wantsRewrite(ledger) && isLastChance(ledger)), "appends leave room to rewrite");
 
   const competes = ledger.walGrowthSize > 0 && action !== "append" && fitsRewrite(ledger);
   const holdsPuts = awaitsKept || (competes && crowds(freshSize, ledger));
@@ -111,34 +113,40 @@ function planOfCheckpoint(ledger: Ledger, mustRewrite: boolean): Plan {
 }
 
 function planBeside(rewrite: RunningRewrite, ledger: Ledger): Plan {
-  const leftSize = sizeBeside(rewrite.size, ledger), indexSpareSize = indexSpareSizeOf(leftSize, ledger);
+  const leftSize = sizeBesideRewrite(rewrite.size, ledger), indexSpareSize = indexSpareSizeOf(leftSize, ledger);
   const action = withMargin(ledger.pendingSize) > leftSize ? "wait" : "append";
   const holdsPuts = (ledger.walGrowthSize > 0 || rewrite.isPassed) && crowds(rewrite.size, ledger);
   return { action, missingSize: 0, endsReaders: false, indexSpareSize, holdsPuts };
 }
 
-function wantsRewrite(ledger: Ledger): boolean {
-  return mayFit(ledger) && (isLastChance(ledger) || isRewriteDue(ledger));
-}
-
 /** The exact size is known only once a rewrite has planned its pages, so it is tried whenever full pages would fit. */
-function mayFit({ capacity, size, usedSize, overheadSize }: Ledger): boolean {
-  return capacity - size - usedSize > overheadSize;
+function wantsRewrite(ledger: Ledger): boolean {
+  return fitsRewrite(ledger, ledger.usedSize + ledger.overheadSize) && (isLastChance(ledger) || isRewriteDue(ledger));
 }
 
 /** Whether a rewrite is expected to fit now, but not after an append. */
 function isLastChance(ledger: Ledger): boolean {
-  return fitsRewrite(ledger) && !fitsRewrite({ ...ledger, size: ledger.size + ledger.pendingSize });
+  return fitsRewrite(ledger) && !fitsRewrite(ledger, ledger.freshSize + ledger.pendingSize);
 }
 
 /** Whether a rewrite is sure to fit after an append, once the clients' replaced files are gone. */
 function canPostpone(ledger: Ledger): boolean {
-  return sizeBeside(ledger.freshSize, ledger) + ledger.heldSize >= withMargin(ledger.pendingSize);
+  return sizeBesideRewrite(ledger.freshSize + ledger.pendingSize, ledger) + ledger.heldSize >= 0;
 }
 
-/** Returns the bytes that are sure to stay free beside a new file of `newSize` bytes. */
-function sizeBeside(newSize: number, ledger: Ledger): number {
-  return rewriteCapacity(ledger) - ledger.size - ledger.heldSize - withMargin(newSize);
+/** Whether a new file of `newSize` bytes fits, once the index files and the clients' replaced files are gone. */
+export function fitsRewrite(ledger: Ledger, newSize: number = ledger.freshSize): boolean {
+  return ledger.size + newSize <= ledger.capacity;
+}
+
+/** Returns the bytes that stay free after a write whose estimated size is `addedSize`. The index files count as free. */
+export function sizeBeside(addedSize: number, { capacity, size, heldSize }: Ledger): number {
+  return capacity - size - heldSize - withMargin(addedSize);
+}
+
+/** Like `sizeBeside`, for a write that takes so long that the WAL may grow meanwhile. */
+function sizeBesideRewrite(newSize: number, ledger: Ledger): number {
+  return sizeBeside(newSize, { ...ledger, capacity: rewriteCapacity(ledger) });
 }
 
 /**
@@ -146,13 +154,20 @@ function sizeBeside(newSize: number, ledger: Ledger): number {
  * same disk, and in a new file that must catch up. The WAL grows by whole segments, so they may take only half of the
  * space that the rewrite leaves.
  */
-function crowds(newSize: number, { capacity, size, heldSize, pendingRowsSize }: Ledger): boolean {
-  return pendingRowsSize > Math.max(0, capacity - size - heldSize - newSize) / 2;
+function crowds(newSize: number, ledger: Ledger): boolean {
+  return ledger.pendingRowsSize > Math.max(0, sizeBeside(newSize, ledger)) / 2;
 }
 
 /** The index files get what the checkpoint leaves, but never the reserve. */
-function indexSpareSizeOf(leftSize: number, { capacity, size, heldSize, reserveSize, indexSize }: Ledger): number {
-  return Math.min(leftSize, capacity - size - heldSize - reserveSize) - indexSize;
+function indexSpareSizeOf(leftSize: number, ledger: Ledger): number {
+  return Math.min(leftSize, sizeBeside(0, ledger) - ledger.reserveSize) - ledger.indexSize;
+}
+
+/** Whether the backup cannot copy a file of `size` bytes, but could after a rewrite and with `freedSize` more bytes. */
+export function blocksBase(size: number, ledger: Ledger, freedSize: number = 0): boolean {
+  const { capacity, keptSize, indexSize, freshSize, baseReserveSize } = ledger;
+  const sharedSize = capacity + keptSize - indexSize - baseReserveSize;
+  return 2 * size > sharedSize && 2 * freshSize <= sharedSize + freedSize;
 }
 
 export function withMargin(size: number): number {
@@ -166,11 +181,6 @@ export function freeSizeAfterAppend({ size, pendingSize, capacity }: Ledger): nu
 /** Whether an append would leave less free space than a member with a full disk needs to accept puts again. */
 export function lacksReserve(ledger: Ledger): boolean {
   return freeSizeAfterAppend(ledger) < withMargin(ledger.reserveSize);
-}
-
-/** Whether a rewrite is expected to fit, once the index files and the replaced files are gone. */
-export function fitsRewrite({ size, freshSize, capacity }: Pick<Ledger, "size" | "freshSize" | "capacity">): boolean {
-  return size + freshSize <= capacity;
 }
 
 /** Returns the disk space (`capacity`) with which this much data can be updated indefinitely. */
@@ -199,9 +209,10 @@ export function isRewriteDue(ledger: Ledger): boolean {
   return deadSize >= BATCH_SHARE / 2 * Math.max(freshSize, DEAD_SIZE_MIN) && isNearLimit(ledger);
 }
 
-/** Whether the file nears `fileSizeMax`, or exceeds half of the capacity, beyond which a rewrite might not fit. */
+/** Whether the file nears `fileSizeMax`, or a size at which a rewrite or the backup's copy might not fit beside it. */
 export function isNearLimit(ledger: Ledger): boolean {
-  return ledger.size + ledger.pendingSize > Math.min((1 - SLACK) * fileSizeMax(ledger), rewriteCapacity(ledger) / 2);
+  const size = ledger.size + ledger.pendingSize;
+  return size > Math.min((1 - SLACK) * fileSizeMax(ledger), rewriteCapacity(ledger) / 2) || blocksBase(size, ledger);
 }
 
 /**

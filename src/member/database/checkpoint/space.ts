@@ -5,9 +5,9 @@
 
 import { formatSize } from "../../../base/text/size.ts";
 import { BACKUP_DIRECTORY_NAME, BASE_COPY_NAME } from "../../../storage/data_directory.ts";
-import { freeSpace } from "../../../storage/free_space.ts";
+import { baseReserve, freeSpace, isSameVolume } from "../../../storage/free_space.ts";
 import { SEGMENT_SIZE } from "../../../storage/wal/mod.ts";
-import { type Ledger, neededCapacity, planOf, rewriteCapacity } from "./ledger.ts";
+import { blocksBase, type Ledger, neededCapacity, planOf, rewriteCapacity } from "./ledger.ts";
 import { type Common, walGrowthCount } from "../../common/mod.ts";
 import type { CheckpointFile } from "./file.ts";
 
@@ -25,9 +25,7 @@ export interface DatabaseSpaceParts extends Pick<Common, "options" | "replica" |
 export class DatabaseSpace {
   readonly #parts: DatabaseSpaceParts;
   /** This capacity includes all replaced files, since a reader may begin or end between two measurements. */
-  #measured = { capacity: Infinity, reserveSize: 0, walGrowthSize: 0 };
-  /** The size of the backup's copy of the database. It is measured only while space is short. */
-  #copySize = 0;
+  #measured = { capacity: Infinity, reserveSize: 0, baseReserveSize: Infinity, walGrowthSize: 0, copySize: 0 };
   #measureCount = 0;
   #putOff = { untilMs: 0, overheadSize: 0 };
 
@@ -40,7 +38,7 @@ export class DatabaseSpace {
     const { pendingSize, pendingRowsSize, freshSize, runningRewrite: rewrite } = file;
     const files = { size: database.size, ...database.replacedSizes, indexSize: index.size + nextIndex.size, rewrite };
     const needs = { pendingSize, pendingRowsSize, freshSize, usedSize: quota.grossSize, quotaSize: quota.limit };
-    const capacity = this.#measured.capacity - files.keptSize, keptSize = files.keptSize + this.#copySize;
+    const capacity = this.#measured.capacity - files.keptSize, keptSize = files.keptSize + this.#measured.copySize;
     const overheadSize = this.isPutOff ? this.#putOff.overheadSize : 0;
     return { ...this.#measured, ...files, ...needs, capacity, keptSize, overheadSize };
   }
@@ -64,25 +62,24 @@ export class DatabaseSpace {
   async measure(): Promise<void> {
     const { options: { disk, walsMax, walSegmentSize = SEGMENT_SIZE }, directory } = this.#parts;
     const count = ++this.#measureCount;
-    const walSpace = await freeSpace(disk, directory.walPath);
+    const copySize = await this.#measureCopy(), walSpace = await freeSpace(disk, directory.walPath);
     let space = await freeSpace(disk, directory.path);
-    // The WAL is assumed to share the database's volume if both volumes have the same size. If that is wrong, space is
-    // needlessly set aside for the WAL's growth, and nothing worse happens.
-    const isShared = walSpace.totalSize === space.totalSize;
     const measured = () => ({
       capacity: this.#capacity(space.freeSize),
       reserveSize: space.reserveSize,
-      walGrowthSize: isShared ? walGrowthCount(walsMax) * walSegmentSize : 0,
+      baseReserveSize: copySize === undefined ? Infinity : baseReserve(space, walSpace, walSegmentSize),
+      walGrowthSize: isSameVolume(space, walSpace) ? walGrowthCount(walsMax) * walSegmentSize : 0,
+      copySize: copySize ?? 0,
     });
     // The measured capacity includes the replaced files, but not the backup's copy.
-    const ledger = { ...this.ledger, ...measured() }, { heldSize, keptSize } = directory.database.replacedSizes;
-    let copySize = 0;
-    if (rewriteCapacity(ledger) - heldSize - keptSize < neededCapacity(ledger)) {
+    const ledger = { ...this.ledger, ...measured(), keptSize: copySize ?? 0 };
+    const { heldSize, keptSize } = directory.database.replacedSizes;
+    const isShort = rewriteCapacity(ledger) - heldSize - keptSize < neededCapacity(ledger);
+    if (isShort || blocksBase(ledger.size, ledger, ledger.walGrowthSize)) {
       await this.reclaim(ledger);
-      copySize = await this.#measureCopy(space.totalSize);
       space = await freeSpace(disk, directory.path);
     }
-    if (count === this.#measureCount) [this.#measured, this.#copySize] = [measured(), copySize];
+    if (count === this.#measureCount) this.#measured = measured();
   }
 
   /**
@@ -107,11 +104,13 @@ export class DatabaseSpace {
     if (walsMax > 0 && walGrowthSize > 0) await purge(1);
   }
 
-  /** Returns the size of the copy that the backup is uploading, if that is on the volume of `totalSize` bytes. */
-  async #measureCopy(totalSize: number): Promise<number> {
+  /** Returns the size of the copy that the backup is uploading, or 0. Undefined means that no backup uses this volume. */
+  async #measureCopy(): Promise<number | undefined> {
     const { options: { disk }, directory } = this.#parts, path = `${directory.path}/${BACKUP_DIRECTORY_NAME}`;
-    const copy = await disk.stat(`${path}/${BASE_COPY_NAME}`).catch(() => undefined);
-    return copy !== undefined && (await freeSpace(disk, path)).totalSize === totalSize ? copy.size : 0;
+    const sizeOf = (path: string) => disk.stat(path).then((stat) => stat?.size, () => undefined);
+    const isHere = await sizeOf(path) !== undefined &&
+      isSameVolume(await freeSpace(disk, path), await freeSpace(disk, directory.path));
+    return isHere ? await sizeOf(`${path}/${BASE_COPY_NAME}`) ?? 0 : undefined;
   }
 
   #capacity(freeSize: number): number {

@@ -4,12 +4,10 @@
  */
 
 import { formatDuration } from "../../../base/text/duration.ts";
-import { WriteGivenUp } from "../../../io/disk.ts";
+import { isDiskFull, WriteGivenUp } from "../../../io/disk.ts";
 import type { WritePace, Written } from "../../../storage/database.ts";
-import type { Durable } from "../../../replication/mod.ts";
-import { isDiskFull } from "../../../storage/free_space.ts";
 import { Scheduler } from "../../../transport/admission/mod.ts";
-import { StateReplaced } from "../../../replication/mod.ts";
+import { type Durable, StateReplaced } from "../../../replication/mod.ts";
 import { exceedsQuota, fitsRewrite, isNearLimit, planOf } from "./ledger.ts";
 import { type Common, ProgressLog, StateBroken } from "../../common/mod.ts";
 import { IndexWriter } from "../index_writer.ts";

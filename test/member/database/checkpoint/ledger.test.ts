@@ -1,6 +1,7 @@
 /** Random lives of a database file under `planOf`, on disks from far too small to ample. Sizes are in bytes. */
 import { expect, test } from "bun:test";
 import {
+  blocksBase,
   fitsRewrite,
   type Ledger,
   planOf,
@@ -9,11 +10,12 @@ import {
 import { seeds } from "../../../harness/seeds.ts";
 import { Random } from "../../../state/mvcc/support.ts";
 
-const DATA_SIZE = 100e6, RECOMMENDED_FACTOR = 3.3;
+const DATA_SIZE = 100e6, RECOMMENDED_FACTOR = 3.3, PUT_SIZE_MAX = 1e6;
 
 function ledgerOf(random: Random, factor: number): Ledger {
   const capacity = factor * DATA_SIZE, walGrowthSize = random.pick([0, 256e6]);
   const files = { size: DATA_SIZE, heldSize: 0, keptSize: 0, freeingSize: 0, indexSize: 0 };
+  const limits = { quotaSize: Infinity, baseReserveSize: Infinity };
   const needs = {
     pendingSize: 0,
     pendingRowsSize: 0,
@@ -21,7 +23,7 @@ function ledgerOf(random: Random, factor: number): Ledger {
     usedSize: 0.9 * DATA_SIZE,
     overheadSize: 0,
   };
-  return { capacity, reserveSize: 0.05 * capacity, walGrowthSize, quotaSize: Infinity, ...files, ...needs };
+  return { capacity, reserveSize: 0.05 * capacity, walGrowthSize, ...limits, ...files, ...needs };
 }
 
 test.each(seeds([1, 2, 3]))(
@@ -96,3 +98,142 @@ test.each(seeds([1, 2, 3]))(
     expect(waitCount).toBeGreaterThan(100);
   },
 );
+
+/** Returns the real size of what the ledger estimates: up to 5% more, or up to 10% less. */
+function realSizeOf(estimate: number, random: Random): number {
+  return estimate * random.pick([0.9, 1, 1.05, 0.9 + random.below(150) / 1000]);
+}
+
+/** Returns a ledger whose sizes are unrelated to each other, on a disk that may be far too small. */
+function anyLedger(random: Random): Ledger {
+  const upTo = (factor: number) => random.below(factor * DATA_SIZE), pendingSize = upTo(random.pick([0.05, 0.5]));
+  const files = { size: DATA_SIZE + upTo(random.pick([0.1, 1])), heldSize: random.pick([0, upTo(2)]) };
+  const ledger = ledgerOf(random, 1.5 + random.below(400) / 100);
+  return { ...ledger, ...files, indexSize: upTo(0.2), pendingSize, pendingRowsSize: pendingSize };
+}
+
+test.each(seeds([1, 2, 3]))(
+  "with inexact sizes, an append takes the last space of a rewrite only if that would free little (seed %p)",
+  (seed) => {
+    const random = new Random(seed);
+    let lastCount = 0;
+    for (let i = 0; i < 10_000; i++) {
+      const ledger = anyLedger(random), { capacity, size, pendingSize, freshSize } = ledger;
+      const freeSize = capacity - size - realSizeOf(freshSize, random);
+      if (freeSize <= 0 || freeSize >= realSizeOf(pendingSize, random)) continue;
+      lastCount++;
+      if (planOf(ledger).action === "append") expect(size + pendingSize - freshSize).toBeLessThan(freshSize / 16);
+    }
+    expect(lastCount).toBeGreaterThan(100);
+  },
+);
+
+test.each(seeds([1, 2, 3]))(
+  "a rewrite that has run out of space is tried again only once there is more (seed %p)",
+  (seed) => {
+    const random = new Random(seed);
+    let retryCount = 0;
+    for (let i = 0; i < 10_000; i++) {
+      const before = { ...anyLedger(random), heldSize: 0 };
+      if (planOf(before).action !== "rewrite") continue;
+      const failed = { ...before, overheadSize: before.capacity - before.size - before.usedSize + 1 };
+      expect(planOf(failed).action).toBe("append");
+      if (planOf({ ...failed, capacity: failed.capacity + 1000 }).action === "rewrite") retryCount++;
+    }
+    expect(retryCount).toBeGreaterThan(100);
+  },
+);
+
+test.each(seeds([1, 2, 3]))(
+  "beside a running rewrite, neither an append nor the index files take the space of the new file (seed %p)",
+  (seed) => {
+    const random = new Random(seed), counts = { append: 0, rewrite: 0, wait: 0 };
+    for (let i = 0; i < 10_000; i++) {
+      const rewrite = { size: DATA_SIZE + random.below(0.5 * DATA_SIZE), isPassed: random.below(2) === 0 };
+      const ledger = { ...anyLedger(random), rewrite }, { action, endsReaders, indexSpareSize } = planOf(ledger);
+      const leftSize = rewriteCapacity(ledger) - ledger.size - ledger.heldSize - realSizeOf(rewrite.size, random);
+      counts[action]++;
+      expect(endsReaders).toBe(false);
+      if (action === "append") expect(realSizeOf(ledger.pendingSize, random)).toBeLessThanOrEqual(leftSize);
+      if (indexSpareSize >= 0) expect(ledger.indexSize + indexSpareSize).toBeLessThanOrEqual(leftSize + 1);
+    }
+    expect([counts.append > 100, counts.wait > 100, counts.rewrite]).toEqual([true, true, 0]);
+  },
+);
+
+test.each(seeds([1, 2, 3]))(
+  "with inexact sizes and puts during each rewrite, the files never exceed the disk (seed %p)",
+  (seed) => {
+    const random = new Random(seed), counts = { rewrite: 0, passed: 0, held: 0 };
+    const withPuts = (ledger: Ledger, size: number): Ledger => ({
+      ...ledger,
+      pendingSize: size,
+      pendingRowsSize: size,
+    });
+    const appended = (ledger: Ledger): Ledger =>
+      withPuts({ ...ledger, size: ledger.size + realSizeOf(ledger.pendingSize, random) }, 0);
+    for (let life = 0; life < 40; life++) {
+      let ledger = ledgerOf(random, random.pick([2.3, 2.6, RECOMMENDED_FACTOR, 4, 8]));
+      const { capacity } = ledger, walSizeMax = capacity - rewriteCapacity(ledger);
+      for (let step = 0; step < 30; step++) {
+        ledger = withPuts(ledger, ledger.pendingSize + random.below(0.2 * DATA_SIZE));
+        if (planOf(ledger).action === "append") {
+          ledger = appended(ledger);
+          continue;
+        }
+        counts.rewrite++;
+        // The new file gets the later rows only if an append has passed it. A WAL on the same disk gets them all.
+        let isPassed = false, addedSize = 0;
+        const firstSize = realSizeOf(DATA_SIZE, random), newSize = () => firstSize + (isPassed ? addedSize : 0);
+        for (let turn = random.below(300); turn >= 0; turn--) {
+          const rewrite = { size: DATA_SIZE + addedSize, isPassed };
+          const { action, holdsPuts } = planOf({ ...ledger, rewrite });
+          if (action === "append" && random.below(20) === 0) {
+            [ledger, isPassed] = [appended(ledger), true];
+            counts.passed++;
+          } else if (holdsPuts) counts.held++;
+          else {
+            const putSize = random.below(PUT_SIZE_MAX);
+            addedSize += putSize;
+            ledger = withPuts(ledger, ledger.pendingSize + putSize);
+          }
+        }
+        // Puts are held only after the one that has crossed the limit.
+        const walSize = Math.min(addedSize, walSizeMax);
+        expect(ledger.size + newSize() + walSize).toBeLessThanOrEqual(capacity + PUT_SIZE_MAX);
+        ledger = withPuts({ ...ledger, size: newSize() }, isPassed ? 0 : addedSize);
+      }
+    }
+    expect(Object.values(counts).filter((count) => count < 100)).toEqual([]);
+  },
+);
+
+test.each(seeds([1, 2, 3]))(
+  "on a disk of the recommended size, the backup's copy fits after every checkpoint (seed %p)",
+  (seed) => {
+    const random = new Random(seed), counts = { append: 0, rewrite: 0, wait: 0 };
+    for (let life = 0; life < 100; life++) {
+      const empty = ledgerOf(random, RECOMMENDED_FACTOR), baseReserveSize = empty.reserveSize;
+      let ledger: Ledger = { ...empty, baseReserveSize, indexSize: random.pick([0, 0.25, 0.5]) * DATA_SIZE };
+      for (let step = 0; step < 100; step++) {
+        const pendingSize = random.below(0.3 * DATA_SIZE), { action } = planOf({ ...ledger, pendingSize });
+        ledger = { ...ledger, size: action === "append" ? ledger.size + pendingSize : DATA_SIZE };
+        counts[action]++;
+        expect(2 * ledger.size + ledger.indexSize + baseReserveSize).toBeLessThanOrEqual(ledger.capacity);
+        // The copy takes its space from the capacity while it exists, which is no reason for a rewrite.
+        const copying = { ...ledger, capacity: ledger.capacity - ledger.size, keptSize: ledger.size };
+        expect(blocksBase(ledger.size, copying)).toBe(false);
+      }
+    }
+    expect([counts.append > 1000, counts.rewrite > 1000, counts.wait]).toEqual([true, true, 0]);
+  },
+);
+
+test.each(seeds([1, 2, 3]))("a backup changes no plan if its copy can never fit, or fits anyway (seed %p)", (seed) => {
+  const random = new Random(seed);
+  for (let i = 0; i < 1000; i++) {
+    const small = anyLedger(random), large = { ...small, capacity: 20 * DATA_SIZE };
+    expect(planOf({ ...small, baseReserveSize: small.capacity })).toEqual(planOf(small));
+    expect(planOf({ ...large, baseReserveSize: DATA_SIZE }).action).toBe(planOf(large).action);
+  }
+});
