@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import type { ProviderTokens } from "../io/tokens.ts";
-import { brokenFileConditions, systemCas, watchCaBundle, type WatchedFiles } from "../transport/tls/mod.ts";
+import { type CaBundle, systemCas, watchCaBundle, type WatchedFiles } from "../transport/tls/mod.ts";
 import {
   discoverKeys,
   DISCOVERY_PATH,
@@ -84,25 +84,25 @@ export function openProvider(
   provider: ProviderSettings,
   clock: Clock,
   log: Logger,
-): { readonly tokens: ProviderTokens; readonly conditions: () => Condition[] } {
+): { readonly tokens: ProviderTokens; readonly conditions: () => Condition[]; readonly cas?: WatchedFiles<CaBundle> } {
   const { load, cas } = keySource(provider, log);
   const keys = new ProviderKeys({ clock, log, load });
   const tokens = new IssuedTokens(provider, keys, clock, log);
-  return { tokens, conditions: () => [...keys.conditions, ...brokenFileConditions([cas])] };
+  return { tokens, conditions: () => keys.conditions, cas };
 }
 
 /** Returns the function that reads the provider's key set, and the CA file that it trusts, if there is one. */
 function keySource(
   { issuer, keys, caFile }: ProviderSettings,
   log: Logger,
-): { readonly load: () => Promise<string>; readonly cas?: WatchedFiles<unknown> } {
+): { readonly load: () => Promise<string>; readonly cas?: WatchedFiles<CaBundle> } {
   if (keys !== "" && !isSecure(keys)) {
     const readFile = () => readFileSync(keys, "utf8");
     reading(`--${PREFIX}jwks`, () => readKeySet(readFile()));
     return { load: () => Promise.resolve().then(readFile) };
   }
   return reading(`--${PREFIX}ca-file`, () => {
-    const cas = caFile === "" ? undefined : watchCaBundle(caFile, ([path], error) => {
+    const cas = watchCaBundle(caFile, ([path], error) => {
       log.warn("cannot use a changed --auth-oidc-ca-file; keeping the previous CAs", { path, error });
     });
     const ofSystem = cas ? "" : systemCas().join("\n");

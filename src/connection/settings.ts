@@ -1,9 +1,10 @@
 import { formatDuration } from "../base/text/duration.ts";
+import type { Logger } from "../io/log.ts";
 import { CommandError, type Console, ExitCode, type FlagValues, readList } from "../terminal/command_line/mod.ts";
 import { misspelledSecretVariables, readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
 import { CLIENT_FLAGS } from "./client_flags.ts";
 import { speaksTls } from "./endpoint.ts";
-import { checkKeyPair, secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
+import { secretTls, tlsOf, type TlsSettings } from "./tls_settings.ts";
 
 /** How to reach a member, as the flags and the environment say. */
 export interface ClientSettings {
@@ -55,15 +56,10 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
   if (flags.boolean("debug")) printSettings(flags, secretFile, console);
   const discovered = await discoverEndpoints(flags, console);
   const endpoints = discovered.length > 0 ? discovered : readList(flags.strings("endpoints"));
-  const given = readTls(flags);
   // If the secret is given by the flag --secret-file, it overrides a client certificate from the environment. If it is
   // given by its variable, any client certificate takes precedence.
-  const tls = secretFile === ""
-    ? given
-    : await secretTls(secretFile, isRoot ? { ca: given?.ca, serverName: given?.serverName } : given, (text, fields) => {
-      void console.log().then((log) => log.warn(text, fields));
-    });
-  await checkKeyPair(tls, endpoints);
+  const given = await readTls(flags, isRoot, endpoints, console);
+  const tls = secretFile === "" ? given : await secretTls(secretFile, given, warningsOf(console));
   const hasTls = tls !== undefined || endpoints.some((endpoint) => speaksTls(endpoint));
   if (hasTls && tls?.ca === undefined && !flags.boolean("insecure-skip-tls-verify")) await trustThisMachine();
   return {
@@ -139,17 +135,30 @@ function printSettings(flags: FlagValues, secretFile: string, console: Console):
   }
 }
 
-function readTls(flags: FlagValues): TlsSettings | undefined {
-  const path = (name: "cert" | "key" | "cacert") => {
+/** Returns a logger for warnings, which loads the logging code only when it is needed. */
+export function warningsOf(console: Console): Pick<Logger, "warn"> {
+  return { warn: (text, fields) => void console.log().then((log) => log.warn(text, fields)) };
+}
+
+/** Returns undefined if no flag asks for TLS. */
+async function readTls(
+  flags: FlagValues,
+  ignoresCertificate: boolean,
+  endpoints: readonly string[],
+  console: Console,
+): Promise<TlsSettings | undefined> {
+  const [certificateFile, keyFile, caFile] = ["cert", "key", "cacert"].map((name) => {
     const value = flags.string(name);
     if (value === "" && flags.isSet(name)) {
       throw new CommandError(ExitCode.BAD_ARGUMENTS, `empty string is passed to --${name} option`);
     }
-    return value;
-  };
+    return ignoresCertificate && name !== "cacert" ? "" : value;
+  });
   // SRV records could name any host, so the server's certificate must be valid for the discovery domain itself.
   const serverName = flags.boolean("insecure-discovery") ? "" : flags.string("discovery-srv");
-  return tlsOf(path("cert"), path("key"), path("cacert"), serverName, flags.boolean("insecure-transport"));
+  if (certificateFile + keyFile + caFile + serverName === "" && flags.boolean("insecure-transport")) return undefined;
+  const paths = { certificateFile, keyFile, caFile: flags.boolean("insecure-skip-tls-verify") ? "" : caFile };
+  return Object.assign(await tlsOf(paths, endpoints, warningsOf(console)), { serverName: serverName || undefined });
 }
 
 /** `ask` prompts for the password if the user's password is not given. */

@@ -1,5 +1,6 @@
 /** The TLS of a client: from PEM files, or from the cluster secret. */
 
+import type { Logger } from "../io/log.ts";
 import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
 import { speaksTls } from "./endpoint.ts";
 
@@ -15,72 +16,26 @@ export interface TlsSettings {
    * Verifies a server's certificate chain by Go's rules, as etcdctl does. It is called for a chain that the runtime has
    * refused or that uses SHA-1.
    */
-  verify?(certificates: readonly Uint8Array[], host: string): Promise<void>;
+  verify?(certificates: readonly Uint8Array[], host: string): void | Promise<void>;
 }
 
 /**
- * Reads the PEM files at these paths, which may be empty. Returns undefined if no argument asks for TLS. Throws a
- * CommandError.
+ * Returns the settings of the PEM files at these paths, which may be empty. The result follows changes of the files, so
+ * do not copy it. Rejects with a CommandError, but ignores invalid contents if none of the `endpoints` uses TLS.
  */
-export function tlsOf(
-  cert: string,
-  key: string,
-  cacert: string,
-  serverName: string,
-  isInsecure: boolean,
-): TlsSettings | undefined {
-  if ((cert === "") !== (key === "")) {
-    throw new CommandError(
-      ExitCode.BAD_ARGUMENTS,
-      `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
-    );
-  }
-  if (cert === "" && cacert === "" && serverName === "" && isInsecure) return undefined;
-  const ca = cacert === "" ? undefined : readPem(cacert);
-  return {
-    ca,
-    async verify(certificates, host) {
-      const { systemCas, verifyServer } = await import("../transport/tls/mod.ts");
-      verifyServer(ca ?? systemCas().join("\n"), certificates, host);
-    },
-    cert: cert === "" ? undefined : readPem(cert),
-    key: key === "" ? undefined : readPem(key),
-    ...serverName === "" ? {} : { serverName },
-  };
-}
-
-/**
- * Throws a CommandError if an endpoint would be sent a client certificate that the runtime cannot load: the connection
- * would be retried in vain until the timeout. `prefix` is put before the flag names in the error message.
- */
-export async function checkKeyPair(
-  tls: TlsSettings | undefined,
+export async function tlsOf(
+  paths: { readonly certificateFile: string; readonly keyFile: string; readonly caFile: string },
   endpoints: readonly string[],
-  prefix: string = "--",
-): Promise<void> {
-  if (tls?.cert === undefined || tls.secret?.isRoot || !endpoints.some((one) => speaksTls(one, true))) return;
-  const { createSecureContext } = await import("node:tls");
+  log: Pick<Logger, "warn">,
+): Promise<TlsSettings> {
+  const { PemError, watchClientFiles } = await import("../transport/tls/mod.ts");
   try {
-    createSecureContext({ cert: tls.cert, key: tls.key });
+    return watchClientFiles(paths, log);
   } catch (error) {
-    throw new CommandError(
-      ExitCode.BAD_ARGUMENTS,
-      (error as NodeJS.ErrnoException).code?.endsWith("_MISMATCH")
-        ? `the private key in ${prefix}key does not match the certificate in ${prefix}cert`
-        : `${prefix}cert must hold a certificate, and ${prefix}key its unencrypted private key, both in PEM`,
-    );
-  }
-}
-
-function readPem(path: string): string {
-  try {
-    return process.getBuiltinModule("node:fs").readFileSync(path, "utf8");
-  } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
-    throw new CommandError(
-      ExitCode.BAD_ARGUMENTS,
-      isMissing ? `open ${path}: no such file or directory` : (error as Error).message,
-    );
+    if (error instanceof PemError && !endpoints.some((one) => speaksTls(one, true))) return {};
+    const { code, path, message } = error as NodeJS.ErrnoException;
+    const text = code === "ENOENT" ? `open ${path}: no such file or directory` : message;
+    throw new CommandError(ExitCode.BAD_ARGUMENTS, text);
   }
 }
 
@@ -95,11 +50,12 @@ function readPem(path: string): string {
 export async function secretTls(
   file: string,
   given?: TlsSettings,
-  warn: (text: string, fields?: Record<string, unknown>) => void = () => {},
+  log: Pick<Logger, "warn"> = { warn() {} },
 ): Promise<TlsSettings> {
   const { SecretCredentials, verifyServer } = await import("../transport/tls/mod.ts");
   const identity = { file, commonName: "root", hosts: [] };
-  const credentials = await SecretCredentials.open(identity, "caller", { info() {}, warn }).catch((error: Error) => {
+  const quiet: Pick<Logger, "info" | "warn"> = { info() {}, warn: (text, fields) => log.warn(text, fields) };
+  const credentials = await SecretCredentials.open(identity, "caller", quiet).catch((error: Error) => {
     throw new CommandError(ExitCode.BAD_ARGUMENTS, error.message);
   });
   const bundle = (): string => credentials.current.bundle + (given?.ca ?? "");

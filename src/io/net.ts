@@ -158,6 +158,8 @@ export interface TlsServer {
    * it.
    */
   admit(security: StreamSecurity, remoteAddress: string): void | Promise<void>;
+  /** The owner of the listener calls this when a connection has closed. */
+  closed?(remoteAddress: string): void;
   /** Called for every connection that ended before its TLS handshake and `admit` had succeeded. */
   refused(remoteAddress: string, serverName: string, reason: TlsError): void;
 }

@@ -7,7 +7,14 @@ import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
 import { cpuLimit, memoryLimit, passwordThreadsMax, systemClock, SystemPasswords } from "../io/system/mod.ts";
 import type { AccessOptions } from "../member/mod.ts";
-import { brokenFileConditions, type Certificate, readCertificate, WatchedFiles } from "../transport/tls/mod.ts";
+import {
+  brokenFileConditions,
+  bundleExpiry,
+  type Certificate,
+  type Expiry,
+  readCertificate,
+  WatchedFiles,
+} from "../transport/tls/mod.ts";
 import { type JwtKeys, JwtTokens, readKeys, SIGN_METHODS } from "../transport/tokens/mod.ts";
 import { type Config, openProvider } from "../config/mod.ts";
 
@@ -27,11 +34,12 @@ export function accessOptions(
   config: Config,
   clock: Clock,
   log: Logger,
-): AccessOptions & { readonly keyConditions: () => Condition[] } {
+): AccessOptions & { readonly keyConditions: () => Condition[]; readonly keyExpiries: () => Expiry[] } {
   const signed = signedTokens(config.authToken, log);
   const provider = config.provider && openProvider(config.provider, clock, log);
   return {
-    keyConditions: () => [...brokenFileConditions([signed?.keys]), ...provider?.conditions() ?? []],
+    keyConditions: () => [...brokenFileConditions([signed?.keys, provider?.cas]), ...provider?.conditions() ?? []],
+    keyExpiries: () => bundleExpiry(provider?.cas),
     passwords: new SystemPasswords(passwordThreadsMax(cpuLimit(), memoryLimit())),
     bcryptCost: costOf(config.bcryptCost, log),
     tokenTtlMs: config.authTokenTtl * 1000 || undefined,

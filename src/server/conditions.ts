@@ -23,7 +23,7 @@ import { idText, quorumOf } from "../cluster/membership/mod.ts";
 import type { PeerStatistics } from "../cluster/peer/mod.ts";
 import { SLIPS } from "../terminal/command_line/mod.ts";
 import type { Budget, GuestLimit } from "../transport/admission/mod.ts";
-import type { Expiry } from "../transport/tls/mod.ts";
+import { type CertificateUse, clientCertificateCondition, type Expiry } from "../transport/tls/mod.ts";
 import type { BackupSupervisor } from "./backup/mod.ts";
 
 const LOOK_MS = 500;
@@ -41,6 +41,8 @@ export interface QuorumWatchParts {
 export interface ProcessState extends QuorumWatchParts {
   readonly isReady: boolean;
   readonly expiries: readonly Expiry[];
+  /** The expiring certificates of clients. */
+  readonly certificates?: readonly CertificateUse[];
   /** The background tasks that currently fail, by the codes of their conditions. */
   readonly failing?: { readonly [Code in ConditionCode]?: boolean };
   readonly isShortOf?: Budget["isShortOf"];
@@ -63,6 +65,7 @@ export function processConditions(state: ProcessState): Condition[] {
     backup?.spaceWarning,
     backup?.retentionWarning,
     ...certificateConditions(state.expiries, clock.wallMs()),
+    clientCertificateCondition(state.certificates ?? [], clock.wallMs()),
     ...Object.entries(state.failing ?? {}).map(([code, isFailing]) => isFailing && conditionOf(code as ConditionCode)),
     state.isShortOf?.bytes && conditionOf("CLIENT_MEMORY_LOW"),
     state.isShortOf?.connections && conditionOf("CONNECTIONS_LOW"),

@@ -69,7 +69,7 @@ async function listingOf(config: Config, parts: ClusterParts): Promise<string> {
   }
   const urls = peerUrls.map(({ text }) => text);
   const id = idText(bootstrapMemberId(urls, registry.token, (data) => parts.crypto.sha1(data)));
-  const client = registryClient(registry);
+  const client = registryClient(registry, parts.log);
   try {
     return await joinRegistry({ ...parts, ...registry, client }, {
       id,

@@ -8,8 +8,9 @@ import { utf8 } from "../base/bytes.ts";
 import { writeAtomically } from "../io/atomic_file.ts";
 import { isSecureScheme } from "../io/net.ts";
 import { systemClock, systemDisk } from "../io/system/mod.ts";
-import type { MemberUrl } from "../cluster/membership/mod.ts";
+import type { ClusterMember, MemberUrl } from "../cluster/membership/mod.ts";
 import {
+  type Expiry,
   exposureOf,
   makeCertificate,
   type RefusedHandshake,
@@ -64,6 +65,20 @@ export async function openSecurity(
   }
   if (config.secretFile !== "") tellOfSecret(config, security, log);
   return security;
+}
+
+/**
+ * Returns the expiry of each file on which a verified connection may depend. No peer verifies a generated certificate,
+ * but a client can use it as its CA.
+ */
+export function expiriesOf(
+  { client, peer }: ServerSecurity,
+  { listenPeerUrls }: Config,
+  members: readonly ClusterMember[],
+): Expiry[] {
+  const urls = [...listenPeerUrls.map(({ text }) => text), ...members.flatMap(({ peerUrls }) => peerUrls)];
+  const arePeersVerified = !peer.options.isSelfSigned && urls.some((url) => /^(?:https|unixs):/i.test(url));
+  return [...client?.expiries() ?? [], ...arePeersVerified ? peer.expiries() : []];
 }
 
 function hasCertificate({ certificateFile, secret }: PortSecurity): boolean {

@@ -27,7 +27,7 @@ import {
   systemEntropy,
   systemNetwork,
 } from "../io/system/mod.ts";
-import { type ClusterOrigin, Member, type ProcessStatistics } from "../member/mod.ts";
+import { type AccessOptions, type ClusterOrigin, Member, type ProcessStatistics } from "../member/mod.ts";
 import { idText } from "../cluster/membership/mod.ts";
 import { type Transport, urlAsker } from "../cluster/peer/mod.ts";
 import { accessOptions } from "./access.ts";
@@ -62,7 +62,7 @@ import { debugOptions, operationsOptions, type OperationsParts } from "./operati
 import { PeerPort } from "./peer_port.ts";
 import { warnIfMoved } from "./moved_member.ts";
 import { awaitQuorum, doubtCondition, processConditions, publicConditions, recoverCommand } from "./conditions.ts";
-import { openSecurity } from "./security.ts";
+import { expiriesOf, openSecurity } from "./security.ts";
 import type { RunningServer } from "./signals.ts";
 import { namesUser, type RefusedHandshake, type Security } from "../transport/tls/mod.ts";
 import { withSharedPorts } from "./networks.ts";
@@ -158,11 +158,13 @@ export async function startServer(
     let isReady = false;
     const watched = () => ({ clock: systemClock, log, member: member!, peers: peers.transport.statistics });
     const { budget } = front;
-    const expiries = () => [...security.client?.expiries() ?? [], ...security.peer.expiries()];
+    const { keyConditions, keyExpiries, ...access } = accessOptions(config, tasks, log);
+    const expiries = () => [...expiriesOf(security, config, member?.members ?? []), ...keyExpiries()];
     member = await startMember({
       config,
       tasks,
       piloted,
+      access,
       statistics: () =>
         processStatistics({
           methods: handlers?.methods ?? [],
@@ -185,13 +187,15 @@ export async function startServer(
         // Without a guest role, unauthenticated callers are refused anyway, so their limit is not worth reporting.
         const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
         const state = { isReady, expiries: expiries(), failing, isShortOf: budget.isShortOf, guestLimit };
-        const frontStall = front instanceof Fronts ? front.supervisor.stall : undefined;
+        const fronts = front instanceof Fronts ? front : undefined, frontStall = fronts?.supervisor.stall;
+        const certificates = fronts?.certificates ?? security.client?.clientCertificates.expiring(Date.now());
         // Both ports may use the same files.
         const files = [...security.peer.fileConditions, ...security.client?.fileConditions ?? []];
         return member === undefined ? [] : [
-          ...processConditions({ ...watched(), ...state, frontStall, backup: backup?.statistics }),
+          ...processConditions({ ...watched(), ...state, frontStall, certificates, backup: backup?.statistics }),
           ...new Map(files.map((one) => [JSON.stringify([one.code, one.facts]), one])).values(),
           ...authentication.conditions,
+          ...keyConditions(),
           ...security.client?.publicNameConditions() ?? [],
           ...pilot?.conditions ?? [],
           ...config.doubts.map((doubt) => doubtCondition(doubt, systemClock.monotonicMs() - startMs)),
@@ -318,6 +322,7 @@ interface MemberStart {
   readonly log: ProcessLogger;
   readonly tasks: TaskGroup;
   readonly transport: Transport;
+  readonly access: AccessOptions;
   readonly statistics: () => ProcessStatistics;
   readonly conditions: () => Condition[];
   readonly onFatal: (reason: Error) => void;
@@ -326,9 +331,8 @@ interface MemberStart {
 }
 
 function startMember(start: MemberStart): Promise<Member> {
-  const { config, live, security, log, transport, statistics, onFatal, piloted } = start;
+  const { config, live, security, log, transport, statistics, onFatal, piloted, access } = start;
   const valueCacheSize = chooseValueCacheSize(config, memoryLimit(), log);
-  const { keyConditions, ...access } = accessOptions(config, start.tasks, log);
   return Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,
     unsafeNoFsync: config.unsafeNoFsync,
@@ -386,7 +390,7 @@ function startMember(start: MemberStart): Promise<Member> {
     valueCacheSize,
     memoryLimit,
     processStatistics: statistics,
-    processConditions: () => [...start.conditions(), ...keyConditions()],
+    processConditions: start.conditions,
     recoverCommand: recoverCommand(config),
     onFatal,
   });

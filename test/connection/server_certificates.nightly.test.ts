@@ -9,6 +9,7 @@ import { createServer } from "node:tls";
 import { openSocket } from "../../src/client/grpc/socket.ts";
 import { targetOf } from "../../src/client/grpc/target.ts";
 import { tlsAdvice } from "../../src/connection/tls_advice.ts";
+import { silentLogger } from "../../src/io/log.ts";
 import { tlsOf } from "../../src/connection/tls_settings.ts";
 import { verifyServer } from "../../src/transport/tls/mod.ts";
 import { type ChainForm, chainForms } from "../transport/tls/chain_forms.ts";
@@ -24,7 +25,8 @@ async function isAccepted({ bundle, certificate, key }: ChainForm): Promise<bool
   writeFileSync(path, bundle);
   const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const { promise, resolve, reject } = Promise.withResolvers<boolean>();
-  const socket = openSocket(targetOf(endpoint, tlsOf("", "", path, "", false)), {
+  const tls = await tlsOf({ certificateFile: "", keyFile: "", caFile: path }, [endpoint], silentLogger);
+  const socket = openSocket(targetOf(endpoint, tls), {
     onOpen: () => resolve(true),
     onData() {},
     // Any other code would make the command retry until its timeout.

@@ -74,9 +74,9 @@ export class Authority {
   }
 
   /** Another authority, whose certificates come with its own. */
-  async subordinate(name: string): Promise<Authority> {
+  async subordinate(name: string, options: IdentityOptions = {}): Promise<Authority> {
     const keys = await newKeys();
-    const own = await this.#sign(name, keys, {}, [new BasicConstraintsExtension(true, undefined, true)]);
+    const own = await this.#sign(name, keys, options, [new BasicConstraintsExtension(true, undefined, true)]);
     return new Authority(keys, own, `${own.toString("pem")}\n${this.#chain}`);
   }
 

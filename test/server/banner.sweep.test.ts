@@ -145,10 +145,10 @@ test.each([["http", ""], ["https", "--secret-file secret"]])(
 );
 
 test.each([
-  ["get a --cert cert --key KEY_FILE", "the private key in --key does not match"],
-  ["get a --cert key --key cert", "--cert must hold a certificate"],
-  ["get a --cert cert --key cert", "--cert must hold a certificate"],
-  ["make-mirror unixs://none --dest-cert cert --dest-key KEY_FILE", "the private key in --dest-key does not match"],
+  ["get a --cert cert --key KEY_FILE", "tls: private key does not match public key"],
+  ["get a --cert key --key cert", "tls: failed to find any PEM data in certificate input (key)"],
+  ["get a --cert cert --key cert", "tls: failed to parse private key (cert)"],
+  ["make-mirror unixs://none --dest-cert cert --dest-key KEY_FILE", "tls: private key does not match public key"],
 ])("%s is refused before it connects", (line, reason) => {
   const output = shell(`${KEELSON} ${line} --endpoints unixs://none; echo $?`);
   expect(output).toStartWith(`Error: ${reason}`);

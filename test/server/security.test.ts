@@ -5,7 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { makeConfig } from "../../src/config/config.ts";
 import { parseArguments, Settings } from "../../src/config/flags/mod.ts";
-import { openSecurity } from "../../src/server/security.ts";
+import type { ClusterMember } from "../../src/cluster/membership/mod.ts";
+import { expiriesOf, openSecurity } from "../../src/server/security.ts";
 import type { ProcessLogger } from "../../src/observability/log/mod.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
 
@@ -17,10 +18,14 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-function open(...args: string[]) {
+function configOf(...args: string[]) {
   const settings = new Settings();
   parseArguments([`--data-dir=${directory}`, ...args], settings);
-  return openSecurity(makeConfig(settings), log as unknown as ProcessLogger);
+  return makeConfig(settings);
+}
+
+function open(...args: string[]) {
+  return openSecurity(configOf(...args), log as unknown as ProcessLogger);
 }
 
 const SECURE = ["--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=https://x:1"];
@@ -67,4 +72,16 @@ test("what has no effect on a URL in cleartext is said", async () => {
   await open("--client-cert-auth");
   expect(log.with("--client-cert-auth is enabled; ignoring client cert auth for this URL")[0].fields)
     .toEqual({ "client-url": "http://localhost:2379" });
+});
+
+test("a peer certificate has an expiry only if a peer may verify it", async () => {
+  const countOf = async (args: string[], ...peerUrls: string[]) =>
+    expiriesOf(await open(...args), configOf(...args), [{ peerUrls } as unknown as ClusterMember]).length;
+  const securePeers = "--listen-peer-urls=https://127.0.0.1:1", made = join(directory, "fixtures", "peer");
+  expect(await countOf([securePeers, "--peer-auto-tls"], "https://b:2380")).toBe(0);
+  const files = [`--peer-cert-file=${made}/cert.pem`, `--peer-key-file=${made}/key.pem`];
+  expect(await countOf([securePeers, ...files])).toBe(1);
+  expect(await countOf(files, "http://b:2380")).toBe(0);
+  expect(await countOf(files, "https://b:2380")).toBe(1);
+  expect(await countOf([...SECURE, "--auto-tls"])).toBe(1);
 });

@@ -47,8 +47,9 @@ export const RULES: Readonly<Record<string, Rule>> = {
   "transport/http1": { imports: ["base", "io", "transport/admission"], packages: ["node:buffer"] },
   "transport/wire": { imports: ["base", "gen", "transport/admission"] },
   "io/outbound": { imports: [], isAtEdge: true },
+  "io/watched": { imports: ["base"], isAtEdge: true },
   "io/stores": {
-    imports: ["base", "io", "io/outbound"],
+    imports: ["base", "io", "io/outbound", "io/watched"],
     packages: [
       "aws4fetch",
       "@aws-sdk/credential-providers",
@@ -61,7 +62,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "io/system": { imports: ["base", "io"], packages: "any", isAtEdge: true },
 
-  "transport/tls": { imports: ["base", "io"], isAtEdge: true },
+  "transport/tls": { imports: ["base", "io", "io/watched"], isAtEdge: true },
   "transport/tokens": { imports: ["base", "io", "io/outbound"], packages: ["jose"], isAtEdge: true },
 
   "cluster/raft": { imports: ["base"] },
@@ -240,7 +241,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "connection/remedies": { imports: ["base"] },
   connection: {
-    imports: ["base", "transport/tls", ...CLIENT, ...TERMINAL, "config/discovery", "connection/remedies"],
+    imports: ["base", "io", "transport/tls", ...CLIENT, ...TERMINAL, "config/discovery", "connection/remedies"],
     isAtEdge: true,
   },
   "server/backup": {

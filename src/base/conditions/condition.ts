@@ -81,11 +81,18 @@ export function find(conditions: readonly Condition[], ...codes: ConditionCode[]
 export const isConflict = ({ effect }: Condition): boolean => effect === "conflict";
 export const isAutopilots = ({ code }: Condition): boolean => code in AUTOPILOT_ROWS;
 
+const PRIVATE_CODES: readonly string[] = [
+  "USERS_FILE_DOUBTFUL",
+  "GRANTS_UNDECLARED",
+  "SETTING_DOUBTFUL",
+  "SETTING_NOTED",
+  "KEY_FILE_FAILING",
+  "CLIENT_CERTIFICATE_EXPIRING",
+] satisfies ConditionCode[];
+
 /** Returns whether only root may see a condition's facts, because they name users, roles, keys, files or settings. */
 export function hasPrivateFacts({ code }: { readonly code: string }): boolean {
-  return ["USERS_FILE_DOUBTFUL", "GRANTS_UNDECLARED", "SETTING_DOUBTFUL", "SETTING_NOTED", "KEY_FILE_FAILING"].includes(
-    code,
-  );
+  return PRIVATE_CODES.includes(code);
 }
 
 export function withoutPrivateFacts(one: Condition): Condition {

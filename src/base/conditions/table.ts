@@ -76,7 +76,8 @@ export const STATUS_ROWS = {
 } as const satisfies Rows;
 
 const CERTIFICATE = "has a certificate[ in {file}] that expires in {dayCount} day(s)";
-const CERTIFICATE_REMEDY = "renew the certificate file; members reload it without a restart";
+const CERTIFICATE_REMEDY =
+  "renew the certificate file; members reload it without a restart. With --auto-tls, delete it and restart";
 const SETTING_REMEDY = "correct or remove the setting, which its log names, and restart the member";
 const BACKUP_REMEDY = "check that the --backup-to location is reachable and writable; the server log gives the error";
 const OIDC_REMEDY =
@@ -213,6 +214,11 @@ export const MEMBER_ROWS = {
   CERTIFICATE_VALID: ["fine", CERTIFICATE],
   CERTIFICATE_EXPIRING: ["warning", CERTIFICATE, CERTIFICATE_REMEDY],
   CERTIFICATE_EXPIRED: ["problem", "has an expired certificate[ in {file}]", CERTIFICATE_REMEDY],
+  CLIENT_CERTIFICATE_EXPIRING: [
+    "warning",
+    "has a client whose certificate expires soon[ (in {dayCount} day(s))][: {users}][, and {moreCount} more]",
+    "issue a new certificate, and restart the client with it; `keelson status` shows root the names",
+  ],
   CA_EXPIRED: ["warning", "has an expired CA beside valid ones in {file}", "renew it, or remove it if it was replaced"],
   PUBLIC_CERTIFICATE_OVERLAPS: [
     "warning",

@@ -16,7 +16,6 @@ import {
 } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import {
-  checkKeyPair,
   type ClientSettings,
   explain,
   openCaller,
@@ -24,6 +23,7 @@ import {
   readLogin,
   type Session,
   tlsOf,
+  warningsOf,
 } from "../../connection/mod.ts";
 
 /** The approximate size in bytes of one page read from the source, and of one transaction at the destination. */
@@ -47,14 +47,9 @@ export async function makeMirror(invocation: Invocation): Promise<number> {
   if (hasNone && newPrefix !== "") {
     throw badArguments("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
   }
-  const tls = tlsOf(
-    flags.string("dest-cert"),
-    flags.string("dest-key"),
-    flags.string("dest-cacert"),
-    "",
-    flags.boolean("dest-insecure-transport"),
-  );
-  await checkKeyPair(tls, args, "--dest-");
+  const [certificateFile, keyFile, caFile] = ["cert", "key", "cacert"].map((name) => flags.string(`dest-${name}`));
+  const hasTls = certificateFile + keyFile + caFile !== "" || !flags.boolean("dest-insecure-transport");
+  const tls = hasTls ? await tlsOf({ certificateFile, keyFile, caFile }, args, warningsOf(console)) : undefined;
   const login = await readLogin(
     flags.string("dest-user"),
     flags.string("dest-password"),

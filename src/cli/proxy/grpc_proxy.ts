@@ -18,6 +18,8 @@ import type { ProcessLogger } from "../../observability/log/mod.ts";
 import { discoverMembers, endpointQuery, loopProblem } from "./endpoints.ts";
 import { followMembers } from "./endpoint_sync.ts";
 import { flagProblem } from "./flag_problem.ts";
+import { TaskGroup } from "../../io/tasks.ts";
+import { CertificateWatch } from "../../observability/mod.ts";
 import { clientSecurity, type MemberSecurity, memberSecurity } from "./grpc_proxy_security.ts";
 import { type Address, addressOf, listenProblem, withoutScheme } from "./listen_address.ts";
 import { logFaults, openProxyLog } from "./log.ts";
@@ -95,10 +97,13 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
     statistics: new OperationsMetrics(),
   };
   const debug = flags.boolean("enable-pprof") ? { log, hasProfiles: true, vars: processVars } : undefined;
+  const tasks = new TaskGroup(systemClock);
+  const expiries = () => [...toClients?.expiries() ?? [], ...toMembers.security.expiries()];
   const shared = {
     clock: systemClock,
     pages: operationsPages({
       proxy,
+      certificates: new CertificateWatch({ clock: tasks, log, expiries }),
       client,
       upstream,
       tls: toMembers.security.client(),
@@ -142,6 +147,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
     failure: new Promise<never>(() => {}),
     async stop() {
       endSync();
+      tasks.stop();
       await Promise.all([proxy.stop(), front.stop(DRAIN_MS), metricsFront?.stop(DRAIN_MS)]);
       upstream.close();
       log.info("stop listening gRPC proxy client requests", { address: listenText });

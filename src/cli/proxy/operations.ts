@@ -22,6 +22,7 @@ import { callUnary, CANCELED, factsOf, type Method, startStream, statusOf } from
 import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { urlAsker } from "../../cluster/peer/mod.ts";
 import type { GrpcProxy, Upstream } from "../../server/proxy/grpc/mod.ts";
+import type { CertificateWatch } from "../../observability/mod.ts";
 import { type Metric, metricsText } from "../../observability/prometheus/mod.ts";
 
 /** Milliseconds that a read, and then a watch, may take for /health (etcd's values). */
@@ -56,6 +57,7 @@ const HEALTH_KEY = utf8("a");
 
 export interface OperationsOptions {
   readonly proxy: GrpcProxy;
+  readonly certificates: CertificateWatch;
   readonly client: Client;
   readonly upstream: Upstream;
   /** The TLS client for fetching metrics from members that use TLS. */
@@ -66,13 +68,14 @@ export interface OperationsOptions {
 }
 
 export function operationsPages(
-  { proxy, client, upstream, tls, scheme, log }: OperationsOptions,
+  { proxy, certificates, client, upstream, tls, scheme, log }: OperationsOptions,
 ): Record<string, Page> {
   const ask = urlAsker({ network: systemNetwork, clock: systemClock, tls });
   return {
     "/health": (method) => serveHealth(method, () => clusterProblem(client), log),
     "/proxy/health": (method) => serveHealth(method, () => proxyProblem(proxy.methods), log),
-    "/proxy/metrics": (method) => pageOf(method, () => Promise.resolve(metricsText(metricsOf(proxy)))),
+    "/proxy/metrics": (method) =>
+      pageOf(method, () => Promise.resolve(metricsText([...metricsOf(proxy), ...certificates.metrics()]))),
     "/metrics": (method) =>
       pageOf(method, async () => {
         const { endpoint } = upstream.next().transport;

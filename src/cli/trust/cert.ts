@@ -59,7 +59,7 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
 async function secretsOf({ flags, console }: Invocation): Promise<Secrets> {
   const file = await readSecretFile(flags, console);
   if (file === "") throw badArguments("pass the cluster's secret with --secret-file or KEELSON_SECRET_FILE");
-  return readInput(() => watchSecrets(file, () => {}).loaded, ExitCode.BAD_ARGUMENTS);
+  return readInput(() => watchSecrets(file, () => {}).current, ExitCode.BAD_ARGUMENTS);
 }
 
 /** Derives a file name from a user name. It cannot escape the directory on any system, or collide with ca.crt. */

@@ -145,6 +145,7 @@ export class Listener implements StreamAcceptor {
   /** The remote addresses of the connections beyond the limit. */
   readonly #refused = new Set<string>();
   #server: StreamServer | undefined;
+  #tls: TlsServer | undefined;
   #acceptor = CLOSES_ALL;
   #isClosed = false;
 
@@ -168,8 +169,8 @@ export class Listener implements StreamAcceptor {
       ? { host: url.host || ALL_ADDRESSES, port: url.port === "" ? DEFAULT_PORTS[url.scheme] : Number(url.port) }
       : { path: url.path };
     try {
-      const tls = security?.server({ protocols: PROTOCOLS[traffic], allowsCleartext: listener.allowsCleartext });
-      listener.#server = await network.listen(at, listener, tls);
+      listener.#tls = security?.server({ protocols: PROTOCOLS[traffic], allowsCleartext: listener.allowsCleartext });
+      listener.#server = await network.listen(at, listener, listener.#tls);
     } catch (error) {
       const { code, message } = error as Error & { code?: string };
       throw new ListenError(url, code ?? message);
@@ -254,6 +255,7 @@ export class Listener implements StreamAcceptor {
   }
 
   onStreamClosed(remoteAddress: string): void {
+    this.#tls?.closed?.(remoteAddress);
     if (!this.#refused.delete(remoteAddress)) this.#limit.disconnect(remoteAddress);
   }
 

@@ -1,9 +1,10 @@
 /** Sends the HTTP requests to object stores and credential sources, and decides which failures are transient. */
 
-import { readFileSync } from "node:fs";
 import { getCACertificates } from "node:tls";
+import { utf8Text } from "../../base/bytes.ts";
 import { ObjectsError } from "../objects.ts";
 import { type Environment, HttpClient, type HttpRequest, type HttpResponse, proxyFor } from "../outbound/mod.ts";
+import { WatchedFiles } from "../watched/mod.ts";
 
 const REQUEST_MS_MAX = 300_000;
 /** A connection that is silent for this long is abandoned. Uploads get additional time for their size. */
@@ -30,7 +31,7 @@ export class NeverReached extends ObjectsError {}
 export class Transport {
   readonly #environment: Environment;
   readonly #caVariable: string;
-  readonly #http: HttpClient;
+  readonly #clients: { readonly current: HttpClient };
   readonly #direct = new HttpClient("", {});
   /** The origins that have responded. */
   readonly #reached = new Set<string>();
@@ -42,22 +43,22 @@ export class Transport {
   constructor(environment: Environment, caVariable: string, caPath?: string) {
     this.#environment = environment;
     this.#caVariable = caVariable;
-    this.#http = new HttpClient(readCa(caVariable, environment[caVariable] || caPath), environment);
+    this.#clients = watchClient(environment, caVariable, environment[caVariable] || caPath);
   }
 
   /** Sends an HTTP request, and resolves to the response, whatever its status. Rejects with ObjectsError. */
   send(url: URL, request: HttpRequest): Promise<HttpResponse> {
-    return this.#send(this.#http, url, request);
+    return this.#send(this.#clients.current, url, request);
   }
 
   /** Like `send`, for a request or response that carries credentials. Over plain HTTP, it bypasses any proxy. */
   sendSecret(url: URL, request: HttpRequest): Promise<HttpResponse> {
-    return this.#send(url.protocol === "https:" ? this.#http : this.#direct, url, request);
+    return this.#send(url.protocol === "https:" ? this.#clients.current : this.#direct, url, request);
   }
 
   async #send(client: HttpClient, url: URL, request: HttpRequest): Promise<HttpResponse> {
     try {
-      if (client === this.#http) proxyFor(url, this.#environment);
+      if (client !== this.#direct) proxyFor(url, this.#environment);
     } catch (cause) {
       throw new ObjectsError("refused", (cause as Error).message, { cause });
     }
@@ -95,22 +96,24 @@ export function timeLimitsOf(body: Uint8Array | undefined): Pick<HttpRequest, "t
 }
 
 /**
- * Returns the trusted CAs as PEM. As in AWS's tools, a bundle at `path` replaces the default CAs. `variable` names the
- * bundle's setting in errors.
+ * Returns the HTTP client, which is replaced when the CA bundle at `path` changes. As in AWS's tools, that bundle
+ * replaces the default CAs. `variable` names its setting in errors.
  */
-function readCa(variable: string, path: string | undefined): string {
+function watchClient(environment: Environment, variable: string, path?: string): { readonly current: HttpClient } {
   if (path === undefined) {
     // The system's CAs, and the runtime's for machines that have none. The latter include NODE_EXTRA_CA_CERTS.
-    return [...new Set([...getCACertificates("system"), ...getCACertificates("default")])].join("\n");
+    const cas = new Set([...getCACertificates("system"), ...getCACertificates("default")]);
+    return { current: new HttpClient([...cas].join("\n"), environment) };
   }
-  let bundle: string;
+  const read = ([file]: readonly Uint8Array[]): HttpClient => {
+    if (utf8Text(file).includes("-----END CERTIFICATE-----")) return new HttpClient(utf8Text(file), environment);
+    throw new ObjectsError("refused", `${variable}: ${path} has no PEM certificate`);
+  };
   try {
-    bundle = readFileSync(path, "utf8");
+    // An unusable change is not logged. If the previous CAs no longer verify the store, each request says so.
+    return new WatchedFiles([path], read, () => {});
   } catch (error) {
+    if (error instanceof ObjectsError) throw error;
     throw new ObjectsError("refused", `cannot read ${variable}: ${(error as Error).message}`);
   }
-  if (!bundle.includes("-----BEGIN CERTIFICATE-----")) {
-    throw new ObjectsError("refused", `${variable}: ${path} has no PEM certificate`);
-  }
-  return bundle;
 }

@@ -33,11 +33,13 @@ let server: ClientServer | undefined;
 let droppedReportCount = 0;
 
 parentPort!.on("message", (order: Order) => void obey(order));
-systemClock.every(STATISTICS_INTERVAL_MS, () => {
+systemClock.every(STATISTICS_INTERVAL_MS, async () => {
   const { user, system } = process.threadCpuUsage();
   const { holdCount, link: { fullCount: ringFullCount } } = relay;
   const processorSeconds = (user + system) / 1e6;
-  report({ kind: "statistics", statistics: { processorSeconds, holdCount, ringFullCount, droppedReportCount } });
+  const certificates = (await opening)?.clientCertificates.expiring(Date.now()) ?? [];
+  const statistics = { processorSeconds, holdCount, ringFullCount, droppedReportCount, certificates };
+  report({ kind: "statistics", statistics });
 });
 
 async function obey(order: Order): Promise<void> {

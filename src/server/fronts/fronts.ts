@@ -9,7 +9,7 @@ import type { Logger } from "../../io/log.ts";
 import { systemClock, systemEntropy, systemWaker, threadUrl } from "../../io/system/mod.ts";
 import { TaskGroup } from "../../io/tasks.ts";
 import { CoreRelay, type LinkEnd, linkEnds } from "../../transport/rpc/relay/mod.ts";
-import type { RefusedHandshake, Security } from "../../transport/tls/mod.ts";
+import type { CertificateUse, RefusedHandshake, Security } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 import type { Metric } from "../../observability/prometheus/mod.ts";
 import type { FrontMetrics, FrontSetup, FrontUrls, Order, PortSharing, Report } from "./messages.ts";
@@ -107,6 +107,11 @@ export class Fronts {
   /** Ends the threads after `stop`: with `--cluster-peers` the process outlives its member. */
   async terminate(): Promise<void> {
     await terminateWithin(EXIT_MS, this.#fronts);
+  }
+
+  /** The expiring certificates of the threads' clients. */
+  get certificates(): CertificateUse[] {
+    return this.#fronts.flatMap(({ statistics }) => statistics?.certificates ?? []);
   }
 
   metrics(): Metric[] {

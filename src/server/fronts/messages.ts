@@ -7,7 +7,7 @@ import type { Tally } from "../../base/tally.ts";
 import type { ClientAddress, ClientUrls, FrontPlan, Outage } from "../../http/mod.ts";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 import type { LinkEnd } from "../../transport/rpc/relay/mod.ts";
-import type { RefusedHandshake, SecurityOptions } from "../../transport/tls/mod.ts";
+import type { CertificateUse, RefusedHandshake, SecurityOptions } from "../../transport/tls/mod.ts";
 import type { BudgetSettings } from "../../config/mod.ts";
 
 /** The `workerData` of a front thread. */
@@ -56,4 +56,6 @@ export interface FrontMetrics {
   readonly holdCount: number;
   readonly ringFullCount: number;
   readonly droppedReportCount: number;
+  /** The expiring certificates of this thread's clients at present. */
+  readonly certificates: readonly CertificateUse[];
 }

@@ -1,7 +1,8 @@
 import { EtcdError } from "../../client/mod.ts";
 import { Cluster, type Member } from "../../client/messages/mod.ts";
 import type { ClusterMember } from "../../cluster/membership/mod.ts";
-import { systemCas } from "../../transport/tls/mod.ts";
+import type { Logger } from "../../io/log.ts";
+import { systemCas, watchClientFiles } from "../../transport/tls/mod.ts";
 import {
   type ClientSettings,
   explain,
@@ -11,6 +12,7 @@ import {
   speaksTls,
   tlsOf,
 } from "../../connection/mod.ts";
+import { readInput } from "../../terminal/command_line/mod.ts";
 import type { JoinSettings } from "../../config/mod.ts";
 
 /** The timeouts for connecting to the cluster at `--join`, and for each call to it. */
@@ -32,19 +34,25 @@ export interface RunningCluster {
   close(): void;
 }
 
-/** Opens a client for `endpoints`. Throws a CommandError where a file cannot be read, or an endpoint is invalid. */
+/** Opens a client for `endpoints`. Throws a CommandError if a TLS file cannot be used, or an endpoint is invalid. */
 export type Reach = (endpoints: readonly string[]) => RunningCluster;
 
 /**
  * Returns a function that creates a client for given endpoints of the cluster to join. Rejects with a CommandError if
  * `--secret-file` cannot be used.
  */
-export async function prepareReach(settings: JoinSettings): Promise<Reach> {
+export async function prepareReach(settings: JoinSettings, log: Logger): Promise<Reach> {
   const { secretFile, caFile } = settings;
-  const derived = secretFile === "" ? undefined : await secretTls(secretFile, tlsOf("", "", caFile, "", true));
+  const derived = secretFile === "" ? undefined : await secretTls(
+    secretFile,
+    await tlsOf({ caFile, certificateFile: "", keyFile: "" }, settings.endpoints, log),
+    log,
+  );
   return (endpoints) => {
-    const client = clientSettings({ ...settings, endpoints });
-    return reachCluster(derived === undefined ? client : { ...client, tls: derived });
+    const hasTls = settings.hasTls || endpoints.some((endpoint) => speaksTls(endpoint));
+    const tls = derived ??
+      (hasTls ? readInput(() => watchClientFiles(settings, log, systemCas().join("\n"))) : undefined);
+    return reachCluster(clientSettings({ ...settings, endpoints }, tls));
   };
 }
 
@@ -74,10 +82,10 @@ function reachCluster(client: ClientSettings): RunningCluster {
   };
 }
 
-function clientSettings(settings: JoinSettings): ClientSettings {
-  const { endpoints, certificateFile, keyFile, caFile, user, password, token } = settings;
-  const hasTls = settings.hasTls || endpoints.some((endpoint) => speaksTls(endpoint));
-  const tls = hasTls ? tlsOf(certificateFile, keyFile, caFile, "", false) : undefined;
+function clientSettings(
+  { endpoints, user, password, token }: JoinSettings,
+  tls: ClientSettings["tls"],
+): ClientSettings {
   return {
     endpoints,
     dialTimeoutMs: JOIN_CONNECT_MS,
@@ -87,7 +95,7 @@ function clientSettings(settings: JoinSettings): ClientSettings {
     keepaliveTimeoutMs: 6000,
     requestSizeMax: 0,
     responseSizeMax: 0,
-    tls: tls && { ...tls, ca: tls.ca ?? systemCas().join("\n") },
+    tls,
     skipsVerification: false,
     login: token !== ""
       ? { kind: "token", token }

@@ -23,7 +23,7 @@ export async function joinCluster(
   settings: JoinSettings,
   parts: Omit<JoinParts, "cluster">,
 ): Promise<ClusterOrigin> {
-  const cluster = (await (await import("./cluster.ts")).prepareReach(settings))(settings.endpoints);
+  const cluster = (await (await import("./cluster.ts")).prepareReach(settings, parts.log))(settings.endpoints);
   try {
     return await (await import("./join.ts")).joinCluster({ ...parts, cluster });
   } finally {
@@ -36,7 +36,7 @@ export async function startClusterCheck(
   settings: JoinSettings,
   parts: Omit<ClusterCheckParts, "endpoints" | "reach">,
 ): Promise<ClusterCheck> {
-  const reachCluster = await (await import("./cluster.ts")).prepareReach(settings);
+  const reachCluster = await (await import("./cluster.ts")).prepareReach(settings, parts.log);
   const reach = (endpoint: string) => reachCluster([endpoint]);
   return new (await import("./cluster_check.ts")).ClusterCheck({ ...parts, endpoints: settings.endpoints, reach });
 }
@@ -47,7 +47,7 @@ export async function startPromotion(
   parts: Omit<PromotionParts, "reach">,
 ): Promise<Promotion> {
   const { leaderEndpoints, prepareReach } = await import("./cluster.ts");
-  const reachCluster = await prepareReach(settings);
+  const reachCluster = await prepareReach(settings, parts.log);
   const reach = (clientUrls: readonly string[] = []) =>
     reachCluster(leaderEndpoints(clientUrls, settings) ?? settings.endpoints);
   return new (await import("./promotion.ts")).Promotion({ ...parts, reach });

@@ -10,8 +10,8 @@
  * 4. What is derived from a secret stays in memory, and the CA for clients never vouches for a peer.
  *
  * Read: security; verification (name_constraints, host_names), which checks chains by Go's rules; certificate_policy;
- * pem_files, watched_files, system_cas, cipher_suites. The parsers are certificate, chain_certificate and
- * revocation_list. For generated certificates: certificate_writer, self_signed, secret, derived_ca, secret_credentials,
+ * pem_files, client_files, expiry, client_certificates, system_cas, cipher_suites. The parsers are certificate,
+ * chain_certificate and revocation_list. For generated certificates: certificate_writer, self_signed, secret, derived_ca, secret_credentials,
  * public_certificate.
  *
  * Differences from etcd:
@@ -30,12 +30,15 @@
 
 export { type Certificate, namesUser, readCertificate } from "./certificate.ts";
 export { openSslCiphers, warnOfUnsupportedSuites } from "./cipher_suites.ts";
-export { type Expiry, type RefusedHandshake, Security, type SecurityOptions } from "./security.ts";
+export { watchClientFiles } from "./client_files.ts";
+export { type CertificateUse, clientCertificateCondition } from "./client_certificates.ts";
+export { bundleExpiry, type Expiry } from "./expiry.ts";
+export { type RefusedHandshake, Security, type SecurityOptions } from "./security.ts";
 export { derivedBundle, DerivedCa, isDerivedCaName } from "./derived_ca.ts";
 export { exposureOf, newSecret, secretPathProblem, type Secrets, watchSecrets } from "./secret.ts";
 export { SecretCredentials } from "./secret_credentials.ts";
 export { systemCas } from "./system_cas.ts";
-export { commonNamesIn, watchCaBundle } from "./pem_files.ts";
+export { type CaBundle, commonNamesIn, PemError, watchCaBundle } from "./pem_files.ts";
 export { TrustAnchors, verifyServer } from "./verification.ts";
-export { brokenFileConditions, WatchedFiles } from "./watched_files.ts";
+export { brokenFileConditions, WatchedFiles } from "../../io/watched/mod.ts";
 export { makeCertificate } from "./self_signed.ts";

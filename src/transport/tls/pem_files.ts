@@ -2,8 +2,9 @@
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
+import type { Logger } from "../../io/log.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
-import { type OnBroken, WatchedFiles } from "./watched_files.ts";
+import { type OnBroken, WatchedFiles } from "../../io/watched/mod.ts";
 
 export interface KeyPair {
   /** The certificate in PEM, optionally followed by intermediate CAs. */
@@ -18,7 +19,22 @@ export class PemError extends Error {
   override name = "PemError";
 }
 
-export function watchKeyPair(certificatePath: string, keyPath: string, onBroken: OnBroken): WatchedFiles<KeyPair> {
+/** Returns the handler that logs a changed TLS file which cannot be used. */
+export function warningOfBroken(log: Pick<Logger, "warn">): OnBroken {
+  return (paths, error) =>
+    log.warn("cannot load a changed TLS file; its previous contents stay in use", { paths, error });
+}
+
+/** Returns undefined if both paths are empty. Throws if only one is, or if a file cannot be used. */
+export function watchKeyPair(
+  certificatePath: string,
+  keyPath: string,
+  onBroken: OnBroken,
+): WatchedFiles<KeyPair> | undefined {
+  if ((certificatePath === "") !== (keyPath === "")) {
+    throw new Error(`KeyFile and CertFile must both be present[key: ${keyPath}, cert: ${certificatePath}]`);
+  }
+  if (certificatePath === "") return undefined;
   return new WatchedFiles([certificatePath, keyPath], ([certificateFile, keyFile]) => {
     const certificate = textOf(certificateFile);
     const key = textOf(keyFile);
@@ -45,7 +61,9 @@ export interface CaBundle {
   readonly certificates: readonly Certificate[];
 }
 
-export function watchCaBundle(path: string, onBroken: OnBroken): WatchedFiles<CaBundle> {
+/** Returns undefined if the path is empty. Throws if the file cannot be used. */
+export function watchCaBundle(path: string, onBroken: OnBroken): WatchedFiles<CaBundle> | undefined {
+  if (path === "") return undefined;
   return new WatchedFiles([path], ([file]) => {
     const bundle = textOf(file);
     const certificates = certificatesIn(bundle).map(readCertificate);

@@ -9,7 +9,7 @@
 
 import { createHash, randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
-import { type OnBroken, WatchedFiles } from "./watched_files.ts";
+import { type OnBroken, WatchedFiles } from "../../io/watched/mod.ts";
 
 const PREFIX = "keelson1-";
 const SECRET_SIZE = 32;

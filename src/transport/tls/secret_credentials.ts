@@ -77,14 +77,12 @@ export class SecretCredentials {
     this.#role = role;
     this.#log = log;
     // A pipe, as in `--secret-file <(command)`, can be read only once.
-    const isPipe = isSpecialFile(identity.file);
-    if (isPipe && role !== "caller") {
+    if (role !== "caller" && isSpecialFile(identity.file)) {
       throw new Error(`--secret-file ${identity.file}: must be a regular file, because a member reads it again`);
     }
-    const watched = watchSecrets(identity.file, ([path], error) => {
+    this.#secrets = watchSecrets(identity.file, ([path], error) => {
       log.warn("cannot load the changed secret file; its previous secrets stay in use", { path, error });
     }, inUse);
-    this.#secrets = isPipe ? { current: watched.loaded, isBroken: false } : watched;
   }
 
   /**

@@ -15,14 +15,23 @@ import {
 import { refusalText } from "../../io/net_error_text.ts";
 import { checkAddress, checkChain, quoted } from "./certificate_policy.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
+import { ClientCertificates } from "./client_certificates.ts";
+import { bundleExpiry, type Expiry, pairExpiry } from "./expiry.ts";
 import { hostMismatch } from "./host_names.ts";
-import { type CaBundle, certificatesIn, type KeyPair, watchCaBundle, watchKeyPair } from "./pem_files.ts";
+import {
+  type CaBundle,
+  certificatesIn,
+  type KeyPair,
+  warningOfBroken,
+  watchCaBundle,
+  watchKeyPair,
+} from "./pem_files.ts";
 import { getsPublicCertificate, publicNameConditions } from "./public_certificate.ts";
 import { readRevocationList } from "./revocation_list.ts";
 import { SecretCredentials, type SecretIdentity } from "./secret_credentials.ts";
 import { systemCas } from "./system_cas.ts";
 import { TrustAnchors } from "./verification.ts";
-import { brokenFileConditions, WatchedFiles } from "./watched_files.ts";
+import { brokenFileConditions, WatchedFiles } from "../../io/watched/mod.ts";
 
 /** An empty path means that the file is not configured. */
 export interface SecurityOptions {
@@ -63,15 +72,6 @@ export interface SecurityOptions {
   readonly ciphers: string | undefined;
 }
 
-/** When the certificates in a file expire. */
-export interface Expiry {
-  readonly file: string;
-  /** The earliest expiry in the file, in milliseconds since 1970. */
-  readonly notAfterMs: number;
-  /** The latest expiry in the file. It is set only for a CA bundle. */
-  readonly lastNotAfterMs?: number;
-}
-
 /** A handshake that failed because of the other side's certificate or TLS parameters. */
 export interface RefusedHandshake {
   readonly endpoint: "client" | "peer";
@@ -89,6 +89,8 @@ interface MadeSettings {
 /** The TLS configuration of the client port or the peer port, and of outgoing connections to such ports. */
 export class Security {
   readonly options: SecurityOptions;
+  /** The certificates that clients of the client port have presented. */
+  readonly clientCertificates: ClientCertificates = new ClientCertificates();
   readonly #log: Logger;
   readonly #endpoint: "client" | "peer";
   readonly #onRefused: (refused: RefusedHandshake) => void;
@@ -135,19 +137,15 @@ export class Security {
     this.#log = log;
     this.#endpoint = endpoint;
     this.#onRefused = onRefused;
-    if ((certificateFile === "") !== (keyFile === "")) {
-      throw new Error(`KeyFile and CertFile must both be present[key: ${keyFile}, cert: ${certificateFile}]`);
-    }
+    const onBroken = warningOfBroken(log);
+    this.#server = watchKeyPair(certificateFile, keyFile, onBroken);
     if ((clientCertificateFile === "") !== (clientKeyFile === "")) {
       throw new Error(
         "ClientKeyFile and ClientCertFile must both be present or both absent: " +
           `key: ${clientKeyFile}, cert: ${clientCertificateFile}]`,
       );
     }
-    this.#server = certificateFile === "" ? undefined : watchKeyPair(certificateFile, keyFile, this.#onBroken);
-    this.#client = clientCertificateFile === ""
-      ? this.#server
-      : watchKeyPair(clientCertificateFile, clientKeyFile, this.#onBroken);
+    this.#client = watchKeyPair(clientCertificateFile, clientKeyFile, onBroken) ?? this.#server;
     if (commonNames.length > 0 && hostNames.length > 0) {
       throw new Error(
         `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${
@@ -155,9 +153,9 @@ export class Security {
         })`,
       );
     }
-    if (caFile !== "") this.#caBundle = watchCaBundle(caFile, this.#onBroken);
+    this.#caBundle = watchCaBundle(caFile, onBroken);
     if (revocationFile !== "") {
-      this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), this.#onBroken);
+      this.#revoked = new WatchedFiles([revocationFile], ([file]) => readRevocationList(file), onBroken);
     }
     if (derived !== undefined && this.#server?.current.own.dnsNames.length === 0) {
       throw new Error(
@@ -189,11 +187,13 @@ export class Security {
       }),
       admit: (security, remoteAddress) => {
         const own = this.#check(security);
+        if (own && this.#endpoint === "client") this.clientCertificates.onOpened(remoteAddress, own);
         // Skip the address check for a Unix socket: it has no address, and no other machine can reach it.
         const host = hostOfPeer(remoteAddress);
         if (own === undefined || !checksAddresses || host === undefined) return;
         return checkAddress(own, host);
       },
+      closed: (remoteAddress) => this.clientCertificates.onClosed(remoteAddress, Date.now()),
       refused: (remoteAddress, serverName, reason) => this.#tellRefusal(remoteAddress, serverName, reason),
     };
   }
@@ -248,19 +248,10 @@ export class Security {
     return this.#filesFingerprint !== before;
   }
 
-  /** Returns the expiry of each certificate file. */
+  /** Returns the expiry of each file in use. A member never presents the client port's client certificate. */
   expiries(): Expiry[] {
-    const found: Expiry[] = [];
-    for (const pair of new Set([this.#server, this.#client])) {
-      if (pair !== undefined) found.push({ file: pair.paths[0], notAfterMs: pair.current.own.notAfterMs });
-    }
-    if (this.#caBundle === undefined) return found;
-    const ends = this.#caBundle.current.certificates.map(({ notAfterMs }) => notAfterMs);
-    return [...found, {
-      file: this.#caBundle.paths[0],
-      notAfterMs: Math.min(...ends),
-      lastNotAfterMs: Math.max(...ends),
-    }];
+    const pairs = this.#endpoint === "peer" ? new Set([this.#server, this.#client]) : [this.#server];
+    return [...[...pairs].flatMap(pairExpiry), ...bundleExpiry(this.#caBundle)];
   }
 
   /** Returns warnings about the names of the current public certificate, if there is one. */
@@ -368,10 +359,6 @@ export class Security {
     const flag = this.#endpoint === "client" ? "--trusted-ca-file" : "--peer-trusted-ca-file";
     throw new Error(`this machine has no trusted CAs, so no certificate can be verified: set ${flag}`);
   }
-
-  readonly #onBroken = (paths: readonly string[], error: Error): void => {
-    this.#log.warn("cannot load a changed TLS file; its previous contents stay in use", { paths, error });
-  };
 
   #tellRefusal(remoteAddress: string, serverName: string, reason: TlsError): void {
     // A reset is logged only at debug level, since port scanners and load balancers' health checks connect and send

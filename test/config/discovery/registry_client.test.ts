@@ -95,16 +95,18 @@ function settings(): RegistrySettings {
 }
 
 test("a registry is called with TLS, and as a user, as the flags say", async () => {
-  const client = registryClient(settings());
+  const client = registryClient(settings(), silentLogger);
   expect(await client.get("x")).toBeUndefined();
   expect(tokens).toEqual(["root/a:b"]);
   client.close();
 });
 
 test("without what it asks for there is an error, not a member without its cluster", async () => {
-  const unknown = registryClient({ ...settings(), certificateFile: "", keyFile: "", dialTimeoutMs: 0 });
+  const unknown = registryClient({ ...settings(), certificateFile: "", keyFile: "", dialTimeoutMs: 0 }, silentLogger);
   await expect(unknown.get("x")).rejects.toThrow();
   unknown.close();
-  expect(() => registryClient({ ...settings(), keyFile: "" })).toThrow("KeyFile and CertFile must both be present");
-  expect(() => registryClient({ ...settings(), caFile: file("none.pem") })).toThrow("none.pem");
+  expect(() => registryClient({ ...settings(), keyFile: "" }, silentLogger)).toThrow(
+    "KeyFile and CertFile must both be present",
+  );
+  expect(() => registryClient({ ...settings(), caFile: file("none.pem") }, silentLogger)).toThrow("none.pem");
 });

@@ -1,3 +1,5 @@
+/** Files that a process reloads when they change, such as certificates and keys. It knows nothing of their formats. */
+
 import { readFileSync, statSync } from "node:fs";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 
@@ -54,11 +56,6 @@ export class WatchedFiles<T> {
     return this.#current;
   }
 
-  /** The value that was last parsed from the files. Unlike `current`, this does not check them for changes. */
-  get loaded(): T {
-    return this.#current;
-  }
-
   /** Whether the files were invalid or unreadable when they were last checked. */
   get isBroken(): boolean {
     return this.#isInvalid || this.#checkedStamp !== this.#stamp;
@@ -82,13 +79,14 @@ export class WatchedFiles<T> {
   }
 
   /**
-   * Returns a fingerprint of the files' metadata. It includes the inode, which changes when a symlink is redirected.
+   * Returns a fingerprint of the files' metadata. It includes the inode, which changes when a symlink is redirected. A
+   * pipe, as in `--cert <(command)`, can be read only once, so its fingerprint never changes.
    */
   #stampNow(): string {
     return this.paths.map((path) => {
       try {
-        const { ino, size, mtimeMs, ctimeMs } = statSync(path);
-        return `${ino} ${size} ${mtimeMs} ${ctimeMs}`;
+        const stat = statSync(path);
+        return stat.isFile() ? `${stat.ino} ${stat.size} ${stat.mtimeMs} ${stat.ctimeMs}` : "not a file";
       } catch (error) {
         return (error as Error).message;
       }

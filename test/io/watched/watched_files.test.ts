@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { WatchedFiles } from "../../../src/transport/tls/watched_files.ts";
+import { WatchedFiles } from "../../../src/io/watched/mod.ts";
 
 let directory: string;
 let path: string;
