@@ -24,6 +24,8 @@ const START_MS = 1_700_000_000_000;
 export class SimulatedClock implements Clock {
   /** What each reading of the clock takes: a stand-in for the work done between two readings. */
   readingMs: number;
+  /** How far the wall clock is ahead. */
+  wallOffsetMs = 0;
   #nowMs = 1000;
   #due: Due[] = [];
   #deferred: (() => void)[] = [];
@@ -38,7 +40,7 @@ export class SimulatedClock implements Clock {
   }
 
   wallMs(): number {
-    return START_MS + this.#nowMs;
+    return START_MS + this.#nowMs + this.wallOffsetMs;
   }
 
   after(delayMs: number, callback: () => void): Timer {

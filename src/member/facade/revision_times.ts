@@ -1,5 +1,6 @@
 import { partitionPoint } from "../../base/binary_search.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { AgeClock } from "../../io/age_clock.ts";
 import { readSmallFile } from "../../io/atomic_file.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError, WriteGivenUp } from "../../io/disk.ts";
@@ -32,8 +33,11 @@ export interface RevisionTime {
   readonly ms: number;
 }
 
-/** `steadyMs` is the note's time on the monotonic clock, or an upper bound for it. It is not saved in the file. */
-type Note = RevisionTime & { readonly steadyMs: number };
+/**
+ * A note of this process has its time on the monotonic clock, `steadyMs`. A note from the file has `latestMs`, which is
+ * the latest time of it and the notes before it. Neither is saved.
+ */
+type Note = RevisionTime & { readonly steadyMs?: number; readonly latestMs?: number };
 
 /** The recorded (revision, time) notes just before and just after a requested time. */
 export interface RevisionsAround {
@@ -47,6 +51,9 @@ export interface RevisionsAround {
 
 /** After thinning, the gap between two notes is at most their age times THINNING_DIVISOR / REVISION_TIMES_MAX. */
 const THINNING_DIVISOR = 16;
+
+/** The wall clock has been set if it moves this far against the monotonic clock. */
+const STEP_MS_MIN = 2000;
 
 /** A stored note is the revision and milliseconds since 1970, both as f64, little-endian. */
 const NOTE_SIZE = 16;
@@ -72,10 +79,14 @@ export class RevisionTimes {
   /** The store's revision and the time when this process began to record revision times. */
   #started: Note | undefined;
   #canSave = true;
+  readonly #ages: AgeClock;
+  /** The time of the file's last note at the start. */
+  #lastRunMs = 0;
 
   constructor(parts: RevisionTimesParts) {
     this.#parts = parts;
     this.#tasks = new TaskGroup(parts.clock);
+    this.#ages = new AgeClock(parts.clock);
   }
 
   async start(): Promise<void> {
@@ -85,9 +96,7 @@ export class RevisionTimes {
     if (this.#savedCount > this.#notes.length) this.#savedCount = 0;
     if (this.#tasks.isStopped) return;
     // Revisions after the file's last note were written at some point before this start, so record an unknown time.
-    if (current > (this.#notes.at(-1)?.revision ?? 0)) {
-      this.#notes.push({ revision: current, ms: UNKNOWN, steadyMs: Infinity });
-    }
+    if (current > (this.#notes.at(-1)?.revision ?? 0)) this.#notes.push({ revision: current, ms: UNKNOWN });
     this.#started = this.#now();
     this.#tasks.every(REVISION_TIMES_NOTE_MS, () => this.#note());
     this.#tasks.every(REVISION_TIMES_SAVE_MS, () => void this.#save());
@@ -107,10 +116,11 @@ export class RevisionTimes {
     return this.#notes[partitionPoint(this.#notes, (note) => note.revision < revision)]?.ms ?? UNKNOWN;
   }
 
-  /** Returns the newest revision known to be at least `ageMs` old, or 0. Clock jumps since the start have no effect. */
+  /** Returns the newest revision known to be at least `ageMs` old, or 0. See `AgeClock` for a wrong wall clock. */
   revisionBefore(ageMs: number): number {
-    const ms = this.#parts.clock.monotonicMs() - ageMs,
-      isOld = (note?: Note) => note !== undefined && note.steadyMs <= ms;
+    const nowMs = this.#parts.clock.monotonicMs(), wallMs = this.#ages.nowMs(this.#lastRunMs);
+    const isOld = (note?: Note): boolean =>
+      nowMs - (note?.steadyMs ?? Infinity) >= ageMs || wallMs - (note?.latestMs ?? Infinity) >= ageMs;
     return Math.max(this.#notes.findLast(isOld)?.revision ?? 0, isOld(this.#started) ? this.#started!.revision : 0);
   }
 
@@ -136,7 +146,21 @@ export class RevisionTimes {
     return { revision: revision(), ms: Math.round(clock.wallMs()), steadyMs: clock.monotonicMs() };
   }
 
+  /**
+   * Corrects this process's notes if the clock has gone back soon after the start. Otherwise their times would lie in
+   * the future, and after a restart no later revision would age until then.
+   */
+  #followCorrection(): void {
+    const { ms, steadyMs } = this.#now(), offsetMs = ms - steadyMs!;
+    if (!this.#ages.isSettling || this.#started!.ms - this.#started!.steadyMs! - offsetMs < STEP_MS_MIN) return;
+    const corrected = (note: Note): Note => ({ ...note, ms: Math.round(note.steadyMs! + offsetMs) });
+    this.#notes = this.#notes.map((note) => note.steadyMs === undefined ? note : corrected(note));
+    this.#started = corrected(this.#started!);
+    this.#savedCount = 0;
+  }
+
   #note(): void {
+    this.#followCorrection();
     const current = this.#parts.revision();
     const last = this.#notes.at(-1)?.revision ?? 0;
     if (current === last) return;
@@ -184,15 +208,15 @@ export class RevisionTimes {
   }
 
   async #load(): Promise<Note[]> {
-    const { clock, disk, path } = this.#parts;
+    const { disk, path } = this.#parts;
     const { notes, isWhole } = await readNotes(disk, path);
     this.#savedCount = isWhole ? notes.length : 0;
+    this.#lastRunMs = notes.findLast(({ ms }) => ms !== UNKNOWN)?.ms ?? 0;
     // A revision is no older than those before it, also where the clock was set back between them.
-    const offsetMs = clock.monotonicMs() - clock.wallMs();
     let latestMs = 0;
     return notes.map((note) => {
       latestMs = Math.max(latestMs, note.ms);
-      return { ...note, steadyMs: note.ms === UNKNOWN ? Infinity : latestMs + offsetMs };
+      return note.ms === UNKNOWN ? note : { ...note, latestMs };
     });
   }
 

@@ -1,8 +1,10 @@
 /** The audit log's file. It is written in the background, and rotated like the server log. */
 
+import type { Stats } from "node:fs";
 import { constants, writeSync } from "node:fs";
 import { type FileHandle, mkdir, open, rename, stat } from "node:fs/promises";
 import { dirname } from "node:path";
+import { AgeClock } from "../../io/age_clock.ts";
 import type { Clock } from "../../io/clock.ts";
 import { newBackupPath, type Rotation, tidyBackups } from "../log/mod.ts";
 import type { AuditOutput } from "./trail.ts";
@@ -22,6 +24,8 @@ export interface AuditFileOptions {
 
 export class AuditFile implements AuditOutput {
   readonly #options: AuditFileOptions;
+  /** Returns the time by which old files age. */
+  readonly #nowMs: () => number;
   #handle: FileHandle;
   #size: number;
   #pathCheckedMs: number;
@@ -29,7 +33,9 @@ export class AuditFile implements AuditOutput {
   #written = 0;
   #tidying: Promise<void> = Promise.resolve();
 
-  private constructor(options: AuditFileOptions, handle: FileHandle, size: number) {
+  private constructor(options: AuditFileOptions, handle: FileHandle, { size, mtimeMs }: Stats) {
+    const ages = new AgeClock(options.clock);
+    this.#nowMs = () => ages.nowMs(mtimeMs);
     this.#options = options;
     this.#handle = handle;
     this.#size = size;
@@ -39,8 +45,7 @@ export class AuditFile implements AuditOutput {
   /** Opens the file to append to it, or makes one. Rejects with the system's error. */
   static async open(options: AuditFileOptions): Promise<AuditFile> {
     const handle = await openAppending(options.path);
-    const { size } = await handle.stat();
-    const file = new AuditFile(options, handle, size);
+    const file = new AuditFile(options, handle, await handle.stat());
     file.#tidyLater();
     return file;
   }
@@ -113,8 +118,8 @@ export class AuditFile implements AuditOutput {
   }
 
   #tidyLater(): void {
-    const { path, clock, rotation } = this.#options;
-    this.#tidying = this.#tidying.then(() => tidyBackups(path, rotation, clock.wallMs()));
+    const { path, rotation } = this.#options;
+    this.#tidying = this.#tidying.then(() => tidyBackups(path, rotation, this.#nowMs()));
   }
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { RevisionTimes } from "../../../src/member/facade/revision_times.ts";
+import { SETTLING_MS } from "../../../src/io/age_clock.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
@@ -95,45 +96,52 @@ test.each([3_600_000, -3_600_000])("a step of the clock by %i ms makes no revisi
   const times = await startTimes(here);
   clock.wallMs = () => wallMs() + stepMs;
   await write(4, 5);
-  expect([5, 15, 25, 35, 45].map((seconds) => times.revisionBefore(seconds * 1000))).toEqual([5, 4, 3, 2, 0]);
+  // The earlier process's revisions age from its last note on, and not at all while the clock is behind them.
+  expect([5, 15, 20, 30, 31].map((seconds) => times.revisionBefore(seconds * 1000)))
+    .toEqual([5, 4, 3, stepMs < 0 ? 0 : 2, 0]);
   await clock.run(times.stop());
   // The step back is in the file too.
   if (stepMs < 0) clock.wallMs = wallMs;
-  expect((await startTimes(here)).revisionBefore(35_000)).toBe(stepMs < 0 ? 2 : 3);
+  const again = await startTimes(here);
+  await clock.advance(SETTLING_MS);
+  expect(again.revisionBefore(SETTLING_MS + 35_000)).toBe(stepMs < 0 ? 2 : 3);
 });
 
-test("a time gives the last revision noted by then, and is exact only where the notes prove it", async () => {
-  const here = world();
+const MINUTE_MS = 60_000, YEAR_MS = 365 * 86_400_000;
+
+/** Runs a process that writes one revision a minute. Returns the revision that is `ageMs` old at its end. */
+async function live(here: World, minutes: number, ageMs: number, afterFirst = () => {}): Promise<number> {
   const times = await startTimes(here);
-  const beganMs = here.clock.wallMs();
-  const at = (times: RevisionTimes, seconds: number) => {
-    const { before, after, isExact } = times.around(beganMs + seconds * 1000);
-    return [before?.revision, after?.revision, isExact];
-  };
-  for (const revision of [5, 9]) {
-    await here.clock.advance(9500);
-    here.revision = revision;
-    await here.clock.advance(10_500);
+  for (let i = 0; i < minutes; i++) {
+    here.revision++;
+    await here.clock.advance(MINUTE_MS);
+    if (i === 0) afterFirst();
+    expect(times.revisionBefore(ageMs)).toBeLessThanOrEqual(Math.max(0, here.revision - ageMs / MINUTE_MS + 1));
   }
-  expect([-1, 3, 9.7, 15, 35].map((seconds) => at(times, seconds))).toEqual([
-    [undefined, 5, false],
-    [1, 5, true],
-    [1, 5, false],
-    [5, 9, true],
-    [9, undefined, true],
-  ]);
-  here.revision = 10;
-  expect(at(times, 35)).toEqual([9, 10, true]);
+  const revision = times.revisionBefore(ageMs);
   await here.clock.run(times.stop());
-  here.revision = 20;
-  await here.clock.advance(60_000);
-  const again = await startTimes(here);
-  await here.clock.advance(5000);
-  expect([15, 70, 102].map((seconds) => at(again, seconds))).toEqual([[5, 9, false], [10, 20, false], [
-    20,
-    undefined,
-    true,
-  ]]);
-  expect(again.around(beganMs + 70_000).after!.ms).toBe(0);
-  await here.clock.run(again.stop());
+  return revision;
+}
+
+test("a clock that is a year ahead at a start ages no revision, and stops none from aging", async () => {
+  const here = world(), ageMs = 30 * MINUTE_MS;
+  expect(await live(here, 5, ageMs)).toBe(0);
+  for (let boot = 0; boot < 2; boot++) {
+    here.clock.wallOffsetMs = YEAR_MS;
+    await live(here, 12, ageMs, () => here.clock.wallOffsetMs = 0);
+  }
+  for (let restart = 0; restart < 10; restart++) await live(here, 5, ageMs);
+  expect(await live(here, 5, ageMs)).toBeGreaterThanOrEqual(here.revision - 31);
+});
+
+test("downtime counts as age ten minutes after a start", async () => {
+  const here = world();
+  await live(here, 3, YEAR_MS);
+  await here.clock.advance(86_400_000);
+  const times = await startTimes(here);
+  await here.clock.advance(9 * MINUTE_MS);
+  expect(times.revisionBefore(60 * MINUTE_MS)).toBe(0);
+  await here.clock.advance(MINUTE_MS);
+  expect(times.revisionBefore(60 * MINUTE_MS)).toBe(here.revision);
+  await here.clock.run(times.stop());
 });

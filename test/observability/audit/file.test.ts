@@ -1,5 +1,14 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  utimesSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
@@ -54,8 +63,13 @@ test("old files are compressed, and removed when they are too old", async () => 
   const [packed] = readdirSync(directory).filter((name) => name.endsWith(".gz"));
   expect(gunzipSync(readFileSync(join(directory, packed))).toString()).toMatch(/^0\.+\n1\.+\n$/);
   await clock.advance(24 * 3600 * 1000);
-  const again = await reopen();
-  await again.close();
+  const writtenAt = (ms: number) => utimesSync(join(directory, "audit.log"), new Date(ms), new Date(ms));
+  // The day since the last line may be a clock that is ahead at the start.
+  writtenAt(clock.wallMs() - 24 * 3600 * 1000);
+  await (await reopen()).close();
+  expect(readdirSync(directory)).toContain(packed);
+  writtenAt(clock.wallMs());
+  await (await reopen()).close();
   expect(readdirSync(directory)).toEqual(["audit.log"]);
 });
 
