@@ -13,14 +13,17 @@ groups:
     rules:
       # --- Cluster
       # A pod that is Pending is no scrape target, so `up` does not count it. The members that remain still know of it.
+      # Both counts include learners and spares, which have no vote. A member that has a leader proves the quorum.
       - alert: etcdInsufficientMembers
         expr: |
-          sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
-            < (count by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"}) + 1) / 2
-          or
-          sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
-            < (min by (cluster, namespace, service, job) (sum without (Remote) (etcd_network_known_peers{job=~".*(etcd|keelson).*"})) + 1) / 2
-            and on (cluster, namespace, service, job) etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 0
+          (
+            sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
+              < (count by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"}) + 1) / 2
+            or
+            sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
+              < (min by (cluster, namespace, service, job) (sum without (Remote) (etcd_network_known_peers{job=~".*(etcd|keelson).*"})) + 1) / 2
+              and on (cluster, namespace, service, job) etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 0
+          ) unless on (cluster, namespace, service, job) etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 1
         # etcdNoLeader yields while this alert is pending, so this one must not wait longer.
         for: 1m
         labels: { severity: critical }
@@ -191,7 +194,7 @@ groups:
             predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|keelson).*"}[4h], 4 * 3600)
               unless on (cluster, namespace, service, job, instance) keelson_build_info{job=~".*(etcd|keelson).*"}
             or predict_linear(etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|keelson).*"}[4h], 4 * 3600)
-          ) > etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"}
+          ) > (etcd_server_quota_backend_bytes{job=~".*(etcd|keelson).*"} > 0)
             unless keelson_quota_auto_compaction{job=~".*(etcd|keelson).*"} == 1
         for: 10m
         labels: { severity: warning }

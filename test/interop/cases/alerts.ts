@@ -94,6 +94,9 @@ const SITUATIONS: readonly Situation[] = [
   { values: { ...Object.fromEntries(Object.entries(peers(3)).map(([name, [first]]) => [name, [first]])) }, firing: [] },
   { values: { up: [1, 1, 0] }, firing: [DOWN] },
   { values: { up: [1, 0, 0] }, firing: [DOWN, NO_QUORUM] },
+  // The stopped members are learners: one beside a single voter, and one beside a stopped voter of three.
+  { values: { up: [1, 0], etcd_server_has_leader: [1] }, firing: [DOWN], mixin: [DOWN, NO_QUORUM] },
+  { values: { up: [1, 1, 0, 0], etcd_server_has_leader: [1, 1] }, firing: [DOWN], mixin: [DOWN, NO_QUORUM] },
   // In the mixin's rule, the sum of 0 for `up` hides the failures.
   {
     values: { up: [1, 1], 'etcd_network_peer_sent_failures_total{To="2",}': [perSecond(1)] },
@@ -227,6 +230,12 @@ const SITUATIONS: readonly Situation[] = [
     mixin: [FULL, FRAGMENTED],
   },
   { values: { ...QUOTA, [SIZE]: [perSecond(1e5)], [IN_USE]: [1] }, firing: ["etcdExcessiveDatabaseGrowth warning"] },
+  // A negative quota is none.
+  {
+    values: { etcd_server_quota_backend_bytes: [-1], [SIZE]: [perSecond(1e5)], [IN_USE]: [1] },
+    firing: [],
+    mixin: ["etcdExcessiveDatabaseGrowth warning"],
+  },
   ...[0, 1].map((isOn) => ({
     values: {
       ...QUOTA,
