@@ -45,11 +45,14 @@ export type MembersIn = (dataDir: string) => Promise<readonly Pick<ListedMember,
  * A single entry is normally one DNS name for all members. If `--cluster-size` is 1 and the entry is this member's
  * recorded peer address, it is what remains of a list after a shrink, and the member keeps that address and its name.
  * A size file does not count, because it can grow the cluster under that name without a restart.
+ *
+ * While `isPatient` is true, it rejects with UnplacedError if DNS may be outdated. See `contradictionOf`.
  */
 export async function placeMember(
   settings: Settings,
   membersIn: MembersIn,
   machineOf: () => Machine = thisMachine,
+  isPatient: boolean = false,
 ): Promise<void> {
   const autopilot = readAutopilot(settings);
   if (autopilot === undefined) return;
@@ -63,6 +66,13 @@ export async function placeMember(
   settings.isListOfOne = recorded !== undefined;
   const { isListed } = readAutopilot(settings)!;
   const own = given ?? await findOwn(peers, isListed, machine);
+  const doubt = given === undefined && isListed ? contradictionOf(own, peers, machine) : undefined;
+  if (doubt !== undefined) {
+    // A member that has data does not wait, so that a host name that is always different delays no restart.
+    const isExact = peers.some(({ host }) => host === machine.hostName);
+    if (isPatient && (isExact || (await membersIn(dataDir)).length === 0)) throw new UnplacedError(doubt);
+    settings.verdicts.log("warn", "following DNS, which contradicts the host name", { reason: doubt });
+  }
   // Under one DNS name, a pod's name may still resolve to its previous address. A list of one also listens on all
   // addresses, because its clients may rely on that.
   const host = peers.length > 1 || isLoopbackHost(local) || isIpAddress(own.host) ? local : "0.0.0.0";
@@ -144,8 +154,9 @@ async function findOwn(peers: readonly PeerAddress[], isListed: boolean, machine
   );
   // A machine with IPv4 and IPv6 appears twice under one DNS name, so only one address family is considered.
   const family = local[0].filter((host) => host.includes(":") === local[0][0].includes(":"));
+  const isResolved = local.some((found) => found.length > 0);
   const own = isListed
-    ? peers.filter(({ host }, i) => local[i].length > 0 || host === machine.hostName)
+    ? peers.filter(({ host }, i) => isResolved ? local[i].length > 0 : host === machine.hostName)
     : family.map((host) => ({ host, port: peers[0].port }));
   if (own.length === 1) return own[0];
   if (own.length > 1) {
@@ -156,6 +167,18 @@ async function findOwn(peers: readonly PeerAddress[], isListed: boolean, machine
   throw new UnplacedError(
     `none of --cluster-peers resolves to this machine (${found}); behind NAT, set --cluster-address`,
   );
+}
+
+/**
+ * Returns a text if the host name suggests another entry than DNS does. A machine may have taken over the IP address of
+ * another member, whose record is still cached.
+ */
+function contradictionOf(own: PeerAddress, peers: readonly PeerAddress[], { hostName }: Machine): string | undefined {
+  const isNamed = ({ host }: PeerAddress): boolean =>
+    !isIpAddress(host) && host.split(".")[0] === hostName.split(".")[0];
+  const named = isNamed(own) ? undefined : peers.find(isNamed);
+  return named && `${own.host} resolves to this machine, but its host name suggests ${named.host}; ` +
+      "the DNS record may be outdated. To choose, set --cluster-address";
 }
 
 /**

@@ -190,3 +190,27 @@ test.each([
   rmSync(folder, { recursive: true });
   expect(found).toEqual(expected);
 });
+
+test.each([
+  ["waits while it is empty", "db1.example", false, true, undefined],
+  ["follows DNS once its patience has ended", "db1.example", false, false, "db2"],
+  ["does not wait if it has data", "db1.example", true, true, "db2"],
+  ["waits, instead of exiting, if the name is exactly an entry", "db1", true, true, undefined],
+  ["is never refused for its name", "db1", true, false, "db2"],
+])("a member whose host name contradicts DNS %s", async (_, hostName, hasData, isPatient, name) => {
+  const settings = new Settings();
+  parseArguments(["--cluster-peers", "db1,db2"], settings);
+  const membersIn = () => Promise.resolve(hasData ? [DB2] : []);
+  const placed = placeMember(settings, membersIn, () => ({ ...MACHINE, hostName }), isPatient);
+  if (name === undefined) return await expect(placed).rejects.toBeInstanceOf(UnplacedError);
+  await placed;
+  expect(settings.string("name")).toBe(name);
+  expect(JSON.stringify([...settings.verdicts.messages()])).toContain("its host name suggests db1");
+});
+
+test.each(["box", "db2", "db2.example"])("the host name %s contradicts no entry", async (hostName) => {
+  const settings = new Settings();
+  parseArguments(["--cluster-peers", "db1,db2"], settings);
+  await placeMember(settings, () => Promise.resolve([]), () => ({ ...MACHINE, hostName }), true);
+  expect([settings.string("name"), ...settings.verdicts.messages()]).toEqual(["db2"]);
+});

@@ -165,8 +165,10 @@ function checkUnknown(environment: Environment, settings: Settings, isRead: bool
     if (isRead) settings.verdicts.logPasted(invisible);
     doubtNearMiss(settings, name, name, variableName);
     if (!(isRead && name.startsWith(PREFIX)) && !name.startsWith(OWN_PREFIX)) continue;
+    // Kubernetes' variables for a Service "etcd*" are logged, as etcd does, but they are no misspelled settings.
+    const similar = OF_THE_PLATFORM.test(name.replace(PREFIX, OWN_PREFIX)) ? [] : known.map((one) => one.toLowerCase());
     const near = spellings.find((spelling) => known.includes(spelling)) ??
-      namesNear(name.toLowerCase(), known.map((variable) => variable.toLowerCase()))[0]?.toUpperCase();
+      namesNear(name.toLowerCase(), similar)[0]?.toUpperCase();
     // Unlike etcd, this omits the value: it may be a password.
     const fields = { "environment-variable": name, ...near && { advice: `use ${near}` } };
     settings.verdicts.log("warn", "unrecognized environment variable", fields);

@@ -147,20 +147,22 @@ class BackupLookout {
 
 /**
  * Restores the newest state of the founders' backup as a cluster of one, and logs the command's summary. The WAL
- * moves into place last: until then a restart finds no member, and restores again. Rejects with an Error that says why
- * it failed.
+ * moves into place last: until then a restart finds no member, and restores again. Returns false, and restores nothing,
+ * if the backup no longer shows which cluster to continue. Otherwise a failure rejects with an Error that says why.
  */
 export async function restoreBackup(
   config: Config,
   { token, founders }: Plan,
   source: BackupLookout,
   log: Logger,
-): Promise<void> {
+): Promise<boolean> {
   const [own] = founders;
   const failure = (why: string): Error => new Error(`cannot restore ${source.address}: ${why}`);
   if (source.state !== "present") throw failure(source.problem ?? "it holds no backup");
-  const timeline = chooseTimeline(source.archived, founders.map(({ peerUrl }) => peerUrl));
-  if (Array.isArray(timeline)) throw failure(`it holds several clusters (${timeline.join(", ")})`);
+  const isAmbiguous = (): boolean =>
+    source.state === "present" &&
+    Array.isArray(chooseTimeline(source.archived, founders.map(({ peerUrl }) => peerUrl)));
+  if (isAmbiguous()) return false;
   const { dataDir, walDir, isWalDirDedicated } = config;
   // Use a unique directory, because the restore process of a killed member may still be writing to an earlier one.
   const staging = `${dataDir}/restoring/${randomUUID()}`;
@@ -178,6 +180,9 @@ export async function restoreBackup(
     ...["--initial-advertise-peer-urls", own.peerUrl, ...stagedWal === undefined ? [] : ["--wal-dir", stagedWal]],
   ], 0);
   if (problem !== undefined) {
+    // The command lists the backup itself, and a copy of the cluster may have written to it since the last listing.
+    await source.refresh(0);
+    if (isAmbiguous()) return false;
     throw failure(
       `${problem}\nA member's flag for --to-last-readable is --restore-to-last-readable. To restore by hand, first ` +
         "stop all members and move their data directories away.",
@@ -198,6 +203,7 @@ export async function restoreBackup(
   const { result, caveats } = JSON.parse(output) as { result: string; caveats: string[] };
   log.info("restored the backup", { result }, "notable");
   for (const caveat of caveats) log.warn("the restored backup is incomplete", { reason: caveat });
+  return true;
 }
 
 /** Runs `keelson backup ...`. A `timeout` of 0 is none. */

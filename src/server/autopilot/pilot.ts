@@ -148,7 +148,11 @@ export class Pilot {
     const { plan, disk, stage } = this.#state.record;
     if (plan?.restores && !this.#state.hasWal) {
       await this.#backups.refreshSource(BACKUP_READ_INTERVAL_MS);
-      await restoreBackup(config, plan, this.#backups.source, log);
+      if (!await restoreBackup(config, plan, this.#backups.source, log)) {
+        // The other founders only join a restored cluster, so none has acted on the plan, and it can be given up.
+        await this.#state.save({ disk, stage: "empty" });
+        return await this.prepare(onWait);
+      }
     }
     this.#backups.forget();
     // The backup is read while the data is opened.

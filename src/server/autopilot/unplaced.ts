@@ -2,17 +2,20 @@
 
 import { condition, conditionOf } from "../../base/conditions/condition.ts";
 import { parseUrls } from "../../cluster/membership/mod.ts";
-import { placeMember, type Settings, UnplacedError } from "../../config/mod.ts";
+import { type MembersIn, placeMember, type Settings, UnplacedError } from "../../config/mod.ts";
 import { OperationsServer } from "../../http/mod.ts";
 import { sleep } from "../../io/clock.ts";
 import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { waitingPage } from "./metrics.ts";
 
 const RETRY_MS = 500;
+/** How long a member waits for a DNS record that may be outdated. Kubernetes' resolver caches one for 30 s. */
+const PATIENCE_MS = 60_000;
 
 /** Derives the member's name, data directory and URLs from `--cluster-peers`, if that is set. See `placeMember`. */
-export function findPlace(settings: Settings): Promise<void> {
-  return placeMember(settings, async (dataDir) => (await import("./recorded_members.ts")).recordedMembers(dataDir));
+export function findPlace(settings: Settings, isPatient: boolean = false): Promise<void> {
+  const membersIn: MembersIn = async (dataDir) => (await import("./recorded_members.ts")).recordedMembers(dataDir);
+  return placeMember(settings, membersIn, undefined, isPatient);
 }
 
 /** `onWait` gets each new reason. Meanwhile the cleartext `--listen-metrics-urls` serve probes and metrics. */
@@ -22,10 +25,11 @@ export async function awaitPlacement(
   place: typeof findPlace = findPlace,
 ): Promise<void> {
   let monitoring: OperationsServer | undefined;
+  const endMs = systemClock.monotonicMs() + PATIENCE_MS;
   try {
     for (let said = "";; await sleep(systemClock, RETRY_MS)) {
       try {
-        return await place(settings);
+        return await place(settings, systemClock.monotonicMs() < endMs);
       } catch (error) {
         if (!(error instanceof UnplacedError)) throw error;
         monitoring ??= await openMonitoring(settings);

@@ -74,6 +74,12 @@ test("an unknown KEELSON_ variable is reported, except those that Kubernetes set
   expect(notes.map(({ fields }) => fields?.advice)).toEqual(["use ETCD_DATA_DIR", "use KEELSON_BACKUP_TO"]);
 });
 
+test("the variables of a Service named etcd are reported without advice", () => {
+  const ofService = { ETCD_PORT: "tcp://a:1", ETCD_SERVICE_HOST: "a", ETCD_PORT_2379_TCP_ADDR: "a" };
+  const notes = notesOf(readEnvironment, { ...ofService, ETCD_CROS: "*" });
+  expect(notes.map(({ fields }) => fields?.advice)).toEqual([undefined, undefined, undefined, "use ETCD_CORS"]);
+});
+
 test.each([
   ["ETCD_SECRET_FILE", "KEELSON_SECRET_FILE"],
   ["KEELSON_SECRET", "KEELSON_SECRET_FILE"],

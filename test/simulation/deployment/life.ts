@@ -34,7 +34,7 @@ export function runDeployment({ seed, tellsStory }: SeedOptions, features: reado
   const violations: string[] = [];
   site.lab.start(() => new Life(site, random.branch("life")).live().then(() => 0));
   try {
-    const isOver = (): boolean => site.lab.exit !== undefined || site.violation !== undefined || site.hasMetKnownLimit;
+    const isOver = (): boolean => site.lab.exit !== undefined || site.violation !== undefined;
     if (!site.cloud.run(isOver, LIFE_MS_MAX)) violations.push("the life does not end");
   } catch (error) {
     site.fail("crash", `${error instanceof Error ? error.stack : error}`);

@@ -30,7 +30,7 @@ export class Machine {
   mistyped: Machine | undefined;
   /** It has started empty with a list of only itself, which it takes for a service. So it has advertised its address. */
   hasStartedAlone = false;
-  /** Its member has looked for itself in a list while DNS gave this machine's address for another entry. */
+  /** Its member, which has data, has looked for itself in a list while DNS gave its address for another entry. */
   hasStartedMistaken = false;
   readonly #site: Site;
   #process: Process | undefined;
@@ -114,7 +114,7 @@ export class Machine {
     if (this.process !== undefined || !this.#isWanted || this.#holdCount > 0) return;
     const site = this.#site;
     site.tell(() => `${this.name} starts at ${this.computer.address}`);
-    this.hasStartedMistaken = site.setup.discovery === "list" &&
+    this.hasStartedMistaken = site.setup.discovery === "list" && this.hasData && site.setup.hasShortHostNames &&
       site.dnsCache.mistakes(this.name, this.computer.address);
     this.#process = startCommand(this.computer, this.#flags(), { isServer: true });
     this.#process.onExit(site.lab, () => setTimeout(() => this.#start(), RESTART_MS));

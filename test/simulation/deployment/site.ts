@@ -5,7 +5,6 @@ import type { Init, Method } from "../../../src/client/messages/mod.ts";
 import { Caller, EtcdError } from "../../../src/client/mod.ts";
 import type { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { FAULT_TEXT, QUARANTINE_TEXT } from "../../harness/fault_texts.ts";
-import { expectedFailureOf } from "../../harness/known_limits.ts";
 import { Cloud, type CommandResult, Computer, type Exit, type LogLine, Process } from "../os/mod.ts";
 import { resultOf, startCommand } from "../os/mod.ts";
 import { Coverage } from "../world/coverage.ts";
@@ -57,11 +56,7 @@ export class Site {
   actionCount = 0;
   /** The highest limit under which a member of `machines` has run. */
   memoryLimitMax = 0;
-  /** The `generation` in which `staging` has started. */
-  stagingGeneration = 0;
   violation: Violation | undefined;
-  /** Whether the run has ended with an expected failure, from which no member recovers by itself. */
-  hasMetKnownLimit = false;
   readonly #callers = new Map<string, Caller>();
 
   constructor(setup: Setup, random: Random, tellsStory: boolean) {
@@ -210,13 +205,6 @@ export class Site {
       this.fail("harm", `a member is held, although no data is in conflict: ${text()}`);
     }
     if (level !== "fatal") return;
-    // Only a cluster that began after the copy can look like its replacement in one listing, and not in the next.
-    const hasOlderCopy = this.generation > this.stagingGeneration && this.staging?.onlyReadsBackup === false;
-    if (hasOlderCopy && /cannot restore .* it holds several clusters/.test(text())) {
-      this.coverage.count(expectedFailureOf("A copy writes to the original's backup"));
-      this.hasMetKnownLimit = true;
-      return;
-    }
     const lapse = EXITS.find(([error]) => error.test(text()))?.[1];
     if (lapse === undefined || !this.excuses(lapse, computer)) this.fail("crash", `${text()} (${args[0]})`);
   }

@@ -20,7 +20,6 @@ async function startStaging({ site, random }: Scene): Promise<void> {
   const restoresItself = staging.onlyReadsBackup || site.setup.restoresIfEmpty;
   if (!restoresItself && !await restore(site, staging, "backup")) return staging.disable();
   site.staging = staging;
-  site.stagingGeneration = site.generation;
   staging.enable();
   const write = async (): Promise<never> => {
     for (let number = 0;; number++) {
