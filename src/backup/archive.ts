@@ -169,12 +169,13 @@ export class Archive {
       if ((await timeline.bases((error) => damage ??= error)).length > 0) return found;
     }
     if (damage === undefined) return "absent";
-    throw new BackupError(
-      `cannot read ${this.address}: ${damage.message}\n` +
-        "An encrypted backup needs the --backup-key-file that it was written with, and an unencrypted one needs none.\n" +
-        "To begin encrypting, back up to a new URL (--backup-to), and then delete the unencrypted backup.",
-      { cause: damage },
-    );
+    // Nothing can be read, so a missing or wrong key is far more likely than damage. Only a key causes an ObjectsError.
+    const advice = damage instanceof DamagedObjectError
+      ? "it seems to be encrypted\nPass the --backup-key-file that it was written with. If it was written without one, " +
+        "its archive.json and all manifests have been lost or altered."
+      : "it cannot be decrypted with this key\nPass the --backup-key-file that it was written with, or none if it is " +
+        "not encrypted. To begin encrypting, or to change the key, back up to a new URL (--backup-to).";
+    throw new BackupError(`cannot read ${this.address}: ${advice}`, { cause: damage });
   }
 
   async #readFormat(): Promise<number | undefined> {

@@ -11,6 +11,7 @@
  *         entries/<index>.json                       points to a chunk that has this entry; for 0, to the first base
  *         entries/base-<index>-<ms>.json             points to the next base, and outlasts both
  *         verified/<index>.json                      `verify` replayed the log up to this base, and got the same state
+ *         verified/<index>-read.json                 `verify` found no problem in a timeline that had only this base
  *     <cluster>/                                     format 1, never written any more
  *         base/<index>/..., log/<first>-<last>.log, verified/<index>.json
  *

@@ -37,6 +37,8 @@ import {
 } from "./names.ts";
 import { basesFrom, readPointer } from "./pointers.ts";
 
+const READ_SUFFIX = "-read.json";
+
 export interface ArchiveParts extends Tools {
   readonly objects: Objects;
   readonly log: Logger;
@@ -166,16 +168,19 @@ export class Timeline {
     throw new ObjectsError("away", `${objects.address} did not return ${name} as it was written; removed it`);
   }
 
-  /** Records that replaying the log up to `index` produced the same state as the base at that index. */
-  async storeVerified(index: number, facts: Record<string, unknown>): Promise<void> {
-    const name = `${this.name.folder}/verified/${indexText(index)}.json`;
-    await this.parts.objects.create(name, encodeJson({ format: FORMAT, ...facts }));
+  /**
+   * Records that replaying the log up to `index` produced the same state as the base at that index, whose `digest` is
+   * given. Without one, it records only that the base and the log after it could be replayed.
+   */
+  async storeVerified(index: number, digest?: object): Promise<void> {
+    const name = `${this.name.folder}/verified/${indexText(index)}${digest ? ".json" : READ_SUFFIX}`;
+    await this.parts.objects.create(name, encodeJson({ format: FORMAT, ...digest }));
   }
 
-  /** Indexes of the bases that `verify` has proven. */
-  async verified(): Promise<number[]> {
+  /** Indexes of the bases that `verify` has proven, or with `orRead` also of those that it could only replay. */
+  async verified({ orRead = false }: { orRead?: boolean } = {}): Promise<number[]> {
     const found = await this.list("verified/");
-    return found.flatMap(({ name }) => numberOf(name) ?? []);
+    return found.flatMap(({ name }) => numberOf(orRead ? name.replace(READ_SUFFIX, ".json") : name) ?? []);
   }
 
   async #read(name: string, sizeMax?: number): Promise<Uint8Array> {

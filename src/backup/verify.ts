@@ -70,6 +70,10 @@ export async function verifyRecording(
       report("note", `${describe(base)} has expired while it was being read`);
     } else for (const text of faults) report("problem", text);
   }
+  // A single base has no predecessor that could prove it, but the operator should see that it has been checked.
+  if (problems.size === 0 && bases.length === 1 && !timeline.isFormat1) {
+    await record(recording, bases[0], undefined, report);
+  }
   return problems.size === 0;
 }
 
@@ -97,11 +101,11 @@ function agrees(base: Manifest, digest: StateDigest, replayed: StateDigest, repo
 async function record(
   { timeline }: Recording,
   base: Manifest,
-  digest: StateDigest,
+  digest: StateDigest | undefined,
   report: Report,
 ): Promise<boolean> {
   try {
-    await timeline.storeVerified(base.index, { ...digest });
+    await timeline.storeVerified(base.index, digest);
     return true;
   } catch (error) {
     if (!(error instanceof ObjectsError)) throw error;

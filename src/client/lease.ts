@@ -1,3 +1,4 @@
+import { timerDelay } from "../base/time/timers.ts";
 import { markAsHandle } from "../base/handle.ts";
 import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
@@ -6,7 +7,7 @@ import { Lines } from "./lines.ts";
 import { KeelsonLease, Lease as LeaseService, type LeaseKeepAliveResponse } from "./messages/mod.ts";
 import { CALL, SECONDS } from "./options.ts";
 import { randomId } from "./transport.ts";
-import { listen, pause, TIMER_MS_MAX, unlisten } from "./waiting.ts";
+import { listen, pause, unlisten } from "./waiting.ts";
 
 /** Milliseconds before a renewal that has failed is tried again. */
 const RENEWAL_RETRY_MS = 250;
@@ -134,8 +135,7 @@ export class Lease implements AsyncDisposable {
     clearTimeout(this.#timer);
     this.#failure = undefined;
     this.#untilMs = askedMs + ttl * 1000;
-    const leftMs = Math.min(TIMER_MS_MAX, this.#untilMs - performance.now());
-    this.#timer = setTimeout(() => this.#end(gone(this.#failure)), Math.max(0, leftMs));
+    this.#timer = setTimeout(() => this.#end(gone(this.#failure)), timerDelay(this.#untilMs - performance.now()));
   }
 
   async #keepAlive(): Promise<void> {

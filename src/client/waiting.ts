@@ -1,9 +1,7 @@
 /** Waits that an AbortSignal can cancel. */
 
+import { timerDelay } from "../base/time/timers.ts";
 import { abortError } from "./error.ts";
-
-/** The longest delay of `setTimeout`. With a longer one, the timer would fire at once. */
-export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** A wait ends when any of these is aborted. Unlike `AbortSignal.any`, a list leaks nothing on a long-lived signal. */
 export type Signals = readonly (AbortSignal | undefined)[];
@@ -47,7 +45,7 @@ export function unlisten(signal: AbortSignal | undefined, onAbort: () => void): 
 export async function pause(ms: number, ...signals: Signals): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const waited = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, Math.max(0, Math.min(TIMER_MS_MAX, ms * (0.9 + 0.2 * Math.random()))));
+    timer = setTimeout(resolve, timerDelay(ms * (0.9 + 0.2 * Math.random())));
   });
   try {
     await unlessAborted(waited, ...signals);

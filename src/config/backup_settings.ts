@@ -12,6 +12,8 @@ const DURATIONS = ["backup-interval", "backup-base-interval", "backup-retention"
 
 export interface BackupSettings {
   readonly address: string;
+  /** The path of the encryption key; empty if the backup is not encrypted. */
+  readonly keyFile: string;
   /** The arguments for the archiver's command, `backup run`. */
   readonly args: readonly string[];
 }
@@ -30,7 +32,7 @@ export function readBackup(settings: Settings): BackupSettings | undefined {
   const args = set.filter((name) => settings.value(name) !== "").flatMap((
     name,
   ) => [`--${name}`, `${settings.value(name)}${isDuration(name) ? "ms" : ""}`]);
-  return { address, args: ["--to", address, ...args] };
+  return { address, keyFile: settings.string("backup-key-file"), args: ["--to", address, ...args] };
 }
 
 /** Returns the flag's value as a URL, or "" if it is empty. Throws an Error unless it is a backup URL or a path. */

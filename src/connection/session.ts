@@ -1,6 +1,7 @@
 /** The context of a running command: its settings, its client and its output format. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { timeoutSignal } from "../io/system/clock/mod.ts";
 import { type Caller, type CallOptions, EtcdError } from "../client/mod.ts";
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
 import { type Init, Maintenance, type Method } from "../client/messages/mod.ts";
@@ -56,7 +57,7 @@ export class Session {
   /** Authenticates now, if the client needs to log in. Throws a CommandError if that fails. */
   async logIn(): Promise<void> {
     const { dialTimeoutMs, commandTimeoutMs } = this.settings;
-    const headers = this.caller.headers(AbortSignal.timeout(Math.max(dialTimeoutMs, commandTimeoutMs)));
+    const headers = this.caller.headers(timeoutSignal(Math.max(dialTimeoutMs, commandTimeoutMs)));
     await this.checked(this.#announced(headers), ExitCode.BAD_CONNECTION);
   }
 
@@ -90,7 +91,7 @@ export class Session {
   }
 
   deadline(): CallOptions {
-    return { signal: AbortSignal.timeout(this.settings.commandTimeoutMs), waitsForReady: true };
+    return { signal: timeoutSignal(this.settings.commandTimeoutMs), waitsForReady: true };
   }
 
   /** Turns an EtcdError into a CommandError with `code`. */

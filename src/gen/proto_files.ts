@@ -1618,6 +1618,9 @@ message Backup {
   string location = 8;
   // The number of failed attempts to store something since the member started. Its server log has the errors.
   int64 failure_count = 9;
+  // The path of --backup-key-file; empty if the backup is not encrypted. It is "KEY_FILE" unless the caller is an
+  // administrator.
+  string key_file = 10;
 }
 
 enum Severity {

@@ -187,6 +187,33 @@ test("an archiver with a key leaves an unencrypted archive alone, and advises a 
   await world.server.stop();
 });
 
+test("without its key, an encrypted archive is neither called damaged nor recommended for deletion", async () => {
+  const world = await BackupWorld.start(8), { objects } = world;
+  world.archiver = world.makeArchiver({ objects: new SealedObjects(objects, new Uint8Array(32).fill(1)) });
+  await world.pass(5, 1);
+  for (const wrong of [objects, new SealedObjects(objects, new Uint8Array(32).fill(2))]) {
+    world.archiver = world.makeArchiver({ objects: wrong });
+    await world.pass(1, 1);
+  }
+  const advice = expect.stringContaining("Pass the --backup-key-file that it was written with");
+  expect(world.failures).toEqual([advice, advice]);
+  expect(world.failures.join()).not.toMatch(/damaged|delete/);
+  await world.server.stop();
+});
+
+test("a single base counts as verified after a verification, but not as proven", async () => {
+  const world = await BackupWorld.start(10);
+  await world.pass(5, 1);
+  const [recording] = await world.recordings();
+  expect(world.archiver.statistics.verifiedMs).toBe(0);
+  expect(await world.server.clock.run(verifyRecording(recording, world.loadParts, () => {}))).toBe(true);
+  world.startArchiver();
+  await world.pass(2);
+  expect(world.archiver.statistics.verifiedMs).toBe(recording.bases[0].ms);
+  expect(await recording.timeline.verified()).toEqual([]);
+  await world.server.stop();
+});
+
 test("a timeline of a million chunks can be listed", async () => {
   const world = await BackupWorld.start(9);
   await world.pass(1);

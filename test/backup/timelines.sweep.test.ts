@@ -199,3 +199,33 @@ test("a damaged base is not taken for expired because the log before it is remov
     );
   await world.server.stop();
 });
+
+test("a clock that is a year ahead at the archiver's start removes no base", async () => {
+  const world = await BackupWorld.start(12, { baseIntervalMs: 5000, retentionMs: 3_600_000 });
+  await world.pass(15, 1);
+  const bases = world.names("base.json"), yearMs = 365 * 86_400_000;
+  expect(bases.length).toBeGreaterThan(1);
+  world.jumpClock(yearMs);
+  world.startArchiver();
+  await world.pass(10, 1);
+  world.jumpClock(-yearMs);
+  await world.pass(10, 1);
+  expect(world.names("base.json").length).toBeGreaterThan(bases.length);
+  expect(world.names("base.json")).toEqual(expect.arrayContaining(bases));
+  await world.archive(true);
+  await world.expectNewest();
+  await world.server.stop();
+});
+
+test("old bases expire although the archiver keeps restarting", async () => {
+  const world = await BackupWorld.start(13, { baseIntervalMs: 5000, retentionMs: 20_000 });
+  await world.pass(1, 1);
+  const [first] = world.names("base.json");
+  for (let restart = 0; restart < 6; restart++) {
+    await world.pass(8, 1);
+    await world.archive(true);
+    world.startArchiver();
+  }
+  expect(world.names("base.json")).not.toContain(first);
+  await world.server.stop();
+});

@@ -302,6 +302,7 @@ test("a backup has a place, and the archiver gets the flags that were given", ()
   const args = ["--backup-to=s3://bucket/prod", "--backup-interval=5s", "--backup-hold-bytes=100"];
   expect(configOf(args).backup).toEqual({
     address: "s3://bucket/prod",
+    keyFile: "",
     args: ["--to", "s3://bucket/prod", "--backup-interval", "5000ms", "--backup-hold-bytes", "100"],
   });
   expect(() => configOf(["--backup-interval=5s"])).toThrow("--backup-interval needs --backup-to");

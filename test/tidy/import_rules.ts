@@ -60,7 +60,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
     ],
     isAtEdge: true,
   },
-  "io/system": { imports: ["base", "io"], packages: "any", isAtEdge: true },
+  "io/system/clock": { imports: ["base", "io"], isAtEdge: true },
+  "io/system": { imports: ["base", "io", "io/system/clock"], packages: "any", isAtEdge: true },
 
   "transport/tls": { imports: ["base", "io", "io/watched"], isAtEdge: true },
   "transport/tokens": { imports: ["base", "io", "io/outbound"], packages: ["jose"], isAtEdge: true },
@@ -153,7 +154,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "http/call": { imports: ["base", "io", ...RPC, "gen", "http/exchange"], isAtEdge: true },
   "http/routes": {
-    imports: ["base", "io", ...RPC, "gen", "transport/http1", "api", "http/exchange", "http/call"],
+    imports: ["base", "io", "io/system/clock", ...RPC, "gen", "transport/http1", "api", "http/exchange", "http/call"],
     packages: "any",
     isAtEdge: true,
   },
@@ -236,12 +237,21 @@ export const RULES: Readonly<Record<string, Rule>> = {
     isAtEdge: true,
   },
   "config/discovery": {
-    imports: ["base", "io", "transport/tls", "cluster/membership", ...CLIENT, "config"],
+    imports: ["base", "io", "io/system/clock", "transport/tls", "cluster/membership", ...CLIENT, "config"],
     isAtEdge: true,
   },
   "connection/remedies": { imports: ["base"] },
   connection: {
-    imports: ["base", "io", "transport/tls", ...CLIENT, ...TERMINAL, "config/discovery", "connection/remedies"],
+    imports: [
+      "base",
+      "io",
+      "io/system/clock",
+      "transport/tls",
+      ...CLIENT,
+      ...TERMINAL,
+      "config/discovery",
+      "connection/remedies",
+    ],
     isAtEdge: true,
   },
   "server/backup": {
@@ -289,6 +299,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
         "base",
         "io",
         "io/system",
+        "io/system/clock",
         "io/stores",
         "io/outbound",
         ...RPC,

@@ -187,7 +187,8 @@ export class Overviews {
 }
 
 function withoutLocation<Message extends Pick<MemberState, "backup">>(message: Message): Message {
-  return { ...message, backup: message.backup && { ...message.backup, location: "" } };
+  const { backup } = message;
+  return { ...message, backup: backup && { ...backup, location: "", keyFile: backup.keyFile && "KEY_FILE" } };
 }
 
 /** Merges the autopilot events of all members. Only the current leader acts, so no single member knows every action. */

@@ -11,6 +11,7 @@
 import { hex } from "../../base/bytes.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
+import { AgeClock } from "../../io/age_clock.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import { LogGoneError, WalError } from "../../storage/wal/mod.ts";
 import { Archive } from "../archive.ts";
@@ -75,8 +76,9 @@ export class Archiver {
   readonly #lateness: Lateness;
   readonly #grace: RetentionGrace;
   readonly #checkMs: number;
-  /** The offset between the wall clock and the monotonic clock when the archiver started. */
-  readonly #clockOffsetMs: number;
+  readonly #ages: AgeClock;
+  /** The newest time that the backup could restore when this archiver first read it; Infinity if it had none. */
+  #lastRunMs: number | undefined;
   #standby: Standby;
   #isOnDuty = false;
   /** Set if another archiver is stuck. This one then stores its next chunk at once, so that the other yields. */
@@ -112,7 +114,7 @@ export class Archiver {
     this.#lateness = new Lateness(options);
     this.#grace = new RetentionGrace(options);
     this.#checkMs = Math.min(CHECK_INTERVALS * intervalMs, CHECK_MS);
-    this.#clockOffsetMs = clock.wallMs() - clock.monotonicMs();
+    this.#ages = new AgeClock(clock);
     this.#standby = this.#newStandby();
   }
 
@@ -315,6 +317,7 @@ export class Archiver {
   async #resume(poll: Poll, waitMs: number | undefined): Promise<Writer | Discontinuity> {
     const { timeline: newest } = await this.#archive.newestTimeline(poll.run.cluster);
     this.#newestFolder = newest?.name.folder;
+    if (newest === undefined) this.#lastRunMs ??= Infinity;
     const previous = this.#previous?.end.timeline;
     const isOwnOlder = this.#previous?.run === poll.run && previous!.name.folder !== newest?.name.folder;
     let reason: Discontinuity | undefined;
@@ -334,6 +337,7 @@ export class Archiver {
     const previous = this.#previous?.end.timeline.name.folder === folder ? this.#previous : undefined;
     try {
       const found = await findEnd(timeline, previous?.checkedIndex ?? Infinity);
+      this.#lastRunMs ??= found.end.vouched.note[2];
       // If the timeline seems to be ahead of the member, poll again: the status may just predate the listing.
       const endsLater = poll.status.appliedIndex < found.end.position.index;
       const latest = endsLater && waitMs !== undefined
@@ -460,10 +464,9 @@ export class Archiver {
   }
 
   #removeExpired(timeline: Timeline): void {
-    const { clock, log, retentionMs } = this.#options;
+    const { log, retentionMs } = this.#options;
     if (this.#grace.postponesRemoval()) return;
-    // A clock that jumps forward must not make everything expire.
-    const cutoffMs = Math.min(clock.wallMs(), clock.monotonicMs() + this.#clockOffsetMs) - retentionMs;
+    const cutoffMs = this.#ages.nowMs(this.#lastRunMs ?? 0) - retentionMs;
     this.#upkeep.start("removal", async () => {
       await removeExpired(this.#archive, timeline, cutoffMs);
       this.#survey.atMs = -Infinity;
@@ -473,7 +476,7 @@ export class Archiver {
   async #surveyTimeline(timeline: Timeline): Promise<void> {
     const atMs = this.#options.clock.monotonicMs();
     if (atMs - this.#survey.atMs < SURVEY_MS) return;
-    const verified = await timeline.verified();
+    const verified = await timeline.verified({ orRead: true });
     const bases = (await timeline.list("base/")).flatMap(({ name }) => parseManifestName(name) ?? []);
     const verifiedMs = bases.findLast(({ index }) => verified.includes(index))?.ms ?? 0;
     this.#survey = { firstMs: bases[0]?.ms ?? 0, verifiedMs, atMs };

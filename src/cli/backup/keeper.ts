@@ -1,6 +1,6 @@
 /** Runs an archiver until it is stopped, and retries after every failure. */
 
-import { setTimeout as sleep } from "node:timers/promises";
+import { pause } from "../../io/system/clock/mod.ts";
 import type { Archiver } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAST_ROUND_MS, BACKUP_POLL_MS, BACKUP_RETRY_MS, BACKUP_RETRY_MS_MAX } from "../../base/limits.ts";
@@ -91,8 +91,4 @@ export async function keepBackup(
   const isComplete = await Promise.race([finished, pause(BACKUP_LAST_ROUND_MS, ended.signal).then(() => false)]);
   ended.abort();
   return isComplete ? undefined : problem;
-}
-
-export function pause(ms: number, stop: AbortSignal): Promise<void> {
-  return sleep(ms, undefined, { signal: stop }).catch(() => {});
 }

@@ -1,5 +1,6 @@
 /** Gives the archiver a member's status and database over gRPC. */
 
+import { timeoutSignal } from "../../io/system/clock/mod.ts";
 import type { BackupSource } from "../../backup/mod.ts";
 import { Cluster, KV, Maintenance, type Member } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
@@ -31,8 +32,8 @@ export function memberSource(session: Pick<Session, "caller" | "deadline">): Bac
   };
   return {
     async status(waitMs) {
-      const confirmed = await read(AbortSignal.timeout(waitMs)).catch(() => undefined);
-      const signal = confirmed === undefined ? AbortSignal.timeout(Math.max(waitMs, 1000)) : session.deadline().signal!;
+      const confirmed = await read(timeoutSignal(waitMs)).catch(() => undefined);
+      const signal = confirmed === undefined ? timeoutSignal(Math.max(waitMs, 1000)) : session.deadline().signal!;
       const response = await caller.call(Maintenance.status, {}, { signal });
       const { cluster_id: clusterId, member_id: memberId, revision } = response.header!;
       const connection = connectionOf();

@@ -3,11 +3,11 @@
  * outage, and then resumes with the object that failed, so that a restore does not lose what it has loaded.
  */
 
-import { Backoff } from "../../base/backoff.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { type Objects, ObjectsError, type StoredObject } from "../../io/objects.ts";
 import { type Console, Interruption } from "../../terminal/command_line/mod.ts";
-import { pause } from "./keeper.ts";
+import { pause } from "../../io/system/clock/mod.ts";
 
 const OUTAGE_MS_MAX = 900_000;
 const PAUSE_MS = 1000;

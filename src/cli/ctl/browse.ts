@@ -1,5 +1,6 @@
 /** Implements the `ls` and `history` commands. */
 
+import { timeoutSignal } from "../../io/system/clock/mod.ts";
 import { concatBytes, latin1 } from "../../base/bytes.ts";
 import { goQuoted } from "../../base/text/go_syntax.ts";
 import { keyText } from "../../base/text/key_text.ts";
@@ -161,7 +162,7 @@ async function openInspection(invocation: Invocation, key: Uint8Array, instead: 
       }),
     );
   const ask = ({ caller, settings }: Session) =>
-    caller.call(Inspect.whoAmI, {}, { signal: AbortSignal.timeout(settings.commandTimeoutMs) });
+    caller.call(Inspect.whoAmI, {}, { signal: timeoutSignal(settings.commandTimeoutMs) });
   await catchUp(first);
   if (await ask(first).then(() => true, (error: EtcdError) => error.status !== "UNIMPLEMENTED")) return first;
   const others = endpoints.map((endpoint) => first.at(endpoint));

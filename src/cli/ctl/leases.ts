@@ -1,6 +1,6 @@
 /** Implements the `lease` commands. */
 
-import { setTimeout as sleep } from "node:timers/promises";
+import { pause } from "../../io/system/clock/mod.ts";
 import { parseDuration } from "../../base/text/duration.ts";
 import { renew } from "../../client/mod.ts";
 import { Lease } from "../../client/messages/mod.ts";
@@ -56,7 +56,7 @@ export async function keepAlive(invocation: Invocation): Promise<void> {
     if (response.TTL <= 0n) break;
     session.show("keepAlive", { response });
     if (isOnce) return;
-    await sleep(Number(response.TTL) * 1000 / 3);
+    await pause(Number(response.TTL) * 1000 / 3);
   }
   if (session.display.format === "simple") {
     invocation.console.out(`lease ${leaseIdText(id)} expired or revoked.\n`);

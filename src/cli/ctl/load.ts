@@ -1,6 +1,6 @@
 /** A load generator: runs concurrent clients, at full speed or at a given rate, and records latencies and errors. */
 
-import { setTimeout as sleep } from "node:timers/promises";
+import { pause } from "../../io/system/clock/mod.ts";
 import { type Caller, EtcdError } from "../../client/mod.ts";
 import { Latencies } from "./latencies.ts";
 import { openCaller, type Session } from "../../connection/mod.ts";
@@ -54,7 +54,7 @@ export async function runLoad(
       // After a slow period the load catches up with its schedule, but by at most one request per client.
       dueMs = Math.max(dueMs + intervalMs, performance.now() - clientCount * intervalMs);
       const waitMs = dueMs - performance.now();
-      if (intervalMs > 0 && waitMs > 0) await sleep(waitMs);
+      if (intervalMs > 0 && waitMs > 0) await pause(waitMs);
       const beganMs = performance.now();
       if (beganMs >= untilMs || signal.aborted) return;
       try {

@@ -1,5 +1,6 @@
 /** Implements the `lock` and `elect` commands. */
 
+import { timeoutSignal } from "../../io/system/clock/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { rawBytes, rawText } from "../../base/text/raw_text.ts";
 import { Candidacy, EtcdError, grant, observeLeader } from "../../client/mod.ts";
@@ -93,7 +94,7 @@ async function holding(
   work: ((held: Held) => Promise<number>) | undefined,
 ): Promise<number> {
   const interrupted = new Interruption(console).signal;
-  const timeout = timeoutMs > 0 ? AbortSignal.timeout(timeoutMs) : undefined;
+  const timeout = timeoutMs > 0 ? timeoutSignal(timeoutMs) : undefined;
   const signal = timeout === undefined ? interrupted : AbortSignal.any([interrupted, timeout]);
   const explainTimeout = (error: unknown): never => {
     if (!timeout?.aborted) throw error;

@@ -1,5 +1,6 @@
 /** The past changes of all keys below a prefix. A watch delivers them, since a listing would miss the deleted keys. */
 
+import { timerDelay } from "../../base/time/timers.ts";
 import { type Change, type HistoryResponse, Inspect, KV } from "../../client/messages/mod.ts";
 import { EtcdError, prefixRange, watchResponses } from "../../client/mod.ts";
 import type { Session } from "../../connection/mod.ts";
@@ -45,7 +46,10 @@ async function replay(
   count: number,
 ): Promise<Change[] | bigint> {
   const changes: Change[] = [], stalled = new AbortController();
-  const deadline = setTimeout(() => stalled.abort(new DOMException("", "TimeoutError")), settings.commandTimeoutMs);
+  const deadline = setTimeout(
+    () => stalled.abort(new DOMException("", "TimeoutError")),
+    timerDelay(settings.commandTimeoutMs),
+  );
   const asking = setInterval(() => caller.watches.requestProgress(), PROGRESS_INTERVAL_MS);
   try {
     for await (const response of watchResponses(caller, { ...create, fragment: true }, { signal: stalled.signal })) {

@@ -1,5 +1,6 @@
 /** `snapshot save` downloads a member's current database to a local file. */
 
+import { timeoutSignal } from "../../io/system/clock/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { DiskError, type File } from "../../io/disk.ts";
@@ -41,7 +42,7 @@ export async function saveSnapshot(invocation: Invocation): Promise<number> {
   const [path] = paths;
   const interruption = new Interruption(console);
   const timeout = settings.isCommandTimeoutSet
-    ? AbortSignal.timeout(settings.commandTimeoutMs)
+    ? timeoutSignal(settings.commandTimeoutMs)
     : new AbortController().signal;
   try {
     const version = await save(path, session, console, AbortSignal.any([interruption.signal, timeout]));

@@ -1,5 +1,6 @@
 /** Fetches cluster-wide data from any Keelson member: conditions, autopilot actions, and the usage of namespaces. */
 
+import { timeoutSignal } from "../../io/system/clock/mod.ts";
 import { asConditions, isAutopilots } from "../../base/conditions/condition.ts";
 import { fromRefusal } from "../../base/conditions/older_texts.ts";
 import { parseJson } from "../../base/text/json_text.ts";
@@ -44,7 +45,7 @@ async function askAny<Result>(
   try {
     return await ask(
       caller,
-      AbortSignal.timeout(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX),
+      timeoutSignal(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX),
     );
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;

@@ -1,6 +1,6 @@
 /** `keelson status`: the cluster on one screen, once or as it changes. */
 
-import { setTimeout as sleep } from "node:timers/promises";
+import { pause } from "../../io/system/clock/mod.ts";
 import { STATUS_INTERVAL_MS } from "../limits.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { summaryOf } from "../../cluster/membership/mod.ts";
@@ -55,7 +55,7 @@ async function watchStatus(session: Session, console: Console): Promise<number> 
     while (!signal.aborted) {
       const text = await screenNow(session, style);
       console.out(isOutputTerminal ? inPlace(text) : `${text}\n`);
-      await sleep(STATUS_INTERVAL_MS, undefined, { signal }).catch(() => {});
+      await pause(STATUS_INTERVAL_MS, signal);
     }
     return ExitCode.SUCCESS;
   } finally {

@@ -1,5 +1,6 @@
 /** Collects the current status of every member of a cluster. */
 
+import { timeoutSignal } from "../../io/system/clock/mod.ts";
 import {
   type Condition,
   condition,
@@ -63,7 +64,7 @@ export interface Survey extends ClusterHealth {
 export async function survey(settings: ClientSettings): Promise<Survey> {
   const caller = openCaller(settings);
   try {
-    const deadline = () => ({ signal: AbortSignal.timeout(settings.commandTimeoutMs) });
+    const deadline = () => ({ signal: timeoutSignal(settings.commandTimeoutMs) });
     const first = await caller.call(Cluster.memberList, { linearizable: false }, deadline());
     const lists = listsMembers(first)
       ? [first]
@@ -106,7 +107,7 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
 async function listAt(endpoint: string, settings: ClientSettings): Promise<MemberList | Stray> {
   const own = { ...settings, endpoints: [endpoint], dialTimeoutMs: 0 }, caller = openCaller(own);
   try {
-    const signal = AbortSignal.timeout(settings.commandTimeoutMs);
+    const signal = timeoutSignal(settings.commandTimeoutMs);
     const response = await caller.call(Cluster.memberList, { linearizable: false }, { signal });
     if (listsMembers(response)) return response;
     const proxy = conditionOf("ENDPOINT_IS_PROXY");
@@ -169,7 +170,7 @@ function strayFor(endpoint: string, conflict: Condition): Stray {
 
 async function ask(settings: ClientSettings): Promise<EndpointStatus | Failure> {
   const [endpoint] = settings.endpoints, caller = openCaller({ ...settings, dialTimeoutMs: 0 });
-  const timeout = AbortSignal.timeout(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);
+  const timeout = timeoutSignal(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);
   const explained = new AbortController(), signal = AbortSignal.any([timeout, explained.signal]);
   let conditions: Condition[] = [];
   // A member that does not serve yet blocks the RPCs below, but still reports its conditions. It may be about to serve,

@@ -3,6 +3,7 @@
  * connect, as long as the whole of `etcdctl get`; this implementation takes 1 ms.
  */
 
+import { timerDelay } from "../../base/time/timers.ts";
 import { concatBytes, readUint32 } from "../../base/bytes.ts";
 import { CLIENT_CONNECT_MS } from "../../base/limits.ts";
 import { CLIENT_WINDOW_SIZE } from "./limits.ts";
@@ -115,7 +116,7 @@ export class Http2ClientConnection {
     const connectTimeoutMs = options.connectTimeoutMs ?? CLIENT_CONNECT_MS;
     this.#timer = setTimeout(
       () => this.#fail(new Error(`no connection within ${connectTimeoutMs} ms`)),
-      connectTimeoutMs,
+      timerDelay(connectTimeoutMs),
     );
     this.#onClosed = onClosed;
     this.#socket = openSocket(target, {
@@ -454,7 +455,7 @@ export class Http2ClientConnection {
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
       callback();
-    }, delayMs);
+    }, timerDelay(delayMs));
     this.#unrefIdleTimer();
   }
 

@@ -1,6 +1,7 @@
 /** Requests with a deadline, and retries for transient failures: elections, lost connections, rate limits. */
 
-import { Backoff } from "../../base/backoff.ts";
+import { timerDelay } from "../../base/time/timers.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import { isOutcomeUnknown, isThrottled } from "../error.ts";
 import { abortError, type Caller, type ErrorReason, EtcdError } from "../mod.ts";
 import type { Init, Method } from "../messages/mod.ts";
@@ -17,7 +18,7 @@ export type Cluster = Pick<Caller, "call"> & { readonly clock?: Timers };
 const REAL_TIME: Timers = {
   monotonicMs: () => performance.now(),
   after(delayMs, callback) {
-    const timer = setTimeout(callback, delayMs);
+    const timer = setTimeout(callback, timerDelay(delayMs));
     return { cancel: () => clearTimeout(timer) };
   },
 };

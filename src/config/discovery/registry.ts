@@ -3,7 +3,8 @@
  * the cluster size there, under a token. Each member registers itself, and waits until that many have registered.
  */
 
-import { Backoff } from "../../base/backoff.ts";
+import { timeoutSignal } from "../../io/system/clock/mod.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { type Client, prefixRange } from "../../client/mod.ts";
 import { type KeyValue, KV } from "../../client/messages/mod.ts";
@@ -72,7 +73,7 @@ export async function joinRegistry(parts: RegistryParts, own: RegistryMember): P
   try {
     await check();
     await trying(parts, "register member itself", () => {
-      const deadline = { signal: AbortSignal.timeout(parts.requestTimeoutMs) };
+      const deadline = { signal: timeoutSignal(parts.requestTimeoutMs) };
       return parts.client.put(ownKey, own.listing, deadline);
     });
     log.info("register member itself successfully", { memberKey: ownKey, memberInfo: own.listing });
@@ -87,7 +88,7 @@ export async function joinRegistry(parts: RegistryParts, own: RegistryMember): P
 
 async function read({ client, token, requestTimeoutMs, log }: RegistryParts): Promise<Registered> {
   const keys = keysOf(token);
-  const deadline = () => ({ signal: AbortSignal.timeout(requestTimeoutMs) });
+  const deadline = () => ({ signal: timeoutSignal(requestTimeoutMs) });
   const entry = await client.get(keys.size, deadline());
   if (entry === undefined) throw new RegistryError(`discovery: size key not found: write it to ${keys.size}`);
   const size = Number(entry.text());

@@ -19,9 +19,10 @@ const RESTORABLE_AGE_MS_MAX = 600_000;
  */
 const FAILING_LAG_MS = 15_000;
 
-/** Returns the --from flag. It has a placeholder for non-administrators, who are not told the backup's URL. */
+/** Returns the flags that read the backup. They have placeholders for non-administrators, who are told no paths. */
 function fromFlag(): string {
-  return `--from ${word(overview.value?.backup?.location || "BACKUP_URL")}`;
+  const { location, key_file: keyFile } = overview.value?.backup ?? {};
+  return `--from ${word(location || "BACKUP_URL")}${keyFile ? ` --backup-key-file ${word(keyFile)}` : ""}`;
 }
 
 export function Backups() {
@@ -111,19 +112,9 @@ function BackupView({ backup }: { readonly backup: Backup }) {
               {duration((Date.now() - Number(firstMs)) / 1000)}
             </Fact>
             <Fact name="Last base" note={time(baseMs)}>{ago(baseMs)}</Fact>
-            <div>
-              <dt>Verified</dt>
-              <dd>{verifiedMs === 0n ? "Never" : ago(verifiedMs)}</dd>
-              <dd class="small quiet">
-                {verifiedMs === 0n
-                  ? (
-                    <>
-                      by <code>keelson backup verify</code>
-                    </>
-                  )
-                  : `up to ${time(verifiedMs)}`}
-              </dd>
-            </div>
+            <Fact name="Verified base" note="A new result of keelson backup verify shows within 10 minutes">
+              {verifiedMs === 0n ? "None yet" : `From ${ago(verifiedMs)}`}
+            </Fact>
           </dl>
           <Restore firstMs={Number(firstMs)} />
         </>

@@ -1,7 +1,8 @@
 /** Retries of requests to an object store, with exponential backoff. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { Backoff } from "../../base/backoff.ts";
+import { timerDelay } from "../../base/time/timers.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import { ObjectsError } from "../objects.ts";
 import { NeverReached } from "./transport.ts";
 
@@ -57,7 +58,7 @@ export class Retrier {
           this.#reportedMs = performance.now();
           this.#policy.onRetry?.(error.message);
         }
-        await sleep(backoff.next() * (1 + Math.random()) / 2);
+        await sleep(timerDelay(backoff.next() * (1 + Math.random()) / 2));
       }
     }
   }

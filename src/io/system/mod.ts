@@ -16,7 +16,7 @@
  * file_lock, disk_error, direct_read, gradual_free, disk, paths, net/, clock, entropy, crypto, threads,
  * password_worker, passwords, faults, zstd, stream_writer, memory, process_limits, descriptor_limit, own_command.
  */
-export { systemClock } from "./clock.ts";
+export { systemClock } from "./clock/mod.ts";
 export { systemCrypto } from "./crypto.ts";
 export { CAN_RENAME_BUSY_DIRECTORY, EXCHANGE_SUFFIX, exchangeNames, spaceOf, systemDisk } from "./disk.ts";
 export { diskError } from "./disk_error.ts";

@@ -6,6 +6,8 @@ export interface BackupMetrics {
   readonly isOnDuty: boolean;
   /** The URL of the object store. */
   readonly location: string;
+  /** The path of the encryption key; empty if there is none. */
+  readonly keyFile: string;
   /** The ID of the backup timeline that the archiver writes; empty if there is none. */
   readonly timeline: string;
   /** The time of the timeline's oldest base snapshot, and the latest time that can be restored. */

@@ -1,4 +1,4 @@
-import { Backoff } from "../../base/backoff.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import { MEMBER_ERROR_TEXTS, type MemberError } from "../common/mod.ts";
 import type { Majority } from "./majority.ts";
 import type { IntegrityParts } from "./parts.ts";

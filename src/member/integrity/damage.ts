@@ -1,4 +1,4 @@
-import { Backoff } from "../../base/backoff.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import type { File } from "../../io/disk.ts";
 import type { Store, ValueDamage, ValueLocations } from "../../state/mvcc/mod.ts";

@@ -20,7 +20,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { Backoff } from "../../base/backoff.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import type { Impairment } from "../../base/conditions/impairments.ts";
 import { quorumOf } from "../../cluster/membership/mod.ts";
 import { type Entry, type Message, ProgressState } from "../../cluster/raft/mod.ts";

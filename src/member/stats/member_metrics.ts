@@ -108,6 +108,7 @@ export class MemberMetrics {
         isOnDuty: backup.isOnDuty,
         timeline: backup.timeline,
         location: backup.location,
+        keyFile: backup.keyFile,
         failureCount: BigInt(backup.failureCount),
         firstMs: BigInt(Math.round(backup.firstMs)),
         restorableMs: BigInt(Math.round(backup.restorableMs)),

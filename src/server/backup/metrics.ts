@@ -22,7 +22,7 @@ export function backupMetrics(statistics: ArchiverMetrics, failureCount: number)
     ),
     gauge(
       "keelson_backup_verified_timestamp_seconds",
-      "Time of the newest base that `backup verify` has proven.",
+      "Time of the newest base that `backup verify` has checked.",
       statistics.verifiedMs / 1000,
     ),
   ];

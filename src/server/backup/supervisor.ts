@@ -7,7 +7,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import type { ArchiverMetrics } from "../../backup/mod.ts";
-import { Backoff } from "../../base/backoff.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import {
   BACKUP_LAST_ROUND_MS,
   BACKUP_POLL_MS,
@@ -67,9 +67,14 @@ export class BackupSupervisor {
     this.#start();
   }
 
-  get statistics(): ArchiverMetrics & { readonly location: string; readonly failureCount: number } {
+  get statistics(): ArchiverMetrics & {
+    readonly location: string;
+    readonly keyFile: string;
+    readonly failureCount: number;
+  } {
     const silentMs = performance.now() - this.#toldMs, failureCount = this.#failuresBefore + this.#failures;
-    const statistics = { ...this.#statistics ?? NO_STATISTICS, location: this.#parts.settings.address, failureCount };
+    const { address: location, keyFile } = this.#parts.settings;
+    const statistics = { ...this.#statistics ?? NO_STATISTICS, location, keyFile, failureCount };
     return silentMs > OLD_ROUNDS * BACKUP_POLL_MS ? { ...statistics, lagMs: statistics.lagMs + silentMs } : statistics;
   }
 

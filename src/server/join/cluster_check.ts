@@ -7,7 +7,7 @@
  * for a response, and the check continues in the background.
  */
 
-import { Backoff } from "../../base/backoff.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";

@@ -36,6 +36,7 @@ test("the overview tells how the backup is doing, and only an administrator wher
   const backup = {
     isOnDuty: true,
     location: "s3://bucket/prod",
+    keyFile: "/etc/key",
     timeline: "2-a",
     firstMs: 1000,
     restorableMs: 3000,
@@ -59,9 +60,12 @@ test("the overview tells how the backup is doing, and only an administrator wher
     },
   });
   await enableAccess(member, { alice: ["r a"] });
-  for (const [user, location] of [["root", "s3://bucket/prod"], ["alice", ""]]) {
+  for (const [user, location, keyFile] of [["root", "s3://bucket/prod", "/etc/key"], ["alice", "", "KEY_FILE"]]) {
     const stream = member.stream(overview, {}, await logIn(member, user));
-    expect(await stream.next()).toMatchObject({ backup: { location }, members: [{ backup: { location } }] });
+    expect(await stream.next()).toMatchObject({
+      backup: { location, keyFile },
+      members: [{ backup: { location, keyFile } }],
+    });
   }
   await member.stop();
 });

@@ -295,3 +295,16 @@ test("a store with a private CA is reached by virtual host, through a proxy", as
   await expectContract(open(server, "s3://bucket", { ...variables, AWS_CA_BUNDLE: join(HOME, "ca.crt") }));
   expect(proxy.heads[0]).toStartWith("CONNECT bucket.store.test:");
 });
+
+test("a changed CA bundle takes effect, unless it is unusable", async () => {
+  const [old, ca] = await Promise.all([Authority.create("old"), Authority.create("new")]);
+  using server = await S3Server.start(await ca.issue("", { names: ["127.0.0.1"] }));
+  const path = join(HOME, "renewed.crt");
+  writeFileSync(path, old.certificate);
+  const objects = open(server, "s3://bucket", { AWS_CA_BUNDLE: path });
+  await expect(objects.list("")).rejects.toThrow("cannot verify the certificate");
+  for (const contents of [ca.certificate, "half saved"]) {
+    writeFileSync(path, contents);
+    expect(await objects.list("")).toEqual([]);
+  }
+});

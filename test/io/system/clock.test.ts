@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { systemClock } from "../../../src/io/system/mod.ts";
+import { pause, systemClock, timeoutSignal } from "../../../src/io/system/clock/mod.ts";
 
 test("a timer does not run before its delay", async () => {
   for (const delayMs of [0, 0.5, 3.7]) {
@@ -59,4 +59,16 @@ test("a periodic timer that shares wake-ups repeats until its own callback cance
     });
   });
   expect(count).toBe(2);
+});
+
+test("an interval, a pause and a timeout of 90 days do not end at once", async () => {
+  const delayMs = 90 * 86_400_000, stop = new AbortController(), ended: string[] = [];
+  const timer = systemClock.every(delayMs, () => ended.push("interval"));
+  const paused = pause(delayMs, stop.signal).then(() => ended.push("pause"));
+  timeoutSignal(delayMs).onabort = () => ended.push("timeout");
+  await pause(20);
+  expect(ended).toEqual([]);
+  timer.cancel();
+  stop.abort();
+  await paused;
 });

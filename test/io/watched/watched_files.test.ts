@@ -1,8 +1,9 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { WatchedFiles } from "../../../src/io/watched/mod.ts";
+import { executeOrThrow } from "../../processes/execute.ts";
 
 let directory: string;
 let path: string;
@@ -54,4 +55,14 @@ test("a changed file that makes no sense is read once", () => {
   for (let i = 0; i < 3; i++) expect(files.current).toBe("old");
   expect(count).toBe(2);
   expect(told).toEqual(["garbage"]);
+});
+
+test("a pipe is read only once", async () => {
+  rmSync(path);
+  await executeOrThrow("mkfifo", [path]);
+  const writer = Bun.spawn(["sh", "-c", 'printf once > "$0"', path]);
+  const files = new WatchedFiles([path], textOf, onBroken);
+  await writer.exited;
+  utimesSync(path, 1, 1);
+  expect([files.current, files.isBroken, told]).toEqual(["once", false, []]);
 });

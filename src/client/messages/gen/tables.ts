@@ -652,6 +652,7 @@ export const Backup = /* @__PURE__ */ schema("Backup", () => ({
   timeline: string(7),
   location: string(8),
   failure_count: int64(9),
+  key_file: string(10),
 }));
 export type Backup = Of<typeof Backup>;
 

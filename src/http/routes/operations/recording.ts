@@ -1,8 +1,8 @@
 /** Records CPU and heap profiles with Node.js's inspector and heap snapshot APIs, which both Bun and Deno provide. */
 
 import { type Profiler, Session } from "node:inspector/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 import { getHeapSnapshot } from "node:v8";
+import { pause } from "../../../io/system/clock/mod.ts";
 import { type Frame, ProfileWriter } from "./profile.ts";
 
 /** The sampling interval of a CPU profile. */
@@ -19,7 +19,7 @@ export async function recordProcessor(durationMs: number, signal: AbortSignal): 
     await session.post("Profiler.setSamplingInterval", { interval: SAMPLE_MICROSECONDS });
     const timeMs = Date.now();
     await session.post("Profiler.start");
-    await sleep(durationMs, undefined, { signal }).catch(() => {});
+    await pause(durationMs, signal);
     const { profile } = await session.post("Profiler.stop");
     return processorProfile(profile, timeMs);
   } finally {

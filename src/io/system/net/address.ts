@@ -2,7 +2,7 @@ import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { hostAndPort, isWildcardHost } from "../../../base/addresses.ts";
 import type { ByteStream, ListenAddress } from "../../net.ts";
-import { systemClock } from "../clock.ts";
+import { systemClock } from "../clock/mod.ts";
 
 /** Resolves a name to one address, IPv4 if there is one, as Go does. Rejects with "ENOTFOUND" and the like. */
 async function resolveHost(host: string): Promise<string> {

@@ -3,7 +3,7 @@
 import { KEEP_ALIVE, SHORT_KEEP_ALIVE } from "./limits.ts";
 import type { Timer } from "../../clock.ts";
 import type { ByteStream, ByteStreamListener, StreamAcceptor, StreamSecurity } from "../../net.ts";
-import { systemClock } from "../clock.ts";
+import { systemClock } from "../clock/mod.ts";
 import { formatAddress } from "./address.ts";
 import { setKeepAlive } from "./bun_options.ts";
 

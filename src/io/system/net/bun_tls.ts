@@ -21,7 +21,7 @@ import {
 import { descriptorOf, hasUnreadInput } from "./bun_options.ts";
 import { BunStream, HANDLER, NO_OWNER, type Socket, type SocketOwner } from "./bun_stream.ts";
 import { contextOf, optionsOf, protocolList } from "./bun_tls_settings.ts";
-import { systemClock } from "../clock.ts";
+import { systemClock } from "../clock/mod.ts";
 import { type DialTarget, hostOptions, tlsServerName } from "./address.ts";
 import { readClientHello } from "./client_hello.ts";
 import { cleartextAlert, sealedAlert, secretIn } from "./tls_alert.ts";

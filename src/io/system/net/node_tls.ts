@@ -13,7 +13,7 @@ import {
   type TlsServer,
   type TlsSettings,
 } from "../../net.ts";
-import { systemClock } from "../clock.ts";
+import { systemClock } from "../clock/mod.ts";
 import { type DialTarget, formatAddress, tlsServerName } from "./address.ts";
 import { SocketStream } from "./node_stream.ts";
 import { shownChain } from "./tls_chain.ts";

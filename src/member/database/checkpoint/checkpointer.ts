@@ -24,7 +24,7 @@
  */
 
 import { assert } from "../../../base/assert.ts";
-import { Backoff } from "../../../base/backoff.ts";
+import { Backoff } from "../../../base/time/backoff.ts";
 import { formatDuration } from "../../../base/text/duration.ts";
 import { idText } from "../../../cluster/membership/mod.ts";
 import type { ConfState, Snapshot } from "../../../cluster/raft/mod.ts";

@@ -2,7 +2,7 @@
  * One watch stream to the cluster. Its upstream watchers are called feeds, and are recreated after a lost connection.
  */
 
-import { Backoff } from "../../../base/backoff.ts";
+import { Backoff } from "../../../base/time/backoff.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
 import { WireError } from "../../../base/varint.ts";
 import { type CallListener, EtcdError, type TransportCall } from "../../../client/mod.ts";

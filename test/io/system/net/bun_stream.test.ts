@@ -1,5 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
-import { systemClock } from "../../../../src/io/system/clock.ts";
+import { systemClock } from "../../../../src/io/system/clock/mod.ts";
 import { BunStream, type Socket } from "../../../../src/io/system/net/bun_stream.ts";
 
 /** A socket of which a write finds that the other side is gone, and which says nothing more while reading is paused. */

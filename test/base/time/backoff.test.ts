@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Backoff } from "../../src/base/backoff.ts";
+import { Backoff } from "../../../src/base/time/backoff.ts";
 
 test("delays double up to the limit, and start again after a reset", () => {
   const backoff = new Backoff(100, 500);

@@ -1,10 +1,11 @@
-/** The real clock, on the runtime's timers. */
+/**
+ * The real clock, on the runtime's timers. Unlike those, it waits for any length of time. It is a module of its own, so
+ * that a short command need not load the rest of `io/system`.
+ */
 
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
-import type { Clock, Timer } from "../clock.ts";
-
-/** setTimeout treats longer delays as 1 ms, so a longer wait uses several timeouts. */
-const TIMEOUT_MS_MAX = 0x7fffffff;
+import { TIMER_MS_MAX, timerDelay } from "../../../base/time/timers.ts";
+import { type Clock, sleep, type Timer } from "../../clock.ts";
 
 class SystemTimer implements Timer {
   readonly #dueMs: number;
@@ -17,14 +18,13 @@ class SystemTimer implements Timer {
     this.#wait(delayMs);
   }
 
-  /** An overdue timer's delay is clamped to 0, because the runtime warns on stderr about negative delays. */
   #wait(delayMs: number): void {
     this.#timeout = setTimeout(() => {
       // Timers round to milliseconds and may fire a little early, which `Clock.after` must never do.
       const restMs = this.#dueMs - performance.now();
       if (restMs > 0) this.#wait(restMs);
       else this.#callback();
-    }, Math.max(0, Math.min(Math.ceil(delayMs), TIMEOUT_MS_MAX)));
+    }, timerDelay(delayMs));
   }
 
   cancel(): void {
@@ -61,7 +61,12 @@ class GridInterval implements Timer {
     // A late interval runs once, not once per tick missed, and not twice in quick succession.
     if (nowMs - onGrid(this.#dueMs) > GRID_MS / 2) this.#dueMs = onGrid(nowMs - GRID_MS / 2);
     this.#dueMs += this.#intervalMs;
-    this.#timeout = setTimeout(this.#run, Math.min(Math.ceil(onGrid(this.#dueMs) - nowMs), TIMEOUT_MS_MAX));
+    this.#waitFor(onGrid(this.#dueMs) - nowMs);
+  }
+
+  #waitFor(delayMs: number): void {
+    const next = delayMs > TIMER_MS_MAX ? () => this.#waitFor(delayMs - TIMER_MS_MAX) : this.#run;
+    this.#timeout = setTimeout(next, timerDelay(delayMs));
   }
 
   readonly #run = (): void => {
@@ -82,10 +87,26 @@ export const systemClock: Clock = {
     if (intervalMs % GRID_MS === 0 || intervalMs >= SLACK_INTERVAL_MS_MIN) {
       return new GridInterval(intervalMs, callback);
     }
-    const interval = setInterval(callback, intervalMs);
+    const interval = setInterval(callback, timerDelay(intervalMs));
     return { cancel: () => clearInterval(interval) };
   },
   defer(callback) {
     setImmediate(callback);
   },
 };
+
+/** Resolves after `delayMs`, or as soon as `stop` is aborted. */
+export function pause(delayMs: number, stop?: AbortSignal): Promise<void> {
+  return sleep(systemClock, delayMs, stop).catch(() => {});
+}
+
+/** Like `AbortSignal.timeout`, for a delay of any length. It does not keep the process alive. */
+export function timeoutSignal(delayMs: number): AbortSignal {
+  if (delayMs <= TIMER_MS_MAX) return AbortSignal.timeout(timerDelay(delayMs));
+  const controller = new AbortController();
+  setTimeout(() => {
+    const rest = timeoutSignal(delayMs - TIMER_MS_MAX);
+    rest.onabort = () => controller.abort(rest.reason);
+  }, TIMER_MS_MAX).unref();
+  return controller.signal;
+}
