@@ -16,7 +16,7 @@ import {
   isOutcomeUnknown,
   isTransient,
 } from "./error.ts";
-import { isTokenError, Login, type LoginOptions } from "./login.ts";
+import { Login, type LoginOptions } from "./login.ts";
 import { MessageQueue } from "./message_queue.ts";
 import { KEELSON_V1_WATCH_CHANGE } from "./messages/gen/paths/mod.ts";
 import {
@@ -28,6 +28,7 @@ import {
   WatchChangeRequest,
   WatchChangeResponse,
 } from "./messages/mod.ts";
+import { TokenOutage } from "./token_outage.ts";
 import { callUnary, type Headers, randomId, REQUIRES_LEADER, type Transport } from "./transport.ts";
 import { pause, sourcesOf, unlessAborted } from "./waiting.ts";
 import { Watches } from "./watchers/mod.ts";
@@ -178,13 +179,9 @@ export class Caller {
     make: (transport: Transport, headers: Headers, patienceMs: number | undefined) => Promise<Result>,
   ): Promise<Result> {
     const isRepeatable = need === "connection";
-    let token = "", refusals = 0;
+    let shown: Headers = [], refusals = 0;
     return this.#endpoints.attempt({
-      headers: async (timeoutMs) => {
-        const headers = await this.#login.headers(options.signal, timeoutMs);
-        token = this.#login.token;
-        return headers;
-      },
+      headers: async (timeoutMs) => shown = await this.#login.headers(options.signal, timeoutMs),
       call(transport, headers, patienceMs) {
         if (options.requiresLeader === true) headers = [...headers, ...REQUIRES_LEADER];
         if (options.isMaintenance === true) headers = [...headers, ["keelson-maintenance", "true"]];
@@ -195,9 +192,7 @@ export class Caller {
       repeatsAt: (error) => {
         // Retry the same member with a new token first: in a rolling restart it has just forgotten the token but is up,
         // while the next one may be down. If it refuses the new token too, it may be misconfigured, so move on.
-        if (isTokenError(error) && this.#login.renews(error, token, refusals++)) {
-          return refusals === 1 ? "same" : "next";
-        }
+        if (this.#login.renews(error, shown, refusals)) return ++refusals === 1 ? "same" : "next";
         return isRepeatable && isMomentary(error) ? "next" : undefined;
       },
       isRepeatable,
@@ -271,16 +266,24 @@ export class Caller {
     call: () => Promise<Result>,
     signal: AbortSignal | undefined,
     isRepeated: (error: EtcdError) => boolean = isInterruption,
+    outage?: TokenOutage,
   ): Promise<Result> {
     for (;;) {
       try {
         return await call();
       } catch (error) {
         if (signal?.aborted) throw abortError(signal);
-        if (!(error instanceof EtcdError) || !isRepeated(error)) throw error;
+        if (!(error instanceof EtcdError)) throw error;
+        if (outage?.tolerates(error)) await outage.pause(signal);
+        else if (isRepeated(error)) await pause(4 * CLIENT_RETRY_MS, signal, this.closed);
+        else throw error;
       }
-      await pause(4 * CLIENT_RETRY_MS, signal, this.closed);
     }
+  }
+
+  /** Like `persist`, for a handle that has begun. It also outlasts a token function that fails for a while. */
+  persistForHandle<Result>(call: () => Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
+    return this.persist(call, signal, isInterruption, new TokenOutage(this.#login));
   }
 }
 

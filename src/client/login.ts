@@ -1,12 +1,12 @@
 /** Manages the client's auth token, and gets a new one when a server refuses the old one. */
 
 import { wrongType } from "./arguments.ts";
-import type { Endpoints } from "./failover/mod.ts";
+import { type Endpoints, probe } from "./failover/mod.ts";
 import { EtcdError, isMomentary } from "./error.ts";
 import { ETCDSERVERPB_AUTH_AUTHENTICATE } from "./messages/gen/paths/mod.ts";
 import { AuthenticateRequest, AuthenticateResponse } from "./messages/mod.ts";
 import { callUnary, type Headers } from "./transport.ts";
-import { unlessAborted } from "./waiting.ts";
+import { pause, unlessAborted } from "./waiting.ts";
 
 export interface LoginOptions {
   /** The user name. The client logs in with it and `password`, and again when its token has expired. */
@@ -14,7 +14,8 @@ export interface LoginOptions {
   readonly password?: string;
   /**
    * An auth token, instead of user and password. A function is called for the first token, and again when a server
-   * refuses the token.
+   * refuses the token. If it throws or returns a refused token, a request fails, while a running watch or observer
+   * retries for a minute.
    */
   readonly token?: string | (() => string | Promise<string>);
   /** Gets the token of each login with `password`. A page stores it, and passes it as `token` after a reload. */
@@ -45,6 +46,12 @@ export class Login {
   #headers: Headers = [];
   #isDue: boolean;
   #running: Promise<void> | undefined;
+  /** The errors that report an exception or an invalid result of the token function. */
+  readonly #failures = new WeakSet<object>();
+  #pausing: Promise<void> | undefined;
+  #probing: Promise<unknown> | undefined;
+  /** How many probes of `pauseTogether` have reached a member. */
+  reachedCount = 0;
 
   constructor(endpoints: Endpoints, options: LoginOptions) {
     this.#endpoints = endpoints;
@@ -96,9 +103,10 @@ export class Login {
       if (typeof token !== "string" || token === "") throw wrongType("its result", "a string that is not empty", token);
       this.#use(token);
     } catch (error) {
-      throw new EtcdError("UNAUTHENTICATED", `the token function failed: ${(error as Error)?.message}`, {
-        cause: error,
-      });
+      const text = `the token function failed: ${(error as Error)?.message}`;
+      const failure = new EtcdError("UNAUTHENTICATED", text, { cause: error });
+      this.#failures.add(failure);
+      throw failure;
     }
     this.#isDue = false;
   }
@@ -128,20 +136,40 @@ export class Login {
   }
 
   /**
-   * Handles a request that was refused with the token `shown`, after `refusals` earlier refusals. Schedules a new login
-   * if possible, and returns whether to retry the request.
+   * Handles a request that was refused with the headers `shown`, after `refusals` earlier refusals. Schedules a new
+   * login if possible, and returns whether to retry the request.
    */
-  renews(error: EtcdError, shown: string, refusals: number): boolean {
+  renews(error: EtcdError, shown: Headers, refusals: number): boolean {
     if (!isTokenError(error)) return false;
-    if (typeof this.#options.token === "function") {
-      if (this.token === shown) this.#isDue = true;
-      return refusals < RENEWALS_MAX;
-    }
     // While users are being changed, etcd and Keelson up to 0.6.0 may refuse a client that authenticates by
     // certificate. Such a client has no token to renew, and simply retries.
-    if (!this.#hasPassword) return error.reason === OLD_REVISION && this.token === "";
-    // Skip the login if another call has already replaced the token.
-    if (this.token === shown) this.#isDue = true;
-    return true;
+    const hasFunction = typeof this.#options.token === "function";
+    if (!hasFunction && !this.#hasPassword) return error.reason === OLD_REVISION && this.token === "";
+    // Skip the login if another call has caused one meanwhile, even if that has returned the same token.
+    if (this.#headers === shown) this.#isDue = true;
+    return !hasFunction || refusals < RENEWALS_MAX;
+  }
+
+  /** Whether the token function has failed, or a server has refused its token. A write may wrap the first error. */
+  blamesFunction(error: EtcdError): boolean {
+    const hasFailed = this.#failures.has(error) || this.#failures.has(error.cause as object);
+    return hasFailed || (typeof this.#options.token === "function" && isTokenError(error));
+  }
+
+  /**
+   * Waits for `ms`, or joins the pause that is running, so that all handles retry together and share one call of the
+   * token function. Meanwhile, one probe of each endpoint finds out whether a member is reachable.
+   */
+  pauseTogether(ms: number, signal: AbortSignal | undefined): Promise<void> {
+    const endpoints = this.#endpoints;
+    this.#probing ??= endpoints.attempt({
+      call: probe,
+      repeatsAt: () => "next",
+      isRepeatable: true,
+      sinceMs: -Infinity,
+    })
+      .then(() => this.reachedCount++, () => {}).finally(() => this.#probing = undefined);
+    this.#pausing ??= pause(ms, endpoints.closed).finally(() => this.#pausing = undefined);
+    return unlessAborted(this.#pausing, signal);
   }
 }

@@ -37,7 +37,7 @@
  *   members up to 0.5.0 send none.
  * - With `fetch` and a single URL, a read or login that takes over 2 s while probes are fast is sent again, and less
  *   often after that, until one such call has completed.
- * - A running watch reports a revoked permission only after a minute.
+ * - A running watch reports a revoked permission, or a failing token function, only after a minute.
  * - Over Connect, adding a watch reopens the stream that all watches share if the member lacks `Watch/Change`. Through
  *   the gRPC proxy that happens once for each expired token, and for most watches if a load balancer spreads a client's
  *   requests over several proxies.

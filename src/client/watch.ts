@@ -83,13 +83,13 @@ export async function* watchResponses(
   }
 }
 
-/** Reads a range, and retries through outages without a time limit. Rejects with any other EtcdError. */
+/** Reads a range for a handle that has begun, and retries through outages. Rejects with any other EtcdError. */
 export function readWithRetries(
   caller: Caller,
   range: Init<RangeRequest>,
   { signal }: CallOptions,
 ): Promise<RangeResponse> {
-  return caller.persist(() => caller.call(KV.range, range, { signal }), signal);
+  return caller.persistForHandle(() => caller.call(KV.range, range, { signal }), signal);
 }
 
 /**

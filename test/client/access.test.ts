@@ -58,6 +58,21 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     await expect(failing.watch("app/").next()).rejects.toThrow("the token function failed: no provider");
   });
 
+  test(`${name}, a map and a waiting lock outlast a token function that throws, and then returns a stale token`, async () => {
+    const logIn = async () => (await root.call(Auth.authenticate, { name: "alice", password: "wonder" })).token;
+    const first = await logIn(), held = await root.lock("app/lock");
+    let count = 0;
+    const token = () => ++count === 2 ? Promise.reject(new Error("offline")) : count < 6 ? first : logIn();
+    await using alice = open(server.url, { token });
+    const map = await alice.observe("app/"), waiting = alice.lock("app/lock");
+    await map.until((now) => [...now.keys()].filter((key) => key.startsWith("app/lock/")).length === 2);
+    await open(server.url, { token: first }).logout();
+    await root.put("app/theme", name);
+    await held.release();
+    await map.until((now) => now.get("app/theme")?.text() === name);
+    expect((await waiting).lost.aborted).toBe(false);
+  });
+
   test(`${name}, logout releases the client's leases and ends its token, and reports no second success`, async () => {
     const { token } = await root.call(Auth.authenticate, { name: "alice", password: "wonder" });
     const alice = open(server.url, { token });

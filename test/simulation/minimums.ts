@@ -179,6 +179,7 @@ const DEPLOYMENTS: Minimums = {
 
 const PROGRAMS: Readonly<Record<string, number>> = {
   "Observe: states that were compared": 300,
+  "calls of a token function that misbehaves": 200,
   "compared with the store": 50,
   "failover: calls that ended": 200,
   "failover: locks that had to survive": 10,

@@ -60,5 +60,5 @@ export async function deleteCreatedAt(
   signal: AbortSignal,
 ): Promise<void> {
   const request = { compare: [createRevision(key).is(Number(revision))], success: [{ request_delete_range: { key } }] };
-  await caller.persist(() => caller.call(OWN_TXN, request, { signal }), signal);
+  await caller.persistForHandle(() => caller.call(OWN_TXN, request, { signal }), signal);
 }

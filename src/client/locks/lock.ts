@@ -187,9 +187,8 @@ export class Candidacy {
   }
 
   async #untilRemoved(signal: AbortSignal): Promise<void> {
-    for (let since; (since = await this.#caller.persist(() => this.#queuedAt({ signal }), signal)) !== undefined;) {
-      await waitForDelete(this.#caller, this.key, since, signal);
-    }
+    const read = () => this.#caller.persistForHandle(() => this.#queuedAt({ signal }), signal);
+    for (let since; (since = await read()) !== undefined;) await waitForDelete(this.#caller, this.key, since, signal);
   }
 
   /** Reads the candidate's key. Returns the response header if the key still exists, and otherwise undefined. */

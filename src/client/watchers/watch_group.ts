@@ -4,6 +4,7 @@ import { CLIENT_RETRY_MS } from "../../base/limits.ts";
 import { ABANDONED, type Endpoints, SUSPICION_MS } from "../failover/mod.ts";
 import { EtcdError, isFromLearner, isInterruption, isMomentary, isWrongProtocol } from "../error.ts";
 import { isTokenError, type Login } from "../login.ts";
+import { TokenOutage } from "../token_outage.ts";
 import { type Headers, REQUIRES_LEADER, type Transport } from "../transport.ts";
 import { openWatchStream, type WatchStream, type WatchStreamListener } from "./watch_stream.ts";
 import type { Watcher, WatcherOwner } from "./watcher.ts";
@@ -56,17 +57,17 @@ export class WatchGroup implements WatcherOwner {
 
   async #run(): Promise<never> {
     const { signal } = this.#emptied;
-    for (let failures = 0, refusals = 0;; failures++) {
+    for (let failures = 0, refusals = 0, outage: TokenOutage | undefined;; failures++) {
       let { transport } = this.#endpoints;
-      let token = "";
+      let headers: Headers = [];
       try {
-        const headers = await this.#login.headers(signal, 0);
-        token = this.#login.token;
+        headers = await this.#login.headers(signal, 0);
         await this.#endpoints.reach(signal);
         ({ transport } = this.#endpoints);
         signal.throwIfAborted();
         await this.#hold(transport, [...headers, ...REQUIRES_LEADER], () => {
           failures = refusals = 0;
+          outage = undefined;
           this.#patienceMs = SUSPICION_MS;
         });
       } catch (reason) {
@@ -76,7 +77,15 @@ export class WatchGroup implements WatcherOwner {
           ? reason
           : new EtcdError("INTERNAL", String(reason), { cause: reason });
         if (error.cause === ABANDONED) this.#patienceMs *= 2;
-        if (!isTokenError(error) || !this.#login.renews(error, token, refusals++)) {
+        outage ??= new TokenOutage(this.#login);
+        const isTolerated = outage.tolerates(error);
+        if (this.#login.renews(error, headers, refusals)) refusals++;
+        else if (isTolerated) {
+          // The member that has refused the token may be misconfigured.
+          if (isTokenError(error)) this.#endpoints.moveOn(transport, error);
+          await this.#awaitToken(outage, error);
+          continue;
+        } else {
           this.#endpoints.moveOn(transport, error);
           for (const watcher of this.watchers) this.#endIfHopeless(watcher, error);
         }
@@ -84,6 +93,18 @@ export class WatchGroup implements WatcherOwner {
         await pause(Math.max(pauseMs, error.retryAfterMs ?? 0), signal);
       }
     }
+  }
+
+  /**
+   * Pauses after the token function has failed. Only established watchers wait. A new one fails as a request does, and
+   * must not be delayed by the pause, so it gets another group.
+   */
+  async #awaitToken(outage: TokenOutage, error: EtcdError): Promise<void> {
+    for (const watcher of this.watchers) if (!watcher.isEstablished) watcher.fail(error);
+    this.#emptied.signal.throwIfAborted();
+    this.takesWatchers = false;
+    await outage.pause(this.#emptied.signal);
+    this.takesWatchers = true;
   }
 
   /** Opens a watch stream and puts this group's watchers on it. Rejects with the EtcdError that ends the stream. */

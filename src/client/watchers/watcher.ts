@@ -103,6 +103,11 @@ export class Watcher {
     return this.#end !== undefined;
   }
 
+  /** Whether its handle has begun: a server has created the watcher, or it continues from a read. */
+  get isEstablished(): boolean {
+    return this.#hasBegun || this.#premise?.since !== undefined;
+  }
+
   /** Called when a server has created the watcher on the stream `source`. */
   onCreated(source: object, response: WatchResponse): void {
     if (this.#isAway || this.#end !== undefined) return;

@@ -291,7 +291,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     const check = (store: ReadonlyMap<string, string>) => compare(what, seen, store);
     program.lastChecks.add(check);
     void watch.begun.then(() => program.sleep(200)).then(() => program.begun.add(mark), () => {});
-    void program.loop(what, async () => {
+    const follow = async () => {
       for await (const event of watch) {
         if (event.type !== "reset" && event.revision < last) program.fail("state", `${what} goes back in time`);
         last = event.revision;
@@ -300,19 +300,33 @@ const ACTIONS: Readonly<Record<string, Action>> = {
         else if (event.type === "delete") seen.delete(event.key);
         else seen = new Map(event.entries.map((entry) => [entry.key, entry.text()]));
       }
-    }, () => isEnded);
+    };
+    const excuse = async (error: unknown) => {
+      if (!program.lacksToken(error) || await watch.begun.then(() => true, () => false)) throw error;
+      program.lastChecks.delete(check);
+      isEnded = true;
+    };
+    void program.loop(what, () => follow().catch(excuse), () => isEnded);
     await program.lifetime();
-    isEnded = program.lastChecks.delete(check);
+    program.lastChecks.delete(check);
+    isEnded = true;
     await watch.return();
   },
 
   followLeader(program) {
-    let isEnded = false;
+    let isEnded = false, hasBegun = false;
     void program.lifetime().then(() => isEnded = true);
     return program.loop(`the election's observer ${program.nextId()}`, async () => {
-      for await (
-        const _ of program.etcd.election(nameOf(program)).observe({ waitsForReady: true, hasVacancies: true })
-      ) if (isEnded) break;
+      const leaders = program.etcd.election(nameOf(program)).observe({ waitsForReady: true, hasVacancies: true });
+      try {
+        for await (const _ of leaders) {
+          hasBegun = true;
+          if (isEnded) break;
+        }
+      } catch (error) {
+        if (hasBegun || !program.lacksToken(error)) throw error;
+        isEnded = true;
+      }
     }, () => isEnded);
   },
 };

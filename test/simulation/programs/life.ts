@@ -9,17 +9,19 @@ import { act, begin, DATA } from "./actions.ts";
 import { runOutage } from "./outage.ts";
 import { LOGIN, Program } from "./program.ts";
 import { ROOT_LOGIN, Stage } from "./stage.ts";
+import { TokenSource } from "./token_source.ts";
 
 /** Enough for a client to give up a silent connection, and to catch up. */
 const RECOVERY_MS = 50_000;
 /** What a fault would otherwise seldom meet. */
 const AT_FAULTS = ["put", "put", "put", "observe", "callObserve", "watch"];
+const AT_TOKEN_FAULTS = ["observe", "observe", "watch", "watch", "followLeader", "lock", "register"];
 const LIFE_MS_MAX = 600_000;
 
 export function runPrograms({ seed, tellsStory }: SeedOptions): SeedResult {
   const startUsage = process.cpuUsage(), random = new Random(seed).branch("programs");
   const stage = new Stage(random.branch("stage"), tellsStory), { lab, coverage, violations } = stage;
-  lab.start(() => new Life(stage, random).live().then(() => 0));
+  lab.start(() => new Life(stage, random).live(new Random(seed).branch("tokens")).then(() => 0));
   try {
     const isOver = () => lab.exit !== undefined || violations.length > 0;
     if (!stage.cloud.run(isOver, LIFE_MS_MAX)) violations.push("the life does not end");
@@ -73,7 +75,8 @@ class Life {
     };
   }
 
-  async live(): Promise<void> {
+  /** `tokens` draws the program that has a token function. */
+  async live(tokens: Random): Promise<void> {
     const stage = this.#stage, random = this.#random;
     await prepare(stage, this.#operator);
     const operating = this.#operate(random.branch("operator"));
@@ -83,12 +86,14 @@ class Life {
     const store = await this.#read();
     const left = this.#revoked.filter((key) => store.has(key));
     if (left.length > 0) stage.fail("close", `close() has left ${left}`);
+    const misbehaving = stage.hasUsers && tokens.chance(0.7) ? this.#runWithTokenFunction(tokens) : undefined;
     const hasOutage = stage.computers.length > 1 && random.chance(0.6);
     if (hasOutage) await runOutage(stage, random.branch("outage"));
     for (let count = random.within(1, 2) - Number(hasOutage); count > 0; count--) {
       await stage.disturb(random);
       await stage.sleep(random.exponential(3000));
     }
+    await misbehaving;
     this.#isResting = true;
     await operating;
     await this.#judgeHandles();
@@ -106,6 +111,23 @@ class Life {
     if (meanMs === Infinity) return;
     process.time.run(random.exponential(random.pick([20, meanMs, 3 * meanMs])), () => this.#close(program));
     process.onExit(this.#stage.lab, () => this.#isResting || this.#launch(random, meanMs));
+  }
+
+  /** Starts a program that has a token function. Resolves when that function has misbehaved for the last time. */
+  async #runWithTokenFunction(random: Random): Promise<void> {
+    const stage = this.#stage, source = new TokenSource(stage, random.branch("source"), this.#operator);
+    // Even a healthy function lags behind a token that the operator has just ended, which fails requests.
+    stage.isCalm = false;
+    await source.refresh();
+    void source.keepFresh(() => this.#programs.size === 0);
+    const program = new Program(stage, random.branch("program"), "t1", random.chance(0.4), (own) => source.get(own));
+    this.#programs.add(program);
+    program.process.time.run(0, () => void act(program, () => program.isClosing || this.#isResting));
+    for (let count = random.within(1, 2); count > 0; count--) {
+      for (const name of AT_TOKEN_FAULTS) program.process.time.run(0, () => begin(program, name));
+      await stage.sleep(random.exponential(1500));
+      await source.misbehave(program);
+    }
   }
 
   async #close(program: Program): Promise<void> {

@@ -3,11 +3,11 @@
  * kind of handle at any moment, over gRPC and over Connect, through faults, compactions and expired tokens. They are judged
  * by the client's four rules (src/client/mod.ts), and each observer must end equal to the store. Each synced state of a call
  * of Observe must equal it too. Some programs have only the URL of a load balancer. In an outage of one member, failover must
- * also meet the time limits of docs/client.md.
+ * also meet the time limits of docs/client.md. A handle that has begun must outlast a token function that misbehaves.
  *
  * It knows nothing of what members do inside: the other worlds judge that.
  *
- * Read: stage, life, program, actions, fetch; then balancer, outage, service.
+ * Read: stage, life, program, actions, fetch; then balancer, outage, service, token_source.
  */
 
 import { withDeploymentLimits } from "../deployment/limits.ts";

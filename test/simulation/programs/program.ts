@@ -39,14 +39,22 @@ export class Program {
   readonly #pending = new Set<string>();
   readonly #fetch: SimulatedFetch | undefined;
   readonly #connectTimeoutMs: number;
+  readonly #hasTokenFunction: boolean;
   #count = 0;
   #streamCount = 0;
 
-  constructor(stage: Stage, random: Random, name: string, isBalanced: boolean) {
+  constructor(
+    stage: Stage,
+    random: Random,
+    name: string,
+    isBalanced: boolean,
+    token?: (own: Program) => Promise<string>,
+  ) {
     const kind = random.pick(["gRPC", "gRPC", "Connect", "Connect with a fetch that resends"]);
     this.name = name;
     this.description = `${name} over ${kind} ${isBalanced ? "behind the balancer" : "with all URLs"}`;
     this.isBalanced = isBalanced;
+    this.#hasTokenFunction = token !== undefined;
     this.stage = stage;
     this.random = random;
     this.process = new Process(stage.laptop, []);
@@ -69,7 +77,7 @@ export class Program {
       : list.map((url) => new ConnectTransport(url, kind === "Connect" ? undefined : fetch));
     this.etcd = new Client(transports.map((transport) => this.#tap(transport)), {
       connectTimeoutMs: this.#connectTimeoutMs,
-      ...stage.hasUsers ? LOGIN : {},
+      ...token ? { token: () => token(this) } : stage.hasUsers ? LOGIN : {},
     });
     stage.coverage.count(`programs over ${kind}`);
     this.tell(
@@ -109,6 +117,11 @@ export class Program {
 
   fail(rule: Rule, text: string): void {
     this.stage.fail(rule, `${this.name}: ${text}`);
+  }
+
+  /** Whether `error` is due to the token function. It may then fail a request, or a handle that has not begun. */
+  lacksToken(error: unknown): boolean {
+    return this.#hasTokenFunction && error instanceof EtcdError && error.status === "UNAUTHENTICATED";
   }
 
   /** For the stage's `lab`: runs `work` in this program's process, and continues in its own. */
@@ -170,7 +183,7 @@ export class Program {
       this.tell(`${label} fails after ${Math.round(stage.nowMs - startMs)} ms: ${error}`);
       if (!(error instanceof EtcdError)) throw error;
       stage.coverage.count(`error: ${error.code}`);
-      if (this.isClosing || signal?.aborted) return error;
+      if (this.isClosing || signal?.aborted || this.lacksToken(error)) return error;
       if (stage.isCalm) this.fail("independence", `${label} fails without a fault: ${error.message}`);
       else if (/auth token|user name/.test(error.code)) this.fail("deadline", `${label} does not log in again`);
       else if (/ECONNREFUSED/.test(error.message) && stage.someDownMs < startMs - 200 && stage.nowMs < startMs + 200) {
