@@ -52,6 +52,6 @@ export class VerifyOnlyError extends Error {
 
 /**
  * Thrown if a token matches none of the identity provider's cached signing keys, and the current keys cannot be
- * fetched. The token may be valid.
+ * fetched in time. The token may be valid.
  */
 export class ProviderUnavailableError extends Error {}

@@ -90,6 +90,15 @@ test("the page's command blocks one person of a group", () =>
     expect(await example.read(await tokenOf({ ...ANN, email: "bob@example.org" }))).toBe(INVOICES);
   }));
 
+test("under the Keycloak recipe, that command blocks a person by the claim that the page names", () =>
+  withExample("realms/main", async (example) => {
+    const claims = { ...EXAMPLES[1][1], email: ANN.email }, ann = await tokenOf(claims);
+    const section = sectionOf(OIDC_PAGE, "Block a person"), [, claim] = section.match(/Keycloak recipe uses `(\w+)`/)!;
+    expect(await example.read(ann)).toBe(INVOICES);
+    await example.run(blocksOf(section, "sh")[0].replace(ANN.email, claims[claim as keyof typeof claims]));
+    expect(await example.read(ann)).toContain("permission denied");
+  }));
+
 test("a refused token is logged with the line that the page names", () =>
   withExample(FIRST, async (example) => {
     for (

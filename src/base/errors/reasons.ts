@@ -352,7 +352,8 @@ export const REASONS = {
     status: "UNAVAILABLE",
     applied: "no",
     text: "keelson: cannot check the token, because the OIDC provider's signing keys cannot be loaded",
-    cause: "The token fits no known key, and the provider does not respond. The token may be valid.",
+    cause:
+      "The token fits no known key, and the provider does not respond in time, or too many such tokens wait. The token may be valid.",
     remedy: "Retry later. The server log says why the keys cannot be loaded.",
   },
   WATCH_CREDENTIALS_EXPIRED: {

@@ -1,4 +1,4 @@
-import { decodeJwt, type JWTPayload } from "jose";
+import { decodeJwt, decodeProtectedHeader, type JWTPayload } from "jose";
 import { compareBytes, utf8 } from "../../base/bytes.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
@@ -54,7 +54,7 @@ export class IssuedTokens implements ProviderTokens {
   async verify(token: string): Promise<Person | undefined> {
     try {
       if (token.length > PROVIDER_TOKEN_SIZE_MAX) throw new Error(`the token exceeds ${PROVIDER_TOKEN_SIZE_MAX} bytes`);
-      const { iss } = decodeJwt(token);
+      const { iss, exp = 0 } = decodeJwt(token);
       // A token without an issuer is taken for one that a member signed. It needs no log line and no key refresh.
       if (iss === undefined) return undefined;
       if (iss !== this.#rules.issuer) {
@@ -62,8 +62,10 @@ export class IssuedTokens implements ProviderTokens {
       }
       const before = this.#keys.current;
       let payload = await this.#read(token, before);
-      // The provider may have begun to sign with a new key.
-      const keys = payload === undefined ? await this.#keys.refresh() : before;
+      // The provider may have begun to sign with a new key. No key would make an expired token valid.
+      const { kid } = decodeProtectedHeader(token), isExpired = exp * 1000 + PROVIDER_LEEWAY_MS <= this.#clock.wallMs();
+      const hasNewKey = kid !== undefined && !isExpired && !this.#keys.current.some(({ id }) => id === kid);
+      const keys = payload === undefined ? await this.#keys.refresh(hasNewKey) : before;
       if (keys !== before) payload = await this.#read(token, keys);
       if (payload === undefined && this.#keys.hasFailed) throw new ProviderUnavailableError();
       if (payload === undefined) throw new Error("the signature matches no key of the provider");

@@ -1,12 +1,17 @@
 import { type Condition, conditionOf } from "../../base/conditions/condition.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Logger } from "../../io/log.ts";
+import { ProviderUnavailableError } from "../../io/tokens.ts";
 import { readKeySet } from "./key_set.ts";
 import type { VerificationKey } from "./keys.ts";
 
 /** The age at which the provider's keys are reloaded, and the minimum interval between two attempts. */
 export const PROVIDER_KEYS_AGE_MS = 300_000;
 export const PROVIDER_PAUSE_MS = 5000;
+/** How long, and how many, tokens wait for the next load. Any client can forge a token with an unknown key ID. */
+export const PROVIDER_WAIT_MS = 5000, PROVIDER_WAITERS_MAX = 256;
+/** While the provider keeps failing, the server log reports that at this interval. */
+export const PROVIDER_WARNING_MS = 300_000;
 
 export interface ProviderKeysParts {
   /** A timer is always pending on this clock, so the clock must cancel its timers when the member stops. */
@@ -24,7 +29,10 @@ export class ProviderKeys {
   readonly #parts: ProviderKeysParts;
   #text = "";
   #keys: readonly VerificationKey[] = [];
-  #loading: Promise<readonly VerificationKey[]> | undefined;
+  #isLoading = false;
+  /** Each function resumes one call of `refresh`. */
+  readonly #waiters = new Set<() => void>();
+  #warnedMs = -Infinity;
   #endedMs = -Infinity;
   #hasFailed = false;
   #reload: Timer | undefined;
@@ -32,7 +40,7 @@ export class ProviderKeys {
   /** Starts loading the identity provider's keys at once, so that the server log soon shows whether it is reachable. */
   constructor(parts: ProviderKeysParts) {
     this.#parts = parts;
-    void this.refresh();
+    void this.#load();
   }
 
   /** The last attempt to read the keys has failed. */
@@ -52,37 +60,59 @@ export class ProviderKeys {
 
   /**
    * Reloads the keys. Within PROVIDER_PAUSE_MS of the last attempt it returns the cached keys instead, since any client
-   * can forge tokens that seem to need new keys.
+   * can forge tokens that seem to need new keys. With `awaitsPause` it waits for the load at the end of that pause,
+   * unless the provider is failing. Rejects with a ProviderUnavailableError if the wait exceeds one of its limits.
    */
-  refresh(): Promise<readonly VerificationKey[]> {
-    if (this.#loading !== undefined) return this.#loading;
-    if (this.#parts.clock.monotonicMs() - this.#endedMs < PROVIDER_PAUSE_MS) return Promise.resolve(this.#keys);
-    return this.#loading = this.#load();
+  async refresh(awaitsPause: boolean = false): Promise<readonly VerificationKey[]> {
+    const { clock } = this.#parts, pauseMs = this.#endedMs + PROVIDER_PAUSE_MS - clock.monotonicMs();
+    if (!this.#isLoading && pauseMs > 0 && (!awaitsPause || this.#hasFailed)) return this.#keys;
+    if (this.#waiters.size >= PROVIDER_WAITERS_MAX) throw new ProviderUnavailableError();
+    if (!this.#isLoading && pauseMs > 0) this.#loadAfter(pauseMs);
+    else if (!this.#isLoading) void this.#load();
+    return await new Promise((resolve, reject) => {
+      const resume = () => {
+        timer.cancel();
+        resolve(this.#keys);
+      };
+      const timer = clock.after(PROVIDER_WAIT_MS, () => {
+        this.#waiters.delete(resume);
+        reject(new ProviderUnavailableError());
+      });
+      this.#waiters.add(resume);
+    });
   }
 
-  async #load(): Promise<readonly VerificationKey[]> {
+  #loadAfter(delayMs: number): void {
+    this.#reload?.cancel();
+    this.#reload = this.#parts.clock.after(delayMs, () => void this.#load());
+  }
+
+  async #load(): Promise<void> {
     const { clock, log, load } = this.#parts;
+    this.#isLoading = true;
     this.#reload?.cancel();
     try {
       const text = await load();
-      if (text !== this.#text) {
-        this.#keys = readKeySet(text);
+      if (text !== this.#text || this.#hasFailed) {
+        if (text !== this.#text) this.#keys = readKeySet(text);
         this.#text = text;
         log.info("loaded the OIDC signing keys", { "key-ids": this.#keys.map(({ id }) => id) });
       }
       this.#hasFailed = false;
     } catch (error) {
+      if (!this.#hasFailed || clock.monotonicMs() - this.#warnedMs >= PROVIDER_WARNING_MS) {
+        this.#warnedMs = clock.monotonicMs();
+        log.warn("cannot load the OIDC signing keys; keeping the previous keys", {
+          "keys-in-force": this.#keys.length,
+          error,
+        });
+      }
       this.#hasFailed = true;
-      log.warn("cannot load the OIDC signing keys; keeping the previous keys", {
-        "keys-in-force": this.#keys.length,
-        error,
-      });
     }
     this.#endedMs = clock.monotonicMs();
-    this.#loading = undefined;
-    this.#reload = clock.after(this.#hasFailed ? PROVIDER_PAUSE_MS : PROVIDER_KEYS_AGE_MS, () => {
-      this.#loading = this.#load();
-    });
-    return this.#keys;
+    this.#isLoading = false;
+    this.#loadAfter(this.#hasFailed ? PROVIDER_PAUSE_MS : PROVIDER_KEYS_AGE_MS);
+    for (const resume of this.#waiters) resume();
+    this.#waiters.clear();
   }
 }

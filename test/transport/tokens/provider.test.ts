@@ -2,7 +2,13 @@ import { beforeEach, describe, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { SignJWT } from "jose";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { PROVIDER_KEYS_AGE_MS, PROVIDER_PAUSE_MS } from "../../../src/transport/tokens/provider_keys.ts";
+import {
+  PROVIDER_KEYS_AGE_MS,
+  PROVIDER_PAUSE_MS,
+  PROVIDER_WAIT_MS,
+  PROVIDER_WAITERS_MAX,
+  PROVIDER_WARNING_MS,
+} from "../../../src/transport/tokens/provider_keys.ts";
 import { PROVIDER_KEYS_MAX } from "../../../src/transport/tokens/limits.ts";
 import { PROVIDER_TOKEN_SIZE_MAX } from "../../../src/transport/tokens/provider.ts";
 import { PROVIDER_LEEWAY_MS, ProviderUnavailableError } from "../../../src/io/tokens.ts";
@@ -149,6 +155,7 @@ describe("a forged token", () => {
     for (
       const header of [{ kid: "first" }, { kid: undefined }, { kid: "first", jwk }, { jku: "https://evil.example" }]
     ) {
+      await clock.advance(PROVIDER_PAUSE_MS);
       expect(await reasonOf(tokens, await issue({}, second, header))).toContain("no key of the provider");
     }
     const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 });
@@ -220,12 +227,52 @@ describe("keys", () => {
 
   test("are not asked for again by every token that is made up", async () => {
     const tokens = open();
-    const forged = await issue({}, second);
+    const forged = await issue({}, second, { kid: "first" });
     await Promise.all(Array.from({ length: 50 }, () => tokens.verify(forged)));
     expect(loads).toBe(1);
     await clock.advance(PROVIDER_PAUSE_MS);
     await Promise.all(Array.from({ length: 50 }, () => tokens.verify(forged)));
     expect(loads).toBe(2);
+  });
+
+  test("are awaited by a limited number of tokens with an unknown key ID, which share the next load", async () => {
+    const tokens = open();
+    await clock.settle();
+    await clock.advance(1000);
+    published = keySetOf(first, second);
+    const forged = await issue({}, second, { kid: "forged" }), valid = await issue({}, second);
+    const waiting = [valid, ...Array(PROVIDER_WAITERS_MAX - 1).fill(forged)].map((token) => tokens.verify(token));
+    await expect(tokens.verify(valid)).rejects.toBeInstanceOf(ProviderUnavailableError);
+    // A token that no new key could make valid does not wait.
+    expect(await tokens.verify(await issue({ exp: 1 }, second))).toBeUndefined();
+    expect(loads).toBe(1);
+    await clock.advance(PROVIDER_PAUSE_MS - 1000);
+    const [person, ...others] = await Promise.all(waiting);
+    expect([person!.usernames, others.filter(Boolean), loads]).toEqual([["oidc:ann"], [], 2]);
+  });
+
+  test("are awaited for a limited time if the provider is slow", async () => {
+    const keys = new ProviderKeys({ clock, log, load: () => new Promise(() => {}) });
+    for (let round = 0; round < 2; round++) {
+      let failedCount = 0;
+      for (let i = 0; i < PROVIDER_WAITERS_MAX; i++) keys.refresh(true).catch(() => failedCount++);
+      await clock.advance(PROVIDER_WAIT_MS - 1);
+      expect(failedCount).toBe(0);
+      await clock.advance(1);
+      await clock.settle();
+      expect(failedCount).toBe(PROVIDER_WAITERS_MAX);
+    }
+  });
+
+  test("of a failing provider are asked for at every pause, but logged seldom, and once more when it is back", async () => {
+    open();
+    await clock.settle();
+    published = new Error("the provider is down");
+    await clock.advance(PROVIDER_KEYS_AGE_MS + PROVIDER_WARNING_MS);
+    expect(loads).toBe(2 + PROVIDER_WARNING_MS / PROVIDER_PAUSE_MS);
+    published = keySetOf(first);
+    await clock.advance(PROVIDER_PAUSE_MS);
+    expect(log.lines.map(({ level }) => level)).toEqual(["info", "warn", "warn", "info"]);
   });
 
   test("of other kinds and uses are passed over; a set without any is refused", () => {
