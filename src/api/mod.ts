@@ -23,7 +23,7 @@ export { allErrors, ApiError } from "./errors.ts";
 export { implement } from "./implement.ts";
 export { ClusterEvents, type ConsoleSetting } from "./inspect/mod.ts";
 export { AUDIT_NAME_SIZE_MAX, withoutChanges } from "./interceptors/mod.ts";
-export { RenewedTokens } from "./renewed_tokens.ts";
+export { type Renewal, RenewedTokens } from "./renewed_tokens.ts";
 export { decode, decodeStreamed } from "./request.ts";
 export { fail } from "./response.ts";
 export { calledBy } from "./service.ts";

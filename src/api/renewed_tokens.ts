@@ -2,8 +2,21 @@ import { PROVIDER_LEEWAY_MS } from "../io/tokens.ts";
 import { tokenOf } from "../member/mod.ts";
 import type { Call } from "../transport/rpc/call/mod.ts";
 
-/** Beyond this many subjects, the one whose token was noted longest ago is forgotten. */
+/** Beyond this many subjects, in all or on one connection, the one whose token was noted longest ago is forgotten. */
 const SUBJECTS_MAX = 10_000;
+
+interface Token {
+  readonly text: string;
+  readonly subject: string;
+  /** The expiry in wall-clock milliseconds. */
+  readonly untilMs: number;
+}
+
+/** The token of each subject that expires last. */
+type Newest = Map<string, Token>;
+
+/** Returns a token with which a stream's client is expected to open it again, if one is valid at `wallMs`. */
+export type Renewal = (wallMs: number) => string | undefined;
 
 /**
  * Decides whether a watch stream whose token has expired may be ended, so that its client opens it again with a newer
@@ -11,40 +24,60 @@ const SUBJECTS_MAX = 10_000;
  * one without a valid token, would lose the watchers that it has.
  */
 export class RenewedTokens {
-  /** The latest expiry of each subject's tokens, in wall-clock milliseconds. */
-  readonly #untilMs = new Map<string, number>();
-  /** The verified claims of the tokens that have been noted. */
-  readonly #noted = new WeakSet<object>();
+  readonly #ofAll: Newest = new Map();
+  /** A connection has entries only for the subjects of its streams that `follow` has accepted. */
+  readonly #ofConnection = new WeakMap<object, Newest>();
+  /** The tokens that have been noted, by their verified claims. */
+  readonly #decoded = new WeakMap<object, Token | undefined>();
 
   /**
    * Records the token of a call that has been accepted. `credential` is the caller's, and saves decoding a token again
    * when several users share a connection. A proxy has none.
    */
   note(call: Call, credential?: unknown): void {
-    if (credential instanceof Object) {
-      if (this.#noted.has(credential)) return;
-      this.#noted.add(credential);
-    }
-    const claims = claimsOf(call);
-    if (claims === undefined || claims.untilMs <= (this.#untilMs.get(claims.subject) ?? 0)) return;
-    this.#untilMs.delete(claims.subject);
-    this.#untilMs.set(claims.subject, claims.untilMs);
-    if (this.#untilMs.size > SUBJECTS_MAX) this.#untilMs.delete(this.#untilMs.keys().next().value!);
+    if (credential instanceof Object && !this.#decoded.has(credential)) this.#decoded.set(credential, decode(call));
+    const token = credential instanceof Object ? this.#decoded.get(credential) : decode(call);
+    if (token === undefined) return;
+    remember(this.#ofAll, token);
+    const own = this.#ofConnection.get(call.budget.connection ?? call.budget);
+    if (own?.has(token.subject)) remember(own, token);
   }
 
-  canResume(stream: Call, wallMs: number): boolean {
-    const isGoClient = stream.metadata.get("client-api-version") !== undefined, claims = claimsOf(stream);
-    return isGoClient && claims !== undefined && wallMs < (this.#untilMs.get(claims.subject) ?? 0);
+  /**
+   * Call this when a watch stream opens. Returns undefined unless the stream is of Go's client, and has a JWT.
+   *
+   * Only a token on the stream's own connection shows that this process has it, and not another of the same user. But
+   * nginx gives each call its own connection, so any token of the user counts while the connection has carried no other
+   * call.
+   */
+  follow(stream: Call): Renewal | undefined {
+    const token = stream.metadata.get("client-api-version") === undefined ? undefined : decode(stream);
+    const { connection } = stream.budget;
+    if (token === undefined || connection === undefined) return undefined;
+    const { begunCount } = connection, own: Newest = this.#ofConnection.get(connection) ?? new Map();
+    this.#ofConnection.set(connection, own);
+    remember(own, token);
+    return (wallMs) => {
+      const newest = (connection.begunCount > begunCount ? own : this.#ofAll).get(token.subject);
+      return newest !== undefined && wallMs < newest.untilMs ? newest.text : undefined;
+    };
   }
 }
 
+function remember(newest: Newest, token: Token): void {
+  if (token.untilMs <= (newest.get(token.subject)?.untilMs ?? -1)) return;
+  newest.delete(token.subject);
+  newest.set(token.subject, token);
+  if (newest.size > SUBJECTS_MAX) newest.delete(newest.keys().next().value!);
+}
+
 /** Decodes the JWT of a call, without verifying it, since a gRPC proxy has no keys. */
-function claimsOf(call: Call): { readonly subject: string; readonly untilMs: number } | undefined {
-  const [, payload, signature] = tokenOf(call).split(".");
+function decode(call: Call): Token | undefined {
+  const text = tokenOf(call), [, payload, signature] = text.split(".");
   if (signature === undefined) return undefined;
   try {
     const { iss, sub, username, exp = 0 } = JSON.parse(atob(payload.replaceAll("-", "+").replaceAll("_", "/")));
-    return { subject: `${iss} ${sub ?? username}`, untilMs: exp * 1000 + (iss ? PROVIDER_LEEWAY_MS : 0) };
+    return { text, subject: `${iss} ${sub ?? username}`, untilMs: exp * 1000 + (iss ? PROVIDER_LEEWAY_MS : 0) };
   } catch {
     return undefined;
   }

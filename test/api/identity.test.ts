@@ -263,15 +263,14 @@ describe("a new watcher on a stream whose token has expired", () => {
     metadata: metadataFromPairs([["token", token], ["client-api-version", "3.7"]]),
   });
 
-  /** Returns the responses to a new watcher, once the stream's token has expired. */
+  /** Returns the reason with which a new watcher or its stream ends, once the stream's token has expired. */
   async function responses(watch: Awaited<ReturnType<typeof watchOf>>, renewer: string): Promise<string> {
     await clock.advance(90_000);
     await server.call(KV.method.range, A, withToken(await tokenOf(renewer)));
     const first = watch.receive();
     await clock.settle();
     watch.send(create);
-    const { cancelReason, header } = (await first)!;
-    return cancelReason || `progress at ${header!.revision}, ${await watch.next().catch(({ message }) => message)}`;
+    return await first.then((response) => response!.cancelReason, ({ message }) => message);
   }
 
   beforeEach(() => {
@@ -282,9 +281,9 @@ describe("a new watcher on a stream whose token has expired", () => {
     return start({ providerTokens });
   });
 
-  test.each([0n, 2n])("ends it after a progress response (start revision %p)", async (startRevision) => {
+  test.each([0n, 2n])("ends it without a progress response (start revision %p)", async (startRevision) => {
     const watch = await watchOf(fromGo(await tokenOf("ann")), { ...A, startRevision });
-    expect(await responses(watch, "ann")).toMatch(/^progress at 1, .*credentials of this watch are out of date/);
+    expect(await responses(watch, "ann")).toMatch(/credentials of this watch are out of date/);
   });
 
   test.each([

@@ -3,7 +3,14 @@ import { Watch, WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
 import { Watch as BrowserWatch } from "../../gen/keelson/v1/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
-import { ownError, pathOf, type RpcError, type StreamCall, tryLater } from "../../transport/rpc/call/mod.ts";
+import {
+  ownError,
+  pathOf,
+  type RpcError,
+  type StreamCall,
+  TOKEN_RENEWED,
+  tryLater,
+} from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
   NamespaceRefusal,
@@ -19,6 +26,7 @@ import { denialText, fromApply, fromRefusal } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
+import type { Renewal } from "../renewed_tokens.ts";
 
 /** Under memory pressure, a response reserves its size up to this limit, plus RESPONSE_COST for its objects. */
 const RESPONSE_SIZE_MAX = 256 * 1024;
@@ -76,6 +84,7 @@ class WatchSession implements WatchOwner {
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
   readonly #tenantWatchers: TenantWatchers;
+  readonly #renewal: Renewal | undefined;
   /** True while the call applies backpressure. */
   #isBlocked = false;
   /** Requests are not read while the outbox is full, since each gets a response. */
@@ -96,8 +105,10 @@ class WatchSession implements WatchOwner {
     this.#call = call;
     this.#resumesUntilMs = host.clock.monotonicMs() + RESUMING_MS;
     this.#watchers = new Reservation(call.budget, Use.LASTING);
+    this.#renewal = host.renewedTokens.follow(call);
     this.#stream = facade.watch({
       owner: this,
+      tracksResumption: this.#renewal !== undefined,
       isGuest: caller.proof === "guest",
       responseSizeMax: call.path === OBSERVE_PATH
         ? OBSERVED_FRAGMENT_SIZE
@@ -246,15 +257,16 @@ class WatchSession implements WatchOwner {
   /**
    * Ends the stream by throwing, so that its client opens it again with a current token.
    *
-   * The client must first get a progress response, or it would resume a quiet watcher at a revision that may be
-   * compacted. So a stream stays open if a watcher is suspended or behind. One without watchers stays open too, or a
-   * client with a fixed token would retry for ever.
+   * A stream stays open if a watcher is suspended or behind, since the client might not be able to resume that. One
+   * without watchers stays open too, or a client with a fixed token would retry for ever.
    */
   #endForNewToken(): void {
-    const { renewedTokens, clock } = this.#host;
-    if (!renewedTokens.canResume(this.#call, clock.wallMs()) || !this.#stream.requestProgress(1)) return;
+    if (this.#renewal?.(this.#host.clock.wallMs()) === undefined) return;
+    // A queued event may spare its watcher the progress notification.
     this.drain();
-    if (this.#stream.queuedSize === 0) throw REAUTHENTICATE;
+    if (!this.#stream.prepareResumption()) return;
+    this.drain();
+    if (this.#stream.queuedSize === 0) throw TOKEN_RENEWED;
   }
 
   /**

@@ -73,6 +73,8 @@ export interface NamedAlarm {
 export interface WatchOptions extends GuardedWatch {
   /** Whether the stream is a guest's, whose events are sent after those of users. Default: false. */
   readonly isGuest?: boolean;
+  /** Whether `prepareResumption` may be called on the stream. Default: false. */
+  readonly tracksResumption?: boolean;
   /** A watcher that asked for fragments gets no larger message. */
   readonly responseSizeMax: number;
   /** Milliseconds between automatic progress notifications. */

@@ -148,6 +148,10 @@ export class WatchHub {
     return this.#registry.history.revision;
   }
 
+  get compactRevision(): number {
+    return this.#registry.history.compactRevision;
+  }
+
   /**
    * The revision that progress notifications report: all synced watchers have every event up to it queued, and none
    * after it. Undefined while a revision is being published.

@@ -51,6 +51,8 @@ export interface OutboxOptions {
    * users, and its queued bytes do not count against their limit. Default: false.
    */
   readonly isGuest?: boolean;
+  /** Whether the outbox keeps `resumeRevisions`. Default: false. */
+  readonly tracksResumption?: boolean;
   readonly header: HeaderWriter;
   /** A watcher that asked for fragments gets no larger message, unless it has only one event. */
   readonly responseSizeMax: number;
@@ -178,6 +180,11 @@ export class Outbox<R extends Recipient> {
   isWaitedFor = false;
   /** Whether the outbox is in Output's list of outboxes that have something to send. */
   isReady = false;
+  /**
+   * For each watcher, a lower bound of the revision at which its client would resume it on another stream. It is not a
+   * field of the watchers, because few streams need it.
+   */
+  readonly resumeRevisions: WeakMap<R, number> | undefined;
   readonly #output: Output;
   readonly #options: OutboxOptions;
   readonly #events: OutboxEvents<R>;
@@ -200,6 +207,7 @@ export class Outbox<R extends Recipient> {
   constructor(output: Output, options: OutboxOptions, events: OutboxEvents<R>) {
     this.owner = options.owner;
     this.isGuest = options.isGuest ?? false;
+    this.resumeRevisions = options.tracksResumption === true ? new WeakMap() : undefined;
     this.#output = output;
     this.#options = options;
     this.#events = events;
@@ -313,6 +321,7 @@ export class Outbox<R extends Recipient> {
     if (item instanceof Block) {
       this.#take();
       this.#output.sentEventCount += item.eventCount;
+      this.resumeRevisions?.set(recipient!, item.firstRevision + 1);
       return this.#output.assemble(this.#options.header(item.revision), recipient!.id, item.events);
     }
     if (item instanceof LargeResponse) return this.#giveLarge(item, recipient!);
@@ -351,6 +360,7 @@ export class Outbox<R extends Recipient> {
     if (large.isDone) {
       this.#take();
       this.#output.sentEventCount += large.eventCount;
+      this.resumeRevisions?.set(recipient, large.firstRevision + 1);
     }
     return message;
   }

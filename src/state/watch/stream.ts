@@ -7,7 +7,7 @@ import type { WatchBody } from "./large_response.ts";
 import type { OutboxOptions } from "./outbox.ts";
 import { NO_WATCH_ID } from "./response.ts";
 import { SELECT_NO_DELETES, SELECT_NO_PUTS, SELECT_PREVIOUS } from "./selection.ts";
-import type { Client, Watcher } from "./watcher.ts";
+import { type Client, type Watcher, WatcherState } from "./watcher.ts";
 
 true satisfies Handles<
   WatchCreateRequest,
@@ -118,6 +118,8 @@ export class WatchStream {
       request.progressNotify,
       startRevision,
     );
+    // Until its first event, Go's client resumes a watcher without a start revision at the revision of its confirmation.
+    this.#client.outbox.resumeRevisions?.set(this.#client.watchers.get(id)!, startRevision || this.#hub.revision);
     return BigInt(id);
   }
 
@@ -181,17 +183,35 @@ export class WatchStream {
   }
 
   /**
-   * Queues a progress response under watch ID -1. Returns false instead if there are no watchers; if one is behind,
-   * suspended or not yet started; if the outbox is full; or while the hub publishes or restarts.
-   *
-   * As in etcd, a watcher that starts at the next revision has not started yet, unless `aheadMax` is 1.
+   * The revision up to which all watchers have their events queued. It is undefined if there are no watchers; if one is
+   * behind or suspended; if the outbox is full; or while the hub publishes or restarts.
    */
-  requestProgress(aheadMax: 0 | 1 = 0): boolean {
+  get #syncedRevision(): number | undefined {
     const { watchers, behindCount, outbox, suspended } = this.#client;
-    const revision = this.#hub.progressRevision;
-    if (revision === undefined || watchers.size === 0 || behindCount > 0 || outbox.isFull) return false;
-    if (suspended?.size || !this.#client.haveAllStarted(revision, aheadMax)) return false;
-    outbox.progress(revision);
+    const isSynced = watchers.size > 0 && behindCount === 0 && !outbox.isFull && !suspended?.size;
+    return isSynced ? this.#hub.progressRevision : undefined;
+  }
+
+  /** Queues a progress response under watch ID -1, if all watchers are synced and have reached their start revision. */
+  requestProgress(): void {
+    const revision = this.#syncedRevision;
+    if (revision !== undefined && this.#client.haveAllStarted(revision)) this.#client.outbox.progress(revision);
+  }
+
+  /**
+   * Prepares the end of a stream with `tracksResumption`, or returns false if its watchers are not all synced. It queues
+   * a progress notification for each watcher that its client would otherwise resume at a compacted revision. The others
+   * get none, because a program that has not asked for progress may expect an event in every response.
+   */
+  prepareResumption(): boolean {
+    const revision = this.#syncedRevision, { watchers, outbox } = this.#client;
+    if (revision === undefined) return false;
+    for (const watcher of watchers.values()) {
+      const isCompacted = (outbox.resumeRevisions!.get(watcher) ?? 0) < this.#hub.compactRevision;
+      if (isCompacted && watcher.state === WatcherState.SYNCED) {
+        outbox.push(outbox.controlMessage(watcher.id, revision, {}), watcher);
+      }
+    }
     return true;
   }
 

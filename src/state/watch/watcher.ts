@@ -224,11 +224,11 @@ export class Client {
   /**
    * Returns whether all watchers' start revisions have been reached. It forgets those that have, to check each once.
    */
-  haveAllStarted(revision: number, aheadMax: number = 0): boolean {
+  haveAllStarted(revision: number): boolean {
     if (this.#waiting === undefined) return true;
     for (const [watcher, startRevision] of this.#waiting) {
-      if (startRevision > revision + aheadMax) return false;
-      if (startRevision <= revision) this.#waiting.delete(watcher);
+      if (startRevision > revision) return false;
+      this.#waiting.delete(watcher);
     }
     return true;
   }

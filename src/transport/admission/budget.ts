@@ -89,6 +89,8 @@ export interface MemoryBudget {
   noteRefusal?(): void;
   /** The client's account in the scheduler. Without one, its work runs as background work. */
   readonly time?: TimeAccount;
+  /** The same object for all calls of one connection. It counts the calls that have begun there. */
+  readonly connection?: { readonly begunCount: number };
 }
 
 /** The limit at which a call was refused, and how long the client should wait before it retries. */
@@ -123,6 +125,8 @@ export class BudgetShare implements MemoryBudget {
   onTenant: ((id: string | undefined) => void) | undefined = undefined;
   /** On a front thread, the number of this connection's responses for which the core thread holds memory in transit. */
   remoteBodyCount = 0;
+  /** The number of calls that have ever begun on this connection. */
+  begunCount = 0;
   readonly time: TimeAccount;
   readonly #budget: Pools;
   /** If this is the share of one user on a connection, the share of that connection. */
@@ -164,6 +168,10 @@ export class BudgetShare implements MemoryBudget {
     this.#address = address;
     this.#client = address;
     this.time = new TimeAccount(address.time);
+  }
+
+  get connection(): BudgetShare {
+    return this.#connection ?? this;
   }
 
   get used(): number {
@@ -402,6 +410,7 @@ export class BudgetShare implements MemoryBudget {
   tryBeginCall(cost: number): boolean {
     if (cost > 0 && !this.tryReserve(cost)) return false;
     this.#countCalls(1);
+    this.begunCount++;
     return true;
   }
 

@@ -3,7 +3,7 @@
  * share their upstream watchers through a `WatchGroup`.
  */
 
-import { decodeStreamed } from "../../../api/mod.ts";
+import { decodeStreamed, type Renewal } from "../../../api/mod.ts";
 import { Reservation, Use } from "../../../transport/admission/mod.ts";
 import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX, PROXY_WATCHER_COST } from "./limits.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -32,7 +32,7 @@ const RESPONSE_TOO_LARGE = ownError("PROXY_BUFFER_LIMIT_EXCEEDED");
 
 const REAUTHENTICATE = asUpstreamError(ownError("WATCH_CREDENTIALS_EXPIRED"));
 
-/** How long a stream whose token has expired waits for the progress response that precedes its end. */
+/** How long a stream whose token has expired waits for the responses of the cluster that precede its end. */
 const PROGRESS_WAIT_MS = 2000;
 
 /** The id of responses that are for no watcher. */
@@ -93,8 +93,11 @@ class WatchSession implements ProgressListener {
   /** Watchers that were suspended because the client's stream was full. They resume when it drains. */
   readonly #behind = new Set<ClientWatcher>();
   readonly #upstream: Upstream;
-  /** The new watchers whose refusal for an expired token is held back. */
-  #endingCount = 0;
+  readonly #renewal: Renewal | undefined;
+  /** The cluster's compact revision, while the stream waits for the progress response that precedes its end. */
+  #endingCompactRevision: number | undefined = undefined;
+  /** Whether the client waits for the response to a progress request. */
+  #awaitsProgress = false;
   #nextId = 0n;
   #isBlocked = false;
   /**
@@ -104,6 +107,7 @@ class WatchSession implements ProgressListener {
 
   constructor(call: StreamCall, group: WatchGroup, upstream: Upstream, onEnd: () => void) {
     this.#upstream = upstream;
+    this.#renewal = upstream.renewedTokens.follow(call);
     this.call = call;
     this.#group = group;
     call.onMessage((bytes) => this.#take(bytes));
@@ -127,7 +131,10 @@ class WatchSession implements ProgressListener {
     );
     if (create_request !== undefined) this.#create(create_request);
     else if (cancel_request !== undefined) this.#cancel(cancel_request.watch_id);
-    else if (progress_request !== undefined && this.#hasWatchers) this.#group.awaitProgress(this);
+    else if (progress_request !== undefined && this.#hasWatchers) {
+      this.#awaitsProgress = true;
+      this.#group.awaitProgress(this);
+    }
     if (!this.#isBlocked || this.#isPaused) return;
     this.#isPaused = true;
     this.call.pause();
@@ -149,8 +156,8 @@ class WatchSession implements ProgressListener {
     if (refusal !== undefined) {
       this.#release(watcher);
       const hasOldToken = this.#watchers.size > 0 && cancellationOf(refusal).reason === "INVALID_AUTH_TOKEN";
-      const resumes = hasOldToken && this.#upstream.renewedTokens.canResume(this.call, this.#upstream.clock.wallMs());
-      return resumes ? this.#endForNewToken(refusal) : this.#refuse(refusal);
+      const token = hasOldToken ? this.#renewal?.(this.#upstream.clock.wallMs()) : undefined;
+      return token === undefined ? this.#refuse(refusal) : this.#endForNewToken(token, message);
     }
     this.#unconfirmed.delete(watcher);
     watcher.setId(watcher.id === 0n ? this.#chooseId() : watcher.id);
@@ -160,15 +167,21 @@ class WatchSession implements ProgressListener {
   }
 
   /**
-   * As a member does, ends the stream after the next progress response, so that its client resumes with a current token.
-   * If none comes in time, only the new watcher is refused.
+   * As a member does, ends the stream so that its client resumes with a current token, and first sends progress to the
+   * watchers that would otherwise resume at a compacted revision. If the cluster does not respond in time, only the new
+   * watcher is refused.
    */
-  #endForNewToken(refusal: string): void {
-    this.#endingCount++;
-    this.#group.awaitProgress(this);
+  #endForNewToken(token: string, { revision, cancelReason }: WatchMessage): void {
+    const watchers = [...this.#watchers.values()];
+    const from = watchers.reduce((lowest, { resumeRevision }) => Math.min(lowest, resumeRevision), revision);
+    const cancel = this.#group.findCompactRevision(watchers[0].range, from, token, (compactRevision) => {
+      this.#endingCompactRevision = compactRevision;
+      if (this.#hasWatchers) this.#group.awaitProgress(this);
+    });
     this.#upstream.clock.after(PROGRESS_WAIT_MS, () => {
-      this.#endingCount--;
-      this.#refuse(refusal);
+      cancel();
+      this.#endingCompactRevision = undefined;
+      this.#refuse(cancelReason);
     });
   }
 
@@ -276,8 +289,14 @@ class WatchSession implements ProgressListener {
   progressed(message: WatchMessage): boolean {
     if (this.#unconfirmed.size > 0) return false;
     if (!this.#watchers.values().every((watcher) => this.#group.hasSent(watcher, message.revision))) return false;
-    this.send(new SharedResponse(message.body), idField(NO_WATCHER));
-    if (this.#endingCount > 0) this.fail(REAUTHENTICATE);
+    const response = new SharedResponse(message.body), compactRevision = this.#endingCompactRevision;
+    for (const watcher of this.#watchers.values()) {
+      if (this.#awaitsProgress) watcher.resumeRevision = message.revision + 1;
+      else if (watcher.resumeRevision < (compactRevision ?? 0)) this.send(response, watcher.idField);
+    }
+    if (this.#awaitsProgress) this.send(response, idField(NO_WATCHER));
+    this.#awaitsProgress = false;
+    if (compactRevision !== undefined) this.fail(REAUTHENTICATE);
     return true;
   }
 
@@ -324,6 +343,8 @@ class ClientWatcher implements ProxyWatcher {
   readonly hasNegativeStart: boolean;
   readonly #wantsProgress: boolean;
   next: number;
+  /** A lower bound of the revision at which Go's client would resume the watcher on another stream. */
+  resumeRevision: number;
   #isConfirmed = false;
   /** Whether the client has cancelled the watcher before it was confirmed. */
   isUnwanted = false;
@@ -337,7 +358,7 @@ class ClientWatcher implements ProxyWatcher {
     this.cost = PROXY_WATCHER_COST + 2 * this.range.id.length;
     this.#wantsProgress = request.progress_notify;
     this.hasNegativeStart = request.start_revision < 0n;
-    this.next = clampInt64(request.start_revision);
+    this.next = this.resumeRevision = clampInt64(request.start_revision);
   }
 
   /** Assigns the final ID, and marks the watcher as confirmed to its client. */
@@ -348,6 +369,7 @@ class ClientWatcher implements ProxyWatcher {
   }
 
   created(message: WatchMessage): void {
+    this.resumeRevision ||= message.revision;
     if (!this.#isConfirmed) this.#session.confirm(this, message);
   }
 
@@ -365,11 +387,10 @@ class ClientWatcher implements ProxyWatcher {
     } else if (this.#session.isBlocked && !isRest) {
       this.#session.fallBehind(this);
       return false;
-    } else if (firstRevision >= this.next) {
-      return this.#session.sendEvents(this, response, isRest);
-    } else {
-      const events = eventsFrom(message, this.next);
-      if (events !== undefined) return this.#session.sendEvents(this, new SharedResponse(events), isRest);
+    } else if (lastRevision >= this.next) {
+      const events = firstRevision >= this.next ? response : new SharedResponse(eventsFrom(message, this.next));
+      if (!this.#session.sendEvents(this, events, isRest)) return false;
+      this.resumeRevision = lastRevision + 1;
     }
     return true;
   }

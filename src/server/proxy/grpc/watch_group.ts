@@ -32,6 +32,9 @@ const WATCHER_LIMITS: readonly EtcdError["reason"][] = [
   "NAMESPACE_QUOTA_EXCEEDED",
 ];
 
+/** The filters NOPUT and NODELETE (frozen: on the wire). */
+const NO_EVENTS: number[] = [0, 1];
+
 /** The keys and options of a watch. Watchers that get the same events have the same `id`. */
 export interface WatchedRange {
   readonly id: string;
@@ -169,6 +172,30 @@ export class WatchGroup {
 
   forget(listener: ProgressListener): void {
     this.#waiting.delete(listener);
+  }
+
+  /**
+   * Asks the cluster whether the revision `from` is compacted, by a watcher of `range` that gets no events. It needs a
+   * current `token`, since the group's has expired. `onFound` gets the compact revision, 0 if `from` is not compacted,
+   * or Infinity if the cluster refuses the watcher. Returns a function that cancels the query.
+   */
+  findCompactRevision(range: WatchedRange, from: number, token: string, onFound: (found: number) => void): () => void {
+    const finish = (found: number): void => {
+      stream.remove(feed);
+      onFound(found);
+    };
+    const stream: FeedStream<Feed> = new FeedStream<Feed>({ ...this.#options, headers: [["token", token]] }, {
+      request: () => ({ ...range.request, start_revision: BigInt(from), filters: NO_EVENTS }),
+      created: () => stream.seekProgress(),
+      received: () => {},
+      ended: (_, { compactRevision }) => finish(compactRevision || Infinity),
+      failed: () => finish(Infinity),
+      progressed: () => stream.member?.hasReliableProgress ? finish(0) : stream.member?.askVersion(),
+      needsProgress: () => true,
+    });
+    const feed = this.#newFeed(stream, range);
+    stream.add(feed, this.#shared.member);
+    return () => stream.remove(feed);
   }
 
   // --- Feeds and their watchers.

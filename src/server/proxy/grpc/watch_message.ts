@@ -81,9 +81,8 @@ export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   return { watchId, header, revision, ...kind, firstRevision, lastRevision, body };
 }
 
-/** Returns the response without the events before `revision`, or undefined if no event would be left. */
-export function eventsFrom({ body, lastRevision }: WatchMessage, revision: number): Uint8Array | undefined {
-  if (lastRevision < revision) return undefined;
+/** Returns the response without the events before `revision`. */
+export function eventsFrom({ body }: WatchMessage, revision: number): Uint8Array {
   const reader = new WireReader(body);
   const kept: Uint8Array[] = [];
   for (let start = 0, tag = reader.nextTag(); tag !== 0; start = reader.position, tag = reader.nextTag()) {

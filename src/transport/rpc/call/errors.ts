@@ -40,6 +40,17 @@ export function ownError(reason: OwnReason, { detail = "", metadata, waitMs }: O
   return errorWithDetails(Code[status], text.replace("#", () => String(detail)), details);
 }
 
+/** Ends a healthy watch stream, so that its client opens it again with a renewed token. */
+export const TOKEN_RENEWED: RpcError = ownError("WATCH_CREDENTIALS_EXPIRED");
+
+/**
+ * Returns the code under which the metrics count a gRPC call that ends with this status. TOKEN_RENEWED counts as OK: no
+ * request has failed, and it is UNAVAILABLE only because Go's client resumes its watchers after that code.
+ */
+export function countedCode(code: Code, details: Uint8Array | undefined): Code {
+  return details === TOKEN_RENEWED.details ? Code.OK : code;
+}
+
 /** One of etcd's errors, with `hint` at the end of its message and in its `ErrorInfo`. */
 export function withHint(error: RpcError, hint: string): RpcError {
   const { reason, applied } = factsOf(error);

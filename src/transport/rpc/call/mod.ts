@@ -23,6 +23,7 @@ export {
 } from "./call.ts";
 export { CallMetrics, UNCOUNTED } from "./call_metrics.ts";
 export {
+  countedCode,
   errorInfoJson,
   errorWithDetails,
   factsOf,
@@ -30,6 +31,7 @@ export {
   ownError,
   retryAfterHeader,
   retryAfterMs,
+  TOKEN_RENEWED,
   tryLater,
   withHint,
 } from "./errors.ts";

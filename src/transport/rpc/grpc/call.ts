@@ -6,6 +6,7 @@ import {
   CALL_EVICTED,
   CANCELED,
   Code,
+  countedCode,
   type MessageBody,
   NO_BUFFER_SPACE,
   OUT_OF_TIME,
@@ -335,7 +336,7 @@ export abstract class GrpcCall implements Call, StreamHandler, DeadlineEntry {
 
   fail(code: Code, message: string, details?: Uint8Array): void {
     if (this.isClosed) return;
-    this.#close(code);
+    this.#close(countedCode(code, details));
     this.stream.mayPause = false;
     const fields = statusFields(code, message, details);
     if (this.stream.areHeadersSent) this.stream.end(fields);

@@ -9,6 +9,7 @@ import {
   type Call,
   type CallMetrics,
   Code,
+  countedCode,
   type MessageBody,
   type Metadata,
   type Method,
@@ -89,7 +90,7 @@ export abstract class CoreCall implements Call {
 
   fail(code: Code, message: string, details?: Uint8Array): void {
     if (this.isClosed) return;
-    this.close(code);
+    this.close(countedCode(code, details));
     this.lane.send(ToFront.FAIL, this.id, ...encodeStatus({ code, message, details }));
   }
 
@@ -102,7 +103,7 @@ export abstract class CoreCall implements Call {
   /** Closes a call that has already ended for its client, and runs the handler's cancellation listeners. */
   cancel(cause: RpcError): void {
     if (this.isClosed) return;
-    this.close(cause.code);
+    this.close(countedCode(cause.code, cause.details));
     this.#cancelCause = cause;
     for (const listener of this.#cancelListeners ?? []) listener(cause);
   }

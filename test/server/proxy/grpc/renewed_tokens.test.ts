@@ -1,0 +1,111 @@
+/** A watch stream of Go's client whose token has expired, at a member, on a front thread, and through the gRPC proxy. */
+
+import { afterAll, describe, expect, test } from "bun:test";
+import { utf8 } from "../../../../src/base/bytes.ts";
+import { connect, GrpcTransport } from "../../../../src/client/grpc/mod.ts";
+import { Auth, type Init, KV, Watch, type WatchCreateRequest } from "../../../../src/client/messages/mod.ts";
+import { callUnary } from "../../../../src/client/transport.ts";
+import type { Person } from "../../../../src/io/tokens.ts";
+import { Code, type Method } from "../../../../src/transport/rpc/call/mod.ts";
+import { until } from "../../../harness/until.ts";
+import { startServer } from "../../../http/support.ts";
+import { startProxy } from "./support.ts";
+
+const REFUSED = "etcdserver: invalid auth token", ENDED = "WATCH_CREDENTIALS_EXPIRED";
+
+/** The member's view of each token. A test lets one expire by changing that. */
+const people = new Map<string, { -readonly [Key in keyof Person]: Person[Key] }>();
+const known = (token: string) => people.get(token)!.untilMs > Date.now() ? people.get(token) : undefined;
+const providerTokens = { known, verify: (token: string) => Promise.resolve(known(token)) };
+
+function tokenOf(sub: string, lifeSeconds: number): string {
+  const exp = Math.floor(Date.now() / 1000) + lifeSeconds;
+  const token = `e30.${
+    Buffer.from(JSON.stringify({ iss: "provider", sub, exp })).toString("base64url")
+  }.${people.size}`;
+  people.set(token, { usernames: [`oidc:${sub}`, "root"], untilMs: Infinity });
+  return token;
+}
+
+describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route) => {
+  let methods: readonly Method[] = [];
+  const ringSize = route === "a front thread" ? 1 << 20 : undefined;
+  const member = await startServer((all) => (methods = all, { ringSize }), { providerTokens });
+  const proxy = route === "the proxy" ? await startProxy(member.url) : undefined;
+  const root = connect(member.url, { user: "root", password: "root" }), connections: GrpcTransport[] = [];
+  await root.call(Auth.userAdd, { name: "root", password: "root" });
+  await root.call(Auth.userGrantRole, { user: "root", role: "root" });
+  await root.call(Auth.enable, {});
+  afterAll(async () => {
+    for (const each of [root, ...connections]) each.close();
+    await proxy?.stop();
+    await member.stop();
+  });
+
+  const newConnection = () => connections[connections.push(new GrpcTransport((proxy?.doors ?? member).url)) - 1];
+  const read = (connection: GrpcTransport, token: string) =>
+    callUnary(connection, KV.range.path, KV.range.request.encode({ key: utf8("a") }), [["token", token]], undefined);
+
+  /** Opens a stream as a new user. Its token has expired for all but the member, which accepts it until `expire`. */
+  function open() {
+    const user = `user ${people.size}`, token = tokenOf(user, -60), connection = newConnection(), seen: string[] = [];
+    const call = connection.open(Watch.watch.path, [["token", token], ["client-api-version", "3.7"]], {
+      onMessage(message) {
+        const { watch_id, created, cancel_reason, events, header } = Watch.watch.response.decode(message);
+        const progress = `progress of ${watch_id} at ${header!.revision}`;
+        seen.push(cancel_reason.split(" desc = ").at(-1) || (created ? "created" : events.length ? "event" : progress));
+      },
+      onEnd: (error) => seen.push(error!.reason),
+    });
+    /** Resolves to the responses up to the one that concerns the new watcher. */
+    async function create(key: string, more: Init<WatchCreateRequest> = {}): Promise<string[]> {
+      seen.length = 0;
+      call.send(Watch.watch.request.encode({ create_request: { key: utf8(key), ...more } }));
+      await until(() => ["created", REFUSED, ENDED].includes(seen.at(-1)!), "a response to the new watcher");
+      return [...seen];
+    }
+    const expire = () => people.get(token)!.untilMs = 0;
+    return { connection, token, renewed: tokenOf(user, 60), seen, create, expire };
+  }
+
+  test("the stream ends without progress if its watchers can resume, and no request counts as failed", async () => {
+    const stream = open(), { endedCounts } = methods.find(({ path }) => path === Watch.watch.path)!.metrics!;
+    await stream.create("quiet");
+    for (const value of "123") await root.put("other", value);
+    stream.expire();
+    await read(stream.connection, stream.renewed);
+    expect(await stream.create("new")).toEqual([ENDED]);
+    expect(endedCounts[Code.UNAVAILABLE]).toBe(0);
+    if (proxy === undefined) expect(endedCounts[Code.OK]).toBe(1);
+  });
+
+  test("only a watcher that would resume at a compacted revision gets progress", async () => {
+    const stream = open(), before = (await root.list("other")).revision;
+    await stream.create("quiet", { watch_id: 1n });
+    await stream.create("busy", { watch_id: 2n });
+    await stream.create("quiet", { watch_id: 3n, start_revision: BigInt(before + 2) });
+    await stream.create("busy", { watch_id: 4n, filters: [0] });
+    for (const key of ["busy", "other", "other"]) await root.put(key, "x");
+    await until(() => stream.seen.includes("event"), "the event");
+    await root.call(KV.compact, { revision: BigInt(before + 2) });
+    stream.expire();
+    await read(stream.connection, stream.renewed);
+    expect(await stream.create("new")).toEqual([1, 4].map((id) => `progress of ${id} at ${before + 3}`).concat(ENDED));
+  });
+
+  test("a token on another connection counts only while the stream's own has carried no other call", async () => {
+    for (const isShared of [false, true]) {
+      const stream = open();
+      await stream.create("quiet");
+      if (isShared) await read(stream.connection, stream.token);
+      stream.expire();
+      await read(newConnection(), stream.renewed);
+      expect(await stream.create("new")).toEqual([isShared ? REFUSED : ENDED]);
+      if (!isShared) continue;
+      await read(stream.connection, tokenOf("another user", 60));
+      expect(await stream.create("new")).toEqual([REFUSED]);
+      await read(stream.connection, stream.renewed);
+      expect(await stream.create("new")).toEqual([ENDED]);
+    }
+  });
+});
