@@ -1,7 +1,7 @@
 import { timerDelay } from "../base/time/timers.ts";
 import { markAsHandle } from "../base/handle.ts";
 import { wrongType } from "./arguments.ts";
-import type { Caller, CallOptions } from "./caller.ts";
+import type { Caller, CallOptions, QueuedOptions } from "./caller.ts";
 import { abortError, EtcdError, isInterruption, isThrottled } from "./error.ts";
 import { Lines } from "./lines.ts";
 import { KeelsonLease, Lease as LeaseService, type LeaseKeepAliveResponse } from "./messages/mod.ts";
@@ -215,7 +215,7 @@ function gone(cause?: unknown): EtcdError {
 }
 
 /** Renews a lease once. The response has a TTL of 0 if the lease no longer exists. */
-export function renew(caller: Caller, id: bigint, options?: CallOptions): Promise<LeaseKeepAliveResponse> {
+export function renew(caller: Caller, id: bigint, options?: QueuedOptions): Promise<LeaseKeepAliveResponse> {
   const method = caller.transport.isBidirectional ? LeaseService.keepAlive : KeelsonLease.keepAlive;
   return caller.call(method, { ID: id }, options);
 }

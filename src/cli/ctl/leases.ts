@@ -48,14 +48,16 @@ export async function keepAlive(invocation: Invocation): Promise<void> {
   const id = parseLeaseId(text);
   const session = await openSession(invocation);
   const isOnce = invocation.flags.boolean("once");
-  for (;;) {
-    const response = await session.checked(renew(session.caller, id), ExitCode.BAD_CONNECTION);
+  // As in etcdctl, unreachable members are tried for as long as the lease may live. Only then does --dial-timeout count.
+  for (const patience = { sinceMs: performance.now() };;) {
+    const response = await session.checked(renew(session.caller, id, patience), ExitCode.BAD_CONNECTION);
     if (response.TTL <= 0n && isOnce) {
       throw new CommandError(ExitCode.BAD_CONNECTION, "etcdserver: requested lease not found");
     }
     if (response.TTL <= 0n) break;
     session.show("keepAlive", { response });
     if (isOnce) return;
+    patience.sinceMs = performance.now() + Number(response.TTL) * 1000;
     await pause(Number(response.TTL) * 1000 / 3);
   }
   if (session.display.format === "simple") {

@@ -1,6 +1,7 @@
 /** Our etcdctl against a real member. Every text and exit code is compared with etcd's own by `npm run test:interop`. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { CuttingProxy } from "../../client/cutting_proxy.ts";
 import { startServer, type TestServer } from "../../http/support.ts";
 import { until } from "../../harness/until.ts";
 import { runTool, type ToolOptions } from "../tool.ts";
@@ -59,6 +60,21 @@ test("a keep-alive renews its lease until that has ended", async () => {
     onOutput: (text) => text.includes("keepalived") && ctl(["lease", "revoke", id]),
   });
   expect([code, out]).toEqual([0, expect.stringMatching(/^(.* keepalived with TTL\(3\)\n)+.* expired or revoked.\n$/)]);
+});
+
+test("a keep-alive outlasts an outage that is longer than --dial-timeout, and shorter than the TTL", async () => {
+  const id = /lease ([0-9a-f]{16}) granted/.exec((await ctl(["lease", "grant", "3"])).out)![1];
+  const balancer = await CuttingProxy.start(server.port);
+  const interrupt = async () => {
+    await ctl(["lease", "revoke", id]);
+    balancer.onRequest = () => balancer.acceptedCount < 6 && balancer.cut();
+  };
+  const { code, out } = await ctl(["lease", "keep-alive", id, "--dial-timeout", "0s"], {
+    environment: { ETCDCTL_ENDPOINTS: balancer.url },
+    onOutput: (text) => text.includes("keepalived") && interrupt(),
+  });
+  balancer.close();
+  expect([code, out]).toEqual([0, expect.stringContaining("expired or revoked")]);
 });
 
 test("a watch of what is forgotten says so and ends", async () => {
