@@ -63,7 +63,6 @@ export class Availability {
   #serving = new AbortController();
   #error: RpcError | undefined;
   #outageSinceMs = 0;
-  #turnsAway = false;
 
   constructor(stopSignal: AbortSignal, clock: Clock) {
     this.#stopSignal = stopSignal;
@@ -80,10 +79,7 @@ export class Availability {
     return servedMs <= this.#clock.monotonicMs() - unableMs;
   }
 
-  readonly isTurningAway = (): boolean => this.#turnsAway;
-
   setOutage(outage: Outage | undefined): void {
-    this.#turnsAway = outage?.turnsAway === true;
     if (this.#stopSignal.aborted) return;
     if (this.#error === undefined) this.#outageSinceMs = this.#clock.monotonicMs();
     else this.#serving = new AbortController();
@@ -105,9 +101,9 @@ export class Availability {
     if (response instanceof StreamResponse && (response.path === OBSERVE_PATH || wantsLeader)) {
       response.endWatchAt(this.#serving.signal);
     }
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#clock.monotonicMs(), { outlet } = request;
     if (isServed(response, request)) connection.servedMs = nowMs;
-    else if (this.#turnsAway || (this.#error && nowMs >= connection.keptUntilMs)) request.outlet.retireConnection();
+    else if (outlet.isTurningAway?.() || (this.#error && nowMs >= connection.keptUntilMs)) outlet.retireConnection();
   };
 
   #add(budget: MemoryBudget): Movable {

@@ -141,9 +141,8 @@ export class ClientServer {
 
   start(options: ClientServerOptions): void {
     const { budget } = this, { settings, clock, adopt = (stream) => stream } = options;
-    const admitted = new WeakSet<BudgetShare>();
-    const turnsAway = (head: Uint8Array): boolean =>
-      this.#outage?.turnsAway === true && !(this.#outage.admitsCommands && isFromCommand(head));
+    const admitted = new WeakSet<BudgetShare>(), isTurningAway = (): boolean => this.#outage?.turnsAway === true;
+    const turnsAway = (head: Uint8Array) => isTurningAway() && !(this.#outage!.admitsCommands && isFromCommand(head));
     logProblems(budget, options.log);
     const stopSignal = this.#stop.signal, access = new AccessControl(settings);
     for (const origin of access.unusablePatterns) {
@@ -158,13 +157,13 @@ export class ClientServer {
     const app = createClientApp({ ...settings, ...options, methods, stopSignal, access, availability });
     let refusal: HttpApp | undefined;
     const appOf: AppOf = (request) => {
-      request.outlet.isTurningAway = availability.isTurningAway;
+      request.outlet.isTurningAway = isTurningAway;
       return request.tryAdmit() ? app : refusal ??= createRefusalApp(tryLater("TOO_MANY_HTTP_REQUESTS"), access);
     };
     const application = new GrpcRouter(options.methods, {
       clock,
       receiveMessageSizeMax: settings.maxRequestSize,
-      isServing: ({ budget }) => !this.#outage?.turnsAway || admitted.has(budget),
+      isServing: ({ budget }) => !isTurningAway() || admitted.has(budget),
       onRequest: http2Handler(appOf, clock),
     });
     const engines = {
@@ -179,7 +178,7 @@ export class ClientServer {
       serve: (version, stream, head) => {
         if (version === "http2" && stream.security === undefined && turnsAway(head)) return stream.destroy();
         const share = budget.share(stream.remoteAddress);
-        if (this.#outage?.turnsAway && !turnsAway(head)) admitted.add(share);
+        if (isTurningAway() && !turnsAway(head)) admitted.add(share);
         certificates.note(share, stream.security?.certificates[0]);
         engines[version].serve(adopt(stream, share), head, share);
         arrivals.noteBegun(share.time, options.afterCoreTurn?.bind(undefined, share));
