@@ -1,8 +1,10 @@
 /**
- * Real client libraries, with all endpoints and their defaults, while their member is full, too slow or in quarantine.
+ * Real clients with their defaults, while their member is full, too slow or in quarantine. They have all endpoints, or
+ * the one URL of a load balancer. The clients of all load balancers share one event.
  *
  * Each library has a small application without retries. It holds a lease that it renews at the first member, and makes
- * one write every 100 ms, with a deadline of 20 s. It prints these lines:
+ * one write every 100 ms, with a deadline of 20 s. Commands pause for 250 ms, and keep their default of 5 s.
+ * It prints these lines:
  *
  *   lease ID            once, before the first write
  *   served MS           a write has succeeded at this time of the wall clock
@@ -14,7 +16,9 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { delay, until } from "../../harness/until.ts";
 import type { Process } from "../../processes/process.ts";
+import { filesFromDebian } from "../../runner/mod.ts";
 import { TooSlow } from "../../runner/starvation.ts";
+import { BALANCERS, startBalancer } from "../cluster/balancers.ts";
 import { writeCertificates } from "../cluster/certificates.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
 import { MACHINES, Machines } from "../cluster/machines.ts";
@@ -27,6 +31,7 @@ import { CLIENT_DIRECTORY, NODE_ETCD3 } from "./node_client.ts";
 
 const JETCD = javaProgram("jetcd", "Leaseholder.java");
 const PATRONI = pythonWith("patroni", "patroni[etcd3,psycopg2-binary]==4.1.6");
+const debianPackages = () => join(filesFromDebian("patroni"), "usr/lib/python3/dist-packages");
 
 const OUTAGE_MS_MAX = 5000;
 /** A longer time between two successful writes counts as an outage, even if none has failed. */
@@ -114,24 +119,42 @@ const QUARANTINE: Impairment = {
 
 const IMPAIRMENTS = { full: FULL, full_alone: FULL_ALONE, slow: SLOW, quarantine: QUARANTINE };
 
+interface Variant {
+  readonly kind: "subject" | "etcd";
+  readonly hasTls: boolean;
+  readonly isBalanced: boolean;
+}
+
 export const degradedClients: Case[] = Object.entries(IMPAIRMENTS).flatMap(([state, impairment]) =>
   (impairment.hasEtcd ? ["subject", "etcd"] as const : ["subject"] as const).flatMap((kind) =>
-    [false, true].map((hasTls) => caseOf(state, impairment, kind, hasTls))
+    (impairment.only ? [false] : [false, true]).flatMap((isBalanced) =>
+      [false, true].map((hasTls) => caseOf(state, impairment, { kind, hasTls, isBalanced }))
+    )
   )
 );
 
-function caseOf(state: string, impairment: Impairment, kind: "subject" | "etcd", hasTls: boolean): Case {
-  const clients = `${impairment.only ?? "each of five libraries"}${hasTls ? " with mTLS" : ""}`;
+function caseOf(state: string, impairment: Impairment, variant: Variant): Case {
+  const { kind, hasTls, isBalanced } = variant;
+  const clients = `${impairment.only ?? "each client"}${hasTls ? " with mTLS" : ""}${isBalanced ? " and one URL" : ""}`;
+  const words = [state, isBalanced && "balanced", hasTls && "tls", kind === "etcd" && kind];
   return {
-    name: `degraded_clients_${state}${hasTls ? "_tls" : ""}${kind === "etcd" ? "_etcd" : ""}`,
+    name: `degraded_clients_${words.filter(Boolean).join("_")}`,
     about: kind === "etcd"
       ? "the same fault and clients with etcd, for comparison"
       : `${clients} is served again within 5 s, and keeps its lease, when its member ${impairment.about}`,
-    ...kind === "etcd" ? { release: "measures etcd" } : { nightly: "needs outside clients, and waits for a TTL" },
-    needs: [...MACHINES, goProgram("leaseholder"), JETCD, PYTHON_CLIENTS, NODE_ETCD3, PATRONI],
+    ...kind === "etcd"
+      ? { release: "measures etcd" }
+      : isBalanced && hasTls !== (state === "full")
+      ? { release: "the nightly tier has this state with or without TLS" }
+      : { nightly: "needs outside clients, and waits for a TTL" },
+    needs: [
+      ...[...MACHINES, goProgram("leaseholder"), JETCD, PYTHON_CLIENTS, NODE_ETCD3, PATRONI],
+      { provide: () => void debianPackages() },
+      ...isBalanced ? Object.values(BALANCERS).map(({ program }) => program) : [],
+    ],
     isTimed: true,
     async run(context) {
-      const outcomes = await measure(context, kind, hasTls, impairment);
+      const outcomes = await measure(context, variant, impairment);
       const table = outcomes.map((outcome) => `\n      ${describe(outcome)}`).join("");
       if (kind === "etcd") return table;
       const longestMs = Math.max(...outcomes.map(({ outageMs }) => outageMs));
@@ -154,8 +177,7 @@ interface Outcome {
 
 async function measure(
   context: Context,
-  kind: "subject" | "etcd",
-  hasTls: boolean,
+  { kind, hasTls, isBalanced }: Variant,
   impairment: Impairment,
 ): Promise<Outcome[]> {
   const machines = await Machines.create(context, 3);
@@ -178,10 +200,25 @@ async function measure(
   }
   await cluster.moveLeader(leader);
 
-  const args = [cluster.members.map(urlOf).join(), await cluster.idOf(impaired), `${TTL_SECONDS}`, cluster.directory];
-  const libraries = Object.entries(commands()).filter(([name]) => name === (impairment.only ?? name));
-  const applications = libraries.map(([name, command]) => context.launch(name, [...command, ...args]));
-  for (const application of applications) await application.logs("served", { timeoutMs: SETTLING.timeoutMs });
+  const args = [await cluster.idOf(impaired), `${TTL_SECONDS}`, cluster.directory], applications: Process[] = [];
+  const clients = Object.entries(commands(context, kind, isBalanced))
+    .filter(([name]) => name === (impairment.only ?? name));
+  // Without TLS, etcd serves /readyz only over HTTP/1.1, and Caddy checks with the protocol that it forwards.
+  const balancers = (["haproxy", "nginx", "caddy"] as const).filter((name) =>
+    name !== "caddy" || kind !== "etcd" || hasTls
+  );
+  for (const balancer of isBalanced ? balancers : [undefined]) {
+    const urls = balancer && await startBalancer(context, balancer, { cluster, hasTls }, clients.length);
+    const launched = clients.map(([name, command], i) =>
+      context.launch(balancer ? `${balancer}-${name}` : name, [
+        ...command,
+        urls?.[i] ?? cluster.members.map(urlOf).join(),
+        ...args,
+      ])
+    );
+    for (const application of launched) await application.logs("served", { timeoutMs: SETTLING.timeoutMs });
+    applications.push(...launched);
+  }
   const startMs = Date.now();
   return await impairment.cause(scene, async () => {
     await delay(IMPAIRED_SECONDS * 1000);
@@ -189,7 +226,8 @@ async function measure(
   });
 }
 
-function commands(): Record<string, readonly string[]> {
+function commands(context: Context, kind: Variant["kind"], isBalanced: boolean): Record<string, readonly string[]> {
+  const own = join(INTEROP_DIRECTORY, "clients", "keelson", "leaseholder");
   const python = (name: string) => join(INTEROP_DIRECTORY, "clients", "python", `${name}_leaseholder.py`);
   return {
     go: [programPath("leaseholder")],
@@ -197,11 +235,20 @@ function commands(): Record<string, readonly string[]> {
     grpcio: [PYTHON_CLIENTS.path, python("grpc")],
     etcd3: ["node", join(CLIENT_DIRECTORY, "leaseholder.mjs")],
     patroni: [PATRONI.path, python("patroni")],
+    debian_patroni: ["env", `PYTHONPATH=${debianPackages()}`, "/usr/bin/python3", python("patroni")],
+    // It takes only one URL.
+    ...isBalanced && { etcd3gw: [PYTHON_CLIENTS.path, python("gateway")] },
+    keelson_grpc: [process.execPath, `${own}.ts`, "grpc"],
+    // etcd does not serve Connect.
+    ...kind === "subject" && { keelson_fetch: [process.execPath, `${own}.ts`, "fetch"] },
+    commands: ["bash", `${own}.sh`, context.settings.subject],
   };
 }
 
 async function outcomeOf(application: Process, leader: Member, startMs: number): Promise<Outcome> {
   const lines = application.logLines(), endMs = Date.now(), errors: string[] = [];
+  // Each command starts a process and connects, and a load balancer without checks may offer it the member every time.
+  const gapMsMax = `${application}`.endsWith("commands") ? OUTAGE_MS_MAX : GAP_MS_MAX;
   let servedMs = startMs, hasFailed = false, fromMs: number | undefined, outageMs = 0, callCount = 0;
   for (const line of lines) {
     const [, result, time, error] = /^(served|failed) (\d+) ?(.*)/.exec(line) ?? [], atMs = Number(time);
@@ -209,13 +256,13 @@ async function outcomeOf(application: Process, leader: Member, startMs: number):
     callCount++;
     if (result === "failed") errors.push(error);
     else {
-      if (hasFailed || atMs - servedMs > GAP_MS_MAX) outageMs = atMs - (fromMs ??= servedMs);
+      if (hasFailed || atMs - servedMs > gapMsMax) outageMs = atMs - (fromMs ??= servedMs);
       servedMs = atMs;
     }
     hasFailed = result === "failed";
   }
   // A client that still calls the member has a part of its calls fail or wait until the end.
-  if (endMs - servedMs > GAP_MS_MAX || (fromMs !== undefined && endMs - fromMs - outageMs < OUTAGE_MS_MAX)) {
+  if (endMs - servedMs > gapMsMax || (fromMs !== undefined && endMs - fromMs - outageMs < OUTAGE_MS_MAX)) {
     outageMs = Infinity;
   }
 

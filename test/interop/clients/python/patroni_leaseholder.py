@@ -4,19 +4,23 @@ It makes the calls of a primary's HA loop through Patroni's own DCS class, witho
 TTL and timeouts, but runs the loop every 100 ms instead of every 10 s.
 """
 import itertools
+import os
 import sys
 import time
 
 from patroni.dcs import get_dcs
+from patroni.version import __version__
 
-urls, folder = sys.argv[1].split(","), sys.argv[4]
+urls, member, folder = sys.argv[1].split(","), sys.argv[2], sys.argv[4]
 protocol = urls[0].split(":")[0]
-etcd3 = {"hosts": [url.split("//")[1] for url in urls], "protocol": protocol}
+etcd3 = {"hosts": [url.split("//")[1] for url in urls], "protocol": protocol, "use_proxies": len(urls) == 1}
 if protocol == "https":
     etcd3.update(cacert=f"{folder}/ca.crt", cert=f"{folder}/client.crt", key=f"{folder}/client.key")
-dcs = get_dcs({"scope": "db", "name": "primary", "ttl": 30, "loop_wait": 10, "retry_timeout": 10, "etcd3": etcd3})
+timing = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
+dcs = get_dcs({"scope": f"db{os.getpid()}", "name": "primary", "etcd3": etcd3, **timing})
 # Patroni chooses a member at random.
 dcs._client.set_base_uri(urls[0])
+dcs.get_cluster()
 assert dcs.attempt_to_acquire_leader()
 lease = dcs._lease
 
@@ -30,12 +34,16 @@ def run_cycle(number):
     cluster = dcs.get_cluster()
     if cluster.leader is None or cluster.leader.session != lease:
         say("lost")
-    assert dcs.update_leader(cluster, None), "update_leader has failed"
+    arguments = [None] if __version__ < "3.0.3" else [cluster, None]
+    assert dcs.update_leader(*arguments), "update_leader has failed"
     assert dcs.touch_member({"xlog_location": number}), "touch_member has failed"
 
 
 run_cycle(0)
 assert dcs._client._base_uri == urls[0], "Patroni has left the first member"
+# A load balancer chooses the member, so connections are opened until one is at the given member.
+while dcs._client.call_rpc("/maintenance/status", {})["header"]["member_id"] != member:
+    dcs._client.http.clear()
 say(f"lease {lease}")
 for number in itertools.count(1):
     try:
