@@ -3,7 +3,7 @@
  * while. That is normal after a machine's sleep, when the network or the sign-in library is not ready yet.
  */
 
-import { Backoff } from "../base/backoff.ts";
+import { Backoff } from "../base/time/backoff.ts";
 import type { EtcdError } from "./error.ts";
 import type { Login } from "./login.ts";
 
