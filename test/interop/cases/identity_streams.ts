@@ -78,12 +78,17 @@ const SETUP = [
   "auth enable",
 ];
 
-/** Keeps less history than a token's lifetime, so that a quiet watch cannot resume at the revision at which it began. */
+/**
+ * Keeps about half a token's lifetime of history, so that a quiet watch cannot resume at the revision of the last renewal.
+ * Rarer compactions could remove that revision just while the watch resumes, which is a known limit.
+ */
 async function compactOften(root: Client): Promise<void> {
-  for (const endMs = Date.now() + RUN_MS; Date.now() < endMs;) {
+  const history: { readonly ms: number; readonly revision: number }[] = [];
+  for (const endMs = Date.now() + RUN_MS; Date.now() < endMs; await delay(LIFE_MS / 16)) {
     const { revision } = await root.list("compactor");
-    await delay(LIFE_MS / 2);
-    await root.call(KV.compact, { revision: BigInt(revision) });
+    if (revision !== history.at(-1)?.revision) history.push({ ms: Date.now(), revision });
+    const old = history.splice(0, history.findLastIndex(({ ms }) => ms <= Date.now() - LIFE_MS / 2) + 1).at(-1);
+    if (old !== undefined) await root.call(KV.compact, { revision: BigInt(old.revision) });
   }
   await root.close();
 }

@@ -287,16 +287,18 @@ class WatchSession implements ProgressListener {
   }
 
   progressed(message: WatchMessage): boolean {
+    // Before the stream ends, only the watchers that could not resume need this revision. To wait for all could take too
+    // long, because they may be on several upstream streams, which seldom report the same revision of a busy cluster.
+    const compactRevision = this.#endingCompactRevision, isEnding = compactRevision !== undefined;
+    const watchers = [...this.#watchers.values()].filter((each) => !isEnding || each.resumeRevision < compactRevision);
     if (this.#unconfirmed.size > 0) return false;
-    if (!this.#watchers.values().every((watcher) => this.#group.hasSent(watcher, message.revision))) return false;
-    const response = new SharedResponse(message.body), compactRevision = this.#endingCompactRevision;
-    for (const watcher of this.#watchers.values()) {
-      if (this.#awaitsProgress) watcher.resumeRevision = message.revision + 1;
-      else if (watcher.resumeRevision < (compactRevision ?? 0)) this.send(response, watcher.idField);
-    }
-    if (this.#awaitsProgress) this.send(response, idField(NO_WATCHER));
+    if (!watchers.every((watcher) => this.#group.hasSent(watcher, message.revision))) return false;
+    const response = new SharedResponse(message.body);
+    if (isEnding) {
+      for (const watcher of watchers) this.send(response, watcher.idField);
+      this.fail(REAUTHENTICATE);
+    } else if (this.#awaitsProgress) this.send(response, idField(NO_WATCHER));
     this.#awaitsProgress = false;
-    if (compactRevision !== undefined) this.fail(REAUTHENTICATE);
     return true;
   }
 
