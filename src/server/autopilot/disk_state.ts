@@ -91,6 +91,15 @@ export class DiskState {
     this.#record = record;
   }
 
+  /** Durably gives up a founding plan. The data directory is then empty again, so an operator can restore into it. */
+  async withdraw(): Promise<void> {
+    const { disk, config: { dataDir } } = this.#parts;
+    await disk.removeDirectory(`${dataDir}/restoring`);
+    await disk.remove(this.#path);
+    await disk.syncDirectory(dataDir);
+    this.#record = { disk: this.#record.disk, stage: "empty" };
+  }
+
   /**
    * Moves the data out of the way, and continues as an empty disk with a new ID. No member may be running on it.
    * `isUnused` means that no client has ever written to the data. Its WAL must then be in the data directory, so that

@@ -150,7 +150,7 @@ export class Pilot {
       await this.#backups.refreshSource(BACKUP_READ_INTERVAL_MS);
       if (!await restoreBackup(config, plan, this.#backups.source, log)) {
         // The other founders only join a restored cluster, so none has acted on the plan, and it can be given up.
-        await this.#state.save({ disk, stage: "empty" });
+        await this.#state.withdraw();
         return await this.prepare(onWait);
       }
     }
@@ -379,7 +379,7 @@ export class Pilot {
       case "promise":
         return await state.save({ disk, stage: "empty", plan: decision.plan });
       case "withdraw":
-        return await state.save({ disk, stage: "empty" });
+        return await state.withdraw();
       case "found":
         return await state.save({ disk, stage: "decided", plan: decision.plan });
       case "join": {
