@@ -15,6 +15,8 @@ export interface Problem {
    * but so do a port without gRPC and a member in quarantine.
    */
   readonly isGuess?: boolean;
+  /** The server closed the connection before it had spoken HTTP/2, as a member does that turns clients away. */
+  readonly isClosed?: boolean;
   /** Nothing listens on the port. */
   readonly isRefused?: boolean;
 }
@@ -42,7 +44,8 @@ export function connectionProblem(error: EtcdError, endpoint: string, { tls }: C
   // TLS can be the cause only if the request is unsent. It is sent once the server has spoken HTTP/2, which proves that
   // TLS is set up right.
   const advice = error.status === "UNAVAILABLE" && error.isUnsent ? tlsAdvice(text, isSecure, tls?.secret) : undefined;
-  if (advice !== undefined) return { text: `TLS with ${endpoint}: ${advice}.`, isGuess: !isSecure };
+  const isClosed = /ECONNRESET|connection was lost/.test(text);
+  if (advice !== undefined) return { text: `TLS with ${endpoint}: ${advice}.`, isGuess: !isSecure, isClosed };
   if (/ENOTFOUND|EAI_AGAIN|getaddrinfo/.test(text)) {
     return { text: `The host name in ${endpoint} cannot be resolved: check --endpoints.` };
   }
@@ -56,7 +59,7 @@ export function connectionProblem(error: EtcdError, endpoint: string, { tls }: C
       isRefused: true,
     };
   }
-  if (error.code === "UNAVAILABLE" && /ECONNRESET|connection was lost/.test(text)) {
+  if (error.code === "UNAVAILABLE" && isClosed) {
     return { text: `The connection to ${endpoint} broke during the request: the member may have stopped or crashed.` };
   }
   if (/EHOSTUNREACH|ENETUNREACH/.test(text)) {

@@ -33,5 +33,5 @@ export async function problemsOf(error: EtcdError, settings: ClientSettings): Pr
   // Probe the endpoints, because a single error does not show the state of each one.
   if (isTimeout || (error.isUnsent && endpoints.length > 1)) return await diagnosed();
   const problem = endpoints.length > 1 ? undefined : connectionProblem(error, endpoints[0], settings);
-  return problem?.isGuess ? await diagnosed() : [{ text }, ...problem ? [problem] : []];
+  return problem?.isGuess || problem?.isClosed ? await diagnosed() : [{ text }, ...problem ? [problem] : []];
 }
