@@ -6,6 +6,7 @@ import { connect } from "../../../src/client/grpc/mod.ts";
 import { KV } from "../../../src/client/messages/mod.ts";
 import { PROVIDER_LEEWAY_MS } from "../../../src/io/tokens.ts";
 import { ISSUER, type IssuerKey, issueToken, keySetOf, newIssuerKey } from "../../harness/issuer.ts";
+import { expectFailure } from "../../harness/known_limits.ts";
 import { delay, until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { serverTlsFlags, writeCertificates } from "../cluster/certificates.ts";
@@ -22,51 +23,66 @@ export const identityStreams: Case = {
   nightly: "waits for several lifetimes of a token",
   needs: [goProgram("renewing")],
   isTimed: true,
-  async run(context) {
-    const file = (name: string) => `${context.directory}/${name}`;
-    await writeCertificates(context.directory);
-    const ca = readFileSync(file("ca.crt"), "utf8"), provider = await startProvider(context, file);
-    const tlsFlags = ["--cert-file", file("server.crt"), "--key-file", file("server.key")];
-    const cluster = await Cluster.start(context, [{}, { flags: ["--front-threads", "1"] }, {}], {
-      tls: "by flags",
-      flags: [
-        ...[...tlsFlags, ...serverTlsFlags(context.directory, "peer-"), "--max-client-calls", "1000"],
-        ...["--auth-oidc-issuer", ISSUER, "--auth-oidc-audience", "keelson", "--auth-oidc-groups-claim", "groups"],
-        ...["--auth-oidc-jwks", provider.url, "--auth-oidc-ca-file", file("ca.crt")],
-      ],
-    });
-    for (const line of SETUP) await cluster.etcdctl(...line.split(" "));
-    const [direct, fronted, proxied] = cluster.members.map(({ secureUrl }) => secureUrl), port = context.takePort();
-    await context.launch("proxy", [
-      ...[...context.subject, "grpc-proxy", "start", "--listen-addr", `127.0.0.1:${port}`, ...tlsFlags],
-      ...["--endpoints", proxied, "--cacert", file("ca.crt")],
-    ]).listensAt(port);
-    const routes = Object.entries({ direct, fronted, proxy: `https://127.0.0.1:${port}` });
-
-    const token = () => readFileSync(file("token"), "utf8");
-    const overTls = (url: string | URL, init?: RequestInit) => fetch(url, { ...init, tls: { ca } });
-    const runs = routes.flatMap(([name, url]) => [
-      executeOrThrow(programPath("renewing"), [
-        url,
-        file("ca.crt"),
-        file("token"),
-        `app/go-${name}/`,
-        `${RUN_MS}ms`,
-        name,
-      ]),
-      useClient(connect(url, { token, tls: { ca } }), `app/grpc-${name}/`),
-      name === "proxy" ? undefined : useClient(connectOverHttp(url, { token, fetch: overTls }), `app/http-${name}/`),
-      useCommands(context, connect(url, { token, tls: { ca } }), `app/cli-${name}/`, [
-        ...["--endpoints", url, "--cacert", file("ca.crt"), "--auth-jwt-token", provider.longerToken],
-      ]),
-    ]);
-    const root = connect(direct, { user: "root", password: "root", tls: { ca } });
-    await Promise.all([provider.rotateAndFail(), compactOften(root), ...runs]);
-    return `Go's client, ours and our commands for ${RUN_MS / LIFE_MS} lifetimes: ${
-      routes.map(([name]) => name).join(", ")
-    }`;
-  },
+  run: (context) => renew(context, compactOften),
 };
+
+export const identityStreamsCompacted: Case = {
+  ...identityStreams,
+  name: "identity_streams_compacted",
+  about: "the same, with compactions that can remove a quiet Go watch's revision just while it resumes",
+  run: (context) =>
+    expectFailure(
+      "Renewed tokens in Go's client",
+      /renewing .*required revision has been compacted/s,
+      () => renew(context, compactInStep),
+      { isIntermittent: true },
+    ),
+};
+
+async function renew(context: Context, compact: (root: Client) => Promise<void>): Promise<string> {
+  const file = (name: string) => `${context.directory}/${name}`;
+  await writeCertificates(context.directory);
+  const ca = readFileSync(file("ca.crt"), "utf8"), provider = await startProvider(context, file);
+  const tlsFlags = ["--cert-file", file("server.crt"), "--key-file", file("server.key")];
+  const cluster = await Cluster.start(context, [{}, { flags: ["--front-threads", "1"] }, {}], {
+    tls: "by flags",
+    flags: [
+      ...[...tlsFlags, ...serverTlsFlags(context.directory, "peer-"), "--max-client-calls", "1000"],
+      ...["--auth-oidc-issuer", ISSUER, "--auth-oidc-audience", "keelson", "--auth-oidc-groups-claim", "groups"],
+      ...["--auth-oidc-jwks", provider.url, "--auth-oidc-ca-file", file("ca.crt")],
+    ],
+  });
+  for (const line of SETUP) await cluster.etcdctl(...line.split(" "));
+  const [direct, fronted, proxied] = cluster.members.map(({ secureUrl }) => secureUrl), port = context.takePort();
+  await context.launch("proxy", [
+    ...[...context.subject, "grpc-proxy", "start", "--listen-addr", `127.0.0.1:${port}`, ...tlsFlags],
+    ...["--endpoints", proxied, "--cacert", file("ca.crt")],
+  ]).listensAt(port);
+  const routes = Object.entries({ direct, fronted, proxy: `https://127.0.0.1:${port}` });
+
+  const token = () => readFileSync(file("token"), "utf8");
+  const overTls = (url: string | URL, init?: RequestInit) => fetch(url, { ...init, tls: { ca } });
+  const runs = routes.flatMap(([name, url]) => [
+    executeOrThrow(programPath("renewing"), [
+      url,
+      file("ca.crt"),
+      file("token"),
+      `app/go-${name}/`,
+      `${RUN_MS}ms`,
+      name,
+    ]),
+    useClient(connect(url, { token, tls: { ca } }), `app/grpc-${name}/`),
+    name === "proxy" ? undefined : useClient(connectOverHttp(url, { token, fetch: overTls }), `app/http-${name}/`),
+    useCommands(context, connect(url, { token, tls: { ca } }), `app/cli-${name}/`, [
+      ...["--endpoints", url, "--cacert", file("ca.crt"), "--auth-jwt-token", provider.longerToken],
+    ]),
+  ]);
+  const root = connect(direct, { user: "root", password: "root", tls: { ca } });
+  await Promise.all([provider.rotateAndFail(), compact(root), ...runs]);
+  return `Go's client, ours and our commands for ${RUN_MS / LIFE_MS} lifetimes: ${
+    routes.map(([name]) => name).join(", ")
+  }`;
+}
 
 const SETUP = [
   "role add app",
@@ -89,6 +105,16 @@ async function compactOften(root: Client): Promise<void> {
     if (revision !== history.at(-1)?.revision) history.push({ ms: Date.now(), revision });
     const old = history.splice(0, history.findLastIndex(({ ms }) => ms <= Date.now() - LIFE_MS / 2) + 1).at(-1);
     if (old !== undefined) await root.call(KV.compact, { revision: BigInt(old.revision) });
+  }
+  await root.close();
+}
+
+/** Compacts twice in each lifetime of a token, so that a compaction may coincide with a renewal. */
+async function compactInStep(root: Client): Promise<void> {
+  for (const endMs = Date.now() + RUN_MS; Date.now() < endMs;) {
+    const { revision } = await root.list("compactor");
+    await delay(LIFE_MS / 2);
+    await root.call(KV.compact, { revision: BigInt(revision) });
   }
   await root.close();
 }
