@@ -57,7 +57,7 @@ export function openLog(options: LogOptions): ProcessLogger {
   const targets = isDiscarded ? [] : [...new Set(options.outputs.map((name) => name === "default" ? "stderr" : name))];
   const channels = targets.sort().map((target) => {
     if (target === JOURNAL && options.journal !== undefined) {
-      return { output: new JournalOutput(options.journal, "etcd"), format: formatJson };
+      return { output: new JournalOutput(options.journal), format: formatJson };
     }
     const output = openOutput(target, options);
     const isQuiet = options.startsQuietly && target === "stderr" && output.isTerminal;

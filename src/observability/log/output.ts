@@ -9,20 +9,6 @@ import { Backlog, type DroppedLine } from "./backlog.ts";
 import { LogFile } from "./log_file.ts";
 import type { Rotation } from "./rotation.ts";
 
-export interface Output {
-  readonly isTerminal: boolean;
-  /** The number of lines dropped since the start, because the output did not accept them. */
-  readonly droppedCount: number;
-  readonly isDropping: boolean;
-  /** Writes a log line without waiting for the output. `line` includes its line break. */
-  write(line: string, level: LogLevel, droppedLine: DroppedLine): void;
-  /** Reopens the file's path, after another program has moved the file away. Rejects with the system's error. */
-  reopen(): Promise<void>;
-  /** Writes the queued lines, for a process that is exiting. Later lines may block on a disk. */
-  flush(): Promise<void>;
-  close(): Promise<void>;
-}
-
 export interface OutputOptions {
   /** The rotation of file outputs. If undefined, they grow without limit unless another program rotates them. */
   readonly rotation?: Rotation;
@@ -35,17 +21,17 @@ export interface OutputOptions {
 
 /** `target` is one of etcd's names or a path, whose file is appended to. Throws an Error that names it. */
 export function openOutput(target: string, { rotation, isServer = false }: OutputOptions): Output {
-  if (target === "default" || target === "stderr") return new DescriptorOutput(2, isServer);
-  if (target === "stdout") return new DescriptorOutput(1, isServer);
+  if (target === "default" || target === "stderr") return new Output(2, isServer);
+  if (target === "stdout") return new Output(1, isServer);
   const path = target.startsWith("file:") ? fileURLToPath(target) : target;
-  return reading(`open sink ${JSON.stringify(target)}`, () => new DescriptorOutput(new LogFile(path, rotation), true));
+  return reading(`open sink ${JSON.stringify(target)}`, () => new Output(new LogFile(path, rotation), true));
 }
 
 /**
  * A file descriptor. A pipe, a socket or a terminal gets a line before the call returns whenever it takes it, because
  * the last lines before a crash are the ones that matter. Otherwise the line waits in the backlog.
  */
-class DescriptorOutput implements Output {
+export class Output {
   readonly #target: LogFile | StreamWriter;
   readonly #backlog: Backlog;
   readonly isTerminal: boolean;
@@ -57,6 +43,7 @@ class DescriptorOutput implements Output {
     this.isTerminal = isTerminal(typeof target === "number" ? target : target.descriptor);
   }
 
+  /** The number of lines dropped since the start, because the output did not accept them. */
   get droppedCount(): number {
     return this.#backlog.droppedCount;
   }
@@ -65,14 +52,17 @@ class DescriptorOutput implements Output {
     return this.#backlog.isDropping;
   }
 
+  /** Writes a log line without waiting for the output. `line` includes its line break. */
   write(line: string, level: LogLevel, droppedLine: DroppedLine): void {
     this.#backlog.add(line, level === "fatal", droppedLine);
   }
 
+  /** Reopens the file's path, after another program has moved the file away. Rejects with the system's error. */
   async reopen(): Promise<void> {
     if (this.#target instanceof LogFile) await this.#target.reopen();
   }
 
+  /** Writes the queued lines, for a process that is exiting. Later lines may block on a disk. */
   flush(): Promise<void> {
     return this.#backlog.drain();
   }
@@ -91,37 +81,16 @@ const PRIORITIES: Record<LogLevel, number> = { debug: 7, info: 6, warn: 4, error
  * systemd's journal, which keeps the level beside the line. Lines that it does not accept go to standard error, as in
  * etcd.
  */
-export class JournalOutput implements Output {
-  readonly isTerminal = false;
+export class JournalOutput extends Output {
   readonly #send: SendToJournal;
-  readonly #identifier: string;
-  readonly #fallback = new DescriptorOutput(2, true);
 
-  constructor(send: SendToJournal, identifier: string) {
+  constructor(send: SendToJournal) {
+    super(2, true);
     this.#send = send;
-    this.#identifier = identifier;
   }
 
-  get droppedCount(): number {
-    return this.#fallback.droppedCount;
-  }
-
-  get isDropping(): boolean {
-    return this.#fallback.isDropping;
-  }
-
-  write(line: string, level: LogLevel, droppedLine: DroppedLine): void {
-    const fields = { PRIORITY: PRIORITIES[level], SYSLOG_IDENTIFIER: this.#identifier, MESSAGE: line.trimEnd() };
-    if (!this.#send(fields)) this.#fallback.write(line, level, droppedLine);
-  }
-
-  async reopen(): Promise<void> {}
-
-  flush(): Promise<void> {
-    return this.#fallback.flush();
-  }
-
-  close(): Promise<void> {
-    return this.#fallback.close();
+  override write(line: string, level: LogLevel, droppedLine: DroppedLine): void {
+    const fields = { PRIORITY: PRIORITIES[level], SYSLOG_IDENTIFIER: "etcd", MESSAGE: line.trimEnd() };
+    if (!this.#send(fields)) super.write(line, level, droppedLine);
   }
 }
