@@ -3,6 +3,7 @@
  * originals in /proc; they are returned as in `base/text/raw_text`.
  */
 
+import { attempt } from "../base/errors/attempt.ts";
 import { rawText } from "../base/text/raw_text.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -44,9 +45,7 @@ function refuse(what: string): never {
 }
 
 function readOriginals(file: string): string[] | undefined {
-  try {
-    return rawText(process.getBuiltinModule("node:fs").readFileSync(`/proc/self/${file}`)).split("\0").slice(0, -1);
-  } catch {
-    return undefined;
-  }
+  return attempt(() =>
+    rawText(process.getBuiltinModule("node:fs").readFileSync(`/proc/self/${file}`)).split("\0").slice(0, -1)
+  );
 }

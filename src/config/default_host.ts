@@ -2,27 +2,18 @@
 
 import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
+import { attempt } from "../base/errors/attempt.ts";
 
 /** Returns the IPv4 address of the default route's interface, or undefined if it cannot be determined. */
 export async function findDefaultHost(): Promise<string | undefined> {
-  let table: string;
-  try {
-    table = await readFile("/proc/net/route", "utf8");
-  } catch {
-    return undefined;
-  }
-  const interfaceName = defaultRouteInterface(table);
+  const interfaceName = defaultRouteInterface(await readFile("/proc/net/route", "utf8").catch(() => ""));
   if (interfaceName === undefined) return undefined;
   return interfaceAddresses()[interfaceName]?.find((address) => address.family === "IPv4")?.address;
 }
 
 /** Returns no addresses if the system refuses: systemd's RestrictAddressFamilies= may forbid the netlink socket. */
 export function interfaceAddresses(): ReturnType<typeof networkInterfaces> {
-  try {
-    return networkInterfaces();
-  } catch {
-    return {};
-  }
+  return attempt(() => networkInterfaces()) ?? {};
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 
 import { computed, signal } from "@preact/signals";
+import { attempt } from "../base/errors/attempt.ts";
 import { who } from "./session.ts";
 import { type Format, isSecretKey } from "./parts/decode_value.ts";
 
@@ -25,15 +26,7 @@ interface Kept extends Draft {
 
 const STORAGE_KEY = "keelson.drafts";
 
-function load(): Kept[] {
-  try {
-    return JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? "[]");
-  } catch {
-    return [];
-  }
-}
-
-const kept = signal<readonly Kept[]>(load());
+const kept = signal<readonly Kept[]>(attempt(() => JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? "[]")) ?? []);
 
 addEventListener("beforeunload", (event) => kept.value.length > 0 && event.preventDefault());
 

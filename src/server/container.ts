@@ -5,6 +5,7 @@
 
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { attempt } from "../base/errors/attempt.ts";
 import { type Environment, FLAGS, type Settings } from "../config/mod.ts";
 
 /**
@@ -28,7 +29,7 @@ export function defaultToDataVolume(settings: Settings, environment: Environment
   const volume = environment.KEELSON_IMAGE_VOLUME;
   const name = `${settings.string("name")}.etcd`;
   if (!volume || settings.string("data-dir") !== "" || existsSync(name)) return;
-  if (!isMountPoint(volume) && !existsSync(`${volume}/${name}`)) return;
+  if (!attempt(() => isMountPoint(volume)) && !existsSync(`${volume}/${name}`)) return;
   settings.set(FLAGS.find((flag) => flag.name === "data-dir")!, `${volume}/${name}`, "derived");
 }
 
@@ -37,10 +38,6 @@ export function defaultToDataVolume(settings: Settings, environment: Environment
  * shows only in the mount table.
  */
 function isMountPoint(path: string): boolean {
-  try {
-    return statSync(path).dev !== statSync(dirname(path)).dev ||
-      readFileSync("/proc/self/mountinfo", "utf8").split("\n").some((line) => line.split(" ")[4] === path);
-  } catch {
-    return false;
-  }
+  return statSync(path).dev !== statSync(dirname(path)).dev ||
+    readFileSync("/proc/self/mountinfo", "utf8").split("\n").some((line) => line.split(" ")[4] === path);
 }

@@ -1,4 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { attempt } from "../../base/errors/attempt.ts";
 import { type ClusterMember, idText, parseUrls } from "../../cluster/membership/mod.ts";
 import { Cluster, type MemberSchema } from "../../gen/etcdserverpb/cluster_pb.ts";
 import { type Member, type ReconfigurationSettle, shownToken } from "../../member/mod.ts";
@@ -100,11 +101,7 @@ function messageOf(
 
 /** The normalized URLs, or undefined if there is none or one is invalid. etcd does not report the cause either. */
 function validUrls(texts: readonly string[]): string[] | undefined {
-  try {
-    return texts.length === 0 ? undefined : texts.map((text) => parseUrls([text])[0].text);
-  } catch {
-    return undefined;
-  }
+  return texts.length === 0 ? undefined : attempt(() => texts.map((text) => parseUrls([text])[0].text));
 }
 
 function withoutPasswords(urls: readonly string[]): string[] {

@@ -3,6 +3,7 @@
 import { constants, setPriority } from "node:os";
 import { join } from "node:path";
 import { Archiver, type BackupSource } from "../../backup/mod.ts";
+import { attempt } from "../../base/errors/attempt.ts";
 import { SHORT_RETENTION_GRACE_MS } from "../../base/thresholds.ts";
 import type { Logger } from "../../io/log.ts";
 import { variableNames } from "../../config/mod.ts";
@@ -66,7 +67,8 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     retentionGraceMs: SHORT_RETENTION_GRACE_MS,
     holdSize: Number(flags.integer("backup-hold-bytes")),
   });
-  lowerPriority();
+  // Only the member on the same machine is sensitive to latency. Not every system has process priorities.
+  attempt(() => setPriority(constants.priority.PRIORITY_BELOW_NORMAL));
   const release = console.onInterrupt(() => stop.abort());
   log.info("backing up", { "data-dir": dataDirectory, "archive": flags.string("to") });
   try {
@@ -93,14 +95,5 @@ function warnOfVariables({ flags, console }: Invocation, log: Logger): void {
       if (!console.environment[variable] || flags.isSet(name)) continue;
       log.warn(`backup run ignores ${variable}`, { remedy: `pass --${name}, or unset the variable` });
     }
-  }
-}
-
-/** Lowers the archiver's CPU priority, because only the member on the same machine is sensitive to latency. */
-function lowerPriority(): void {
-  try {
-    setPriority(constants.priority.PRIORITY_BELOW_NORMAL);
-  } catch {
-    // This system does not support process priorities.
   }
 }

@@ -3,6 +3,7 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
+import { attempt } from "../../base/errors/attempt.ts";
 import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { spawnProgram } from "./batch_file.ts";
 
@@ -84,13 +85,8 @@ async function stopTree(root: number): Promise<void> {
 }
 
 function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
-  for (const pid of pids) {
-    try {
-      process.kill(pid, signal);
-    } catch {
-      // The process has exited, or belongs to another user.
-    }
-  }
+  // A process may have exited, or belong to another user.
+  for (const pid of pids) attempt(() => process.kill(pid, signal));
 }
 
 /** Returns the processes in `pids` that still run, and their descendants, parents first. */
@@ -115,10 +111,7 @@ function processTable(): string[][] {
     return lines.map((line) => line.trim().split(/\s+/));
   }
   return readdirSync("/proc").filter((name) => /^\d+$/.test(name)).flatMap((pid) => {
-    try {
-      return [[pid, ...readFileSync(`/proc/${pid}/stat`, "latin1").replace(/^.*\) /s, "").split(" ", 2)]];
-    } catch {
-      return [];
-    }
+    const stat = attempt(() => readFileSync(`/proc/${pid}/stat`, "latin1"));
+    return stat === undefined ? [] : [[pid, ...stat.replace(/^.*\) /s, "").split(" ", 2)]];
   });
 }

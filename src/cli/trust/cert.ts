@@ -1,5 +1,6 @@
 import { existsSync, lstatSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { attempt } from "../../base/errors/attempt.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { readSecretFile } from "../../connection/mod.ts";
 import { badArguments, CommandError, ExitCode, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
@@ -70,9 +71,6 @@ function fileNameOf(user: string): string {
 
 /** Compares CAs by common name, which suffices because a derived CA's name contains its key's fingerprint. */
 function hasSameCas({ path, text }: OutputFile): boolean {
-  try {
-    return commonNamesIn(readFileSync(path, "utf8")).sort().join() === commonNamesIn(text).sort().join();
-  } catch {
-    return false;
-  }
+  const namesIn = (bundle: string): string => commonNamesIn(bundle).sort().join();
+  return attempt(() => namesIn(readFileSync(path, "utf8")) === namesIn(text)) ?? false;
 }

@@ -1,7 +1,8 @@
 /** Whether a restore gives the new cluster the ID of the one that its data comes from. */
 
 import { utf8Text } from "../../base/bytes.ts";
-import { bootstrapMemberId, type ClusterMember, idText, memberFromJson } from "../../cluster/membership/mod.ts";
+import { attempt } from "../../base/errors/attempt.ts";
+import { bootstrapMemberId, idText, memberFromJson } from "../../cluster/membership/mod.ts";
 import { systemCrypto } from "../../io/system/mod.ts";
 import { Bucket } from "../../member/mod.ts";
 import type { Buckets } from "./rewrite.ts";
@@ -22,19 +23,8 @@ export function hasSameFounders(buckets: Buckets, memberIds: readonly bigint[], 
   const known = new Set([...members, ...buckets.rows(Bucket.MEMBERS_REMOVED)].map(({ key }) => utf8Text(key)));
   if (!memberIds.every((id) => known.has(idText(id)))) return false;
   // Only a founder's ID can be recomputed from its URLs and the token. A later member's ID also depends on the time.
-  return members.flatMap(({ value }) => readMember(value) ?? [])
+  // A restore replaces these rows, so a damaged one must not stop it.
+  return members.flatMap(({ value }) => attempt(() => memberFromJson(utf8Text(value))) ?? [])
     .filter(({ id, peerUrls }) => id === bootstrapMemberId(peerUrls, token, (data) => systemCrypto.sha1(data)))
     .every(({ id }) => memberIds.includes(id));
-}
-
-/**
- * Parses a row of the `members` bucket, or returns undefined if it is damaged. A restore replaces these rows, so a
- * damaged one must not stop it.
- */
-function readMember(row: Uint8Array): ClusterMember | undefined {
-  try {
-    return memberFromJson(utf8Text(row));
-  } catch {
-    return undefined;
-  }
 }

@@ -90,11 +90,5 @@ function isIpv4(host: string): boolean {
 }
 
 function isIpv6(host: string): boolean {
-  if (!/^[0-9a-fA-F:.]+$/.test(host) || !host.includes(":")) return false;
-  try {
-    new URL(`http://[${host}]/`);
-    return true;
-  } catch {
-    return false;
-  }
+  return /^[0-9a-fA-F:.]+$/.test(host) && host.includes(":") && URL.canParse(`http://[${host}]/`);
 }

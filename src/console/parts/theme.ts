@@ -1,17 +1,14 @@
 /** The light or dark theme. It follows the system's setting until the user toggles it. */
 
 import { signal } from "@preact/signals";
+import { attempt } from "../../base/errors/attempt.ts";
 
 const STORED = "keelson.theme";
 const system = matchMedia("(prefers-color-scheme: dark)");
 
 /** Undefined if the browser blocks local storage. */
-let storage: Storage | undefined;
-try {
-  storage = localStorage;
-} catch {
-  // Without storage, the chosen theme lasts only until the page is reloaded.
-}
+// Without storage, the chosen theme lasts only until the page is reloaded.
+const storage: Storage | undefined = attempt(() => localStorage);
 
 function isDarkNow(): boolean {
   const { theme } = document.documentElement.dataset;

@@ -5,6 +5,7 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { attempt } from "../../base/errors/attempt.ts";
 import { ObjectsError } from "../objects.ts";
 import type { Environment } from "../outbound/mod.ts";
 
@@ -115,11 +116,7 @@ export function profileFiles(env: Environment): { filepath: string; configFilepa
 
 /** Returns the user's home directory, or "/" if it is unknown. A container's user may have no entry in /etc/passwd. */
 function homeOfUser(): string {
-  try {
-    return homedir();
-  } catch {
-    return "/";
-  }
+  return attempt(() => homedir()) ?? "/";
 }
 
 function partitionDomain(region: string): string {

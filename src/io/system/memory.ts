@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import process from "node:process";
+import { attempt } from "../../base/errors/attempt.ts";
 import { EPERM, loadLibc } from "./libc.ts";
 
 const ENOMEM = 12;
@@ -52,11 +53,7 @@ export function unchangedMappings(mappings: string, path: string): { address: nu
  * Returns the resident set size in bytes. If /proc is missing or reports 0, as under QEMU, it returns the peak size.
  */
 export function residentSize(): number {
-  try {
-    return process.memoryUsage.rss() || peakSize();
-  } catch {
-    return peakSize();
-  }
+  return attempt(() => process.memoryUsage.rss()) || peakSize();
 }
 
 function peakSize(): number {

@@ -5,6 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
+import { attempt } from "../../base/errors/attempt.ts";
 
 /** Returns the text of a file, or "" if it is missing. */
 type Read = (path: string) => string;
@@ -114,9 +115,5 @@ function unescaped(path: string): string {
 
 /** Returns the text of a file, or "" if it cannot be read. */
 export function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
+  return attempt(() => readFileSync(path, "utf8")) ?? "";
 }

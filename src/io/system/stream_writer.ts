@@ -8,6 +8,7 @@
  */
 
 import { closeSync, constants, fstatSync, openSync, type Stats, write, writeSync } from "node:fs";
+import { attempt } from "../../base/errors/attempt.ts";
 import { EAGAIN, EINTR, type Libc, loadLibc } from "./libc.ts";
 
 /** PIPE_BUF: a pipe that polls as writable takes this much without waiting. */
@@ -65,13 +66,5 @@ export class StreamWriter {
 
   close(): void {
     if (this.#own !== undefined) closeSync(this.#own);
-  }
-}
-
-function attempt<T>(operation: () => T): T | undefined {
-  try {
-    return operation();
-  } catch {
-    return undefined;
   }
 }

@@ -5,6 +5,7 @@
  */
 import { create, type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
+import { attempt } from "../../base/errors/attempt.ts";
 import { parseObject } from "../../base/text/json_text.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
 import {
@@ -113,11 +114,7 @@ export class PeerClient {
     if (response?.status === 404) return "member_not_found";
     if (response?.status === 412) return errorIn(PROMOTION_TEXTS, response);
     if (response?.status !== 200) return undefined;
-    try {
-      return membersFromJson(utf8Text(response.body));
-    } catch {
-      return undefined;
-    }
+    return attempt(() => membersFromJson(utf8Text(response.body)));
   }
 
   /** Asks a member for the hash of its revisions up to `revision`. That takes a while for a large store. */
@@ -219,11 +216,7 @@ function read<Desc extends DescMessage>(
   response: PeerResponse | undefined,
 ): MessageShape<Desc> | undefined {
   if (response?.status !== 200) return undefined;
-  try {
-    return fromBinary(schema, response.body);
-  } catch {
-    return undefined;
-  }
+  return attempt(() => fromBinary(schema, response.body));
 }
 
 function readJson(response: PeerResponse | undefined): Record<string, unknown> | undefined {

@@ -12,6 +12,7 @@ import {
 } from "@bufbuild/protobuf";
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { jsonWithoutPrivateFacts } from "../../base/conditions/condition.ts";
+import { attempt } from "../../base/errors/attempt.ts";
 import { parseInteger } from "../../base/text/scalars.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
 import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "../../gen/etcdserverpb/lease_pb.ts";
@@ -335,9 +336,5 @@ function pathOf({ path }: PeerRequest): string {
 /** Decodes the request, or returns an error response if the body is too large or invalid. */
 function readRequest<Desc extends DescMessage>(schema: Desc, { body }: PeerRequest): MessageShape<Desc> | PeerResponse {
   if (body.length > LEASE_REQUEST_SIZE_MAX) return textResponse(413, "request body too large");
-  try {
-    return fromBinary(schema, body);
-  } catch {
-    return textResponse(400, "error unmarshalling request");
-  }
+  return attempt(() => fromBinary(schema, body)) ?? textResponse(400, "error unmarshalling request");
 }

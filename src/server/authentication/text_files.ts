@@ -1,16 +1,13 @@
 import { utf8 } from "../../base/bytes.ts";
+import { attempt } from "../../base/errors/attempt.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 
 /** Decodes UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it. Throws for anything else. */
 export function decodeText(bytes: Uint8Array): string {
   const mark = (bytes[0] << 8) | bytes[1];
   const encoding = mark === 0xfffe ? "utf-16le" : mark === 0xfeff ? "utf-16be" : "utf-8";
-  try {
-    const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    if (!text.includes("\0")) return text;
-  } catch {
-    // An invalid encoding falls through to the error below, as does text with a NUL character.
-  }
+  const text = attempt(() => new TextDecoder(encoding, { fatal: true }).decode(bytes));
+  if (text !== undefined && !text.includes("\0")) return text;
   throw new Error("the file is not UTF-8 text");
 }
 

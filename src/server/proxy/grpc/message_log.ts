@@ -2,6 +2,7 @@
 
 import { type DescMessage, type DescMethod, type DescService, fromBinary, toJsonString } from "@bufbuild/protobuf";
 import { assert } from "../../../base/assert.ts";
+import { attempt } from "../../../base/errors/attempt.ts";
 import type { Logger } from "../../../io/log.ts";
 import {
   type Call,
@@ -79,11 +80,7 @@ class MessageWriter {
 function textOf(schema: DescMessage, message: Uint8Array): string {
   if (schema.fields.some(({ name }) => name === "password" || name === "token")) return "(hidden)";
   if (message.length > PROXY_LOGGED_SIZE_MAX) return `${message.length} bytes`;
-  try {
-    return toJsonString(schema, fromBinary(schema, message));
-  } catch {
-    return "(malformed)";
-  }
+  return attempt(() => toJsonString(schema, fromBinary(schema, message))) ?? "(malformed)";
 }
 
 class LoggedUnaryCall extends ForwardedUnaryCall {
