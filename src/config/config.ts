@@ -36,24 +36,14 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
   }
 }
 
+const CLIENT_URL_FORM = 'in the format "host:port", "unix:/path/to/socket" or "unixs:/path/to/socket"';
+
 /** The checks, in etcd's order. Each returns etcd's error text, or undefined if it passes. */
 const CHECKS: ((config: Config) => string | undefined)[] = [
-  (config) => checkBindUrls(config.listenPeerUrls),
-  (config) => checkBindUrls(config.listenClientUrls),
-  (config) => checkBindUrls(config.listenClientHttpUrls),
-  (config) => checkBindUrls(config.listenMetricsUrls),
-  (config) => {
-    const problem = checkHostUrls(config.initialAdvertisePeerUrls);
-    if (problem === undefined) return undefined;
-    const urls = joinUrls(config.initialAdvertisePeerUrls);
-    return `--initial-advertise-peer-urls ${JSON.stringify(urls)} must be "host:port" (${problem})`;
-  },
-  (config) => {
-    const problem = checkHostUrls(config.advertiseClientUrls);
-    if (problem === undefined) return undefined;
-    return `--advertise-client-urls ${JSON.stringify(joinUrls(config.advertiseClientUrls))} must be in the format ` +
-      `"host:port", "unix:/path/to/socket" or "unixs:/path/to/socket" (${problem})`;
-  },
+  ({ listenPeerUrls, listenClientUrls, listenClientHttpUrls, listenMetricsUrls }) =>
+    checkBindUrls([...listenPeerUrls, ...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls]),
+  (config) => checkHostUrls("initial-advertise-peer-urls", config.initialAdvertisePeerUrls, '"host:port"'),
+  (config) => checkHostUrls("advertise-client-urls", config.advertiseClientUrls, CLIENT_URL_FORM),
   (config) =>
     5 * config.heartbeatIntervalMs <= config.electionTimeoutMs ? undefined : (
       `--election-timeout[${config.electionTimeoutMs}ms] should be at least as 5 times as ` +
@@ -106,20 +96,12 @@ function isUnix(url: MemberUrl): boolean {
 }
 
 function checkBindUrls(urls: readonly MemberUrl[]): string | undefined {
-  for (const url of urls) {
-    if (isUnix(url) || url.host === "localhost" || isIpAddress(url.host)) continue;
-    return `expected IP in URL for binding (${url.text})`;
-  }
-  return undefined;
+  const named = urls.find((url) => !isUnix(url) && url.host !== "localhost" && !isIpAddress(url.host));
+  return named && `expected IP in URL for binding (${named.text})`;
 }
 
-function checkHostUrls(urls: readonly MemberUrl[]): string | undefined {
-  for (const url of urls) {
-    if (!isUnix(url) && url.host === "") return `unexpected empty host (${url.text})`;
-  }
-  return undefined;
-}
-
-function joinUrls(urls: readonly MemberUrl[]): string {
-  return urls.map((url) => url.text).join(",");
+function checkHostUrls(flag: string, urls: readonly MemberUrl[], form: string): string | undefined {
+  const hostless = urls.find((url) => !isUnix(url) && url.host === "");
+  const given = JSON.stringify(urls.map((url) => url.text).join(","));
+  return hostless && `--${flag} ${given} must be ${form} (unexpected empty host (${hostless.text}))`;
 }

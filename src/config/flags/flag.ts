@@ -6,15 +6,7 @@ import { parseInteger } from "../../base/text/scalars.ts";
 import { pastingMistakeIn, withCause } from "../../base/text/pasted.ts";
 import { parseSize } from "../../base/text/size.ts";
 import { DURATION_FORM, parseWithUnit, readList, type Unit, UNIT_FORMS } from "../../terminal/command_line/mod.ts";
-import {
-  readBool,
-  readDuration,
-  readFeatureGates,
-  readSigned,
-  readStringSet,
-  readUnsigned,
-  readUrls,
-} from "./values.ts";
+import { readBool, readDuration, readFeatureGates, readInteger, readStringSet, readUrls } from "./values.ts";
 
 /** Determines how a flag's value is parsed. */
 export type FlagKind =
@@ -132,11 +124,11 @@ function readKind(flag: Flag, text: string): FlagValue {
     case "bool":
       return readBool(text);
     case "uint":
-      return flag.choices?.includes(text) ? text : readUnsigned(text);
+      return flag.choices?.includes(text) ? text : readInteger(text, "Uint");
     case "uint32":
       return readUint32(text);
     case "int":
-      return readSigned(text);
+      return readInteger(text, "Int");
     case "duration":
       return readDuration(text);
     case "size":

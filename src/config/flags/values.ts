@@ -13,26 +13,10 @@ export function readBool(text: string): boolean {
   return value;
 }
 
-function readInteger(text: string, type: "Int" | "Uint"): bigint {
+/** Parses a 64-bit integer, and clamps it to the safe range: nothing counts that far, so it is only compared. */
+export function readInteger(text: string, type: "Int" | "Uint"): number {
   const value = parseInteger(text, 0, type);
   if (typeof value === "string") throw new Error(value === "invalid syntax" ? "parse error" : value);
-  return value;
-}
-
-/**
- * An unsigned integer of 64 bits. What a double cannot hold exactly becomes 2^53 - 1: such a value is only ever
- * compared, and nothing here counts that far.
- */
-export function readUnsigned(text: string): number {
-  return clamp(readInteger(text, "Uint"));
-}
-
-/** Parses a signed 64-bit integer, and clamps it to JavaScript's safe integer range. */
-export function readSigned(text: string): number {
-  return clamp(readInteger(text, "Int"));
-}
-
-function clamp(value: bigint): number {
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number(value), Number.MAX_SAFE_INTEGER));
 }
 
