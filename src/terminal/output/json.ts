@@ -4,7 +4,7 @@ import { base64 } from "../../base/bytes.ts";
 import { jsonString } from "../../base/text/go_syntax.ts";
 import * as messages from "../../client/messages/mod.ts";
 import type { Schema } from "../../client/messages/mod.ts";
-import type { Format, Kind, Responses } from "./responses.ts";
+import type { AtEndpoint, Format, Kind, Responses } from "./responses.ts";
 
 /** Returns a message's fields as JSON `"name":value` strings. */
 function members(schema: Schema<unknown>, message: unknown): string[] {
@@ -85,6 +85,13 @@ function membersShown(response: messages.MemberListResponse, isHex: boolean): st
   return hexMembers(response.header, [`"members":[${response.members.map(hexMember).join(",")}]`]);
 }
 
+/** Prints the response of each endpoint under `name`. */
+function byEndpoint(name: string, schema: Schema<unknown>): (all: readonly AtEndpoint<unknown>[]) => string[] {
+  const one = ({ endpoint, response }: AtEndpoint<unknown>): string =>
+    `{"Endpoint":${jsonString(endpoint)},"${name}":${json(schema, response)}}`;
+  return (all) => [`${list(all, one)}\n`];
+}
+
 export const JSON_FORMAT: Format = {
   get: plain<"get">(messages.RangeResponse),
   put: plain<"put">(messages.PutResponse),
@@ -129,19 +136,8 @@ export const JSON_FORMAT: Format = {
         `${error === "" ? "" : `,"error":${jsonString(error)}`}}`)
     }\n`,
   ],
-  endpointStatus: (all) => [
-    `${
-      list(all, ({ endpoint, response }) =>
-        `{"Endpoint":${jsonString(endpoint)},"Status":${json(messages.StatusResponse, response)}}`)
-    }\n`,
-  ],
-  endpointHashKv: (all) => [
-    `${
-      list(all, ({ endpoint, response }) =>
-        `{"Endpoint":${jsonString(endpoint)},"HashKV":${json(messages.HashKVResponse, response)}}`)
-    }\n`,
-  ],
-
+  endpointStatus: byEndpoint("Status", messages.StatusResponse),
+  endpointHashKv: byEndpoint("HashKV", messages.HashKVResponse),
   alarm: plain<"alarm">(messages.AlarmResponse),
   moveLeader: plain<"moveLeader">(messages.HeaderResponse),
   downgrade: plain<"downgrade">(messages.DowngradeResponse),

@@ -19,66 +19,50 @@ export interface HashKv {
   readonly compactRevision: bigint;
 }
 
-/** One output format. Each method returns the text for standard output, or throws a CommandError. */
+/** Each method returns the text for standard output, or throws a CommandError. */
 export interface Printer {
   status(status: SnapshotStatus): string;
   hashKv(hash: HashKv): string;
 }
 
+/** One value of a result, with its name in each format. `cell` replaces the value in `simple` and `table`. */
+type Column = readonly [head: string, field: string, json: string, value: number | bigint | string, cell?: string];
+
+const cellOf = ([, , , value, cell = String(value)]: Column): string => cell;
+
+/** The JSON is written by hand, because a revision may be too large for JSON.stringify to write exactly. */
+function jsonOf([, , name, value]: Column): string {
+  return `"${name}":${typeof value === "string" ? JSON.stringify(value) : value}`;
+}
+
+const FORMATS: Readonly<Record<string, (columns: readonly Column[]) => string>> = {
+  simple: (columns) => `${columns.map(cellOf).join(", ")}\n`,
+  table: (columns) => tableText(columns.map(([head]) => head), [columns.map(cellOf)]),
+  json: (columns) => `{${columns.map(jsonOf).join(",")}}\n`,
+  fields: (columns) => columns.map(([, name, , value]) => `"${name}" : ${value}\n`).join(""),
+  protobuf: () => {
+    throw new CommandError(ExitCode.BAD_FEATURE, "protobuf not supported as output format");
+  },
+};
+
 /** Returns the printer for `--write-out`. Throws a CommandError for an unknown format. */
 export function printerOf(flags: FlagValues): Printer {
-  const printer = PRINTERS.get(flags.string("write-out"));
-  if (printer === undefined) throw new CommandError(ExitCode.BAD_FEATURE, "unsupported output format");
-  return printer;
-}
-
-const STATUS_HEADER = ["hash", "revision", "total keys", "total size", "version"];
-const HASH_HEADER = ["hash", "hash revision", "compact revision"];
-
-function statusRow({ hash, revision, totalKey, totalSize, version }: SnapshotStatus): string[] {
-  return [hash.toString(16), String(revision), String(totalKey), formatSize(totalSize), version];
-}
-
-function hashRow({ hash, hashRevision, compactRevision }: HashKv): string[] {
-  return [String(hash), String(hashRevision), String(compactRevision)];
-}
-
-function fieldsText(fields: readonly (readonly [name: string, value: unknown])[]): string {
-  return fields.map(([name, value]) => `"${name}" : ${value}\n`).join("");
-}
-
-function unsupported(format: string): never {
-  throw new CommandError(ExitCode.BAD_FEATURE, `${format} not supported as output format`);
-}
-
-const PRINTERS: ReadonlyMap<string, Printer> = new Map<string, Printer>([
-  ["simple", {
-    status: (status) => `${statusRow(status).join(", ")}\n`,
-    hashKv: (hash) => `${hashRow(hash).join(", ")}\n`,
-  }],
-  ["table", {
-    status: (status) => tableText(STATUS_HEADER, [statusRow(status)]),
-    hashKv: (hash) => tableText(HASH_HEADER, [hashRow(hash)]),
-  }],
-  ["json", {
-    // The JSON is written by hand, because a revision may be too large for JSON.stringify to write exactly.
+  const name = flags.string("write-out");
+  if (!Object.hasOwn(FORMATS, name)) throw new CommandError(ExitCode.BAD_FEATURE, "unsupported output format");
+  return {
     status: ({ hash, revision, totalKey, totalSize, version }) =>
-      `{"hash":${hash},"revision":${revision},"totalKey":${totalKey},"totalSize":${totalSize},` +
-      `"version":${JSON.stringify(version)}}\n`,
-    hashKv: ({ hash, hashRevision, compactRevision }) =>
-      `{"hash":${hash},"hashRevision":${hashRevision},"compactRevision":${compactRevision}}\n`,
-  }],
-  ["fields", {
-    status: ({ hash, revision, totalKey, totalSize, version }) =>
-      fieldsText([
-        ["Hash", hash],
-        ["Revision", revision],
-        ["Keys", totalKey],
-        ["Size", totalSize],
-        ["Version", version],
+      FORMATS[name]([
+        ["hash", "Hash", "hash", hash, hash.toString(16)],
+        ["revision", "Revision", "revision", revision],
+        ["total keys", "Keys", "totalKey", totalKey],
+        ["total size", "Size", "totalSize", totalSize, formatSize(totalSize)],
+        ["version", "Version", "version", version],
       ]),
     hashKv: ({ hash, hashRevision, compactRevision }) =>
-      fieldsText([["Hash", hash], ["Hash revision", hashRevision], ["Compact revision", compactRevision]]),
-  }],
-  ["protobuf", { status: () => unsupported("protobuf"), hashKv: () => unsupported("protobuf") }],
-]);
+      FORMATS[name]([
+        ["hash", "Hash", "hash", hash],
+        ["hash revision", "Hash revision", "hashRevision", hashRevision],
+        ["compact revision", "Compact revision", "compactRevision", compactRevision],
+      ]),
+  };
+}
