@@ -14,36 +14,20 @@ import type { Address } from "./listen_address.ts";
 /** The timeout of the TLS handshake with a member that was discovered through DNS (etcd's value). */
 const DISCOVERY_DIAL_MS = 5000;
 
-export interface EndpointQuery {
-  readonly domain: string;
-  readonly suffix: string;
-  readonly acceptsInsecure: boolean;
-  /** CA bundle that verifies the members; empty: this machine's CAs. */
-  readonly caFile: string;
-}
-
-export function endpointQuery(flags: FlagValues, caFlag: string): EndpointQuery {
-  return {
-    domain: flags.string("discovery-srv"),
-    suffix: flags.string("discovery-srv-name"),
-    acceptsInsecure: flags.boolean("insecure-discovery"),
-    caFile: flags.string(caFlag),
-  };
-}
-
 /**
  * Looks up the members in DNS. Returns none without a domain, or if DNS names no usable endpoint. Rejects with an Error
  * for the operator.
+ * `caFlag` names the flag with the CA bundle that verifies them; without one, this machine's CAs do.
  */
-export async function discoverMembers(query: EndpointQuery, log: Logger): Promise<readonly Location[]> {
-  const { domain, suffix, acceptsInsecure, caFile } = query;
+export async function discoverMembers(flags: FlagValues, caFlag: string, log: Logger): Promise<readonly Location[]> {
+  const domain = flags.string("discovery-srv"), suffix = flags.string("discovery-srv-name");
   if (domain === "") return [];
   const found = await discover({ service: "etcd-client", domain, suffix });
   const fields = (locations: readonly Location[]) => ({ "srv-server": domain, endpoints: locations.map(locationUrl) });
   log.info("discovered cluster from SRV", fields(found));
-  if (acceptsInsecure) return found;
+  if (flags.boolean("insecure-discovery")) return found;
   log.info("validating discovered SRV endpoints", fields(found));
-  const tls = tlsFor(domain, caFile);
+  const tls = tlsFor(domain, flags.string(caFlag));
   const problems = await Promise.all(found.map((location) => problemOf(location, tls)));
   const valid = found.filter((_, i) => problems[i] === undefined);
   if (valid.length === found.length) log.info("using validated discovered SRV endpoints", fields(valid));
@@ -102,9 +86,5 @@ async function ownAddresses(host: string): Promise<readonly string[]> {
 }
 
 async function resolve(host: string, failure: string): Promise<readonly string[]> {
-  try {
-    return await systemNetwork.resolve(host);
-  } catch {
-    throw new Error(failure);
-  }
+  return await systemNetwork.resolve(host).catch(() => Promise.reject(new Error(failure)));
 }

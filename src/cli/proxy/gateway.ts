@@ -4,7 +4,7 @@ import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod
 import { type ServiceEndpoint, TcpGateway } from "../../server/proxy/tcp/mod.ts";
 import { type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { connectionsFor, runUntilEnd, tellReady } from "../../server/mod.ts";
-import { discoverMembers, endpointQuery, loopProblem } from "./endpoints.ts";
+import { discoverMembers, loopProblem } from "./endpoints.ts";
 import { addressOf, listenProblem, withoutScheme } from "./listen_address.ts";
 import { logFaults, openProxyLog } from "./log.ts";
 
@@ -12,7 +12,7 @@ export async function runGateway({ flags, console }: Invocation): Promise<number
   const listenText = flags.string("listen-addr");
   const log = openProxyLog(console, "info");
   try {
-    const discovered = await discoverMembers(endpointQuery(flags, "trusted-ca-file"), log);
+    const discovered = await discoverMembers(flags, "trusted-ca-file", log);
     const endpoints = discovered.length > 0 ? discovered : flags.strings("endpoints").map(endpointOf);
     if (endpoints.length === 0) return refuse(console, "no endpoints found");
     const listenAt = addressOf(listenText);

@@ -15,7 +15,7 @@ import { readOrigins, tellConnectionRefused } from "../../config/mod.ts";
 import { connectionsFor, processVars, type RunningServer, runUntilEnd, tellReady } from "../../server/mod.ts";
 import { locationUrl } from "../../config/discovery/mod.ts";
 import type { ProcessLogger } from "../../observability/log/mod.ts";
-import { discoverMembers, endpointQuery, loopProblem } from "./endpoints.ts";
+import { discoverMembers, loopProblem } from "./endpoints.ts";
 import { followMembers } from "./endpoint_sync.ts";
 import { flagProblem } from "./flag_problem.ts";
 import { TaskGroup } from "../../io/tasks.ts";
@@ -171,7 +171,7 @@ function transportMaker(flags: FlagValues, { isAsked, options }: MemberSecurity)
 
 /** Returns the members' endpoints. Rejects with an Error if there are none, or if one is the proxy itself. */
 async function findEndpoints(flags: FlagValues, listenAt: Address, log: ProcessLogger): Promise<readonly string[]> {
-  const discovered = await discoverMembers(endpointQuery(flags, "cacert"), log);
+  const discovered = await discoverMembers(flags, "cacert", log);
   const endpoints = discovered.length > 0 ? discovered.map(locationUrl) : flags.strings("endpoints");
   if (endpoints.length === 0) throw new Error("no endpoints found");
   const addresses = endpoints.flatMap((endpoint) => addressOf(withoutScheme(endpoint)) ?? []);

@@ -6,8 +6,10 @@ import { getServers, setServers } from "node:dns/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { discoverMembers } from "../../../src/cli/proxy/endpoints.ts";
+import { GATEWAY_FLAGS } from "../../../src/cli/proxy/flags.ts";
 import type { StreamServer } from "../../../src/io/net.ts";
 import { systemNetwork } from "../../../src/io/system/mod.ts";
+import { FlagValues, parseFlags } from "../../../src/terminal/command_line/mod.ts";
 import { Authority } from "../../harness/certificates.ts";
 import { startDnsServer } from "../../harness/dns_server.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
@@ -63,10 +65,15 @@ afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 
+function discoverWith(args: string[], log = new RecordingLog()) {
+  const flags = new FlagValues(GATEWAY_FLAGS);
+  parseFlags([`--discovery-srv=${DOMAIN}`, `--trusted-ca-file=${caFile}`, ...args], flags);
+  return discoverMembers(flags, "trusted-ca-file", log);
+}
+
 test("of the members that DNS names, those are called whose certificate is for the domain", async () => {
   const log = new RecordingLog();
-  const query = { domain: DOMAIN, suffix: "", acceptsInsecure: false, caFile };
-  expect((await discoverMembers(query, log)).map(({ scheme, port }) => [scheme, port])).toEqual([["https", ports[0]]]);
+  expect((await discoverWith([], log)).map(({ scheme, port }) => [scheme, port])).toEqual([["https", ports[0]]]);
   const [{ fields }] = log.with("failed to validate discovered endpoints");
   expect(fields.error).toContain('"http://localhost:2379" is insecure');
   expect(fields.error).toContain(`"https://localhost:${ports[1]}" failed to dial`);
@@ -74,8 +81,9 @@ test("of the members that DNS names, those are called whose certificate is for t
 });
 
 test("all of them are called where the operator accepts that", async () => {
-  const query = { domain: DOMAIN, suffix: "", acceptsInsecure: true, caFile };
-  expect(await discoverMembers(query, new RecordingLog())).toHaveLength(4);
-  expect(await discoverMembers({ ...query, domain: "" }, new RecordingLog())).toEqual([]);
-  await expect(discoverMembers({ ...query, suffix: "blue" }, new RecordingLog())).rejects.toThrow("dns lookup errors");
+  expect(await discoverWith(["--insecure-discovery"])).toHaveLength(4);
+  expect(await discoverWith(["--insecure-discovery", "--discovery-srv="])).toEqual([]);
+  await expect(discoverWith(["--insecure-discovery", "--discovery-srv-name=blue"])).rejects.toThrow(
+    "dns lookup errors",
+  );
 });
