@@ -1,4 +1,4 @@
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, ComponentProps } from "preact";
 import { CommandButton, type Commands } from "./command.tsx";
 
 export interface HeadProps {
@@ -100,5 +100,15 @@ export function Fact({ name, note, children }: FactProps) {
       <dd>{children}</dd>
       {note && <dd class="small quiet">{note}</dd>}
     </div>
+  );
+}
+
+/** An input under its label. */
+export function Field({ label, ...input }: { readonly label: ComponentChildren } & ComponentProps<"input">) {
+  return (
+    <label class="field">
+      <span>{label}</span>
+      <input {...input} />
+    </label>
   );
 }

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { takeFocus } from "../parts/focus.ts";
 import { Mark } from "../parts/icons.tsx";
 import { shownNotice } from "../parts/notice.tsx";
-import { Problem } from "../parts/screen.tsx";
+import { Field, Problem } from "../parts/screen.tsx";
 import { explain, logIn, logoutProblem, who } from "../session.ts";
 
 export function SignIn() {
@@ -26,14 +26,8 @@ export function SignIn() {
       <h1>Sign in to {who.value?.member_name || location.host}</h1>
       {shownNotice.value && <p class="wrap" role="status">{shownNotice.value.text}</p>}
       <form class="stack" onSubmit={submit}>
-        <label class="field">
-          <span>User</span>
-          <input name="name" autocomplete="username" required ref={takeFocus} />
-        </label>
-        <label class="field">
-          <span>Password</span>
-          <input name="password" type="password" autocomplete="current-password" required />
-        </label>
+        <Field label="User" name="name" autocomplete="username" required ref={takeFocus} />
+        <Field label="Password" name="password" type="password" autocomplete="current-password" required />
         <Problem text={problem || logoutProblem.value} />
         <button type="submit" class="primary" disabled={isRunning}>Sign in</button>
       </form>

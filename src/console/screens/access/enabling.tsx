@@ -2,7 +2,7 @@ import { Auth } from "../../../client/messages/mod.ts";
 import type { EtcdError } from "../../../client/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { counted } from "../../parts/format.ts";
-import { PasswordOwner } from "../../parts/screen.tsx";
+import { Field, PasswordOwner } from "../../parts/screen.tsx";
 import type { Written } from "../../parts/write.tsx";
 import { readSignal, relearnWho, writer } from "../../parts/writer.ts";
 import { explain, logIn } from "../../session.ts";
@@ -19,10 +19,14 @@ export function askToEnable({ users }: Names): void {
     action: "Enable",
     fields: (
       <>
-        <label class="field">
-          <span>Password for root</span>
-          <input name="password" type="password" autocomplete="new-password" required autofocus />
-        </label>
+        <Field
+          label="Password for root"
+          name="password"
+          type="password"
+          autocomplete="new-password"
+          required
+          autofocus
+        />
         <PasswordOwner name={ROOT} />
       </>
     ),

@@ -6,7 +6,7 @@ import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
 import { count, counted } from "../../parts/format.ts";
-import { Problem } from "../../parts/screen.tsx";
+import { Field, Problem } from "../../parts/screen.tsx";
 import { type Loaded, useLoaded } from "../../parts/use_loaded.ts";
 import { write, WriteForm, type Written } from "../../parts/write.tsx";
 import { mayBeWritten, readSignal, relearnWho, writer } from "../../parts/writer.ts";
@@ -177,10 +177,7 @@ export function NewRole() {
   return (
     <WriteForm class="stack narrow" run={create}>
       <h2>New role</h2>
-      <label class="field">
-        <span>Name</span>
-        <input name="name" autocomplete="off" required ref={takeFocus} />
-      </label>
+      <Field label="Name" name="name" autocomplete="off" required ref={takeFocus} />
       <div class="tools">
         <button type="submit" class="primary">Create the role</button>
         <a class="button" href={href("access", { view: "roles" })}>Cancel</a>

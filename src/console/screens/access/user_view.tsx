@@ -3,7 +3,7 @@ import { Auth } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
-import { PasswordOwner, Problem } from "../../parts/screen.tsx";
+import { Field, PasswordOwner, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { write, WriteForm } from "../../parts/write.tsx";
 import { readSignal, writer } from "../../parts/writer.ts";
@@ -143,16 +143,14 @@ function AccessCheck({ user }: { readonly user: User }) {
   );
   return (
     <section class="section">
-      <label class="field">
-        <span>Can {user.name} read or write a key?</span>
-        <input
-          class="mono"
-          value={text}
-          placeholder="app/config/theme"
-          spellcheck={false}
-          onInput={(event) => setText(event.currentTarget.value)}
-        />
-      </label>
+      <Field
+        label={`Can ${user.name} read or write a key?`}
+        class="mono"
+        value={text}
+        placeholder="app/config/theme"
+        spellcheck={false}
+        onInput={(event) => setText(event.currentTarget.value)}
+      />
       {text !== "" && (
         <div role="status" class="section">
           {respond("read", rolesThatAllow(user, key, false))}
@@ -193,14 +191,8 @@ export function NewUser() {
   return (
     <WriteForm class="stack narrow" run={create}>
       <h2>New user</h2>
-      <label class="field">
-        <span>Name</span>
-        <input name="name" autocomplete="off" required ref={takeFocus} />
-      </label>
-      <label class="field">
-        <span>Password</span>
-        <input name="password" type="password" autocomplete="new-password" required />
-      </label>
+      <Field label="Name" name="name" autocomplete="off" required ref={takeFocus} />
+      <Field label="Password" name="password" type="password" autocomplete="new-password" required />
       <div class="tools">
         <button type="submit" class="primary">Create the user</button>
         <a class="button" href={href("access")}>Cancel</a>

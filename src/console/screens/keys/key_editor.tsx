@@ -11,7 +11,7 @@ import { isMinifiedJson, textToEdit, textToSave } from "../../parts/editable_tex
 import type { Editor, EditorOptions } from "../../parts/editor.ts";
 import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
-import { Choice, Problem } from "../../parts/screen.tsx";
+import { Choice, Field, Problem } from "../../parts/screen.tsx";
 import { useLatest } from "../../parts/use_loaded.ts";
 import { useProblem, write, type Written } from "../../parts/write.tsx";
 import { readSignal, writeSignal } from "../../parts/writer.ts";
@@ -241,18 +241,16 @@ export function NewKey({ folder }: { readonly folder: string }) {
       }}
     >
       <h2>New key</h2>
-      <label class="field">
-        <span>Name</span>
-        <input
-          class="mono"
-          value={name}
-          onInput={(event) => setName(event.currentTarget.value)}
-          placeholder="app/config/theme"
-          autocomplete="off"
-          spellcheck={false}
-          ref={takeFocus}
-        />
-      </label>
+      <Field
+        label="Name"
+        class="mono"
+        value={name}
+        onInput={(event) => setName(event.currentTarget.value)}
+        placeholder="app/config/theme"
+        autocomplete="off"
+        spellcheck={false}
+        ref={takeFocus}
+      />
       <label class="field">
         <span>
           TTL <span class="quiet">(the key is deleted after this time, such as 30s or 24h)</span>

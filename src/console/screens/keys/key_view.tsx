@@ -9,7 +9,7 @@ import { findDraft } from "../../drafts.ts";
 import { ago, count, id, size, time } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
-import { Empty, Fact, Problem } from "../../parts/screen.tsx";
+import { Empty, Fact, Field, Problem } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useChangesOf } from "../../parts/use_changes.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
@@ -212,10 +212,15 @@ function askToTransfer(name: string, { key, mod_revision, lease }: KeyValue, act
     action,
     fields: (
       <>
-        <label class="field">
-          <span>New name</span>
-          <input class="mono" name="to" defaultValue={name} required autocomplete="off" spellcheck={false} />
-        </label>
+        <Field
+          label="New name"
+          class="mono"
+          name="to"
+          defaultValue={name}
+          required
+          autocomplete="off"
+          spellcheck={false}
+        />
         {lease !== 0n && (
           <label class="check">
             <input type="checkbox" name="lease" defaultChecked={isMove} /> Keep the lease; otherwise it never expires

@@ -7,6 +7,7 @@ import { KV, type NamespaceLimits, type NamespaceResponse, Namespaces } from "..
 import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { exactSize } from "../../parts/format.ts";
+import { Field } from "../../parts/screen.tsx";
 import type { Written } from "../../parts/write.tsx";
 import { readSignal, writer } from "../../parts/writer.ts";
 import { go } from "../../route.ts";
@@ -32,7 +33,7 @@ export interface Edited {
   readonly hasOwnLimits: boolean;
 }
 
-type Field = (name: string) => string;
+type ReadField = (name: string) => string;
 
 /** Opens the form. Without `edited`, it creates a namespace. */
 function openForm(edited: Edited | undefined): void {
@@ -44,14 +45,15 @@ function openForm(edited: Edited | undefined): void {
       <>
         {edited === undefined && (
           <>
-            <label class="field">
-              <span>Name</span>
-              <input name="name" required autofocus autocomplete="off" />
-            </label>
-            <label class="field">
-              <span>Prefix, ending in /</span>
-              <input name="prefix" class="mono" placeholder="/acme/" required autocomplete="off" />
-            </label>
+            <Field label="Name" name="name" required autofocus autocomplete="off" />
+            <Field
+              label="Prefix, ending in /"
+              name="prefix"
+              class="mono"
+              placeholder="/acme/"
+              required
+              autocomplete="off"
+            />
             <label class="check">
               <input type="checkbox" name="each" /> Every child of the prefix has these limits for itself
             </label>
@@ -88,19 +90,14 @@ function LimitField({ limit, value }: { readonly limit: LimitRow; readonly value
             <input type="checkbox" {...common} defaultChecked={value === true} /> {label}
           </label>
         )
-        : (
-          <label class="field">
-            <span>{label}</span>
-            <input {...common} defaultValue={text} placeholder="No limit" autocomplete="off" />
-          </label>
-        )}
+        : <Field label={label} {...common} defaultValue={text} placeholder="No limit" autocomplete="off" />}
       <span id={`hint-${field}`} class="quiet small">{hint}</span>
     </div>
   );
 }
 
 /** Returns only the changed limits, so that a child keeps inheriting the others. Throws an Error for a bad value. */
-function changedLimits(form: Field, initial: NamespaceLimits | undefined): Partial<NamespaceLimits> {
+function changedLimits(form: ReadField, initial: NamespaceLimits | undefined): Partial<NamespaceLimits> {
   return Object.fromEntries(NAMESPACE_LIMITS.flatMap((limit) => {
     const { field, kind } = limit;
     const value = kind === "switch" ? form(field) !== "" : amountOf(limit, form(field).trim());
@@ -116,7 +113,7 @@ function amountOf({ kind, name }: LimitRow, text: string): bigint {
   );
 }
 
-async function create(field: Field): Promise<Written> {
+async function create(field: ReadField): Promise<Written> {
   const name = keyBytes(field("name")), prefix = keyBytes(field("prefix")), each = field("each") !== "";
   const limits = changedLimits(field, undefined), of = `namespace ${keyText(name)}`;
   const caution = await new PrefixCheck(prefix)
@@ -127,7 +124,7 @@ async function create(field: Field): Promise<Written> {
   return { text: `Created ${of}. ${caution}${warningsText(response)}`, undo: { of, run } };
 }
 
-async function update(field: Field, { name, child, limits: before, hasOwnLimits }: Edited): Promise<Written> {
+async function update(field: ReadField, { name, child, limits: before, hasOwnLimits }: Edited): Promise<Written> {
   const limits = changedLimits(field, before), of = `the limits of ${keyText(child ?? name)}`;
   const send = (limits: Partial<NamespaceLimits>, reset: boolean) =>
     child === undefined
