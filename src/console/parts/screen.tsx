@@ -112,3 +112,29 @@ export function Field({ label, ...input }: { readonly label: ComponentChildren }
     </label>
   );
 }
+
+export interface TableProps {
+  readonly label: string;
+  /** The titles of the first columns. */
+  readonly titles: readonly string[];
+  /** The header cells of the other columns. */
+  readonly heads: ComponentChildren;
+  readonly children: ComponentChildren;
+}
+
+/** A table that scrolls sideways, also by keyboard, if it is wider than the screen. */
+export function Table({ label, titles, heads, children }: TableProps) {
+  return (
+    <div class="scroll" tabIndex={0} role="group" aria-label={label}>
+      <table>
+        <thead>
+          <tr>
+            {titles.map((title) => <th key={title}>{title}</th>)}
+            {heads}
+          </tr>
+        </thead>
+        <tbody>{children}</tbody>
+      </table>
+    </div>
+  );
+}

@@ -9,7 +9,7 @@ import { base64, type Commands, curlCall, gateway, keelson, typescript, word } f
 import { count, counted, duration, id } from "../parts/format.ts";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { Rows } from "../parts/rows.tsx";
-import { Choice, Empty, Head, Meter, Problem } from "../parts/screen.tsx";
+import { Choice, Empty, Head, Meter, Problem, Table } from "../parts/screen.tsx";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { readSignal, writer } from "../parts/writer.ts";
 import { go, href, route } from "../route.ts";
@@ -285,39 +285,23 @@ function QueueView({ name, leases }: { readonly name: string; readonly leases: r
       {range?.more && <p>Only the oldest {count(PAGE_LENGTH)} of {counted(range.count, "key")} were read.</p>}
       {range?.more === false && queue.length === 0 && <p>This lock is not held.</p>}
       {queue.length > 0 && (
-        <div class="scroll" tabIndex={0} role="group" aria-label="Queue">
-          <table>
-            <thead>
-              <tr>
-                <th>Position</th>
-                <th>Lease</th>
-                <th>Value</th>
-                <th class="number">TTL</th>
-              </tr>
-            </thead>
-            <tbody>
-              {queue.map((kv, index) => (
-                <tr key={kv.lease}>
-                  <td>
-                    {index === 0
-                      ? <span class="tag good">Holder</span>
-                      : index === 1
-                      ? "Next"
-                      : `No. ${index + 1} in line`}
-                  </td>
-                  <td>
-                    <a class="mono" href={href("leases", { lease: id(kv.lease) })}>{id(kv.lease)}</a>
-                  </td>
-                  <td class="wrap">
-                    {kv.value.length === 0 ? <span class="quiet">none</span> : utf8Text(kv.value.subarray(0, 200))}
-                    {kv.value.length > 200 && "…"}
-                  </td>
-                  <td class="number">{ttls.has(kv.lease) ? duration(ttls.get(kv.lease)!) : "–"}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <Table label="Queue" titles={["Position", "Lease", "Value"]} heads={<th class="number">TTL</th>}>
+          {queue.map((kv, index) => (
+            <tr key={kv.lease}>
+              <td>
+                {index === 0 ? <span class="tag good">Holder</span> : index === 1 ? "Next" : `No. ${index + 1} in line`}
+              </td>
+              <td>
+                <a class="mono" href={href("leases", { lease: id(kv.lease) })}>{id(kv.lease)}</a>
+              </td>
+              <td class="wrap">
+                {kv.value.length === 0 ? <span class="quiet">none</span> : utf8Text(kv.value.subarray(0, 200))}
+                {kv.value.length > 200 && "…"}
+              </td>
+              <td class="number">{ttls.has(kv.lease) ? duration(ttls.get(kv.lease)!) : "–"}</td>
+            </tr>
+          ))}
+        </Table>
       )}
       <p class="quiet">To release the lock, revoke the holder's lease.</p>
     </>

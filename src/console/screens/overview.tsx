@@ -10,7 +10,7 @@ import { overview, overviewProblem } from "../cluster.ts";
 import { type Commands, gateway, keelson, typescript } from "../parts/command.tsx";
 import { count, counted, duration, id, ms, size, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
-import { Fact, Head, Meter } from "../parts/screen.tsx";
+import { Fact, Head, Meter, Table } from "../parts/screen.tsx";
 import { Spark } from "../parts/charts/spark.tsx";
 import { useLoaded } from "../parts/use_loaded.ts";
 import { href } from "../route.ts";
@@ -73,26 +73,23 @@ function State({ state }: { readonly state: OverviewResponse }) {
       {whole !== undefined && <Remedy text={whole.remedy} />}
       <section class="section">
         <h2>Members</h2>
-        <div class="scroll" tabIndex={0} role="group" aria-label="Members">
-          <table>
-            <thead>
-              <tr>
-                <th>Name and ID</th>
-                <th>Address</th>
-                <th>Role</th>
-                <th>Program</th>
-                <th class="number">Lag</th>
-                <th class="number">fsync p99</th>
-                <th class="number">Data</th>
-                <th class="number">Memory</th>
-                <th class="number">Req/s</th>
-                <th class="number">Uptime</th>
-                <th class="number">Certificate</th>
-              </tr>
-            </thead>
-            <tbody>{members.map((member) => <Member key={member.member_id} member={member} />)}</tbody>
-          </table>
-        </div>
+        <Table
+          label="Members"
+          titles={["Name and ID", "Address", "Role", "Program"]}
+          heads={
+            <>
+              <th class="number">Lag</th>
+              <th class="number">fsync p99</th>
+              <th class="number">Data</th>
+              <th class="number">Memory</th>
+              <th class="number">Req/s</th>
+              <th class="number">Uptime</th>
+              <th class="number">Certificate</th>
+            </>
+          }
+        >
+          {members.map((member) => <Member key={member.member_id} member={member} />)}
+        </Table>
       </section>
       {findings.length > 0 && (
         <ul class="findings" aria-label="Findings">

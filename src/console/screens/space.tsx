@@ -7,7 +7,7 @@ import { base64, type Commands, curlCall, keelson, typescript } from "../parts/c
 import { count, size, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
-import { Empty, Head, Meter, Problem } from "../parts/screen.tsx";
+import { Empty, Head, Meter, Problem, Table } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";
 import { write, type Written } from "../parts/write.tsx";
 import { writer } from "../parts/writer.ts";
@@ -158,29 +158,27 @@ function Largest({ prefix }: { readonly prefix: string }) {
           </Empty>
         )
         : (
-          <div class="scroll" tabIndex={0} role="group" aria-label="Largest first">
-            <table>
-              <thead>
-                <tr>
-                  <th>Name</th>
-                  <th class="number">Keys</th>
-                  <th class="number">Current</th>
-                  <th class="number">History</th>
-                  <th class="wide">Space</th>
-                </tr>
-              </thead>
-              <tbody>
-                {response?.uses.map((use) => (
-                  <UseRow
-                    key={keyText(use.name)}
-                    use={use}
-                    prefix={prefix}
-                    whole={whole}
-                  />
-                ))}
-              </tbody>
-            </table>
-          </div>
+          <Table
+            label="Largest first"
+            titles={["Name"]}
+            heads={
+              <>
+                <th class="number">Keys</th>
+                <th class="number">Current</th>
+                <th class="number">History</th>
+                <th class="wide">Space</th>
+              </>
+            }
+          >
+            {response?.uses.map((use) => (
+              <UseRow
+                key={keyText(use.name)}
+                use={use}
+                prefix={prefix}
+                whole={whole}
+              />
+            ))}
+          </Table>
         )}
       <p class="quiet small">
         Counted at {time(startMs)}

@@ -4,7 +4,7 @@ import { type IgnoredNamespace, type Namespace, Namespaces } from "../../../clie
 import { keelson } from "../../parts/command.tsx";
 import { count, counted } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
-import { Empty, Problem } from "../../parts/screen.tsx";
+import { Empty, Problem, Table } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { href } from "../../route.ts";
 import { etcd } from "../../session.ts";
@@ -21,12 +21,14 @@ export function NamespaceList() {
     <>
       <FormButton />
       {value.ignored.length > 0 && <Ignored ignored={value.ignored} />}
-      {value.namespaces.length > 0 ? <Table namespaces={value.namespaces} /> : (
-        <Empty title="There are no namespaces">
-          <p>A namespace gives a key prefix its own quota, rate limit and share of the member:</p>
-          <pre class="code" tabIndex={0}>{keelson()} namespace create acme --prefix /acme/ --bytes 2GiB</pre>
-        </Empty>
-      )}
+      {value.namespaces.length > 0
+        ? <FilteredTable namespaces={value.namespaces} />
+        : (
+          <Empty title="There are no namespaces">
+            <p>A namespace gives a key prefix its own quota, rate limit and share of the member:</p>
+            <pre class="code" tabIndex={0}>{keelson()} namespace create acme --prefix /acme/ --bytes 2GiB</pre>
+          </Empty>
+        )}
     </>
   );
 }
@@ -60,7 +62,7 @@ function Ignored({ ignored }: { readonly ignored: readonly IgnoredNamespace[] })
   );
 }
 
-function Table({ namespaces }: { readonly namespaces: readonly Namespace[] }) {
+function FilteredTable({ namespaces }: { readonly namespaces: readonly Namespace[] }) {
   const [filter, setFilter] = useState("");
   const found = namespaces.filter(({ name, prefix }) => [name, prefix].some((one) => keyText(one).includes(filter)));
   const shown = found.slice(0, ROWS_MAX), total = counted(namespaces.length, "namespace");
@@ -78,18 +80,9 @@ function Table({ namespaces }: { readonly namespaces: readonly Namespace[] }) {
           {shown.length < namespaces.length ? `${count(shown.length)} of ${total}` : total}
         </span>
       </div>
-      <div class="scroll" tabIndex={0} role="group" aria-label="Namespaces">
-        <table>
-          <thead>
-            <tr>
-              <th>Name</th>
-              <th>Prefix</th>
-              <UsageHeads />
-            </tr>
-          </thead>
-          <tbody>{shown.map((namespace) => <Row key={keyText(namespace.name)} namespace={namespace} />)}</tbody>
-        </table>
-      </div>
+      <Table label="Namespaces" titles={["Name", "Prefix"]} heads={<UsageHeads />}>
+        {shown.map((namespace) => <Row key={keyText(namespace.name)} namespace={namespace} />)}
+      </Table>
     </section>
   );
 }

@@ -5,7 +5,7 @@ import { keyText } from "../../../base/text/key_text.ts";
 import type { NamespaceChild, NamespaceLimits, NamespaceUsage } from "../../../client/messages/mod.ts";
 import { count, size } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
-import { Fact, Meter } from "../../parts/screen.tsx";
+import { Fact, Meter, Table } from "../../parts/screen.tsx";
 import { href } from "../../route.ts";
 
 export const REFRESH_MS = 5000;
@@ -93,30 +93,20 @@ export function Tenants({ tenants, hasMore, place: { name, after }, linkOf }: Te
   return (
     <>
       {tenants.length > 0 && (
-        <div class="scroll" tabIndex={0} role="group" aria-label="Tenants">
-          <table>
-            <thead>
-              <tr>
-                <th>Prefix</th>
-                <UsageHeads />
-              </tr>
-            </thead>
-            <tbody>
-              {tenants.map(({ prefix, usage, limits, is_parent: isParent }) => (
-                <tr key={keyText(prefix)}>
-                  <td class="wrap">
-                    {/* No link for the keys outside any child: a rollback of their prefix would include every child. */}
-                    {isParent
-                      ? `All other keys of ${keyText(prefix)}`
-                      : <a class="mono" href={linkOf(keyText(prefix))}>{keyText(prefix)}</a>}{" "}
-                    <FullTag usage={usage} limits={limits} isSum={false} />
-                  </td>
-                  <UsageCells usage={usage} limits={limits} isSum={false} />
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <Table label="Tenants" titles={["Prefix"]} heads={<UsageHeads />}>
+          {tenants.map(({ prefix, usage, limits, is_parent: isParent }) => (
+            <tr key={keyText(prefix)}>
+              <td class="wrap">
+                {/* No link for the keys outside any child: a rollback of their prefix would include every child. */}
+                {isParent
+                  ? `All other keys of ${keyText(prefix)}`
+                  : <a class="mono" href={linkOf(keyText(prefix))}>{keyText(prefix)}</a>}{" "}
+                <FullTag usage={usage} limits={limits} isSum={false} />
+              </td>
+              <UsageCells usage={usage} limits={limits} isSum={false} />
+            </tr>
+          ))}
+        </Table>
       )}
       <div class="tools">
         {after !== "" && <a href={href("namespaces", { name })}>First page</a>}
