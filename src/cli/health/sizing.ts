@@ -23,47 +23,28 @@ const FRONT_CONNECTIONS_MIN = 500;
 /** The memory in bytes that a front thread, which serves client connections, takes under load. */
 const FRONT_MEMORY_SIZE = 50e6;
 
-/** A member's memory and data sizes in bytes, from its metrics. */
-interface MemoryUse {
-  readonly limit: number;
-  readonly unevictable: number;
-  readonly cacheMax: number;
-  readonly data: number;
-  readonly quota: number;
-  readonly fronts: number;
-}
-
 /** Checks by a member's metrics whether it has enough memory. Skips etcd, and a Keelson without a value cache. */
 export function memoryConditions(page: string): Condition[] {
-  const valueOf = (name: string) => metricOf(page, name);
-  const use: MemoryUse = {
-    limit: valueOf("keelson_memory_limit_bytes"),
-    unevictable: valueOf("keelson_unevictable_bytes"),
-    cacheMax: valueOf("keelson_value_cache_limit_bytes"),
-    data: valueOf("keelson_quota_used_bytes"),
-    quota: valueOf("etcd_server_quota_backend_bytes"),
-    fronts: frontCountOf(page) * FRONT_MEMORY_SIZE,
+  const limitBytes = metricOf(page, "keelson_memory_limit_bytes");
+  const unevictableBytes = metricOf(page, "keelson_unevictable_bytes");
+  const cacheBytes = metricOf(page, "keelson_value_cache_limit_bytes");
+  const dataBytes = metricOf(page, "keelson_quota_used_bytes");
+  const quotaBytes = metricOf(page, "etcd_server_quota_backend_bytes");
+  if ([limitBytes, unevictableBytes, cacheBytes, dataBytes, quotaBytes].some(Number.isNaN)) return [];
+  // The memory for `scale` times the present data. A member holds two copies of its data while it installs a snapshot.
+  const scaledMemory = (scale: number): number => {
+    const cached = Math.min(cacheBytes, Math.max(0, dataBytes - unevictableBytes) * scale);
+    return neededMemory(unevictableBytes * scale + cached) + frontCountOf(page) * FRONT_MEMORY_SIZE;
   };
-  if (Object.values(use).some(Number.isNaN)) return [];
-  const { data: dataBytes, quota: quotaBytes, limit: limitBytes, cacheMax: cacheBytes } = use;
-  const neededBytes = scaledMemory(use, 1),
+  const neededBytes = scaledMemory(1),
     isProjected = dataBytes >= PROJECTED_DATA_SIZE_MIN && quotaBytes > dataBytes;
-  const neededAtQuotaBytes = isProjected ? scaledMemory(use, quotaBytes / dataBytes) : undefined;
+  const neededAtQuotaBytes = isProjected ? scaledMemory(quotaBytes / dataBytes) : undefined;
   const facts = { neededBytes, neededAtQuotaBytes, dataBytes, quotaBytes, limitBytes };
   if ((neededAtQuotaBytes ?? neededBytes) > limitBytes) return [condition("MEMORY_TOO_SMALL", facts)];
   // A cache that is too large does no harm until the data fills it. An unlimited cache is intended: --memory-mlock
   // requests it.
   const isCacheLarge = cacheBytes > limitBytes * VALUE_CACHE_WARNING_RATIO && cacheBytes !== Infinity;
   return [condition("MEMORY_SUFFICES", facts), ...isCacheLarge ? [condition("CACHE_TOO_LARGE", { cacheBytes })] : []];
-}
-
-/**
- * Returns the memory needed for `scale` times the present data. A member holds two copies of its data while it installs
- * a snapshot.
- */
-function scaledMemory({ unevictable, cacheMax, data, fronts }: MemoryUse, scale: number): number {
-  const cached = Math.min(cacheMax, Math.max(0, data - unevictable) * scale);
-  return neededMemory(unevictable * scale + cached) + fronts;
 }
 
 function frontCountOf(page: string): number {

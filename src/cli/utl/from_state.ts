@@ -12,8 +12,8 @@ import { digestOf } from "./digest.ts";
 import {
   asRestoreError,
   bumpRevision,
+  identify,
   type MemberPlan,
-  planLoneMember,
   planMember,
   requireVacant,
   RestoreInterruption,
@@ -62,7 +62,8 @@ export async function writeLoneMember(
   const interruption = new RestoreInterruption(console);
   try {
     await requireVacant(target.dataDirectory, target.walDirectory);
-    const plan = planLoneMember(member, randomSuffix(), target);
+    // The token is unique, so that the cluster gets an ID of its own.
+    const plan = { ...target, ...identify([member], member.name, randomSuffix()) };
     await writeMember(plan, Buckets.ofState(sources), console, interruption);
     return plan.self.id;
   } catch (error) {

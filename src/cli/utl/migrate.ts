@@ -7,7 +7,13 @@ import { DiskError } from "../../io/disk.ts";
 import { Bucket, MetaKey } from "../../member/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { findSnapshot, Wal, WalError } from "../../storage/wal/mod.ts";
-import { CommandError, type Console, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import {
+  badArguments,
+  CommandError,
+  type Console,
+  ExitCode,
+  type Invocation,
+} from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { databasePath, replaceDatabase, walPath } from "./data_directory.ts";
 import { requireFile, withDatabase } from "./database.ts";
@@ -21,43 +27,39 @@ const OLDEST: SchemaVersion = { major: 3, minor: 5 };
 const FIRST_NAMED: SchemaVersion = { major: 3, minor: 6 };
 const NEWEST: SchemaVersion = { major: 3, minor: 7 };
 
-export async function migrateDirectory({ flags, console }: Invocation): Promise<void> {
+export async function migrateDirectory(invocation: Invocation): Promise<void> {
+  const { flags, console } = invocation;
   const target = readTarget(flags.string("target-version"));
-  const directory = flags.string("data-dir");
-  const path = databasePath(directory);
+  const path = databasePath(flags.string("data-dir"));
   await requireFile(path);
   const progress = new FileProgress(console);
-  await withDatabase(
-    path,
-    flags.duration("timeout"),
-    progress,
-    (database) => migrate(database, directory, target, flags.boolean("force"), console, progress),
-  );
+  await withDatabase(path, flags.duration("timeout"), progress, (db) => migrate(db, target, invocation, progress));
 }
 
 function readTarget(text: string): SchemaVersion {
-  const refuse = (reason: string): never => {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, reason);
-  };
   const parts = text.split(".");
-  if (parts.length !== 2) return refuse(`wrong target version format, expected "X.Y", got ${JSON.stringify(text)}`);
+  if (parts.length !== 2) {
+    throw badArguments(`wrong target version format, expected "X.Y", got ${JSON.stringify(text)}`);
+  }
   const wrong = parts.find((part) => !/^\d{1,15}$/.test(part));
   if (wrong !== undefined) {
-    return refuse(`failed to parse target version: strconv.ParseInt: parsing ${JSON.stringify(wrong)}: invalid syntax`);
+    throw badArguments(
+      `failed to parse target version: strconv.ParseInt: parsing ${JSON.stringify(wrong)}: invalid syntax`,
+    );
   }
   const target = { major: Number(parts[0]), minor: Number(parts[1]) };
   if (compareVersions(target, OLDEST) < 0) {
-    return refuse(`target version ${JSON.stringify(shortText(target))} not supported. Minimal "${shortText(OLDEST)}"`);
+    throw badArguments(
+      `target version ${JSON.stringify(shortText(target))} not supported. Minimal "${shortText(OLDEST)}"`,
+    );
   }
   return target;
 }
 
 async function migrate(
   database: BoltDatabase,
-  directory: string,
   target: SchemaVersion,
-  isForced: boolean,
-  console: Console,
+  { flags, console }: Invocation,
   progress: FileProgress,
 ): Promise<void> {
   const current = await detectVersion(database, console);
@@ -67,7 +69,7 @@ async function migrate(
   }
   let needed: SchemaVersion | undefined;
   try {
-    needed = await versionOfWal(walPath(directory));
+    needed = await versionOfWal(walPath(flags.string("data-dir")));
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     (await console.log()).error("Failed to finalize config", { error });
@@ -81,7 +83,7 @@ async function migrate(
         "target-storage-version": longText(target),
       });
     }
-    if (!isForced) throw new CommandError(ExitCode.ERROR, problem);
+    if (!flags.boolean("force")) throw new CommandError(ExitCode.ERROR, problem);
     (await console.log()).info("normal migrate failed, trying with force", { error: problem });
   }
   const isNamed = compareVersions(target, FIRST_NAMED) >= 0;

@@ -71,15 +71,6 @@ export interface MemberPlan {
   readonly parent?: Parent;
 }
 
-/** Plans a new single-member cluster. `token` must be unique, so that the cluster gets an ID of its own. */
-export function planLoneMember(
-  member: InitialMember,
-  token: string,
-  target: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump" | "parent">,
-): MemberPlan {
-  return { ...target, ...identify([member], member.name, token) };
-}
-
 /** Plans the member that the flags of `snapshot restore` describe. Throws a CommandError if they are invalid. */
 export async function planMember(flags: FlagValues, bump: bigint): Promise<MemberPlan> {
   const name = flags.string("name");
@@ -145,7 +136,7 @@ async function walNameOf({ dataDirectory, walDirectory }: MemberPlan): Promise<s
   return pathWithin(await canonicalPath(dataDirectory), await canonicalPath(walDirectory));
 }
 
-function identify(
+export function identify(
   cluster: readonly InitialMember[],
   name: string,
   token: string,
