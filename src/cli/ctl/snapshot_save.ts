@@ -40,7 +40,7 @@ export async function saveSnapshot(invocation: Invocation): Promise<number> {
     );
   }
   const [path] = paths;
-  const interruption = new Interruption(console);
+  using interruption = new Interruption(console);
   const timeout = settings.isCommandTimeoutSet
     ? timeoutSignal(settings.commandTimeoutMs)
     : new AbortController().signal;
@@ -55,8 +55,6 @@ export async function saveSnapshot(invocation: Invocation): Promise<number> {
     }
     if (timeout.aborted) throw new CommandError(ExitCode.INTERRUPTED, "context deadline exceeded");
     throw error;
-  } finally {
-    interruption.release();
   }
 }
 

@@ -75,7 +75,7 @@ async function save(
   check: PrefixCheck,
 ): Promise<number> {
   const { prefix } = head, line = new LiveLine(console);
-  const interruption = new Interruption(console);
+  using interruption = new Interruption(console);
   const what = `${prefixName(prefix)} at ${origin.description}`;
   let readCount = 0, exportedCount = 0, leasedCount = 0;
   async function* pages(): AsyncGenerator<Stored[]> {
@@ -114,7 +114,5 @@ async function save(
     if (interruption.exitCode === undefined) throw error;
     console.error("Error: interrupted; nothing was saved\n");
     return interruption.exitCode;
-  } finally {
-    interruption.release();
   }
 }

@@ -38,7 +38,7 @@ export async function writeStateDirectory(
   { flags, console, bump, parent }: StateTarget,
 ): Promise<string> {
   const plan = await planMember(flags, 0n);
-  const interruption = new RestoreInterruption(console);
+  using interruption = new RestoreInterruption(console);
   try {
     // Check the target directories first, because loading the state takes long.
     await requireVacant(plan.dataDirectory, plan.walDirectory);
@@ -47,8 +47,6 @@ export async function writeStateDirectory(
     return plan.dataDirectory;
   } catch (error) {
     throw asRestoreError(error);
-  } finally {
-    interruption.release();
   }
 }
 
@@ -59,7 +57,7 @@ export async function writeLoneMember(
   target: Pick<MemberPlan, "dataDirectory" | "walDirectory" | "bump" | "parent">,
   console: Console,
 ): Promise<bigint> {
-  const interruption = new RestoreInterruption(console);
+  using interruption = new RestoreInterruption(console);
   try {
     await requireVacant(target.dataDirectory, target.walDirectory);
     // The token is unique, so that the cluster gets an ID of its own.
@@ -68,8 +66,6 @@ export async function writeLoneMember(
     return plan.self.id;
   } catch (error) {
     throw asRestoreError(error);
-  } finally {
-    interruption.release();
   }
 }
 
@@ -80,7 +76,7 @@ export async function writeStateFile(
   { console, bump }: Omit<StateTarget, "flags" | "parent">,
 ): Promise<void> {
   const part = `${path}.part-${randomSuffix()}`;
-  const interruption = new RestoreInterruption(console);
+  using interruption = new RestoreInterruption(console);
   try {
     if (await systemDisk.stat(path) !== undefined) throw new CommandError(ExitCode.ERROR, `${path} exists`);
     if (await systemDisk.stat(dirname(path)) === undefined) {
@@ -97,8 +93,6 @@ export async function writeStateFile(
   } catch (error) {
     await systemDisk.remove(part).catch(() => {});
     throw asRestoreError(error);
-  } finally {
-    interruption.release();
   }
 }
 

@@ -41,7 +41,7 @@ export async function restoreSnapshot({ flags, arguments: paths, console }: Invo
     "snap-dir": join(plan.dataDirectory, "member", "snap"),
     "initial-memory-map-size": flags.integer("initial-memory-map-size"),
   };
-  const interruption = new RestoreInterruption(console);
+  using interruption = new RestoreInterruption(console);
   try {
     await requireVacant(plan.dataDirectory, plan.walDirectory);
     (await console.log()).info("restoring snapshot", fields);
@@ -58,8 +58,6 @@ export async function restoreSnapshot({ flags, arguments: paths, console }: Invo
     if (interruption.exitCode === undefined) throw asRestoreError(error);
     console.error("Error: interrupted; nothing was restored\n");
     return interruption.exitCode;
-  } finally {
-    interruption.release();
   }
 }
 

@@ -28,6 +28,10 @@ export class Interruption {
   check(): void {
     if (this.exitCode !== undefined) throw new CommandError(this.exitCode, "interrupted");
   }
+
+  [Symbol.dispose](): void {
+    this.release();
+  }
 }
 
 /** Reads the reply to a "[y/N]" prompt from the terminal, and returns whether it is "y" or "yes". */
