@@ -42,12 +42,7 @@ const RUN: Command = {
     "its database at intervals. Run it on the member's machine, as a user who can read the data directory.\n" +
     "Run one for each member; the leader's does the work.",
   flags: [
-    {
-      name: "to",
-      kind: "string",
-      isSelector: true,
-      usage: "URL of the backup: s3://bucket/folder, azblob://container/folder or file:///directory",
-    },
+    { ...FROM, name: "to" },
     {
       name: "data-dir",
       kind: "string",

@@ -2,14 +2,16 @@
 
 import type { Flag } from "../../terminal/command_line/mod.ts";
 
+export const CONSISTENCY: Flag = {
+  name: "consistency",
+  kind: "string",
+  defaultValue: "l",
+  usage: "linearizable (l) or serializable (s); serializable reads may be stale",
+  completes: ["l", "s"],
+};
+
 export const GET_FLAGS: readonly Flag[] = [
-  {
-    name: "consistency",
-    kind: "string",
-    defaultValue: "l",
-    usage: "linearizable (l) or serializable (s); serializable reads may be stale",
-    completes: ["l", "s"],
-  },
+  CONSISTENCY,
   { name: "order", kind: "string", usage: "ASCEND or DESCEND", completes: ["ASCEND", "DESCEND"] },
   {
     name: "sort-by",

@@ -1,8 +1,15 @@
 /** Declares the commands for membership, member health and database maintenance. */
 
 import type { Command, Flag } from "../../../terminal/command_line/mod.ts";
+import { CONSISTENCY } from "../key_flags.ts";
 
 const CLUSTER = "Cluster";
+
+const ALL_MEMBERS: Flag = {
+  name: "cluster",
+  kind: "bool",
+  usage: "use all members of the cluster instead of --endpoints",
+};
 
 const PEER_URLS: Flag = {
   name: "peer-urls",
@@ -16,11 +23,7 @@ export const DEFRAG: Command = {
   completes: [],
   summary: "Defragments the databases of the members in --endpoints",
   examples: ["defrag --cluster"],
-  flags: [{
-    name: "cluster",
-    kind: "bool",
-    usage: "use all members of the cluster instead of --endpoints",
-  }],
+  flags: [ALL_MEMBERS],
   run: async (invocation) => (await import("../defrag.ts")).defragmentMembers(invocation),
 };
 
@@ -55,13 +58,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [{
     completes: [],
     summary: "Lists all members",
     examples: ["member list -w table"],
-    flags: [{
-      name: "consistency",
-      kind: "string",
-      defaultValue: "l",
-      usage: "linearizable (l) or serializable (s); serializable reads may be stale",
-      completes: ["l", "s"],
-    }],
+    flags: [CONSISTENCY],
     run: async (invocation) => (await import("../members.ts")).listMembers(invocation),
   }, {
     name: "promote",
@@ -92,11 +89,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [{
   group: CLUSTER,
   summary: "Shows the health, status or hash of endpoints",
   examples: ["endpoint health --cluster"],
-  persistentFlags: [{
-    name: "cluster",
-    kind: "bool",
-    usage: "use all members of the cluster instead of --endpoints",
-  }],
+  persistentFlags: [ALL_MEMBERS],
   subcommands: [{
     name: "hashkv",
     completes: [],
