@@ -39,21 +39,17 @@ export async function buildConsole(): Promise<BuiltConsole> {
     define: { "process.env.NODE_ENV": '"production"' },
     naming: { entry: "[name].[ext]", chunk: "[name]-[hash].[ext]", asset: "[name]-[hash].[ext]" },
   });
-  const files: PackedFile[] = [];
-  let firstScreen = 0, total = 0;
+  const files: PackedFile[] = [], texts = new Map<string, string>();
   for (const output of outputs) {
     const name = basename(output.path);
     const type = TYPES[extname(name)];
     if (type === undefined) throw new Error(`the console has a file of a kind that is not expected: ${name}`);
-    const gzip = gzipSync(await output.arrayBuffer(), { level: 9 });
-    files.push({ name, type, gzip });
-    total += gzip.length;
+    files.push({ name, type, gzip: gzipSync(await output.arrayBuffer(), { level: 9 }) });
+    texts.set(name, await output.text());
   }
-  const sizes = new Map(files.map(({ name, gzip }) => [name, gzip.length]));
-  const texts = new Map(
-    await Promise.all(outputs.map(async (output) => [basename(output.path), await output.text()] as const)),
-  );
-  for (const name of neededAtFirst(texts)) firstScreen += sizes.get(name)!;
+  const sizeOf = (some: readonly PackedFile[]): number => some.reduce((sum, { gzip }) => sum + gzip.length, 0);
+  const needed = neededAtFirst(texts);
+  const firstScreen = sizeOf(files.filter(({ name }) => needed.has(name))), total = sizeOf(files);
   check("its first screen", firstScreen, SIZES_MAX.firstScreen);
   check("all of it", total, SIZES_MAX.total);
   return { files, sizes: { firstScreen, total } };

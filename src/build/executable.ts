@@ -109,12 +109,6 @@ export async function buildExecutable(runtime: Buffer, output: string, options: 
 export async function readCommit(): Promise<string | undefined> {
   // Git would otherwise report the commit of a project that contains the sources.
   if (!existsSync(".git")) return undefined;
-  try {
-    const git = Bun.spawn(["git", "rev-parse", "--short=9", "HEAD"], { stdout: "pipe", stderr: "ignore" });
-    const text = (await new Response(git.stdout).text()).trim();
-    return await git.exited === 0 ? text : undefined;
-  } catch {
-    // There is no git on this machine.
-    return undefined;
-  }
+  const { exitCode, stdout } = await Bun.$`git rev-parse --short=9 HEAD`.quiet().nothrow();
+  return exitCode === 0 ? stdout.toString().trim() : undefined;
 }

@@ -5,7 +5,7 @@
  */
 
 import { $ } from "bun";
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { chmod, copyFile, mkdir, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { CRC32C_LIBRARY_PATH, crc32cLibrary } from "../../io/system/mod.ts";
@@ -89,7 +89,7 @@ export async function makeImages(
   await addGlibc(work, root, architecture);
   await addCaBundle(work, root);
   const layerFile = await packFolder(root, ".", join(work, "layer.tar"), date);
-  const digest = `sha256:${sha256(await readFile(layerFile))}`;
+  const digest = `sha256:${hash("sha256", await readFile(layerFile))}`;
   await compress(layerFile);
   const layer = { compressed: await readFile(`${layerFile}.gz`), digest };
   for (const { suffix, config } of VARIANTS) {
@@ -106,7 +106,7 @@ async function writeLayout(folder: string, image: Image): Promise<void> {
   const created = image.date.toISOString();
   await mkdir(join(folder, "blobs/sha256"), { recursive: true });
   const addBlob = async (mediaType: string, contents: Uint8Array) => {
-    const digest = `sha256:${sha256(contents)}`;
+    const digest = `sha256:${hash("sha256", contents)}`;
     await writeFile(join(folder, blobPath(digest)), contents);
     return { mediaType, digest, size: contents.length };
   };
@@ -195,10 +195,6 @@ async function unpackPackage(name: string, packages: string, unpacked: string, r
   const documents = join("usr/share/doc", name);
   await mkdir(join(root, documents));
   await copyFile(join(unpacked, documents, "copyright"), join(root, documents, "copyright"));
-}
-
-function sha256(contents: Uint8Array): string {
-  return createHash("sha256").update(contents).digest("hex");
 }
 
 function blobPath(digest: string): string {

@@ -1,7 +1,7 @@
 /** Bun for the systems that a release is made for, from the npm registry. */
 
 import { $ } from "bun";
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { BuildOptions } from "../executable.ts";
@@ -74,9 +74,5 @@ export async function fetchRuntime(name: string): Promise<Buffer> {
 
 /** Returns a file's hash in the `integrity` format of package-lock.json, or undefined if the file is missing. */
 async function readIntegrity(file: string): Promise<string | undefined> {
-  try {
-    return `sha512-${createHash("sha512").update(await readFile(file)).digest("base64")}`;
-  } catch {
-    return undefined;
-  }
+  return await readFile(file).then((bytes) => `sha512-${hash("sha512", bytes, "base64")}`, () => undefined);
 }
