@@ -18,11 +18,6 @@ export interface PasswordTask {
   readonly cost: number;
 }
 
-interface Pending {
-  readonly resolve: (result: string | boolean) => void;
-  readonly reject: (reason: Error) => void;
-}
-
 /** Matches a bcrypt hash with a cost of 4 to 31. As in Go, any version letter is accepted: all are equal since 2014. */
 const BCRYPT = /^\$2[a-z]?(\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53})/;
 
@@ -59,7 +54,7 @@ export class SystemPasswords implements PasswordHasher {
 /** A worker thread that hashes passwords. It does not keep the process running. */
 class Thread {
   readonly #worker: Worker;
-  #pending: Pending | undefined;
+  #pending: PromiseWithResolvers<string | boolean> | undefined;
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
 
   /** The thread keeps itself in the `idle` list while it can take a task. */
@@ -89,10 +84,10 @@ class Thread {
   run(task: PasswordTask): Promise<string | boolean> {
     clearTimeout(this.#idleTimer);
     this.#worker.postMessage(task);
-    return new Promise((resolve, reject) => this.#pending = { resolve, reject });
+    return (this.#pending = Promise.withResolvers<string | boolean>()).promise;
   }
 
-  #take(): Pending | undefined {
+  #take(): PromiseWithResolvers<string | boolean> | undefined {
     const pending = this.#pending;
     this.#pending = undefined;
     return pending;

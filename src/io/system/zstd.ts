@@ -1,5 +1,6 @@
 /** zstd on the runtime's thread pool. */
 
+import { promisify } from "node:util";
 import * as zlib from "node:zlib";
 import type { BackgroundCompression } from "../compression.ts";
 
@@ -13,18 +14,17 @@ const SLACK_SIZE = 4096;
 function compress(data: Uint8Array): Promise<Uint8Array> {
   const { ZSTD_c_checksumFlag, ZSTD_c_compressionLevel } = zlib.constants;
   const params = { [ZSTD_c_compressionLevel]: LEVEL, [ZSTD_c_checksumFlag]: 1 };
-  return new Promise((resolve, reject) => {
-    const options = { params, chunkSize: data.length + SLACK_SIZE };
-    zlib.zstdCompress(data, options, (error, result) => error ? reject(error) : resolve(result));
-  });
+  const options = { params, chunkSize: data.length + SLACK_SIZE };
+
+  return promisify(zlib.zstdCompress)(data, options);
 }
 
 function decompress(data: Uint8Array, sizeMax: number): Promise<Uint8Array> {
   const params = { [zlib.constants.ZSTD_d_windowLogMax]: WINDOW_LOG_MAX };
-  return new Promise((resolve, reject) => {
-    const options = { params, chunkSize: sizeMax + SLACK_SIZE, maxOutputLength: Math.max(1, sizeMax) };
-    zlib.zstdDecompress(data, options, (error, result) => error ? reject(error) : resolve(result));
-  });
+
+  const options = { params, chunkSize: sizeMax + SLACK_SIZE, maxOutputLength: Math.max(1, sizeMax) };
+
+  return promisify(zlib.zstdDecompress)(data, options);
 }
 
 /**
