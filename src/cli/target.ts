@@ -5,13 +5,7 @@
  */
 
 import { keyBytes } from "../base/text/key_text.ts";
-import {
-  badArguments,
-  CommandError,
-  ExitCode,
-  type FlagValues,
-  type Invocation,
-} from "../terminal/command_line/mod.ts";
+import { badArguments, CommandError, failed, type FlagValues, type Invocation } from "../terminal/command_line/mod.ts";
 
 /**
  * Decodes the escapes in a name or prefix. Throws a CommandError if it was not valid UTF-8: the runtime has replaced
@@ -54,5 +48,5 @@ export function refusal(doubts: readonly string[], obstacles: readonly string[] 
     ...doubts,
     ...doubts.length > 0 ? ["If that is intended, add --force."] : [],
   ];
-  return new CommandError(ExitCode.ERROR, `nothing was changed: ${reason}\n${lines.join("\n")}`);
+  return failed(`nothing was changed: ${reason}\n${lines.join("\n")}`);
 }

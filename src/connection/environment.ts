@@ -1,8 +1,8 @@
 import { isNearMiss } from "../base/text/typo.ts";
 import {
-  CommandError,
+  badArguments,
   type Console,
-  ExitCode,
+  failed,
   type Flag,
   FlagError,
   type FlagValues,
@@ -61,7 +61,7 @@ export async function readEnvironment(flags: FlagValues, console: Console): Prom
           "(either unset environment variable or disable flag))",
         { "environment-variable": name },
       );
-      throw new CommandError(ExitCode.ERROR, `both --${flag.name} and ${name} are given`);
+      throw failed(`both --${flag.name} and ${name} are given`);
     }
     try {
       flags.set(flag, readFlagValue(flag, text));
@@ -70,7 +70,7 @@ export async function readEnvironment(flags: FlagValues, console: Console): Prom
       // An invalid name or path is an error. If it were ignored, the command could connect with other credentials, or
       // to another cluster.
       if (flag.kind === "string" || flag.kind === "strings") {
-        throw new CommandError(ExitCode.BAD_ARGUMENTS, `invalid value for ${name}: ${error.message}`);
+        throw badArguments(`invalid value for ${name}: ${error.message}`);
       }
       // An invalid boolean counts as false. With the flag's default instead, ETCDCTL_INSECURE_TRANSPORT=no would
       // connect without TLS.

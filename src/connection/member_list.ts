@@ -2,7 +2,7 @@
 
 import { conditionOf, sentenceOf } from "../base/conditions/condition.ts";
 import type { MemberListResponse } from "../client/messages/mod.ts";
-import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
+import { failed } from "../terminal/command_line/mod.ts";
 
 export type MemberList = MemberListResponse & { readonly header: NonNullable<MemberListResponse["header"]> };
 
@@ -13,5 +13,5 @@ export function listsMembers(response: MemberListResponse): response is MemberLi
 /** Returns `response` if it lists cluster members. Throws a CommandError if it came from a gRPC proxy instead. */
 export function requireMembers(response: MemberListResponse): MemberList {
   if (listsMembers(response)) return response;
-  throw new CommandError(ExitCode.ERROR, `the endpoint ${sentenceOf(conditionOf("ENDPOINT_IS_PROXY"))}`);
+  throw failed(`the endpoint ${sentenceOf(conditionOf("ENDPOINT_IS_PROXY"))}`);
 }

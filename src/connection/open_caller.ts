@@ -2,7 +2,7 @@
 
 import { Caller, EtcdError } from "../client/mod.ts";
 import { openTransports } from "../client/grpc/mod.ts";
-import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
+import { badArguments, CommandError, ExitCode } from "../terminal/command_line/mod.ts";
 import type { ClientSettings } from "./settings.ts";
 
 /** The default size limit of a request. It is etcdctl's, and a little above the default limit of servers. */
@@ -32,6 +32,6 @@ export function openCaller(settings: ClientSettings): Caller {
     });
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, error.message);
+    throw badArguments(error.message);
   }
 }

@@ -1,6 +1,6 @@
 import { formatDuration } from "../base/text/duration.ts";
 import type { Logger } from "../io/log.ts";
-import { CommandError, type Console, ExitCode, type FlagValues, readList } from "../terminal/command_line/mod.ts";
+import { badArguments, type Console, failed, type FlagValues, readList } from "../terminal/command_line/mod.ts";
 import { misspelledSecretVariables, readEnvironment, SECRET_VARIABLE, variableName } from "./environment.ts";
 import { CLIENT_FLAGS } from "./client_flags.ts";
 import { speaksTls } from "./endpoint.ts";
@@ -46,10 +46,7 @@ export async function readSettings(flags: FlagValues, console: Console): Promise
   const secretFile = await readSecretFile(flags, console);
   const isRoot = flags.isSet("secret-file");
   if (isRoot && flags.isSet("cert")) {
-    throw new CommandError(
-      ExitCode.BAD_ARGUMENTS,
-      "--secret-file and --cert cannot be used together: each says who the client is",
-    );
+    throw badArguments("--secret-file and --cert cannot be used together: each says who the client is");
   }
   // From here on, a flag also counts as set if its variable is. etcdctl does not tell them apart either.
   await readEnvironment(flags, console);
@@ -103,7 +100,7 @@ async function discoverEndpoints(flags: FlagValues, console: Console): Promise<s
     const found = await discover({ service: "etcd-client", domain, suffix: flags.string("discovery-srv-name") });
     urls = found.map(locationUrl);
   } catch (error) {
-    throw new CommandError(ExitCode.ERROR, (error as Error).message);
+    throw failed((error as Error).message);
   }
   if (flags.boolean("insecure-discovery")) return urls;
   return urls.filter((url) => {
@@ -149,9 +146,7 @@ async function readTls(
 ): Promise<TlsSettings | undefined> {
   const [certificateFile, keyFile, caFile] = ["cert", "key", "cacert"].map((name) => {
     const value = flags.string(name);
-    if (value === "" && flags.isSet(name)) {
-      throw new CommandError(ExitCode.BAD_ARGUMENTS, `empty string is passed to --${name} option`);
-    }
+    if (value === "" && flags.isSet(name)) throw badArguments(`empty string is passed to --${name} option`);
     return ignoresCertificate && name !== "cacert" ? "" : value;
   });
   // SRV records could name any host, so the server's certificate must be valid for the discovery domain itself.

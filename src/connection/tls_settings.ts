@@ -1,7 +1,7 @@
 /** The TLS of a client: from PEM files, or from the cluster secret. */
 
 import type { Logger } from "../io/log.ts";
-import { CommandError, ExitCode } from "../terminal/command_line/mod.ts";
+import { badArguments } from "../terminal/command_line/mod.ts";
 import { speaksTls } from "./endpoint.ts";
 
 export interface TlsSettings {
@@ -35,7 +35,7 @@ export async function tlsOf(
     if (error instanceof PemError && !endpoints.some((one) => speaksTls(one, true))) return {};
     const { code, path, message } = error as NodeJS.ErrnoException;
     const text = code === "ENOENT" ? `open ${path}: no such file or directory` : message;
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, text);
+    throw badArguments(text);
   }
 }
 
@@ -56,7 +56,7 @@ export async function secretTls(
   const identity = { file, commonName: "root", hosts: [] };
   const quiet: Pick<Logger, "info" | "warn"> = { info() {}, warn: (text, fields) => log.warn(text, fields) };
   const credentials = await SecretCredentials.open(identity, "caller", quiet).catch((error: Error) => {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, error.message);
+    throw badArguments(error.message);
   });
   const bundle = (): string => credentials.current.bundle + (given?.ca ?? "");
   return {

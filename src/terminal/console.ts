@@ -1,7 +1,7 @@
 /** The process as the tools see it: standard output and error, the environment, a log in etcd's form. */
 
 import { utf8 } from "../base/bytes.ts";
-import { CommandError, type CommandLog, type Console, ExitCode } from "./command_line/mod.ts";
+import { type CommandLog, type Console, failed } from "./command_line/mod.ts";
 import { isTerminal } from "./is_terminal.ts";
 import { SIGNALS } from "./raise_signal.ts";
 
@@ -92,7 +92,7 @@ export function processConsole(
         if (!output(text)) end("SIGPIPE");
       } catch (error) {
         const reason = (error as Error).message.replace(/^[A-Z]+: |, write$/g, "");
-        throw new CommandError(ExitCode.ERROR, `standard output cannot be written: ${reason}`);
+        throw failed(`standard output cannot be written: ${reason}`);
       }
     },
     error: (text) => void print(2, text),

@@ -2,7 +2,7 @@
 
 import process from "node:process";
 import { hasRawBytes, rawBytes, rawText } from "../base/text/raw_text.ts";
-import { CommandError, ExitCode } from "./command_line/mod.ts";
+import { badArguments } from "./command_line/mod.ts";
 import { raiseSignal } from "./raise_signal.ts";
 
 /**
@@ -48,7 +48,7 @@ export function askSecret(prompt: string, write: (text: string) => void): Promis
     const complete = () => {
       // Decode the whole line again, since a multi-byte character may have been split between two reads.
       const text = rawText(rawBytes(line.text));
-      if (hasRawBytes(text)) reject(new CommandError(ExitCode.BAD_ARGUMENTS, "the password is not valid UTF-8"));
+      if (hasRawBytes(text)) reject(badArguments("the password is not valid UTF-8"));
       else resolve(text);
     };
     const onEnd = () => {

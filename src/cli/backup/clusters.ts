@@ -20,13 +20,7 @@ import {
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemCrypto, systemDisk } from "../../io/system/mod.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
-import {
-  CommandError,
-  type Console,
-  ExitCode,
-  type FlagValues,
-  type Invocation,
-} from "../../terminal/command_line/mod.ts";
+import { type Console, failed, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { openObjects } from "./objects.ts";
 import { PatientObjects } from "./patient_objects.ts";
@@ -91,7 +85,7 @@ export async function recordingsIn(archive: Archive, cluster?: string): Promise<
   if (cluster === undefined || recordings.length > 0) return recordings;
   const others = new Set((await archive.timelines()).map(({ name }) => name.cluster).filter((id) => id !== cluster));
   const list = others.size === 0 ? "" : `, only ${[...others].join(", ")}`;
-  throw new CommandError(ExitCode.ERROR, `${archive.address} holds no cluster ${cluster}${list}`);
+  throw failed(`${archive.address} holds no cluster ${cluster}${list}`);
 }
 
 /** Returns the recordings that match `--cluster` as `all`, and the ones that also match `--timeline` as `selected`. */
@@ -107,7 +101,7 @@ export async function selectedRecordings(
   // A later timeline that is missing does not concern the one that the operator has selected.
   if (selected.length > 0) return { archive, all, selected: selected.map((one) => ({ ...one, lost: undefined })) };
   const ids = all.map(({ id }) => id).join(", ") || "none";
-  throw new CommandError(ExitCode.ERROR, `${address} holds no timeline ${JSON.stringify(wanted)}\nIt has ${ids}.`);
+  throw failed(`${address} holds no timeline ${JSON.stringify(wanted)}\nIt has ${ids}.`);
 }
 
 /** Replays the state that the flags and `target` select among the recordings. Rejects with BackupError. */

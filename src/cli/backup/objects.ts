@@ -8,7 +8,7 @@ import { backupUrl } from "../../config/mod.ts";
 import type { Objects } from "../../io/objects.ts";
 import { AzureObjects, DirectoryObjects, S3Objects, SealedObjects } from "../../io/stores/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { badArguments, CommandError, ExitCode, readInput } from "../../terminal/command_line/mod.ts";
+import { badArguments, failed, readInput } from "../../terminal/command_line/mod.ts";
 
 const KEY_SIZE = 32;
 
@@ -31,8 +31,7 @@ export function openObjects(
 function readKey(path: string): Uint8Array {
   const text = readInput(() => readFileSync(path, "latin1").trim());
   if (/^[0-9a-fA-F]{64}$/.test(text)) return Uint8Array.fromHex(text);
-  throw new CommandError(
-    ExitCode.ERROR,
+  throw failed(
     `${path} holds no key of ${KEY_SIZE} bytes in hexadecimal\nCreate one with "openssl rand -hex ${KEY_SIZE}", and keep a copy elsewhere.`,
   );
 }

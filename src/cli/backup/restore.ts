@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { caveatsOf, endingAt, incarnationOf, type Replayed, type Target } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
-import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { readTarget } from "../moment.ts";
@@ -16,9 +16,7 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
   const target: Target = flags.boolean("require-whole") ? { kind: "newest" } : readTarget(flags);
   const output = flags.string("output");
-  if (output.endsWith("/")) {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, `--output takes the name of a file, such as ${output}state.db`);
-  }
+  if (output.endsWith("/")) throw badArguments(`--output takes the name of a file, such as ${output}state.db`);
   const isDry = flags.boolean("dry-run");
   if (!isDry) refuseSeveralMembers(flags);
   // A random token gives a new cluster ID. With the old ID, surviving members could connect to the new cluster.
@@ -105,8 +103,7 @@ function detailsOf({ recording, base, entryCount }: Replayed): string {
 function refuseSeveralMembers(flags: FlagValues): void {
   const members = flags.string("initial-cluster").split(",");
   if (flags.string("output") !== "" || members.length === 1) return;
-  throw new CommandError(
-    ExitCode.BAD_ARGUMENTS,
+  throw badArguments(
     "the members of a cluster must start from the same state\n" +
       "Restore it to a file once (--output state.db), and restore each member from that file:\n" +
       "  keelson snapshot restore state.db --name m1 --initial-cluster-token NEW_TOKEN --initial-cluster ...",

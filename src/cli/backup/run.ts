@@ -10,7 +10,7 @@ import { variableNames } from "../../config/mod.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { BACKUP_DIRECTORY_NAME } from "../../storage/data_directory.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { openSession } from "../../connection/mod.ts";
 import { keepBackup } from "./keeper.ts";
 import { rangesOf, recordedIncarnation, restoredFrom } from "./lineage.ts";
@@ -30,7 +30,7 @@ const DURATION_FLAGS = ["backup-interval", "backup-base-interval", "backup-reten
 export async function runBackup(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
   for (const name of DURATION_FLAGS) {
-    if (flags.duration(name) <= 0) throw new CommandError(ExitCode.BAD_ARGUMENTS, `--${name} must be more than 0`);
+    if (flags.duration(name) <= 0) throw badArguments(`--${name} must be more than 0`);
   }
   const stop = new AbortController();
   const parent = flags.boolean("for-parent") ? new ParentMember(() => stop.abort()) : undefined;

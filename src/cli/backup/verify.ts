@@ -12,7 +12,7 @@ import {
 } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
-import { CommandError, ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
+import { ExitCode, failed, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { backupEnds, chooseState, isChosenBy, loadParts, selectedRecordings } from "./clusters.ts";
 
@@ -37,7 +37,7 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
   const onProgress = (index: number): void => line.show(() => `replaying: entry ${index}`);
   try {
     const { archive, selected } = await selectedRecordings(invocation);
-    if (selected.length === 0) throw new CommandError(ExitCode.ERROR, `${flags.string("from")} has no complete base`);
+    if (selected.length === 0) throw failed(`${flags.string("from")} has no complete base`);
     const parts = await loadParts(flags, console);
     for (const recording of selected) {
       console.out(`cluster ${recording.timeline.name.cluster}, timeline ${recording.id}\n`);

@@ -1,11 +1,5 @@
 import { silentLogger } from "../../io/log.ts";
-import {
-  type Command,
-  CommandError,
-  type Console,
-  ExitCode,
-  type Invocation,
-} from "../../terminal/command_line/mod.ts";
+import { type Command, type Console, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { bashReply, readBashLine } from "./bash_line.ts";
 import { candidatesFor } from "./candidates.ts";
 import { namesFrom } from "./names.ts";
@@ -33,7 +27,7 @@ function silent({ environment, program }: Console): Console {
     out: () => {},
     error: () => {},
     input: async function* () {},
-    askSecret: () => Promise.reject(new CommandError(ExitCode.ERROR, "a completion asks nothing")),
+    askSecret: () => Promise.reject(failed("a completion asks nothing")),
     isTerminal: false,
     isOutputTerminal: false,
     isInputTerminal: false,

@@ -7,7 +7,7 @@ import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { ownError } from "../../transport/rpc/call/mod.ts";
 import { consoleFiles } from "../../server/mod.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
-import { CommandError, ExitCode, Interruption, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, badFeature, failed, Interruption, type Invocation } from "../../terminal/command_line/mod.ts";
 import { commandPrefixOf } from "./command_prefix.ts";
 import { forwardedMethods } from "./forward.ts";
 import { Links } from "./links.ts";
@@ -64,28 +64,22 @@ async function checkCluster(session: Session): Promise<void> {
   const who = await session.checked(
     session.caller.call(Inspect.whoAmI, {}, session.deadline()).catch((error) => {
       if (!(error instanceof EtcdError) || error.status !== "UNIMPLEMENTED") throw error;
-      throw new CommandError(
-        ExitCode.BAD_FEATURE,
-        "the console needs a Keelson member, but this endpoint is etcd or a proxy",
-      );
+      throw badFeature("the console needs a Keelson member, but this endpoint is etcd or a proxy");
     }),
   );
   if (who.is_access_control_enabled && who.user === "") {
-    throw new CommandError(
-      ExitCode.ERROR,
-      "authentication is enabled: pass --user, or a user's certificate with --cert and --key",
-    );
+    throw failed("authentication is enabled: pass --user, or a user's certificate with --cert and --key");
   }
 }
 
 async function listen(port: number): Promise<ClientServer> {
-  if (port < 0 || port > 65_535) throw new CommandError(ExitCode.BAD_ARGUMENTS, "--port must be from 0 to 65535");
+  if (port < 0 || port > 65_535) throw badArguments("--port must be from 0 to 65535");
   const url = { scheme: "http", text: `http://${HOST}:${port}`, host: HOST, port: String(port), path: "" } as const;
   try {
     return await ClientServer.open({ network: systemNetwork, urls: [url], httpUrls: [] });
   } catch (error) {
     if (!(error instanceof ListenError)) throw error;
-    throw new CommandError(ExitCode.ERROR, `${error.message}\nChoose another port with --port.`);
+    throw failed(`${error.message}\nChoose another port with --port.`);
   }
 }
 

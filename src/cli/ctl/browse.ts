@@ -10,13 +10,7 @@ import { timeText } from "../../base/text/time_text.ts";
 import { type Change, Inspect, type Item, type KeyValue, KV } from "../../client/messages/mod.ts";
 import { Entry, EtcdError } from "../../client/mod.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
-import {
-  badArguments,
-  CommandError,
-  type Console,
-  ExitCode,
-  type Invocation,
-} from "../../terminal/command_line/mod.ts";
+import { badArguments, badFeature, type Console, type Invocation } from "../../terminal/command_line/mod.ts";
 import { tableText } from "../../terminal/output/mod.ts";
 import { type Changes, prefixChanges } from "./prefix_changes.ts";
 
@@ -144,7 +138,7 @@ async function openListing(invocation: Invocation): Promise<Session> {
   const session = await openSession(invocation);
   const { format } = session.display;
   if (["simple", "table", "json"].includes(format)) return session;
-  throw new CommandError(ExitCode.BAD_FEATURE, `${format} not supported as output format`);
+  throw badFeature(`${format} not supported as output format`);
 }
 
 /**
@@ -167,8 +161,7 @@ async function openInspection(invocation: Invocation, key: Uint8Array, instead: 
   if (await ask(first).then(() => true, (error: EtcdError) => error.status !== "UNIMPLEMENTED")) return first;
   const others = endpoints.map((endpoint) => first.at(endpoint));
   const session = await Promise.any(others.map((other) => ask(other).then(() => other))).catch(() => {
-    throw new CommandError(
-      ExitCode.BAD_FEATURE,
+    throw badFeature(
       `this command needs Keelson, and ${first.caller.transport.endpoint} is etcd or a proxy\n` +
         `Pass a Keelson member in --endpoints. With etcd, ${instead}.`,
     );

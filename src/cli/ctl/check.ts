@@ -9,6 +9,7 @@ import { utf8 } from "../../base/bytes.ts";
 import { prefixRange } from "../../client/mod.ts";
 import { KV, Maintenance } from "../../client/messages/mod.ts";
 import {
+  badFeature,
   CommandError,
   type Console,
   ExitCode,
@@ -132,7 +133,7 @@ function errorLines(errors: Measured["errors"]): string[] {
 function workloadOf(flags: FlagValues): Workload {
   const name = flags.string("load");
   const known = NAMES[name] ?? name;
-  if (!Object.hasOwn(WORKLOADS, known)) throw new CommandError(ExitCode.BAD_FEATURE, `unknown load option ${name}`);
+  if (!Object.hasOwn(WORKLOADS, known)) throw badFeature(`unknown load option ${name}`);
   return WORKLOADS[known];
 }
 

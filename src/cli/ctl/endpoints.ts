@@ -3,7 +3,7 @@
 import { formatDuration } from "../../base/text/duration.ts";
 import { checkReadiness, EtcdError } from "../../client/mod.ts";
 import { Cluster, type Init, KV, Maintenance, type Method } from "../../client/messages/mod.ts";
-import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, ExitCode, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import type { AtEndpoint, Health } from "../../terminal/output/mod.ts";
 import { memberNamed } from "./member_names.ts";
 import { expectArguments } from "./numbers.ts";
@@ -20,7 +20,7 @@ export async function endpointsOf(session: Session, isWholeCluster: boolean): Pr
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     const reason = await explain(error, session.settings);
-    throw new CommandError(ExitCode.ERROR, `failed to fetch endpoints from etcd cluster member list: ${reason}`);
+    throw failed(`failed to fetch endpoints from etcd cluster member list: ${reason}`);
   }
 }
 
@@ -40,7 +40,7 @@ export async function endpointHealth(invocation: Invocation): Promise<void> {
   if (ill.length === 0) return;
   // Causes are diagnosed only on a terminal, because that takes time, and a scripted probe may have a deadline.
   const causes = invocation.console.isTerminal ? await Promise.all(checks.map(({ findCause }) => findCause())) : [];
-  throw new CommandError(ExitCode.ERROR, ["unhealthy cluster", ...new Set(causes.flat())].join("\n"));
+  throw failed(["unhealthy cluster", ...new Set(causes.flat())].join("\n"));
 }
 
 interface HealthCheck {
@@ -97,7 +97,7 @@ export async function endpointHashKv(invocation: Invocation): Promise<void> {
   const revision = invocation.flags.integer("rev");
   const { responses, failure } = await askEach(session, invocation, Maintenance.hashKv, { revision }, "hash");
   session.show("endpointHashKv", responses);
-  if (failure !== undefined) throw new CommandError(ExitCode.ERROR, failure);
+  if (failure !== undefined) throw failed(failure);
 }
 
 async function askEach<Request, Response>(

@@ -15,9 +15,9 @@ import {
 } from "../../client/messages/mod.ts";
 import {
   badArguments,
-  CommandError,
+  badFeature,
   type Console,
-  ExitCode,
+  failed,
   type FlagValues,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
@@ -220,12 +220,8 @@ export async function deleteRequest(
 
 export async function compaction(invocation: Invocation): Promise<void> {
   expectArguments(invocation, 1, "compaction command needs 1 argument");
-  const revision = parseDecimal(invocation.arguments[0], (reason) => new CommandError(ExitCode.ERROR, reason));
+  const revision = parseDecimal(invocation.arguments[0], (reason) => failed(reason));
   const session = await openSession(invocation);
   await session.call(KV.compact, { revision, physical: invocation.flags.boolean("physical") });
   invocation.console.out(`compacted revision ${revision}\n`);
-}
-
-function badFeature(message: string): CommandError {
-  return new CommandError(ExitCode.BAD_FEATURE, message);
 }

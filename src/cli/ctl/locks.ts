@@ -10,6 +10,7 @@ import {
   CommandError,
   type Console,
   ExitCode,
+  failed,
   Interruption,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
@@ -45,7 +46,7 @@ function lockLost(when: string, lost: AbortSignal): CommandError {
 /** Adds to `message` why the lease could not be renewed, if that is known. */
 function lossError(message: string, { reason }: AbortSignal): CommandError {
   const cause = reason?.cause instanceof EtcdError ? `\nThe lease could not be renewed: ${reason.cause.message}` : "";
-  return new CommandError(ExitCode.ERROR, message + cause);
+  return failed(message + cause);
 }
 
 export async function elect(invocation: Invocation): Promise<number> {
@@ -98,7 +99,7 @@ async function holding(
   const signal = timeout === undefined ? interrupted : AbortSignal.any([interrupted, timeout]);
   const explainTimeout = (error: unknown): never => {
     if (!timeout?.aborted) throw error;
-    throw new CommandError(ExitCode.ERROR, `the lock was not acquired within ${formatDuration(timeoutMs)}`);
+    throw failed(`the lock was not acquired within ${formatDuration(timeoutMs)}`);
   };
   const hold = async (): Promise<number> => {
     const lease = await grant(session.caller, ttl, { signal }).catch(explainTimeout);

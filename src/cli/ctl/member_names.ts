@@ -1,6 +1,6 @@
 import { Cluster } from "../../client/messages/mod.ts";
 import { requireMembers, type Session } from "../../connection/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { CommandError, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { parseMemberId } from "./numbers.ts";
 
 /**
@@ -29,6 +29,6 @@ export function memberNamed(
     const problem = found.length === 0
       ? "etcdserver: member not found"
       : `several members are named ${JSON.stringify(text)}`;
-    throw new CommandError(ExitCode.ERROR, `${problem}\nPass the ID or the name of one of these:\n${list}`);
+    throw failed(`${problem}\nPass the ID or the name of one of these:\n${list}`);
   };
 }

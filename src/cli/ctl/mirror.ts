@@ -7,9 +7,8 @@ import { type Caller, EtcdError, prefixRange, watchResponses } from "../../clien
 import { type Init, type KeyValue, KV, type RequestOp } from "../../client/messages/mod.ts";
 import {
   badArguments,
-  CommandError,
   type Console,
-  ExitCode,
+  failed,
   type FlagValues,
   Interruption,
   type Invocation,
@@ -106,7 +105,7 @@ async function mirror(
   };
   try {
     await session.checked(copy());
-    throw new CommandError(ExitCode.ERROR, "the watch has ended");
+    throw failed("the watch has ended");
   } catch (error) {
     line.clear();
     if (next > 0n) console.error(`${destination.changeCount} changes copied; to continue: --rev ${next}\n`);
@@ -197,7 +196,7 @@ class Destination {
       } catch (error) {
         if (signal.aborted || !(error instanceof EtcdError)) throw error;
         const reason = await explain(error, this.#settings);
-        if (this.changeCount === 0 || error.status !== "UNAVAILABLE") throw new CommandError(ExitCode.ERROR, reason);
+        if (this.changeCount === 0 || error.status !== "UNAVAILABLE") throw failed(reason);
         this.#console.error(`${this.#settings.endpoints[0]}: ${reason}\nTrying again.\n`);
       }
       await sleep(MIRROR_RETRY_MS);

@@ -4,7 +4,7 @@ import { timerDelay } from "../../base/time/timers.ts";
 import { type Change, type HistoryResponse, Inspect, KV } from "../../client/messages/mod.ts";
 import { EtcdError, prefixRange, watchResponses } from "../../client/mod.ts";
 import type { Session } from "../../connection/mod.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { failed } from "../../terminal/command_line/mod.ts";
 
 /**
  * The number of recent revisions that are searched first, and the factor by which that window grows. This avoids
@@ -55,7 +55,7 @@ async function replay(
     for await (const response of watchResponses(caller, { ...create, fragment: true }, { signal: stalled.signal })) {
       const { canceled, compact_revision, cancel_reason, events, header } = response;
       if (compact_revision > 0n) return compact_revision;
-      if (canceled) throw new CommandError(ExitCode.ERROR, cancel_reason);
+      if (canceled) throw failed(cancel_reason);
       deadline.refresh();
       for (const { kv, type } of events) {
         if (kv!.mod_revision <= upTo) changes.push({ kv, is_delete: type === EVENT_DELETE, time_ms: 0n });

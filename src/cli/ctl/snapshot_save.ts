@@ -9,6 +9,7 @@ import { EtcdError } from "../../client/mod.ts";
 import { Maintenance } from "../../client/messages/mod.ts";
 import { NO_RESERVE, requireSpace } from "../../storage/free_space.ts";
 import {
+  badArguments,
   CommandError,
   type Console,
   ExitCode,
@@ -23,9 +24,7 @@ import { explain, openSession, type Session, withFirstLine } from "../../connect
 
 export async function saveSnapshot(invocation: Invocation): Promise<number> {
   const { arguments: paths, console } = invocation;
-  if (paths.length !== 1) {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, "snapshot save expects one argument <filename>");
-  }
+  if (paths.length !== 1) throw badArguments("snapshot save expects one argument <filename>");
   if (paths[0].endsWith("/") || (existsSync(paths[0]) && statSync(paths[0]).isDirectory())) {
     const text = `${paths[0]} is a directory: name a file, such as ${join(paths[0], "backup.db")}`;
     throw new CommandError(ExitCode.INTERRUPTED, text);

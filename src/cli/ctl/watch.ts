@@ -9,6 +9,7 @@ import {
   CommandError,
   type Console,
   ExitCode,
+  failed,
   FlagValues,
   type Invocation,
   parseFlags,
@@ -95,7 +96,7 @@ function reasonOf({ compact_revision, cancel_reason }: WatchResponse): string {
 async function runForEvent(command: readonly string[], console: Console, variables: Record<string, string>) {
   const problem = await runCommand(command, { ...console.environment, ...variables });
   if (problem === undefined) return;
-  throw new CommandError(ExitCode.ERROR, `command ${JSON.stringify(command)} error (${problem.message})`);
+  throw failed(`command ${JSON.stringify(command)} error (${problem.message})`);
 }
 
 /** Reads commands from standard input. Each line starts a watch or requests a progress notification. */

@@ -1,14 +1,14 @@
 /** Formats a survey of the cluster for `--write-out=json`. */
 
 import { findingsOf, summaryOf } from "../../cluster/membership/mod.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { badFeature } from "../../terminal/command_line/mod.ts";
 import type { Survey } from "./survey.ts";
 
 /** Returns whether the output format is JSON. Throws a CommandError unless it is json, simple or table. */
 export function isJson(format: string): boolean {
   if (format === "json") return true;
   if (format === "simple" || format === "table") return false;
-  throw new CommandError(ExitCode.BAD_FEATURE, `${format} not supported as output format`);
+  throw badFeature(`${format} not supported as output format`);
 }
 
 export function reportJson(survey: Survey): string {

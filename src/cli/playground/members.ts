@@ -6,7 +6,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { ownCommand } from "../../io/system/mod.ts";
 import { localCluster, type LocalMember, type MemberAddress } from "../../package/local/mod.ts";
-import { CommandError, type Console, ExitCode, type FlagValues } from "../../terminal/command_line/mod.ts";
+import { badArguments, type Console, failed, type FlagValues } from "../../terminal/command_line/mod.ts";
 
 const PORT_MAX = 65_535;
 const SHARED_MEMORY_ADVICE = "The data goes to /dev/shm, which is too small in most containers.\n" +
@@ -28,14 +28,14 @@ export function temporaryDirectory(prefix: string, console: Console): string {
       failure ??= error as Error;
     }
   }
-  throw new CommandError(ExitCode.ERROR, `cannot create a temporary directory: ${failure?.message}`);
+  throw failed(`cannot create a temporary directory: ${failure?.message}`);
 }
 
 /** Returns `--port`. Throws a CommandError unless it and the next `following` ports are valid port numbers. */
 export function firstPort(flags: FlagValues, following: number): number {
   const port = Number(flags.integer("port"));
   if (port >= 1 && port + following <= PORT_MAX) return port;
-  throw new CommandError(ExitCode.BAD_ARGUMENTS, `--port must be from 1 to ${PORT_MAX - following}`);
+  throw badArguments(`--port must be from 1 to ${PORT_MAX - following}`);
 }
 
 /** Creates members that skip fsync, since their data need not survive a crash of the machine. */
@@ -60,6 +60,6 @@ export async function startAll(members: readonly LocalMember[], interrupted: Pro
   } catch (error) {
     const { message } = error as Error;
     const advice = /already in use/.test(message) ? "\nChoose another port with --port." : "";
-    throw new CommandError(ExitCode.ERROR, message + advice);
+    throw failed(message + advice);
   }
 }

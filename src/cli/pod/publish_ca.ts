@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { hostAndPort } from "../../base/addresses.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { HttpClient } from "../../io/outbound/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { caBundleOf } from "../trust/mod.ts";
 
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -28,7 +28,7 @@ export async function publishCa(invocation: Invocation): Promise<void> {
     });
     if (status !== 200) throw new Error(`status ${status}: ${new TextDecoder().decode(body).trim()}`);
   } catch (error) {
-    throw new CommandError(ExitCode.ERROR, `cannot update the ConfigMap ${name}: ${(error as Error).message}`);
+    throw failed(`cannot update the ConfigMap ${name}: ${(error as Error).message}`);
   }
   console.out(`Wrote ca.crt to the ConfigMap ${name}.\n`);
 }

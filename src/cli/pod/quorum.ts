@@ -9,7 +9,7 @@ import { lookup } from "node:dns/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { quorumOf, toleranceOf } from "../../cluster/membership/mod.ts";
 import { type ClientSettings, type PeerView, peerViewOf, readPage, readSettings } from "../../connection/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { CommandError, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 
 const POLL_MS = 500;
 /** The default wait is longer than an election or a quick restart, and well within the usual grace period of 30 s. */
@@ -39,7 +39,7 @@ export async function checkUpgrade(invocation: Invocation): Promise<void> {
     throw error instanceof CommandError ? new CommandError(error.code, `${error.message}\n${REMEDY}`) : error;
   });
   const { canSpare, text } = await awaitSpare(settings, () => judgeCluster(settings));
-  if (!canSpare) throw new CommandError(ExitCode.ERROR, `the cluster cannot spare a member: ${text}\n${REMEDY}`);
+  if (!canSpare) throw failed(`the cluster cannot spare a member: ${text}\n${REMEDY}`);
   console.out(`The upgrade may begin: ${text}.\n`);
 }
 

@@ -1,7 +1,7 @@
 import { existsSync, lstatSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { PROTO_FILES } from "../../gen/proto_files.ts";
-import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
 
 export function writeProtoFiles({ flags, console, arguments: [directory] }: Invocation): void {
@@ -19,7 +19,7 @@ export function writeProtoFiles({ flags, console, arguments: [directory] }: Invo
     const rest = count < files.length ? `; ${files.length - count} already up to date` : "";
     console.out(`Wrote ${count} .proto ${count === 1 ? "file" : "files"} to ${directory}${rest}\n`);
   } catch (error) {
-    throw new CommandError(ExitCode.ERROR, `cannot write to ${directory}: ${(error as Error).message}`);
+    throw failed(`cannot write to ${directory}: ${(error as Error).message}`);
   }
 }
 

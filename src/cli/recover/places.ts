@@ -23,7 +23,7 @@ import {
   pathWithin,
   systemDisk,
 } from "../../io/system/mod.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { failed } from "../../terminal/command_line/mod.ts";
 import { exchangeWalInPlace } from "./wal_in_place.ts";
 
 /** Where `recover` keeps the old data and WAL: inside their directories or beside them, and under which name. */
@@ -71,8 +71,7 @@ export async function placesOf(dataDirectory: string, walDirectory: string, time
   for (const name of ["member", "member/wal", "member/snap", ...walParts]) {
     const path = join(dataDirectory, name);
     if (!await isMountPoint(path)) continue;
-    throw new CommandError(
-      ExitCode.ERROR,
+    throw failed(
       `${path} is a mount point: the old data would be back after the next reboot\n` +
         `Copy it first (cp -a ${path} ${path}.copy && umount ${path} && rmdir ${path} && mv ${path}.copy ${path}), and remove ` +
         "the mount from /etc/fstab.",

@@ -7,9 +7,9 @@ import { type ClusterMember, hasServed, idText, nameOf, quorumOf, votersOf } fro
 import { archives } from "../backup/mod.ts";
 import {
   badArguments,
-  CommandError,
   type Console,
   ExitCode,
+  failed,
   type Invocation,
   readConfirmation,
 } from "../../terminal/command_line/mod.ts";
@@ -35,7 +35,7 @@ const AFTER_EARLIER_RUN = "Start the member, and then let the others join it: se
 export async function recover(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
   if (flags.integer("bump-revision") > REVISION_BUMP_MAX) {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, `--bump-revision must not exceed ${REVISION_BUMP_MAX}`);
+    throw badArguments(`--bump-revision must not exceed ${REVISION_BUMP_MAX}`);
   }
   const dataDirectory = await canonicalPath(flags.string("data-dir"));
   const walPath = flags.string("wal-dir");
@@ -54,8 +54,7 @@ export async function recover(invocation: Invocation): Promise<number> {
       return await finish(run, stopped, invocation);
     }
     if (stopped.last.index < stopped.state.index) {
-      throw new CommandError(
-        ExitCode.ERROR,
+      throw failed(
         `the WAL of ${dataDirectory} ends before its database: they do not belong together\n` +
           "Use another survivor, or `keelson backup restore`. If `recover` was interrupted, repeat it with the same release and flags.",
       );
@@ -146,7 +145,7 @@ async function recoverFrom(
   if (!isOutdated && isJustRecovered) {
     const done = `an earlier run has made ${self.name} a single-member cluster at revision ${state.revision}`;
     const text = `nothing to recover: ${done}\nThe flags of this run have had no effect.\n${AFTER_EARLIER_RUN}`;
-    throw new CommandError(ExitCode.ERROR, text);
+    throw failed(text);
   }
   if (!isOutdated || reachable.length > 0) refuseWithQuorum(self, others, reachable, isOutdated);
   const places = await placesOf(dataDirectory, walDirectory, timeText(Date.now()).replace(/[-:]/g, ""));
@@ -215,8 +214,7 @@ function nextStepsText({ places: { lostData, lostWal }, name, clientUrl, hasAuto
 function ownEntry({ memberId }: StoppedMember, members: readonly ClusterMember[]): ClusterMember {
   const self = members.find(({ id }) => id === memberId);
   if (self !== undefined) return self;
-  throw new CommandError(
-    ExitCode.ERROR,
+  throw failed(
     `member ${idText(memberId)} is not in the cluster's member list: it was removed, or never finished joining\n` +
       "Use a survivor that is a member, or `keelson backup restore`.",
   );
@@ -246,13 +244,11 @@ function refuseWithQuorum(
     ? `${self.name} is the only voter of its cluster`
     : `${names} ${reachable.length === 1 ? "is" : "are"} reachable, which makes a quorum with ${self.name}`;
   if (isOutdated) {
-    throw new CommandError(
-      ExitCode.ERROR,
+    throw failed(
       `${who}\nIf they serve the right data, there is nothing to recover. To replace their data, stop all members and run this again.`,
     );
   }
-  throw new CommandError(
-    ExitCode.ERROR,
+  throw failed(
     `nothing to recover: ${who}\nStart ${self.name} as before. (If another program listens on a member's peer URL, stop it first.)` +
       "\nMembers with --cluster-peers listen even if their disk is empty: stop those that have lost their data, too.",
   );

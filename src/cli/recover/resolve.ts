@@ -1,6 +1,6 @@
 import { systemDisk } from "../../io/system/mod.ts";
 import { IncarnationFile } from "../../member/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 
 const RESULTS = {
   discard: "The member sets its data aside, in removed-* in its data directory, and joins the cluster.",
@@ -12,18 +12,15 @@ const RESULTS = {
  * that decision to the data directory, where the member finds it.
  */
 export async function resolve({ flags, console }: Invocation): Promise<void> {
-  if (flags.boolean("keep") === flags.boolean("discard")) {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, "pass either --discard or --keep");
-  }
+  if (flags.boolean("keep") === flags.boolean("discard")) throw badArguments("pass either --discard or --keep");
   const resolution = flags.boolean("keep") ? "keep" : "discard";
   const directory = flags.string("data-dir");
   if (await systemDisk.stat(`${directory}/member`) === undefined) {
-    throw new CommandError(ExitCode.ERROR, `there is no member in ${directory}: pass the member's own --data-dir`);
+    throw failed(`there is no member in ${directory}: pass the member's own --data-dir`);
   }
   const file = await IncarnationFile.open(systemDisk, directory);
   if (file.record.supersededBy === undefined) {
-    throw new CommandError(
-      ExitCode.ERROR,
+    throw failed(
       `the member in ${directory} is not held; \`keelson status\` names those that are\n` +
         "If it names this one, its disk is too full to record the hold: make space, and run this again.",
     );

@@ -6,13 +6,7 @@ import { equalBytes } from "../../base/bytes.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { currentHeader, isManaged, keyCountText, PrefixCheck, type Stored } from "../../client/rollback/mod.ts";
-import {
-  badArguments,
-  CommandError,
-  ExitCode,
-  Interruption,
-  type Invocation,
-} from "../../terminal/command_line/mod.ts";
+import { badArguments, ExitCode, failed, Interruption, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { clusterDoubt, refuseDoubt, warnOfGuess } from "../target.ts";
 import { readTarget } from "../moment.ts";
@@ -60,12 +54,10 @@ async function readDestination(path: string): Promise<Partial<ExportHead>> {
   if (path.endsWith("/") || (existsSync(path) && !statSync(path).isFile())) {
     throw badArguments(`${path} is not a regular file: name one, such as keys.export`);
   }
-  if (await systemDisk.stat(dirname(path)) === undefined) {
-    throw new CommandError(ExitCode.ERROR, `the directory ${dirname(path)} does not exist`);
-  }
+  if (await systemDisk.stat(dirname(path)) === undefined) throw failed(`the directory ${dirname(path)} does not exist`);
   const earlier = (await systemDisk.stat(path))?.size ? await earlierExport(systemDisk, path) : {};
   if (earlier !== undefined) return earlier;
-  throw new CommandError(ExitCode.ERROR, `${path} exists and is not an export file\nRemove it, or use another name.`);
+  throw failed(`${path} exists and is not an export file\nRemove it, or use another name.`);
 }
 
 async function save(
@@ -91,8 +83,7 @@ async function save(
       yield page;
     }
     if (exportedCount > 0 || ((await systemDisk.stat(path))?.size ?? 0) === 0) return;
-    throw new CommandError(
-      ExitCode.ERROR,
+    throw failed(
       `there are no keys to export (${what}), so ${path} was not replaced\n` +
         "Check the prefix. To write an empty export, remove the file or use another name.",
     );

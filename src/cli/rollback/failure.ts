@@ -5,7 +5,7 @@ import { EtcdError } from "../../client/mod.ts";
 import { DiskError } from "../../io/disk.ts";
 import { RollbackError, type RollbackErrorKind } from "../../client/rollback/mod.ts";
 import { type ClientSettings, explain } from "../../connection/mod.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { CommandError, failed } from "../../terminal/command_line/mod.ts";
 
 const BY_REVISION = "Use --to-revision (`keelson watch --prefix PREFIX --rev R -w json` lists the changes since R), " +
   "or --to-time with --from and a backup URL.";
@@ -26,10 +26,10 @@ const ADVICE: Readonly<Record<RollbackErrorKind, string>> = {
 export async function asCommandError(error: unknown, settings: ClientSettings | undefined): Promise<unknown> {
   if (error instanceof RollbackError) {
     const key = error.key === undefined ? "" : `${keyText(error.key)}: `;
-    return new CommandError(ExitCode.ERROR, `${key}${error.message}\n${ADVICE[error.kind]}`);
+    return failed(`${key}${error.message}\n${ADVICE[error.kind]}`);
   }
   if (error instanceof EtcdError && settings !== undefined) {
-    return new CommandError(ExitCode.ERROR, await explain(error, settings));
+    return failed(await explain(error, settings));
   }
   return error;
 }

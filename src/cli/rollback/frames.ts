@@ -14,7 +14,7 @@ import { updateCrc32c } from "../../base/crc32c.ts";
 import { WireError } from "../../base/varint.ts";
 import type { Schema } from "../../client/messages/mod.ts";
 import type { File } from "../../io/disk.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { CommandError, failed } from "../../terminal/command_line/mod.ts";
 
 const FRAME_HEAD_SIZE = 8;
 /** A frame is closed once it has so many bytes of keys and values. */
@@ -128,7 +128,7 @@ export class FrameReader {
   }
 
   damaged(problem: string): CommandError {
-    return new CommandError(ExitCode.ERROR, `${this.#file.path} ${problem}\n${this.#kind.advice}`);
+    return failed(`${this.#file.path} ${problem}\n${this.#kind.advice}`);
   }
 
   #wrongKind(magic: Uint8Array): CommandError {
@@ -138,7 +138,7 @@ export class FrameReader {
     const text = utf8Text(magic).startsWith(this.#kind.name)
       ? "is damaged, or has a newer format than this version of Keelson reads"
       : this.#kind.mismatch;
-    return new CommandError(ExitCode.ERROR, `${this.#file.path} ${text}`);
+    return failed(`${this.#file.path} ${text}`);
   }
 }
 

@@ -9,7 +9,7 @@ import { areRelated } from "../../cluster/membership/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import type { OfflineState } from "../../member/mod.ts";
 import type { Source } from "../../client/rollback/mod.ts";
-import { badArguments, CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { archives } from "../backup/mod.ts";
 import { snapshotLoader } from "../utl/mod.ts";
@@ -89,7 +89,7 @@ export async function snapshotOrigin(
   if (revision < state.compactRevision || revision > state.revision) {
     const held = `revisions ${Math.max(1, state.compactRevision)} to ${state.revision}`;
     await close();
-    throw new CommandError(ExitCode.ERROR, `${path} does not hold revision ${revision}: it has ${held}`);
+    throw failed(`${path} does not hold revision ${revision}: it has ${held}`);
   }
   return {
     source: stateSource(state, prefix, revision),

@@ -14,7 +14,7 @@ import { utf8, utf8Text } from "../../base/bytes.ts";
 import { WatchResponse } from "../../client/messages/mod.ts";
 import { type Change, type LeasePolicy, SKIP_LEASED, type Spool } from "../../client/rollback/mod.ts";
 import { type Disk, DiskError, type File } from "../../io/disk.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { failed } from "../../terminal/command_line/mod.ts";
 import { type FileKind, FrameReader, FrameWriter, inFrames } from "./frames.ts";
 
 const PLAN: FileKind = {
@@ -94,7 +94,7 @@ export class PlanFile implements Spool {
   static async open(disk: Disk, path: string): Promise<PlanFile> {
     const file = await disk.open(path, { write: true, awaitsUnlock: true });
     try {
-      if (!await file.tryLock()) throw new CommandError(ExitCode.ERROR, `${path} is in use by another command`);
+      if (!await file.tryLock()) throw failed(`${path} is in use by another command`);
       const frames = new FrameReader(file, PLAN);
       let head: PlanHead | undefined, count = 0;
       for await (const payload of frames.payloads()) {
@@ -207,8 +207,5 @@ async function createFirst(disk: Disk, paths: readonly string[]): Promise<File> 
       failure ??= error;
     }
   }
-  throw new CommandError(
-    ExitCode.ERROR,
-    `cannot create the plan file: ${failure!.message}\nName a new file with --plan-file.`,
-  );
+  throw failed(`cannot create the plan file: ${failure!.message}\nName a new file with --plan-file.`);
 }

@@ -11,13 +11,7 @@ import {
   type ReplanOptions,
 } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
-import {
-  CommandError,
-  ExitCode,
-  Interruption,
-  type Invocation,
-  readConfirmation,
-} from "../../terminal/command_line/mod.ts";
+import { ExitCode, failed, Interruption, type Invocation, readConfirmation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { refusal } from "../target.ts";
 import { commandLine } from "./arguments.ts";
@@ -98,8 +92,7 @@ async function perform(run: Run): Promise<number> {
   const outcome = await execute(run, plan);
   printJson(outcome);
   if (outcome.conflicts === 0) return ExitCode.SUCCESS;
-  throw new CommandError(
-    ExitCode.ERROR,
+  throw failed(
     `${task.isContinued ? "an --undo or " : ""}other clients changed ${
       keyCountText(outcome.conflicts)
     } meanwhile (listed above)\n` +
@@ -157,8 +150,7 @@ async function preview({ invocation, task, files, signal, line, say }: Run): Pro
 
 async function isConfirmed({ invocation: { console }, signal }: Run, { changeCount }: Plan): Promise<boolean> {
   if (!console.isInputTerminal) {
-    throw new CommandError(
-      ExitCode.ERROR,
+    throw failed(
       "nothing was changed: standard input is not a terminal, so the changes cannot be confirmed\n" +
         "Add --yes to write them, or --dry-run to only list them.",
     );

@@ -20,7 +20,7 @@ import {
 } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { clusterDoubt, refuseDoubt } from "../target.ts";
 import { commandLine, type WriteOptions } from "./arguments.ts";
 import { deletionsOf } from "./deletions.ts";
@@ -117,8 +117,7 @@ export class PlanFiles {
     const [resume, undo] = ["--continue", "--undo"].map((flag) =>
       commandLine(this.#invocation, ["rollback", flag, path])
     );
-    throw new CommandError(
-      ExitCode.ERROR,
+    throw failed(
       `cannot create the plan file: ${path} holds the plan of an earlier run (${head.title})\n` +
         `To continue that run, if it was interrupted:\n  ${resume}\nTo undo it:\n  ${undo}\n` +
         "Use another --plan-file only for a new change: its undo does not reverse the earlier run's writes.",

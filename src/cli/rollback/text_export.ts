@@ -20,7 +20,7 @@ import { leaseIdOf } from "../../base/text/scalars.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
 import type { File } from "../../io/disk.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { CommandError, failed } from "../../terminal/command_line/mod.ts";
 import { type Entry, type TextFormat, TextReader } from "./text_reader.ts";
 
 /** The maximum size in bytes of a JSON or YAML export. Parsing one takes up to a hundred times its size in memory. */
@@ -46,7 +46,7 @@ export async function writeText(
   const write = async (text: string): Promise<void> => {
     const bytes = utf8(text);
     if (size + bytes.length > TEXT_SIZE_MAX) {
-      throw new CommandError(ExitCode.ERROR, `${TOO_LARGE}\nUse a name such as keys.export, or a narrower prefix.`);
+      throw failed(`${TOO_LARGE}\nUse a name such as keys.export, or a narrower prefix.`);
     }
     await file.write(bytes, size);
     size += bytes.length;
@@ -102,19 +102,14 @@ function yamlOf(data: object): string {
 export async function readText(file: File): Promise<string> {
   const size = await file.size();
   const remedy = "Split it by prefix, or use `keelson export` with a name such as keys.export, which has no limit.";
-  if (size > TEXT_SIZE_MAX) {
-    throw new CommandError(ExitCode.ERROR, `${file.path} is too large: ${TOO_LARGE}\n${remedy}`);
-  }
+  if (size > TEXT_SIZE_MAX) throw failed(`${file.path} is too large: ${TOO_LARGE}\n${remedy}`);
   const bytes = new Uint8Array(size);
   for (let done = 0, count = 1; done < size && count > 0; done += count) {
     count = await file.read(bytes.subarray(done), done);
   }
   const encoding = ({ "\xff\xfe": "utf-16le", "\xfe\xff": "utf-16be" })[latin1(bytes.subarray(0, 2))] ?? "utf-8";
   const fail = (where: string): CommandError =>
-    new CommandError(
-      ExitCode.ERROR,
-      `${file.path}${where}: the text is not ${encoding.toUpperCase()}\nSave it as UTF-8.`,
-    );
+    failed(`${file.path}${where}: the text is not ${encoding.toUpperCase()}\nSave it as UTF-8.`);
   let text: string;
   try {
     text = new TextDecoder(encoding as "utf-8", { fatal: true }).decode(bytes);

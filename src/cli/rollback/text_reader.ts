@@ -7,7 +7,7 @@ import { isAlias, isMap, isScalar, LineCounter, type Node, parseDocument, type Y
 import { compareBytes, latin1, utf8 } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { CommandError, failed } from "../../terminal/command_line/mod.ts";
 
 export type TextFormat = "JSON" | "YAML";
 
@@ -44,7 +44,7 @@ export class TextReader {
   readonly #document: ReturnType<typeof parseDocument>;
 
   constructor(path: string, format: TextFormat, text: string) {
-    if (text.trim() === "") throw new CommandError(ExitCode.ERROR, `${path} is empty`);
+    if (text.trim() === "") throw failed(`${path} is empty`);
     this.#path = path;
     this.#format = format;
     this.#text = text;
@@ -135,6 +135,6 @@ export class TextReader {
   }
 
   #errorAt(offset: number, problem: string): CommandError {
-    return new CommandError(ExitCode.ERROR, `${this.#path}, line ${this.#lines.linePos(offset).line || 1}: ${problem}`);
+    return failed(`${this.#path}, line ${this.#lines.linePos(offset).line || 1}: ${problem}`);
   }
 }

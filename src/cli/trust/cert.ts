@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { attempt } from "../../base/errors/attempt.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { readSecretFile } from "../../connection/mod.ts";
-import { badArguments, CommandError, ExitCode, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
+import { badArguments, ExitCode, failed, type Invocation, readInput } from "../../terminal/command_line/mod.ts";
 import { commonNamesIn, derivedBundle, DerivedCa, type Secrets, watchSecrets } from "../../transport/tls/mod.ts";
 import { type OutputFile, replaceAll } from "../output_files.ts";
 
@@ -48,7 +48,7 @@ export async function issueCertificate(invocation: Invocation): Promise<void> {
     }
     replaceAll(files);
   } catch (error) {
-    throw new CommandError(ExitCode.ERROR, (error as Error).message);
+    throw failed((error as Error).message);
   }
   const until = timeText(nowMs + lifetimeMs);
   console.out(

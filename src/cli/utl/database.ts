@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DiskError, type File } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { BoltDatabase, BoltError } from "../../storage/bolt/mod.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { failed } from "../../terminal/command_line/mod.ts";
 import type { FileProgress } from "../file_progress.ts";
 
 /** Interval between attempts to lock the file, until --timeout expires. */
@@ -13,7 +13,7 @@ const FILE_LOCK_RETRY_MS = 50;
 /** Throws a CommandError with Go's error text if `path` does not exist. */
 export async function requireFile(path: string): Promise<void> {
   if (await systemDisk.stat(path) !== undefined) return;
-  throw new CommandError(ExitCode.ERROR, `stat ${path}: no such file or directory`);
+  throw failed(`stat ${path}: no such file or directory`);
 }
 
 /**
@@ -39,7 +39,7 @@ export async function openDatabase(file: File): Promise<BoltDatabase> {
     return await BoltDatabase.open(file);
   } catch (error) {
     if (!(error instanceof BoltError)) throw error;
-    throw new CommandError(ExitCode.ERROR, `invalid database (${error.message})`);
+    throw failed(`invalid database (${error.message})`);
   }
 }
 
@@ -50,10 +50,7 @@ export async function openLocked(path: string, timeoutMs: number): Promise<File>
   try {
     while (!await file.tryLock()) {
       if (performance.now() >= untilMs) {
-        throw new CommandError(
-          ExitCode.ERROR,
-          `timeout: ${path} is in use by another process; stop that member, or work on a snapshot of it`,
-        );
+        throw failed(`timeout: ${path} is in use by another process; stop that member, or work on a snapshot of it`);
       }
       await sleep(FILE_LOCK_RETRY_MS);
     }

@@ -12,7 +12,7 @@ import { Bucket } from "../../member/mod.ts";
 import { oldestRevisionRead } from "../../state/apply/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { Wal } from "../../storage/wal/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { CommandError, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { isExpectedFailure } from "../expected_failures.ts";
 import { FileProgress } from "../file_progress.ts";
 import { databasePath, replaceDatabase, walPath } from "./data_directory.ts";
@@ -23,9 +23,7 @@ import { readRemainder } from "./source_wal.ts";
 
 export async function defragmentDirectory({ flags, console }: Invocation): Promise<void> {
   const directory = flags.string("data-dir");
-  if (!flags.isSet("data-dir")) {
-    throw new CommandError(ExitCode.ERROR, "--compact needs --data-dir; on running members use `compaction`");
-  }
+  if (!flags.isSet("data-dir")) throw failed("--compact needs --data-dir; on running members use `compaction`");
   const path = databasePath(directory);
   const beganMs = performance.now();
   const progress = new FileProgress(console);
@@ -55,7 +53,7 @@ export async function defragmentDirectory({ flags, console }: Invocation): Promi
     });
   } catch (error) {
     if (!(error instanceof CommandError || isExpectedFailure(error))) throw error;
-    throw new CommandError(ExitCode.ERROR, `Failed to defragment etcd data[${directory}] (${error.message})`);
+    throw failed(`Failed to defragment etcd data[${directory}] (${error.message})`);
   }
 }
 
@@ -66,10 +64,10 @@ export async function defragmentDirectory({ flags, console }: Invocation): Promi
  */
 async function compactableRevision(database: BoltDatabase, walDirectory: string): Promise<bigint> {
   if (!await Wal.exists(systemDisk, walDirectory)) {
-    throw new CommandError(ExitCode.ERROR, `there is no WAL in ${walDirectory}; pass the member's --wal-dir`);
+    throw failed(`there is no WAL in ${walDirectory}; pass the member's --wal-dir`);
   }
   const { entries, problem } = await readRemainder(database, walDirectory);
-  if (problem !== undefined) throw new CommandError(ExitCode.ERROR, problem);
+  if (problem !== undefined) throw failed(problem);
   const last = await (await database.bucket(utf8(Bucket.KEY)))?.lastKey();
   let revision = (last && mainRevision(last, 0, last.length)) ?? 1n;
   for (const { type, data } of entries) {

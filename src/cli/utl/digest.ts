@@ -4,7 +4,7 @@ import { FILE_READ_SIZE } from "../../base/limits.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import type { File } from "../../io/disk.ts";
 import { systemCrypto } from "../../io/system/mod.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { failed } from "../../terminal/command_line/mod.ts";
 import type { FileProgress } from "../file_progress.ts";
 import { DIGEST_SIZE } from "../snapshot_file.ts";
 
@@ -22,7 +22,7 @@ export async function checkDigest(file: File, progress: FileProgress): Promise<v
   await file.read(expected, size - DIGEST_SIZE);
   const found = await progress.reading("checking SHA-256", size, () => digestOf(file, size - DIGEST_SIZE));
   if (equalBytes(found, expected)) return;
-  throw new CommandError(ExitCode.ERROR, `expected sha256 [${expected.join(" ")}], got [${found.join(" ")}]`);
+  throw failed(`expected sha256 [${expected.join(" ")}], got [${found.join(" ")}]`);
 }
 
 /** The SHA-256 of the first `size` bytes. */
@@ -31,7 +31,7 @@ export async function digestOf(file: File, size: number): Promise<Uint8Array> {
   const block = new Uint8Array(Math.min(FILE_READ_SIZE, size));
   for (let position = 0; position < size;) {
     const count = await file.read(block.subarray(0, Math.min(block.length, size - position)), position);
-    if (count === 0) throw new CommandError(ExitCode.ERROR, `${file.path} has become shorter while it was read`);
+    if (count === 0) throw failed(`${file.path} has become shorter while it was read`);
     hash.update(block.subarray(0, count));
     position += count;
   }

@@ -5,7 +5,7 @@ import type { Parent } from "../../cluster/membership/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import type { InitialMember } from "../../member/mod.ts";
 import type { BucketSource } from "../../storage/bolt/mod.ts";
-import { CommandError, type Console, ExitCode, type FlagValues } from "../../terminal/command_line/mod.ts";
+import { type Console, failed, type FlagValues } from "../../terminal/command_line/mod.ts";
 import type { FileProgress } from "../file_progress.ts";
 import { randomSuffix } from "./data_directory.ts";
 import { digestOf } from "./digest.ts";
@@ -78,10 +78,8 @@ export async function writeStateFile(
   const part = `${path}.part-${randomSuffix()}`;
   using interruption = new RestoreInterruption(console);
   try {
-    if (await systemDisk.stat(path) !== undefined) throw new CommandError(ExitCode.ERROR, `${path} exists`);
-    if (await systemDisk.stat(dirname(path)) === undefined) {
-      throw new CommandError(ExitCode.ERROR, `there is no directory ${dirname(path)}`);
-    }
+    if (await systemDisk.stat(path) !== undefined) throw failed(`${path} exists`);
+    if (await systemDisk.stat(dirname(path)) === undefined) throw failed(`there is no directory ${dirname(path)}`);
     const buckets = Buckets.ofState(await interruption.race(readState(interruption.progress)));
     if (bump() > 0n) await bumpRevision(buckets, bump(), await console.log());
     interruption.check();

@@ -5,7 +5,7 @@ import { updateCrc32c } from "../../base/crc32c.ts";
 import { KeySet } from "../../base/key_set.ts";
 import { Bucket, MetaKey } from "../../member/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { type HashKv, printerOf } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { requireFile, withDatabase } from "./database.ts";
@@ -42,12 +42,10 @@ async function hashHistory(database: BoltDatabase, asked: bigint): Promise<HashK
     await readMetaRevision(database, MetaKey.FINISHED_COMPACT_REVISION),
     await readMetaRevision(database, MetaKey.SCHEDULED_COMPACT_REVISION),
   );
-  if (asked > 0n && asked < compactRevision) {
-    throw new CommandError(ExitCode.ERROR, "mvcc: required revision has been compacted");
-  }
+  if (asked > 0n && asked < compactRevision) throw failed("mvcc: required revision has been compacted");
   const history = await readHistory(database, asked === 0n ? undefined : asked);
   const newest = maxOf(history.newest, compactRevision, 1n);
-  if (asked > newest) throw new CommandError(ExitCode.ERROR, "mvcc: required revision is a future revision");
+  if (asked > newest) throw failed("mvcc: required revision is a future revision");
   const hashRevision = asked === 0n ? newest : asked;
   return { hash: await hashRows(database, history, hashRevision, compactRevision), hashRevision, compactRevision };
 }
@@ -123,12 +121,10 @@ type RevisionVisitor = (
 
 async function visitRows(database: BoltDatabase, visit: RevisionVisitor): Promise<void> {
   const scan = (await database.bucket(utf8(Bucket.KEY)))?.scan();
-  if (scan === undefined) {
-    throw new CommandError(ExitCode.ERROR, "there is no bucket of keys: this is no database of etcd");
-  }
+  if (scan === undefined) throw failed("there is no bucket of keys: this is no database of etcd");
   const check = (bytes: Uint8Array, keyStart: number, keySize: number, valueStart: number, valueSize: number) => {
     const main = mainRevision(bytes, keyStart, keySize);
-    if (main === undefined) throw new CommandError(ExitCode.ERROR, "there is a key that is no revision in bucket key");
+    if (main === undefined) throw failed("there is a key that is no revision in bucket key");
     visit(bytes, keyStart, keySize, valueStart, valueSize, main);
   };
   while (await scan.step(check));

@@ -4,7 +4,7 @@ import { silentLogger } from "../../io/log.ts";
 import { systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { type InitialMember, PeerUrlComparison } from "../../member/mod.ts";
 import { parseUrls } from "../../cluster/membership/mod.ts";
-import { CommandError, ExitCode, readInput } from "../../terminal/command_line/mod.ts";
+import { failed, readInput } from "../../terminal/command_line/mod.ts";
 import { advertisedProblem, duplicateProblem, nameProblem, readInitialMembers } from "../../config/mod.ts";
 
 /** Rejects with a CommandError with etcdutl's text. Failed DNS lookups are not retried. */
@@ -18,6 +18,6 @@ export async function readInitialCluster(
   const comparison = new PeerUrlComparison({ clock: systemClock, log: silentLogger, network: systemNetwork }, 0);
   const problem = nameProblem(name, members) ?? await advertisedProblem(name, advertised, members, comparison) ??
     duplicateProblem(members);
-  if (problem !== undefined) throw new CommandError(ExitCode.ERROR, problem);
+  if (problem !== undefined) throw failed(problem);
   return members;
 }

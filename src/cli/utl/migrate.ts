@@ -7,13 +7,7 @@ import { DiskError } from "../../io/disk.ts";
 import { Bucket, MetaKey } from "../../member/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import { findSnapshot, Wal, WalError } from "../../storage/wal/mod.ts";
-import {
-  badArguments,
-  CommandError,
-  type Console,
-  ExitCode,
-  type Invocation,
-} from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, type Console, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { databasePath, replaceDatabase, walPath } from "./data_directory.ts";
 import { requireFile, withDatabase } from "./database.ts";
@@ -83,7 +77,7 @@ async function migrate(
         "target-storage-version": longText(target),
       });
     }
-    if (!flags.boolean("force")) throw new CommandError(ExitCode.ERROR, problem);
+    if (!flags.boolean("force")) throw failed(problem);
     (await console.log()).info("normal migrate failed, trying with force", { error: problem });
   }
   const isNamed = compareVersions(target, FIRST_NAMED) >= 0;
@@ -108,7 +102,7 @@ async function detectVersion(database: BoltDatabase, console: Console): Promise<
   (await console.log()).error(
     "failed to detect storage version. Please make sure you are using data dir from etcd v3.5 and older",
   );
-  throw new CommandError(ExitCode.ERROR, "missing term information");
+  throw failed("missing term information");
 }
 
 /** Returns etcd's error text if the data cannot be migrated to `target`. */
@@ -146,8 +140,7 @@ function stepsBetween(current: SchemaVersion, target: SchemaVersion): SchemaVers
 /** Returns the oldest etcd version that can read the WAL's entries after the newest snapshot. */
 async function versionOfWal(directory: string): Promise<SchemaVersion | undefined> {
   if (await systemDisk.stat(directory) === undefined) {
-    throw new CommandError(
-      ExitCode.ERROR,
+    throw failed(
       `failed to get the lastest snapshot: [readWALNames] fileutil.ReadDir failed: ` +
         `open ${directory}: no such file or directory`,
     );
@@ -165,7 +158,7 @@ async function versionOfWal(directory: string): Promise<SchemaVersion | undefine
     await opened.wal.close();
   } catch (error) {
     if (!(error instanceof WalError || error instanceof DiskError)) throw error;
-    throw new CommandError(ExitCode.ERROR, `failed to open wal: ${error.message}`);
+    throw failed(`failed to open wal: ${error.message}`);
   }
   return needed.version;
 }

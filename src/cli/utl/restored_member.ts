@@ -39,10 +39,9 @@ import { AlarmType } from "../../state/keyspace/mod.ts";
 import { encodeSnapshotFile, snapshotFileName } from "../../storage/snapshot_file.ts";
 import { Wal, WalError } from "../../storage/wal/mod.ts";
 import {
-  CommandError,
   type CommandLog,
   type Console,
-  ExitCode,
+  failed,
   type FlagValues,
   Interruption,
 } from "../../terminal/command_line/mod.ts";
@@ -110,21 +109,15 @@ export class RestoreInterruption extends Interruption {
 /** Throws a CommandError unless both directories are missing or empty. */
 export async function requireVacant(dataDirectory: string, walDirectory: string): Promise<void> {
   const dangling = await danglingLinkOn(dataDirectory) ?? await danglingLinkOn(walDirectory);
-  if (dangling !== undefined) throw new CommandError(ExitCode.ERROR, dangling);
+  if (dangling !== undefined) throw failed(dangling);
   if (!await isVacant(dataDirectory)) {
-    throw new CommandError(
-      ExitCode.ERROR,
-      `data-dir ${JSON.stringify(dataDirectory)} not empty or could not be read`,
-    );
+    throw failed(`data-dir ${JSON.stringify(dataDirectory)} not empty or could not be read`);
   }
   if (walDirectory === "") return;
-  if (!await isVacant(walDirectory)) {
-    throw new CommandError(ExitCode.ERROR, `wal-dir ${JSON.stringify(walDirectory)} exists`);
-  }
+  if (!await isVacant(walDirectory)) throw failed(`wal-dir ${JSON.stringify(walDirectory)} exists`);
   const snapDirectory = await canonicalPath(join(dataDirectory, "member", "snap"));
   if (pathWithin(await canonicalPath(walDirectory), snapDirectory) !== undefined) {
-    throw new CommandError(
-      ExitCode.ERROR,
+    throw failed(
       `wal-dir ${JSON.stringify(walDirectory)} would contain the database; the WAL needs a directory of its own`,
     );
   }
@@ -203,8 +196,7 @@ export function asRestoreError(reason: unknown): unknown {
   // A WalError's text is written for a member that starts, and would mislead here.
   const error = reason instanceof WalError && reason.cause instanceof DiskError ? reason.cause : reason;
   if (isDiskFull(error)) {
-    return new CommandError(
-      ExitCode.ERROR,
+    return failed(
       `${error.message}; nothing was restored: free some space, or choose another directory\n` +
         "A run that was killed leaves a copy named *.restore-* or *.part-*, which you can remove.",
     );
@@ -280,7 +272,7 @@ export async function bumpRevision(buckets: Buckets, bump: bigint, log: CommandL
   const raised = latest + bump;
   if (raised > BUMPED_REVISION_MAX) {
     const text = `--bump-revision=${bump} exceeds the largest possible revision, ${BUMPED_REVISION_MAX}`;
-    throw new CommandError(ExitCode.ERROR, text);
+    throw failed(text);
   }
   log.info("bumping latest revision", {
     "latest-revision": latest,

@@ -16,7 +16,7 @@ import { Bucket, OfflineState, readQuarantine } from "../../member/mod.ts";
 import { BoltDatabase, BoltError, CHUNK_SIZE } from "../../storage/bolt/mod.ts";
 import { DataDirectoryError } from "../../storage/error.ts";
 import { type IndexFile, indexFilesOf } from "../../storage/index_file.ts";
-import { CommandError, ExitCode } from "../../terminal/command_line/mod.ts";
+import { failed } from "../../terminal/command_line/mod.ts";
 import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts";
 
 /**
@@ -38,8 +38,7 @@ export async function salvageState(database: BoltDatabase, options: SourceWalOpt
     });
   } catch (error) {
     if (!(error instanceof BoltError || error instanceof DataDirectoryError)) throw error;
-    throw new CommandError(
-      ExitCode.ERROR,
+    throw failed(
       `${error.message}\n--drop-damaged cannot help, because the damaged part holds more than values. Restore a backup.`,
     );
   }
@@ -51,8 +50,7 @@ export async function salvageState(database: BoltDatabase, options: SourceWalOpt
  */
 export async function refuseRecordedDamage({ file: { path } }: BoltDatabase): Promise<void> {
   if (!(await readQuarantine(systemDisk, dirname(path))).lost?.length) return;
-  throw new CommandError(
-    ExitCode.ERROR,
+  throw failed(
     `the member has found a damaged value in ${path}. Restore a backup, or pass --drop-damaged to keep the other keys.`,
   );
 }

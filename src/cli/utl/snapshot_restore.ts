@@ -10,9 +10,10 @@ import { systemDisk } from "../../io/system/mod.ts";
 import { OfflineState } from "../../member/mod.ts";
 import type { BoltDatabase } from "../../storage/bolt/mod.ts";
 import {
-  CommandError,
+  badArguments,
   type Console,
   ExitCode,
+  failed,
   type FlagValues,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
@@ -63,22 +64,19 @@ export async function restoreSnapshot({ flags, arguments: paths, console }: Invo
 
 /** Throws a CommandError for an invalid combination of flags and arguments. */
 function readSourceFlags(flags: FlagValues, paths: readonly string[]): { source: string; bump: bigint } {
-  if (paths.length !== 1) {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, "snapshot restore requires exactly one argument");
-  }
+  if (paths.length !== 1) throw badArguments("snapshot restore requires exactly one argument");
   const bump = flags.integer("bump-revision");
   if ((bump > 0n) !== flags.boolean("mark-compacted")) {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, "--mark-compacted required if --revision-bump > 0");
+    throw badArguments("--mark-compacted required if --revision-bump > 0");
   }
   if (flags.boolean("skip-wal") && flags.string("source-wal-dir") !== "") {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, "--skip-wal and --source-wal-dir cannot be used together");
+    throw badArguments("--skip-wal and --source-wal-dir cannot be used together");
   }
   if (
     flags.boolean("drop-damaged") &&
     new Set(flags.string("initial-cluster").split(",").map((part) => part.split("=")[0])).size > 1
   ) {
-    throw new CommandError(
-      ExitCode.BAD_ARGUMENTS,
+    throw badArguments(
       "--drop-damaged restores a single member, because all must start from the same data; add the others with --join",
     );
   }
@@ -123,11 +121,9 @@ async function verifiedState(database: BoltDatabase, options: SourceWalOptions):
 /** Checks that the file has a digest, as etcdutl does before it reads the rest. Throws a CommandError. */
 async function requireDigest(source: string, skipsDigest: boolean): Promise<void> {
   const stat = await systemDisk.stat(source);
-  const fail = (message: string): never => {
-    throw new CommandError(ExitCode.ERROR, message);
-  };
-  if (stat === undefined) return fail(`open ${source}: no such file or directory`);
-  if (stat.isDirectory) return fail(`read ${source}: is a directory`);
-  if (stat.size < DIGEST_SIZE) return fail(`seek ${source}: invalid argument`);
-  if (!skipsDigest && !hasDigest(stat.size)) return fail("snapshot missing hash but --skip-hash-check=false");
+
+  if (stat === undefined) throw failed(`open ${source}: no such file or directory`);
+  if (stat.isDirectory) throw failed(`read ${source}: is a directory`);
+  if (stat.size < DIGEST_SIZE) throw failed(`seek ${source}: invalid argument`);
+  if (!skipsDigest && !hasDigest(stat.size)) throw failed("snapshot missing hash but --skip-hash-check=false");
 }

@@ -3,7 +3,7 @@
 import { silentLogger } from "../../io/log.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { OfflineState } from "../../member/mod.ts";
-import { CommandError, type Console, ExitCode } from "../../terminal/command_line/mod.ts";
+import { type Console, failed } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { openDatabase, openLocked, requireFile } from "./database.ts";
 import { checkDigest, hasDigest } from "./digest.ts";
@@ -22,10 +22,7 @@ export async function loadSnapshot(
 ): Promise<{ state: OfflineState; close(): Promise<void> }> {
   await requireFile(path);
   if ((await systemDisk.stat(path))?.isDirectory) {
-    throw new CommandError(
-      ExitCode.ERROR,
-      `${path} is a directory\nName a snapshot file, or a backup as file:///path.`,
-    );
+    throw failed(`${path} is a directory\nName a snapshot file, or a backup as file:///path.`);
   }
   const progress = new FileProgress(console);
   const file = progress.watch(await openLocked(path, LOCK_WAIT_MS));

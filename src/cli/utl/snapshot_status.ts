@@ -5,7 +5,7 @@ import { KeySet } from "../../base/key_set.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { Bucket } from "../../member/mod.ts";
 import type { BoltDatabase, BoltScan } from "../../storage/bolt/mod.ts";
-import { CommandError, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { printerOf, type SnapshotStatus } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { requireFile, withDatabase } from "./database.ts";
@@ -14,9 +14,7 @@ import { findKey, isTombstoneKey, mainRevision, readStorageVersion } from "./sch
 import { warnOfWal } from "./source_wal.ts";
 
 export async function showSnapshotStatus({ flags, arguments: paths, console }: Invocation): Promise<void> {
-  if (paths.length !== 1) {
-    throw new CommandError(ExitCode.BAD_ARGUMENTS, "snapshot status requires exactly one argument");
-  }
+  if (paths.length !== 1) throw badArguments("snapshot status requires exactly one argument");
   await requireFile(paths[0]);
   const printer = printerOf(flags);
   const progress = new FileProgress(console);
@@ -31,10 +29,7 @@ export async function showSnapshotStatus({ flags, arguments: paths, console }: I
 async function checkFile(database: BoltDatabase, progress: FileProgress): Promise<void> {
   const problems = await progress.reading("checking pages", database.size, () => database.check());
   if (problems.length > 0) {
-    throw new CommandError(
-      ExitCode.ERROR,
-      `snapshot file integrity check failed. ${problems.length} errors found.\n${problems.join("\n")}`,
-    );
+    throw failed(`snapshot file integrity check failed. ${problems.length} errors found.\n${problems.join("\n")}`);
   }
   await progress.reading("verifying", database.size, () => database.verifyAll());
   await checkDigest(database.file, progress);
@@ -46,7 +41,7 @@ async function readStatus(database: BoltDatabase): Promise<SnapshotStatus> {
   for (const name of await database.bucketNames()) {
     hash = updateCrc32c(hash, name);
     const bucket = await database.bucket(name);
-    if (bucket === undefined) throw new CommandError(ExitCode.ERROR, `nil bucket: ${JSON.stringify(utf8Text(name))}`);
+    if (bucket === undefined) throw failed(`nil bucket: ${JSON.stringify(utf8Text(name))}`);
     const isKeyBucket = utf8Text(name) === Bucket.KEY;
     if (isKeyBucket) keys = new KeyCount();
     hash = await hashRows(bucket.scan(), hash, isKeyBucket ? keys : undefined);
@@ -84,11 +79,9 @@ class KeyCount {
   add(bytes: Uint8Array, keyStart: number, keySize: number, valueStart: number, valueSize: number): void {
     const main = mainRevision(bytes, keyStart, keySize);
     const shown = () => JSON.stringify(utf8Text(bytes.subarray(keyStart, keyStart + keySize)));
-    if (main === undefined) throw new CommandError(ExitCode.ERROR, `cannot parse revision key: ${shown()}`);
+    if (main === undefined) throw failed(`cannot parse revision key: ${shown()}`);
     this.revision = main;
-    if (!findKey(bytes, valueStart, valueSize, this.#place)) {
-      throw new CommandError(ExitCode.ERROR, `cannot unmarshal value, key: ${shown()}`);
-    }
+    if (!findKey(bytes, valueStart, valueSize, this.#place)) throw failed(`cannot unmarshal value, key: ${shown()}`);
     const { start, end } = this.#place;
     const entry = this.#keys.find(bytes, start, end);
     const isTombstone = isTombstoneKey(bytes, keyStart, keySize);

@@ -22,7 +22,7 @@ import {
   CommandError,
   type CommandLog,
   type Console,
-  ExitCode,
+  failed,
   type FlagValues,
 } from "../../terminal/command_line/mod.ts";
 import { randomSuffix } from "./data_directory.ts";
@@ -112,7 +112,7 @@ export async function applyWal(
   const { path } = database.file;
   const directory = named || walBeside(path);
   const skip = async (reason: string): Promise<undefined> => {
-    if (named !== "") throw new CommandError(ExitCode.ERROR, `cannot use --source-wal-dir ${named}: ${reason}`);
+    if (named !== "") throw failed(`cannot use --source-wal-dir ${named}: ${reason}`);
     log.warn(`${verb} a database file without its WAL: writes after its last checkpoint are missing`, {
       path,
       "file-modified": timeText((await fs.stat(path)).mtimeMs),
@@ -235,8 +235,7 @@ export async function readRemainder(database: BoltDatabase, directory: string): 
  * restored from a copy of the file alone, the members would silently start from different data.
  */
 function ambiguousSource(directory: string, entryCount: number): CommandError {
-  return new CommandError(
-    ExitCode.ERROR,
+  return failed(
     `the WAL in ${directory} has ${entryCount} entries that the database file lacks, and all members of the new ` +
       "cluster must start from the same data\n" +
       "Restore a single member and add the others with --join. Or give every member a copy of this WAL with\n" +

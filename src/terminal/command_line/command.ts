@@ -104,6 +104,15 @@ export interface Command {
   run?(invocation: Invocation): Promise<number | void>;
 }
 
+/** The error of a command that has failed for a reason without an exit code of its own. */
+export function failed(message: string): CommandError {
+  return new CommandError(ExitCode.ERROR, message);
+}
+
+export function badFeature(message: string): CommandError {
+  return new CommandError(ExitCode.BAD_FEATURE, message);
+}
+
 export function badArguments(message: string): CommandError {
   return new CommandError(ExitCode.BAD_ARGUMENTS, message);
 }

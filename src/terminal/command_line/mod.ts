@@ -13,11 +13,13 @@
 
 export {
   badArguments,
+  badFeature,
   type Command,
   CommandError,
   type CommandLog,
   type Console,
   ExitCode,
+  failed,
   type Invocation,
   readInput,
 } from "./command.ts";

@@ -1,5 +1,5 @@
 import { concatBytes, utf8 } from "../../base/bytes.ts";
-import { CommandError, type Console, ExitCode, type FlagValues } from "../command_line/mod.ts";
+import { badFeature, type Console, type FlagValues } from "../command_line/mod.ts";
 import type { Format, Kind, Responses } from "./responses.ts";
 import { SIMPLE } from "./simple.ts";
 
@@ -22,7 +22,7 @@ const FORMATS: Readonly<Record<string, () => Format | Promise<Format>>> = {
 /** Throws a CommandError for an unknown format. */
 export async function displayOf(flags: FlagValues, { program, isOutputTerminal }: Console): Promise<Display> {
   const name = flags.string("write-out");
-  if (!Object.hasOwn(FORMATS, name)) throw new CommandError(ExitCode.BAD_FEATURE, "unsupported output format");
+  if (!Object.hasOwn(FORMATS, name)) throw badFeature("unsupported output format");
   const format = await FORMATS[name]();
   const isHex = flags.boolean("hex");
   // When the program runs as etcdctl, values are never pretty-printed, since a script may read them through a
@@ -34,9 +34,7 @@ export async function displayOf(flags: FlagValues, { program, isOutputTerminal }
     format: name,
     show(kind, shown) {
       const print = format[kind] as ((shown: unknown, of: typeof options) => (string | Uint8Array)[]) | undefined;
-      if (print === undefined) {
-        throw new CommandError(ExitCode.BAD_FEATURE, `${name} not supported as output format`);
-      }
+      if (print === undefined) throw badFeature(`${name} not supported as output format`);
       const bytes = concatBytes(print(shown, options).map((piece) => typeof piece === "string" ? utf8(piece) : piece));
       return harmless === undefined ? bytes : utf8(harmless(bytes));
     },

@@ -1,4 +1,4 @@
-import { CommandError, ExitCode, type FlagValues } from "../command_line/mod.ts";
+import { badFeature, type FlagValues } from "../command_line/mod.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { tableText } from "./table.ts";
 
@@ -41,14 +41,14 @@ const FORMATS: Readonly<Record<string, (columns: readonly Column[]) => string>> 
   json: (columns) => `{${columns.map(jsonOf).join(",")}}\n`,
   fields: (columns) => columns.map(([, name, , value]) => `"${name}" : ${value}\n`).join(""),
   protobuf: () => {
-    throw new CommandError(ExitCode.BAD_FEATURE, "protobuf not supported as output format");
+    throw badFeature("protobuf not supported as output format");
   },
 };
 
 /** Returns the printer for `--write-out`. Throws a CommandError for an unknown format. */
 export function printerOf(flags: FlagValues): Printer {
   const name = flags.string("write-out");
-  if (!Object.hasOwn(FORMATS, name)) throw new CommandError(ExitCode.BAD_FEATURE, "unsupported output format");
+  if (!Object.hasOwn(FORMATS, name)) throw badFeature("unsupported output format");
   return {
     status: ({ hash, revision, totalKey, totalSize, version }) =>
       FORMATS[name]([

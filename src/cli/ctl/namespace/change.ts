@@ -15,9 +15,9 @@ import { keyCountText, PrefixCheck } from "../../../client/rollback/mod.ts";
 import { openSession, type Session } from "../../../connection/mod.ts";
 import {
   badArguments,
-  CommandError,
+  badFeature,
   type Console,
-  ExitCode,
+  failed,
   type Invocation,
   readConfirmation,
 } from "../../../terminal/command_line/mod.ts";
@@ -104,10 +104,7 @@ function serverWarnings({ warnings }: NamespaceResponse): string {
 function requireLimits({ limits }: Pick<Namespace, "limits">, wanted: Partial<NamespaceLimits>): void {
   const lost = NAMESPACE_LIMITS.find(({ field }) => wanted[field] && !limits?.[field]);
   if (lost === undefined) return;
-  throw new CommandError(
-    ExitCode.BAD_FEATURE,
-    `the member is too old for --${flagOf(lost)}, so that limit was not set`,
-  );
+  throw badFeature(`the member is too old for --${flagOf(lost)}, so that limit was not set`);
 }
 
 export async function deleteNamespace(invocation: Invocation): Promise<void> {
@@ -139,7 +136,7 @@ async function deleteKeys(invocation: Invocation, session: Session, name: Uint8A
     const { count } = await session.call(KV.range, { ...range, count_only: true }, maintenance(session));
     await confirm(invocation.console, namespace, Number(count));
     if (!equalBytes((await read()).prefix, namespace.prefix)) {
-      throw new CommandError(ExitCode.ERROR, "the namespace has another prefix now; nothing was deleted");
+      throw failed("the namespace has another prefix now; nothing was deleted");
     }
   }
   return Number((await session.call(KV.deleteRange, range, maintenance(session))).deleted);
@@ -150,7 +147,7 @@ async function confirm(console: Console, { prefix, each }: Namespace, count: num
   const what = `${keyCountText(count)} with the prefix ${keyText(prefix)}${each ? ", of all its children" : ""}`;
   if (!console.isInputTerminal) throw badArguments(`this would delete ${what}; pass --yes to confirm`);
   console.error(`Delete ${what}? [y/N] `);
-  if (!await readConfirmation(console)) throw new CommandError(ExitCode.ERROR, "nothing was deleted");
+  if (!await readConfirmation(console)) throw failed("nothing was deleted");
 }
 
 function printJson(console: Console, value: object): void {

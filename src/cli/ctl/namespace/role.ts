@@ -6,7 +6,7 @@ import { keyText, shellWord } from "../../../base/text/key_text.ts";
 import { Auth } from "../../../client/messages/mod.ts";
 import { EtcdError } from "../../../client/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
-import { badArguments, CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, failed } from "../../../terminal/command_line/mod.ts";
 
 /** Permission.Type of authpb. */
 const READ_WRITE = 2;
@@ -31,8 +31,7 @@ export async function hasRole(session: Session, role: string, prefix: Uint8Array
   const isSame = others.length === 0 && only?.permType === READ_WRITE && equalBytes(only.key, prefix) &&
     equalBytes(only.range_end, prefixEnd(prefix));
   if (isSame) return await requireUnused(session, role).then(() => true);
-  throw new CommandError(
-    ExitCode.ERROR,
+  throw failed(
     `role ${JSON.stringify(role)} already exists with other permissions; nothing was created\n` +
       'Choose another name, or omit --role and use "role grant-permission".',
   );
@@ -44,8 +43,7 @@ async function requireUnused(session: Session, role: string): Promise<void> {
     if ((await session.call(Auth.userGet, { name })).roles.includes(role)) users.push(name);
   }
   if (users.length === 0) return;
-  throw new CommandError(
-    ExitCode.ERROR,
+  throw failed(
     `role ${JSON.stringify(role)} already exists, and its users would have access to the new namespace: ` +
       `${users.join(", ")}; nothing was created\n` +
       `If they are a former tenant's, first run: keelson role delete ${shellWord(role)}\n` +

@@ -3,7 +3,7 @@
 import type { EtcdError } from "../../../client/mod.ts";
 import type { Init, Method } from "../../../client/messages/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
-import { CommandError, ExitCode } from "../../../terminal/command_line/mod.ts";
+import { badFeature, CommandError } from "../../../terminal/command_line/mod.ts";
 
 /** Matches the prefix that a session, like etcdctl, puts before the message of an error that etcd does not define. */
 const RPC_ERROR = /^rpc error: code = \w+ desc = (?:keelson: )?/;
@@ -27,8 +27,7 @@ export async function callService<Request, Response>(
       throw new CommandError(error.code, error.message.replace(RPC_ERROR, ""));
     }
   }
-  throw new CommandError(
-    ExitCode.BAD_FEATURE,
+  throw badFeature(
     `namespaces are not supported by ${endpoints.join(", ")}\n` +
       "Pass a Keelson member in --endpoints. etcd, proxies and older versions of Keelson have no namespaces.",
   );
