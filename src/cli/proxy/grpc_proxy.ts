@@ -10,9 +10,9 @@ import { ClientServer, ListenError, type ListenUrl, OperationsMetrics, OwnCentra
 import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { GrpcProxy, PROXY_WINDOW_SIZE, type ProxyAddress, Upstream } from "../../server/proxy/grpc/mod.ts";
 import type { Security } from "../../transport/tls/mod.ts";
-import { ExitCode, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
+import type { FlagValues, Invocation } from "../../terminal/command_line/mod.ts";
 import { readOrigins, tellConnectionRefused } from "../../config/mod.ts";
-import { connectionsFor, processVars, type RunningServer, runUntilEnd, tellReady } from "../../server/mod.ts";
+import { connectionsFor, processVars, type RunningServer } from "../../server/mod.ts";
 import { locationUrl } from "../../config/discovery/mod.ts";
 import type { ProcessLogger } from "../../observability/log/mod.ts";
 import { discoverMembers, loopProblem } from "./endpoints.ts";
@@ -22,8 +22,8 @@ import { TaskGroup } from "../../io/tasks.ts";
 import { CertificateWatch } from "../../observability/mod.ts";
 import { clientSecurity, type MemberSecurity, memberSecurity } from "./grpc_proxy_security.ts";
 import { type Address, addressOf, listenProblem, withoutScheme } from "./listen_address.ts";
-import { logFaults, openProxyLog } from "./log.ts";
 import { operationsPages, proxyStatus } from "./operations.ts";
+import { runProxy } from "./process.ts";
 
 /** The maximum request size in bytes (grpc-go's default, which etcd's proxy also uses). */
 const PROXY_REQUEST_SIZE_MAX = 4 * 1024 * 1024;
@@ -31,22 +31,12 @@ const PROXY_REQUEST_SIZE_MAX = 4 * 1024 * 1024;
 /** How long calls in progress may continue when the proxy stops. */
 const DRAIN_MS = 700;
 
-export async function runGrpcProxy({ flags, console }: Invocation): Promise<number> {
-  const log = openProxyLog(console, flags.boolean("debug") ? "debug" : "info");
-  let server: RunningServer;
-  try {
+export function runGrpcProxy({ flags, console }: Invocation): Promise<number> {
+  return runProxy(console, flags.boolean("debug") ? "debug" : "info", async (log) => {
     const problem = flagProblem(flags);
     if (problem !== undefined) throw new Error(problem);
-    server = await startGrpcProxy(flags, log);
-  } catch (error) {
-    console.error(`${(error as Error).message}\n`);
-    return ExitCode.ERROR;
-  }
-  logFaults(log);
-  const end = runUntilEnd(server, log);
-  log.info("started gRPC proxy", { address: flags.string("listen-addr") });
-  await tellReady(log);
-  return await end;
+    return await startGrpcProxy(flags, log);
+  }, (log) => log.info("started gRPC proxy", { address: flags.string("listen-addr") }));
 }
 
 export interface RunningGrpcProxy extends RunningServer {

@@ -3,7 +3,7 @@
  *
  * Knows nothing of the protocols: it reads flags, finds the cluster, and puts the parts of `src/server/proxy` together.
  *
- * Read in this order: flags, log, listen_address, endpoints, gateway; flag_problem, grpc_proxy_security, operations,
+ * Read in this order: flags, process, listen_address, endpoints, gateway; flag_problem, grpc_proxy_security, operations,
  * endpoint_sync, grpc_proxy.
  */
 
