@@ -17,7 +17,6 @@ export async function addMember(invocation: Invocation): Promise<void> {
   }
   const [name] = args;
   const urls = flags.string("peer-urls");
-  if (urls === "") throw badArguments("member peer urls not provided");
   const peerURLs = peerUrlsOf(urls);
   const session = await openSession(invocation);
   const request = { peerURLs, isLearner: flags.boolean("learner") };
@@ -46,9 +45,7 @@ export async function removeMember(invocation: Invocation): Promise<void> {
 
 export async function updateMember(invocation: Invocation): Promise<void> {
   const findId = memberOf(invocation);
-  const urls = invocation.flags.string("peer-urls");
-  if (urls === "") throw badArguments("member peer urls not provided");
-  const peerURLs = peerUrlsOf(urls);
+  const peerURLs = peerUrlsOf(invocation.flags.string("peer-urls"));
   const session = await openSession(invocation);
   const id = await findId(session);
   const response = await session.call(Cluster.memberUpdate, { ID: id, peerURLs });
@@ -74,8 +71,9 @@ function memberOf(invocation: Invocation): ReturnType<typeof memberNamed> {
   return memberNamed(invocation);
 }
 
-/** Splits a list of peer URLs. Throws a CommandError if one is invalid. */
+/** Splits a list of peer URLs. Throws a CommandError if it is empty or one is invalid. */
 function peerUrlsOf(text: string): string[] {
+  if (text === "") throw badArguments("member peer urls not provided");
   const urls = text.split(",");
   readInput(() => parseUrls(urls));
   return urls;

@@ -60,19 +60,15 @@ export async function saveSnapshot(invocation: Invocation): Promise<number> {
 /** Returns the server's storage version. On failure, throws a CommandError and leaves the file at `path` unchanged. */
 async function save(path: string, session: Session, console: Console, signal: AbortSignal): Promise<string> {
   const partPath = `${path}.part`;
-  let file: File;
-  try {
-    file = await systemDisk.open(partPath, { write: true, create: true });
-  } catch (error) {
-    throw new CommandError(ExitCode.INTERRUPTED, `could not open ${partPath} (${(error as Error).message})`);
-  }
+  const file = await systemDisk.open(partPath, { write: true, create: true }).catch(couldNot(`open ${partPath}`));
   const progress = new TransferProgress(console, "saving");
   try {
     await file.truncate(0);
     (await console.log()).info("created temporary db file", { path: partPath });
     const version = await fetchSnapshot(session, file, console, progress, signal);
     await file.close();
-    await rename(partPath, path);
+    await systemDisk.rename(partPath, path).catch(couldNot(`rename ${partPath} to ${path}`));
+    await systemDisk.syncDirectory(dirname(path));
     (await console.log()).info("saved", { path });
     return version;
   } catch (error) {
@@ -84,18 +80,6 @@ async function save(path: string, session: Session, console: Console, signal: Ab
     await file.close();
     await systemDisk.remove(partPath);
   }
-}
-
-async function rename(from: string, to: string): Promise<void> {
-  try {
-    await systemDisk.rename(from, to);
-  } catch (error) {
-    throw new CommandError(
-      ExitCode.INTERRUPTED,
-      `could not rename ${from} to ${to} (${(error as Error).message})`,
-    );
-  }
-  await systemDisk.syncDirectory(dirname(to));
 }
 
 async function fetchSnapshot(
@@ -137,4 +121,11 @@ async function fetchSnapshot(
   progress.clear();
   (await console.log()).info("fetched snapshot", { endpoint, size: formatSize(size), took, "etcd-version": version });
   return version ?? "";
+}
+
+/** Returns a handler that rethrows an error in etcdctl's words. */
+function couldNot(action: string): (error: Error) => never {
+  return (error) => {
+    throw new CommandError(ExitCode.INTERRUPTED, `could not ${action} (${error.message})`);
+  };
 }
