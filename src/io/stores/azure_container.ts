@@ -18,7 +18,7 @@ import { ObjectsError } from "../objects.ts";
 import type { Environment, HttpResponse } from "../outbound/mod.ts";
 import type { AzureToken } from "./azure_identity.ts";
 import { CredentialCache } from "./credential_cache.ts";
-import { incomplete, type ListingPage } from "./remote.ts";
+import { incomplete, type ListingPage, refused } from "./remote.ts";
 import { textIn } from "./s3_xml.ts";
 import { isTransientStatus, timeLimitsOf, Transport, UNUSED_PROXY } from "./transport.ts";
 
@@ -61,7 +61,7 @@ export class AzureContainer {
     const httpClient = { sendRequest: (request: WebResource) => this.#send(request) };
     this.#client = openClient(name, env, { httpClient, proxyOptions: UNUSED_PROXY, retryOptions: { maxTries: 1 } });
     if (env.AZURE_STORAGE_CONNECTION_STRING || env.AZURE_STORAGE_KEY || env.AZURE_STORAGE_SAS_TOKEN) return;
-    if (!this.#client.url.startsWith("https:")) throw invalid("an Azure identity needs an https:// endpoint");
+    if (!this.#client.url.startsWith("https:")) throw refused("an Azure identity needs an https:// endpoint");
     this.#tokens = new CredentialCache(async () =>
       (await import("./azure_identity.ts")).loadToken(env, this.#transport)
     );
@@ -140,7 +140,7 @@ export class AzureContainer {
     if (url.searchParams.get("comp") === "list") {
       return { request, status, headers, bodyAsText: wholeListing(response) };
     }
-    if (!headers.contains("x-ms-request-id")) throw invalid(`${url.host} is not an Azure Blob endpoint`);
+    if (!headers.contains("x-ms-request-id")) throw refused(`${url.host} is not an Azure Blob endpoint`);
     return { request, status, headers, readableStreamBody: Readable.from([response.body], { objectMode: false }) };
   }
 
@@ -148,7 +148,7 @@ export class AzureContainer {
     const text = new TextDecoder().decode(body.subarray(0, ERROR_SIZE_MAX));
     const code = String(headers["x-ms-error-code"] ?? textIn(text, "Code"));
     if (code === "ContainerNotFound") {
-      return invalid(`container "${this.#name}" does not exist at ${host}: create it, or check its name`);
+      return refused(`container "${this.#name}" does not exist at ${host}: create it, or check its name`);
     }
     const hint = code === "AuthorizationPermissionMismatch"
       ? "; an identity needs the role Storage Blob Data Contributor, and a SAS token the permissions rcwdl"
@@ -176,24 +176,24 @@ function openClient(name: string, env: Environment, options: StoragePipelineOpti
     } catch {
       // The library's error is discarded, because its message may quote the secret.
     }
-    throw invalid(
+    throw refused(
       "AZURE_STORAGE_CONNECTION_STRING needs AccountName and AccountKey, or BlobEndpoint and SharedAccessSignature",
     );
   }
   if (!account && (key || !endpoint)) {
-    throw invalid("no Azure storage account: set AZURE_STORAGE_ACCOUNT or AZURE_STORAGE_CONNECTION_STRING");
+    throw refused("no Azure storage account: set AZURE_STORAGE_ACCOUNT or AZURE_STORAGE_CONNECTION_STRING");
   }
   if (account && !/^[a-z0-9]{3,24}$/.test(account)) {
-    throw invalid("AZURE_STORAGE_ACCOUNT must be the account's name: 3 to 24 lower-case letters and digits");
+    throw refused("AZURE_STORAGE_ACCOUNT must be the account's name: 3 to 24 lower-case letters and digits");
   }
   const url = URL.parse(endpoint || `https://${account}.blob.core.windows.net`);
   if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "") {
-    throw invalid("AZURE_STORAGE_SERVICE_ENDPOINT must start with https:// or http://, and have no query");
+    throw refused("AZURE_STORAGE_SERVICE_ENDPOINT must start with https:// or http://, and have no query");
   }
   url.pathname = url.pathname.replace(/(?<!\/)\/*$/, `/${name}`);
   if (key) return new ContainerClient(url.href, new StorageSharedKeyCredential(account, key), options);
   url.search = sas?.trim() ?? "";
-  if (sas && !url.searchParams.has("sig")) throw invalid("AZURE_STORAGE_SAS_TOKEN has no signature (sig=)");
+  if (sas && !url.searchParams.has("sig")) throw refused("AZURE_STORAGE_SAS_TOKEN has no signature (sig=)");
   return new ContainerClient(url.href, new AnonymousCredential(), options);
 }
 
@@ -216,7 +216,7 @@ async function attempt<T>(
     }
     if (error instanceof ObjectsError) throw error;
     // No `cause` is attached, because the library's errors hold the request, and with it the credentials.
-    throw invalid(`${action} failed: ${(error as Error).message?.split("\n")[0]}`);
+    throw refused(`${action} failed: ${(error as Error).message?.split("\n")[0]}`);
   }
 }
 
@@ -232,8 +232,4 @@ function wholeListing({ body }: HttpResponse): string {
   const isTransient = /<EnumerationResults[\s>]|^\s*(?:<\?xml[^>]*>\s*)?(?:<\w*|<\?xml[^>]*)?$/.test(xml);
   if (isTransient) throw incomplete("the response is not a whole EnumerationResults document", "away");
   throw incomplete("the response is from a server that is not an Azure Blob endpoint");
-}
-
-function invalid(message: string): ObjectsError {
-  return new ObjectsError("refused", message);
 }

@@ -14,6 +14,7 @@ import {
 } from "@azure/identity";
 import { ObjectsError } from "../objects.ts";
 import type { Environment } from "../outbound/mod.ts";
+import { refused } from "./remote.ts";
 import { CREDENTIALS_MS_MAX, isTransientStatus, NeverReached, type Transport, UNUSED_PROXY } from "./transport.ts";
 
 export interface AzureToken {
@@ -55,7 +56,7 @@ export async function loadToken(env: Environment, transport: Transport): Promise
     // These failures mean that no identity is configured, so they are not retried. Outside Azure, the metadata service
     // is unreachable. A pod without credentials reaches its node's service, which may refuse it.
     if (source === MANAGED && (isUnreached || failure === undefined)) {
-      throw new ObjectsError("refused", `${NO_CREDENTIALS} (${source}: ${reason})`);
+      throw refused(`${NO_CREDENTIALS} (${source}: ${reason})`);
     }
     const text = `no credentials for Azure from ${source}: ${reason}`;
     throw new (isUnreached ? NeverReached : ObjectsError)(failure?.kind ?? "refused", text);
@@ -77,11 +78,11 @@ function sourceOf(env: Environment): [name: string, open: () => TokenCredential]
     if (!env.AZURE_CLIENT_CERTIFICATE_PATH) {
       return [MANAGED, () => new ManagedIdentityCredential({ ...options, ...(clientId && { clientId }) })];
     }
-    throw new ObjectsError("refused", "AZURE_CLIENT_CERTIFICATE_PATH is not supported: use AZURE_CLIENT_SECRET");
+    throw refused("AZURE_CLIENT_CERTIFICATE_PATH is not supported: use AZURE_CLIENT_SECRET");
   }
   if (!tenantId || !clientId) {
     const variable = secret ? "AZURE_CLIENT_SECRET" : "AZURE_FEDERATED_TOKEN_FILE";
-    throw new ObjectsError("refused", `${variable} needs AZURE_TENANT_ID and AZURE_CLIENT_ID`);
+    throw refused(`${variable} needs AZURE_TENANT_ID and AZURE_CLIENT_ID`);
   }
   return secret ? ["the client secret", () => new ClientSecretCredential(tenantId, clientId, secret, options)] : [
     "the workload identity",
@@ -100,7 +101,7 @@ async function sendRequest(request: PipelineRequest): Promise<PipelineResponse> 
     if (isTransientStatus(status) || (url.pathname.startsWith("/metadata/") && UPDATING_STATUSES.includes(status))) {
       throw new ObjectsError("away", `${url.host} is unavailable or throttling (status ${status})`);
     }
-    if (status >= 300 && status < 400) throw new ObjectsError("refused", `${url.host} redirects (status ${status})`);
+    if (status >= 300 && status < 400) throw refused(`${url.host} redirects (status ${status})`);
     const received = createHttpHeaders(response.headers as Record<string, string>);
     return { request, status, headers: received, bodyAsText: new TextDecoder().decode(response.body) };
   } catch (error) {

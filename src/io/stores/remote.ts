@@ -70,3 +70,8 @@ export async function selectFolders(pages: AsyncIterable<ListingPage>, parent: s
 export function incomplete(reason: string, kind: ObjectsFault = "refused"): ObjectsError {
   return new ObjectsError(kind, `incomplete listing: ${reason}`);
 }
+
+/** The error for a fault that a retry cannot fix, such as a wrong setting. */
+export function refused(message: string, options?: ErrorOptions): ObjectsError {
+  return new ObjectsError("refused", message, options);
+}

@@ -5,6 +5,7 @@ import { AwsV4Signer } from "aws4fetch";
 import { ObjectsError } from "../objects.ts";
 import type { Environment, HttpResponse } from "../outbound/mod.ts";
 import { CredentialCache } from "./credential_cache.ts";
+import { refused } from "./remote.ts";
 import type { Retrier } from "./retrier.ts";
 import type { S3Credentials } from "./s3_credential_agents.ts";
 import { loadCredentials } from "./s3_credentials.ts";
@@ -76,10 +77,7 @@ export class S3Bucket {
     const [code, message] = [errorField(response, "Code"), errorField(response, "Message")];
     if (code === "NoSuchBucket") {
       const host = new URL(this.#url(request)).host;
-      throw new ObjectsError(
-        "refused",
-        `bucket "${this.#name}" does not exist at ${host}: create it, or check its name`,
-      );
+      throw refused(`bucket "${this.#name}" does not exist at ${host}: create it, or check its name`);
     }
     // A 404 page without an S3 error code comes from another web server, and does not prove that the key is missing.
     const isForeignPage = status === 404 && code === "" && response.body.length > 0;
@@ -132,7 +130,7 @@ export class S3Bucket {
       );
     } catch {
       // The runtime's message would quote the header, and with it the session token.
-      throw new ObjectsError("refused", "the credentials for S3 contain characters that are not allowed in HTTP");
+      throw refused("the credentials for S3 contain characters that are not allowed in HTTP");
     }
     return await this.#transport.send(url, { method, headers: signed, body, ...timeLimitsOf(body) });
   }
@@ -142,7 +140,7 @@ export class S3Bucket {
     const url = bucketUrl(this.#name, this.#region, this.#settings) + key.split("/").map(uriEncoded).join("/") +
       (search && `?${search}`);
     if (URL.canParse(url)) return url;
-    throw new ObjectsError("refused", `bucket "${this.#name}" and the endpoint form no host name: use path-style URLs`);
+    throw refused(`bucket "${this.#name}" and the endpoint form no host name: use path-style URLs`);
   }
 }
 

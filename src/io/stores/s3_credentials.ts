@@ -13,6 +13,7 @@
 
 import { ObjectsError } from "../objects.ts";
 import type { Environment } from "../outbound/mod.ts";
+import { refused } from "./remote.ts";
 import { fromContainer, fromInstance, type S3Credentials } from "./s3_credential_agents.ts";
 import { profileFiles, readProfile, type S3Settings } from "./s3_settings.ts";
 import { CREDENTIALS_MS_MAX, isTransientStatus, NeverReached, type Transport } from "./transport.ts";
@@ -81,9 +82,7 @@ class Sources {
       // A metadata service that was never reached is not retried, since there is none outside EC2.
       const isOutage = cause instanceof ObjectsError && cause.kind === "away" && !(cause instanceof NeverReached);
       if (isOutage) return await this.#named("the instance role", Promise.reject(cause));
-      throw new ObjectsError("refused", `${NO_CREDENTIALS} (instance metadata: ${(cause as Error).message})`, {
-        cause,
-      });
+      throw refused(`${NO_CREDENTIALS} (instance metadata: ${(cause as Error).message})`, { cause });
     }
   }
 

@@ -6,8 +6,8 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { attempt } from "../../base/errors/attempt.ts";
-import { ObjectsError } from "../objects.ts";
 import type { Environment } from "../outbound/mod.ts";
+import { refused } from "./remote.ts";
 
 export interface S3Settings {
   /** The region, or undefined if none is configured. */
@@ -47,19 +47,19 @@ export async function readS3Settings(env: Environment): Promise<S3Settings> {
   const endpoint = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL || profile["s3.endpoint_url"] ||
     profile.endpoint_url;
   const addressingStyle = env.AWS_S3_ADDRESSING_STYLE || profile["s3.addressing_style"] || "auto";
-  if (region !== undefined && !REGION_PATTERN.test(region)) throw invalid(`invalid AWS region "${region}"`);
+  if (region !== undefined && !REGION_PATTERN.test(region)) throw refused(`invalid AWS region "${region}"`);
   if (addressingStyle !== "auto" && addressingStyle !== "path" && addressingStyle !== "virtual") {
-    throw invalid(`invalid S3 addressing style "${addressingStyle}": use auto, path or virtual`);
+    throw refused(`invalid S3 addressing style "${addressingStyle}": use auto, path or virtual`);
   }
   const [usesFips, usesDualStack] = ["AWS_USE_FIPS_ENDPOINT", "AWS_USE_DUALSTACK_ENDPOINT"].map((name) => {
     const value = (env[name] || profile[name.slice("AWS_".length).toLowerCase()] || "false").toLowerCase();
-    if (value !== "true" && value !== "false") throw invalid(`invalid ${name} "${value}": use true or false`);
+    if (value !== "true" && value !== "false") throw refused(`invalid ${name} "${value}": use true or false`);
     if (value === "true" && endpoint !== undefined) {
-      throw invalid(`${name} selects an endpoint of Amazon's, but another endpoint is configured: set ${name}=false`);
+      throw refused(`${name} selects an endpoint of Amazon's, but another endpoint is configured: set ${name}=false`);
     }
     return value === "true";
   });
-  if (usesFips && region?.startsWith("cn-")) throw invalid(`AWS_USE_FIPS_ENDPOINT: ${region} has no FIPS endpoint`);
+  if (usesFips && region?.startsWith("cn-")) throw refused(`AWS_USE_FIPS_ENDPOINT: ${region} has no FIPS endpoint`);
   const hasCredentials = CREDENTIAL_KEYS.some((key) => key in profile);
   const isMissing = Object.keys(profile).length === 0;
   return {
@@ -78,10 +78,10 @@ function readEncryption(env: Environment): Record<string, string> {
   const keyId = env.AWS_S3_SSE_KMS_KEY_ID, kind = env.AWS_S3_SERVER_SIDE_ENCRYPTION || (keyId && "aws:kms");
   if (!kind) return {};
   if (!ENCRYPTION_KINDS.includes(kind)) {
-    throw invalid(`invalid AWS_S3_SERVER_SIDE_ENCRYPTION "${kind}": use ${ENCRYPTION_KINDS.join(", ")}`);
+    throw refused(`invalid AWS_S3_SERVER_SIDE_ENCRYPTION "${kind}": use ${ENCRYPTION_KINDS.join(", ")}`);
   }
   if (keyId && (kind === "AES256" || !/^[!-~]+$/.test(keyId))) {
-    throw invalid("AWS_S3_SSE_KMS_KEY_ID must be the ID, alias or ARN of a KMS key, and excludes AES256");
+    throw refused("AWS_S3_SSE_KMS_KEY_ID must be the ID, alias or ARN of a KMS key, and excludes AES256");
   }
   return {
     "x-amz-server-side-encryption": kind,
@@ -138,9 +138,5 @@ export async function readProfile(name: string, env: Environment): Promise<Profi
 function parseEndpoint(text: string): URL {
   const url = URL.parse(text);
   if (url !== null && /^https?:$/.test(url.protocol)) return url;
-  throw invalid(`the S3 endpoint "${text}" must start with https:// or http://`);
-}
-
-function invalid(message: string): ObjectsError {
-  return new ObjectsError("refused", message);
+  throw refused(`the S3 endpoint "${text}" must start with https:// or http://`);
 }

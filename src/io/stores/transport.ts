@@ -5,6 +5,7 @@ import { utf8Text } from "../../base/bytes.ts";
 import { ObjectsError } from "../objects.ts";
 import { type Environment, HttpClient, type HttpRequest, type HttpResponse, proxyFor } from "../outbound/mod.ts";
 import { WatchedFiles } from "../watched/mod.ts";
+import { refused } from "./remote.ts";
 
 const REQUEST_MS_MAX = 300_000;
 /** A connection that is silent for this long is abandoned. Uploads get additional time for their size. */
@@ -60,7 +61,7 @@ export class Transport {
     try {
       if (client !== this.#direct) proxyFor(url, this.#environment);
     } catch (cause) {
-      throw new ObjectsError("refused", (cause as Error).message, { cause });
+      throw refused((cause as Error).message, { cause });
     }
     try {
       const response = await client.send(url, request);
@@ -70,16 +71,12 @@ export class Transport {
       const { code = "", message, statusCode } = cause as NodeJS.ErrnoException & { statusCode?: number };
       if (/CERT|UNABLE_TO_/.test(code) && !code.startsWith("ERR_SSL_")) {
         const hint = /ISSUER|SELF_SIGNED|LEAF/.test(code) ? `; if it uses a private CA, set ${this.#caVariable}` : "";
-        throw new ObjectsError("refused", `cannot verify the certificate of ${url.host}: ${message}${hint}`, { cause });
+        throw refused(`cannot verify the certificate of ${url.host}: ${message}${hint}`, { cause });
       }
       const text = `request to ${url.host} failed: ${message.trim() || code}`;
-      if (WRONG_PROTOCOL.test(code)) {
-        throw new ObjectsError("refused", `${text}; check that it serves ${url.protocol}//`, { cause });
-      }
+      if (WRONG_PROTOCOL.test(code)) throw refused(`${text}; check that it serves ${url.protocol}//`, { cause });
       // `statusCode` is set if a proxy has refused the tunnel.
-      if (statusCode !== undefined && !isTransientStatus(statusCode)) {
-        throw new ObjectsError("refused", text, { cause });
-      }
+      if (statusCode !== undefined && !isTransientStatus(statusCode)) throw refused(text, { cause });
       throw new (this.#reached.has(url.origin) ? ObjectsError : NeverReached)("away", text, { cause });
     }
   }
@@ -107,13 +104,13 @@ function watchClient(environment: Environment, variable: string, path?: string):
   }
   const read = ([file]: readonly Uint8Array[]): HttpClient => {
     if (utf8Text(file).includes("-----END CERTIFICATE-----")) return new HttpClient(utf8Text(file), environment);
-    throw new ObjectsError("refused", `${variable}: ${path} has no PEM certificate`);
+    throw refused(`${variable}: ${path} has no PEM certificate`);
   };
   try {
     // An unusable change is not logged. If the previous CAs no longer verify the store, each request says so.
     return new WatchedFiles([path], read, () => {});
   } catch (error) {
     if (error instanceof ObjectsError) throw error;
-    throw new ObjectsError("refused", `cannot read ${variable}: ${(error as Error).message}`);
+    throw refused(`cannot read ${variable}: ${(error as Error).message}`);
   }
 }
