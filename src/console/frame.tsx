@@ -158,20 +158,10 @@ function Bar() {
   const state = overview.value;
   if (state === undefined) return null;
   if (!state.is_serving) {
-    return (
-      <p class="bar bad" role="alert">
-        <Icon name="bad" />
-        The cluster has no leader, so writes are unavailable. <a href={href("overview")}>Details</a>
-      </p>
-    );
+    return banner("bad", "The cluster has no leader, so writes are unavailable.", "overview");
   }
   if (state.quota?.is_alarm_raised) {
-    return (
-      <p class="bar bad" role="alert">
-        <Icon name="bad" />
-        The quota is exceeded, so writes are rejected. <a href={href("space")}>Free up space</a>
-      </p>
-    );
+    return banner("bad", "The quota is exceeded, so writes are rejected.", "space", "Free up space");
   }
   // The Overview screen already shows this summary.
   if (!state.is_healthy && route.value.screen !== "overview") {
@@ -185,20 +175,20 @@ function Bar() {
     );
   }
   if (state.backup !== undefined && isBackupBehind(state.backup)) {
-    return (
-      <p class="bar" role="status">
-        <Icon name="warn" />
-        The backup is behind. <a href={href("backups")}>Details</a>
-      </p>
-    );
+    return banner("warn", "The backup is behind.", "backups");
   }
   if (who.value?.is_access_control_enabled === false && !isLoopbackHost(location.hostname)) {
-    return (
-      <p class="bar" role="status">
-        <Icon name="warn" />
-        Any client that can reach this port can read all keys. <a href={href("access")}>Enable authentication</a>
-      </p>
-    );
+    return banner("warn", "Any client that can reach this port can read all keys.", "access", "Enable authentication");
   }
   return null;
+}
+
+/** A banner that links to the screen with more about its problem. */
+function banner(kind: "bad" | "warn", text: string, screen: string, linkText = "Details") {
+  return (
+    <p class={kind === "bad" ? "bar bad" : "bar"} role={kind === "bad" ? "alert" : "status"}>
+      <Icon name={kind} />
+      {text} <a href={href(screen)}>{linkText}</a>
+    </p>
+  );
 }

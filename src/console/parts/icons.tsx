@@ -51,3 +51,13 @@ export function Icon({ name, class: className }: { readonly name: IconName; read
     </svg>
   );
 }
+
+/** A colored label with the icon of its kind. */
+export function Tag({ kind, text }: { readonly kind: "good" | "warn" | "bad"; readonly text: string }) {
+  return (
+    <span class={`tag ${kind}`}>
+      <Icon name={kind} />
+      {text}
+    </span>
+  );
+}

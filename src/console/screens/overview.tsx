@@ -9,7 +9,7 @@ import {
 import { overview, overviewProblem } from "../cluster.ts";
 import { type Commands, gateway, keelson, typescript } from "../parts/command.tsx";
 import { count, counted, duration, id, ms, size, time } from "../parts/format.ts";
-import { Icon } from "../parts/icons.tsx";
+import { Icon, Tag } from "../parts/icons.tsx";
 import { Fact, Head, Meter, Table } from "../parts/screen.tsx";
 import { Spark } from "../parts/charts/spark.tsx";
 import { useLoaded } from "../parts/use_loaded.ts";
@@ -192,10 +192,7 @@ function Member({ member }: { readonly member: MemberState }) {
       {!member.is_up
         ? (
           <td colSpan={9}>
-            <span class="tag bad">
-              <Icon name="bad" />
-              {sentence(member.problem)}
-            </span>
+            <Tag kind="bad" text={sentence(member.problem)} />
           </td>
         )
         : (
@@ -227,13 +224,10 @@ function Statistics({ member }: { readonly member: MemberState }) {
       <td class="number">{count(Math.round(member.calls_per_second))}</td>
       <td class="number">{duration((Date.now() - Number(member.start_ms)) / 1000)}</td>
       <td class="number">
-        {member.certificate_end_ms === 0n ? "–" : certificateDays < CERTIFICATE_WARNING_DAYS
-          ? (
-            <span class="tag warn">
-              <Icon name="warn" />
-              {certificateDays < 0 ? "Expired" : counted(certificateDays, "day")}
-            </span>
-          )
+        {member.certificate_end_ms === 0n
+          ? "–"
+          : certificateDays < CERTIFICATE_WARNING_DAYS
+          ? <Tag kind="warn" text={certificateDays < 0 ? "Expired" : counted(certificateDays, "day")} />
           : counted(certificateDays, "day")}
       </td>
     </>

@@ -1,7 +1,7 @@
 import { Auth } from "../../../client/messages/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { type Commands, gateway, keelson, typescript, word } from "../../parts/command.tsx";
-import { Icon } from "../../parts/icons.tsx";
+import { Tag } from "../../parts/icons.tsx";
 import { Rows } from "../../parts/rows.tsx";
 import { Choice, Empty, Head, Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
@@ -42,16 +42,8 @@ export function Access() {
       <Head
         title="Access"
         sub={isEnabled
-          ? (
-            <span class="tag good">
-              <Icon name="good" />Authentication is enabled
-            </span>
-          )
-          : (
-            <span class="tag warn">
-              <Icon name="warn" />Authentication is disabled
-            </span>
-          )}
+          ? <Tag kind="good" text="Authentication is enabled" />
+          : <Tag kind="warn" text="Authentication is disabled" />}
         commands={commandsOf(user, role, isRoles)}
       >
         <button type="button" onClick={() => writeCount.value++}>Refresh</button>

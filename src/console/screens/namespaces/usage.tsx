@@ -4,7 +4,7 @@ import { NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import type { NamespaceChild, NamespaceLimits, NamespaceUsage } from "../../../client/messages/mod.ts";
 import { count, size } from "../../parts/format.ts";
-import { Icon } from "../../parts/icons.tsx";
+import { Tag } from "../../parts/icons.tsx";
 import { Fact, Meter, Table } from "../../parts/screen.tsx";
 import { href } from "../../route.ts";
 
@@ -55,13 +55,8 @@ export function FullTag(props: UsageProps) {
   if (props.limits?.read_only) return <span class="tag warn">Read-only</span>;
   const share = Math.max(...quotasOf(props).map(({ share }) => share ?? 0));
   if (share < NEARLY_FULL) return null;
-  const kind = share < 1 ? "warn" : "bad";
-  return (
-    <span class={`tag ${kind}`}>
-      <Icon name={kind} />
-      {share < 1 ? "Nearly full" : share === 1 ? "Full" : "Over quota"}
-    </span>
-  );
+  if (share < 1) return <Tag kind="warn" text="Nearly full" />;
+  return <Tag kind="bad" text={share === 1 ? "Full" : "Over quota"} />;
 }
 
 export function UsageHeads() {
