@@ -16,14 +16,8 @@
  * and dumps binary values in hex.
  */
 
-export {
-  ACCESS_COMMANDS,
-  BENCH,
-  BROWSE_COMMANDS,
-  CLUSTER_COMMANDS,
-  DEFRAG,
-  KEY_COMMANDS,
-  SNAPSHOT_SAVE,
-  UTILITY_COMMANDS,
-} from "./commands/mod.ts";
+export { ACCESS_COMMANDS } from "./commands/access.ts";
+export { CLUSTER_COMMANDS, DEFRAG, SNAPSHOT_SAVE } from "./commands/cluster.ts";
+export { BROWSE_COMMANDS, KEY_COMMANDS } from "./commands/keys.ts";
+export { BENCH, UTILITY_COMMANDS } from "./commands/utility.ts";
 export { NAMESPACE } from "./namespace/mod.ts";
