@@ -91,14 +91,9 @@ function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
 
 /** Returns the processes in `pids` that still run, and their descendants, parents first. */
 function withDescendants(pids: readonly number[]): number[] {
-  let parents: Map<number, number>;
-  try {
-    parents = new Map(
-      processTable().filter(([, state]) => !state.startsWith("Z")).map(([pid, , parent]) => [+pid, +parent]),
-    );
-  } catch {
-    return [...pids];
-  }
+  const running = attempt(() => processTable().filter(([, state]) => !state.startsWith("Z")));
+  if (running === undefined) return [...pids];
+  const parents = new Map(running.map(([pid, , parent]) => [+pid, +parent]));
   const tree = new Set(pids.filter((pid) => parents.has(pid)));
   for (const member of tree) for (const [pid, parent] of parents) if (parent === member) tree.add(pid);
   return [...tree];

@@ -1,6 +1,7 @@
 /** `keelson doctor`: the cluster, its certificates and clocks, and this machine, with a remedy for each finding. */
 
 import { X509Certificate } from "node:crypto";
+import { attempt } from "../../base/errors/attempt.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { isLoopbackEndpoint } from "../../base/addresses.ts";
 import { certificateCondition, type Condition, condition, conditionOf } from "../../base/conditions/condition.ts";
@@ -105,9 +106,6 @@ async function unreachedFindings(error: EtcdError, settings: ClientSettings): Pr
 
 function ownCertificate({ tls }: ClientSettings): Condition | undefined {
   if (tls?.cert === undefined || tls.secret?.isRoot) return undefined;
-  try {
-    return certificateCondition(Date.parse(new X509Certificate(tls.cert).validTo) - Date.now());
-  } catch {
-    return conditionOf("CERTIFICATE_INVALID");
-  }
+  const endMs = attempt(() => Date.parse(new X509Certificate(tls.cert!).validTo));
+  return endMs === undefined ? conditionOf("CERTIFICATE_INVALID") : certificateCondition(endMs - Date.now());
 }

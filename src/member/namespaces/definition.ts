@@ -8,6 +8,7 @@
  * limits are 0, and unknown fields, such as the limits of a later release, are kept.
  */
 import { bytesFromLatin1, concatBytes, latin1, prefixEnd, utf8, utf8Text } from "../../base/bytes.ts";
+import { attempt } from "../../base/errors/attempt.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { limitFields, type Limits, limitsFrom, NAMESPACE_LIMITS, NO_LIMITS } from "../../base/namespace_limits.ts";
 import { RESERVED_PREFIX } from "../../base/reserved_keys.ts";
@@ -74,12 +75,8 @@ export function sizeProblemOf(size: number): string | undefined {
 export function decodeDefinition(name: Uint8Array, value: Uint8Array): NamespaceDefinition | string {
   const problem = sizeProblemOf(value.length);
   if (problem !== undefined) return problem;
-  let stored;
-  try {
-    stored = JSON.parse(utf8Text(value));
-  } catch {
-    return "the value is not JSON";
-  }
+  const stored = attempt(() => JSON.parse(utf8Text(value)));
+  if (stored === undefined) return "the value is not JSON";
   const { prefix, each = false, children = {} } = stored ?? {};
   if (typeof prefix !== "string") return '"prefix" must be a string';
   if (typeof each !== "boolean") return '"each" must be true or false';
