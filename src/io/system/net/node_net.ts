@@ -4,7 +4,7 @@ import { connect, createServer, type ListenOptions, type Server } from "node:net
 import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer, TlsServer } from "../../net.ts";
 import { connectTo, type DialTarget, formatAddress, listenOn, resolveAll } from "./address.ts";
 import { LISTEN_BACKLOG } from "./limits.ts";
-import { SocketStream } from "./node_stream.ts";
+import { SocketStream, takeConnection } from "./node_stream.ts";
 import { createTlsServer, dialTls } from "./node_tls.ts";
 
 export const nodeNetwork: Network = {
@@ -34,13 +34,7 @@ export const nodeNetwork: Network = {
 
 function createCleartextServer(acceptor: StreamAcceptor): Server {
   return createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true }, (socket) => {
-    const remoteAddress = formatAddress(socket.remoteAddress, socket.remotePort);
-    if (acceptor.admitsConnection?.(remoteAddress) === false) {
-      socket.destroy();
-      return;
-    }
-    socket.on("close", () => acceptor.onStreamClosed(remoteAddress));
-    acceptor.onStream(new SocketStream(socket));
+    if (takeConnection(socket, acceptor)) acceptor.onStream(new SocketStream(socket));
   });
 }
 

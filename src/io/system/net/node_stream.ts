@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 import { KEEP_ALIVE, SHORT_KEEP_ALIVE } from "./limits.ts";
-import type { ByteStream, ByteStreamListener, StreamSecurity } from "../../net.ts";
+import type { ByteStream, ByteStreamListener, StreamAcceptor, StreamSecurity } from "../../net.ts";
 import { formatAddress } from "./address.ts";
 
 /** A node:net or node:tls socket as a ByteStream. The socket must not have listeners for its data. */
@@ -87,4 +87,13 @@ export class SocketStream implements ByteStream {
   resume(): void {
     this.#socket.resume();
   }
+}
+
+/** Asks `acceptor` to admit a new connection. Closes a refused one, and reports the end of an admitted one. */
+export function takeConnection(socket: Socket, acceptor: StreamAcceptor): boolean {
+  const remoteAddress = formatAddress(socket.remoteAddress, socket.remotePort);
+  const isTaken = acceptor.admitsConnection?.(remoteAddress) ?? true;
+  if (isTaken) socket.on("close", () => acceptor.onStreamClosed(remoteAddress));
+  else socket.destroy();
+  return isTaken;
 }

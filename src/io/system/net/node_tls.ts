@@ -15,7 +15,7 @@ import {
 } from "../../net.ts";
 import { systemClock } from "../clock/mod.ts";
 import { type DialTarget, formatAddress, tlsServerName } from "./address.ts";
-import { SocketStream } from "./node_stream.ts";
+import { SocketStream, takeConnection } from "./node_stream.ts";
 import { shownChain } from "./tls_chain.ts";
 
 /** Milliseconds between two checks for a changed certificate, on runtimes that cannot set it per connection. */
@@ -43,14 +43,7 @@ export function createTlsServer(acceptor: StreamAcceptor, tls: TlsServer): Serve
     pauseOnConnect: true,
     noDelay: true,
   });
-  server.on("connection", (socket: Socket) => {
-    const remoteAddress = formatAddress(socket.remoteAddress, socket.remotePort);
-    if (acceptor.admitsConnection?.(remoteAddress) === false) {
-      socket.destroy();
-      return;
-    }
-    socket.on("close", () => acceptor.onStreamClosed(remoteAddress));
-  });
+  server.on("connection", (socket: Socket) => void takeConnection(socket, acceptor));
   // The settings are polled, because a handshake has already begun with the old ones when "connection" is emitted.
   const refresh = systemClock.every(TLS_REFRESH_MS, () => {
     const newest = tls.settings();
