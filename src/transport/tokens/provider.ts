@@ -65,7 +65,7 @@ export class IssuedTokens implements ProviderTokens {
       // The provider may have begun to sign with a new key. No key would make an expired token valid.
       const { kid } = decodeProtectedHeader(token), isExpired = exp * 1000 + PROVIDER_LEEWAY_MS <= this.#clock.wallMs();
       const hasNewKey = kid !== undefined && !isExpired && !this.#keys.current.some(({ id }) => id === kid);
-      const keys = payload === undefined ? await this.#keys.refresh(hasNewKey) : before;
+      const keys = payload === undefined ? await this.#keys.refresh(hasNewKey ? token : undefined) : before;
       if (keys !== before) payload = await this.#read(token, keys);
       if (payload === undefined && this.#keys.hasFailed) throw new ProviderUnavailableError();
       if (payload === undefined) throw new Error("the signature matches no key of the provider");

@@ -10,6 +10,8 @@ export const PROVIDER_KEYS_AGE_MS = 300_000;
 export const PROVIDER_PAUSE_MS = 5000;
 /** How long, and how many, tokens wait for the next load. Any client can forge a token with an unknown key ID. */
 export const PROVIDER_WAIT_MS = 5000, PROVIDER_WAITERS_MAX = 256;
+/** The pause ends this much earlier if a token waits, so that the load fits into PROVIDER_WAIT_MS. */
+export const PROVIDER_LOAD_MS = 2000;
 /** While the provider keeps failing, the server log reports that at this interval. */
 export const PROVIDER_WARNING_MS = 300_000;
 
@@ -32,6 +34,8 @@ export class ProviderKeys {
   #isLoading = false;
   /** Each function resumes one call of `refresh`. */
   readonly #waiters = new Set<() => void>();
+  /** The tokens that wait for the end of the pause. Many calls may have the same one. */
+  readonly #newTokens = new Set<string>();
   #warnedMs = -Infinity;
   #endedMs = -Infinity;
   #hasFailed = false;
@@ -60,15 +64,17 @@ export class ProviderKeys {
 
   /**
    * Reloads the keys. Within PROVIDER_PAUSE_MS of the last attempt it returns the cached keys instead, since any client
-   * can forge tokens that seem to need new keys. With `awaitsPause` it waits for the load at the end of that pause,
+   * can forge tokens that seem to need new keys. With `newToken`, whose key ID is unknown, it waits for the next load,
    * unless the provider is failing. Rejects with a ProviderUnavailableError if the wait exceeds one of its limits.
    */
-  async refresh(awaitsPause: boolean = false): Promise<readonly VerificationKey[]> {
+  async refresh(newToken?: string): Promise<readonly VerificationKey[]> {
     const { clock } = this.#parts, pauseMs = this.#endedMs + PROVIDER_PAUSE_MS - clock.monotonicMs();
-    if (!this.#isLoading && pauseMs > 0 && (!awaitsPause || this.#hasFailed)) return this.#keys;
-    if (this.#waiters.size >= PROVIDER_WAITERS_MAX) throw new ProviderUnavailableError();
-    if (!this.#isLoading && pauseMs > 0) this.#loadAfter(pauseMs);
-    else if (!this.#isLoading) void this.#load();
+    if (!this.#isLoading && pauseMs > 0) {
+      if (newToken === undefined || this.#hasFailed) return this.#keys;
+      if (this.#newTokens.size < PROVIDER_WAITERS_MAX) this.#newTokens.add(newToken);
+      if (!this.#newTokens.has(newToken)) throw new ProviderUnavailableError();
+      if (this.#waiters.size === 0) this.#loadAfter(Math.max(0, pauseMs - PROVIDER_LOAD_MS));
+    } else if (!this.#isLoading) void this.#load();
     return await new Promise((resolve, reject) => {
       const resume = () => {
         timer.cancel();
@@ -114,5 +120,6 @@ export class ProviderKeys {
     this.#loadAfter(this.#hasFailed ? PROVIDER_PAUSE_MS : PROVIDER_KEYS_AGE_MS);
     for (const resume of this.#waiters) resume();
     this.#waiters.clear();
+    this.#newTokens.clear();
   }
 }

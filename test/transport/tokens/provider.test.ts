@@ -4,6 +4,7 @@ import { SignJWT } from "jose";
 import { utf8 } from "../../../src/base/bytes.ts";
 import {
   PROVIDER_KEYS_AGE_MS,
+  PROVIDER_LOAD_MS,
   PROVIDER_PAUSE_MS,
   PROVIDER_WAIT_MS,
   PROVIDER_WAITERS_MAX,
@@ -11,6 +12,7 @@ import {
 } from "../../../src/transport/tokens/provider_keys.ts";
 import { PROVIDER_KEYS_MAX } from "../../../src/transport/tokens/limits.ts";
 import { PROVIDER_TOKEN_SIZE_MAX } from "../../../src/transport/tokens/provider.ts";
+import { sleep } from "../../../src/io/clock.ts";
 import { PROVIDER_LEEWAY_MS, ProviderUnavailableError } from "../../../src/io/tokens.ts";
 import { IssuedTokens, ProviderKeys, type ProviderRules, readKeySet } from "../../../src/transport/tokens/mod.ts";
 import { ISSUER, type IssuerKey, issueToken, keySetOf, newIssuerKey } from "../../harness/issuer.ts";
@@ -241,21 +243,36 @@ describe("keys", () => {
     await clock.advance(1000);
     published = keySetOf(first, second);
     const forged = await issue({}, second, { kid: "forged" }), valid = await issue({}, second);
-    const waiting = [valid, ...Array(PROVIDER_WAITERS_MAX - 1).fill(forged)].map((token) => tokens.verify(token));
-    await expect(tokens.verify(valid)).rejects.toBeInstanceOf(ProviderUnavailableError);
+    const forgeries = Array.from(
+      { length: PROVIDER_WAITERS_MAX - 1 },
+      (_, i) => `${forged.slice(0, -8)}${`${i}`.padStart(3, "A")}${forged.slice(-5)}`,
+    );
+    // Calls with the same token take only one place.
+    const waiting = [valid, ...forgeries].map((token) => tokens.verify(token));
+    const again = Array.from({ length: 2 * PROVIDER_WAITERS_MAX }, () => tokens.verify(valid));
+    await expect(tokens.verify(forged)).rejects.toBeInstanceOf(ProviderUnavailableError);
     // A token that no new key could make valid does not wait.
     expect(await tokens.verify(await issue({ exp: 1 }, second))).toBeUndefined();
     expect(loads).toBe(1);
-    await clock.advance(PROVIDER_PAUSE_MS - 1000);
+    await clock.advance(PROVIDER_PAUSE_MS - PROVIDER_LOAD_MS - 1000);
     const [person, ...others] = await Promise.all(waiting);
+    expect(await Promise.all(again)).not.toContain(undefined);
     expect([person!.usernames, others.filter(Boolean), loads]).toEqual([["oidc:ann"], [], 2]);
+  });
+
+  test("are awaited by any number of tokens while a load runs, as at a start", async () => {
+    const keys = new ProviderKeys({ clock, log, load: () => sleep(clock, 300).then(() => keySetOf(first)) });
+    const waiting = Array.from({ length: 2 * PROVIDER_WAITERS_MAX }, (_, i) => keys.refresh(`token ${i}`));
+    expect((await clock.run(Promise.all(waiting))).every(({ length }) => length === 1)).toBe(true);
+    // The pause has only just begun, and the next load must still end within the wait.
+    expect(await clock.run(keys.refresh("another"))).toHaveLength(1);
   });
 
   test("are awaited for a limited time if the provider is slow", async () => {
     const keys = new ProviderKeys({ clock, log, load: () => new Promise(() => {}) });
     for (let round = 0; round < 2; round++) {
       let failedCount = 0;
-      for (let i = 0; i < PROVIDER_WAITERS_MAX; i++) keys.refresh(true).catch(() => failedCount++);
+      for (let i = 0; i < PROVIDER_WAITERS_MAX; i++) keys.refresh(`token ${i}`).catch(() => failedCount++);
       await clock.advance(PROVIDER_WAIT_MS - 1);
       expect(failedCount).toBe(0);
       await clock.advance(1);
