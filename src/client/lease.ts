@@ -1,4 +1,4 @@
-import { timerDelay } from "../base/time/timers.ts";
+import { TIMER_MS_MAX, timerDelay } from "../base/time/timers.ts";
 import { markAsHandle } from "../base/handle.ts";
 import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions, QueuedOptions } from "./caller.ts";
@@ -135,7 +135,14 @@ export class Lease implements AsyncDisposable {
     clearTimeout(this.#timer);
     this.#failure = undefined;
     this.#untilMs = askedMs + ttl * 1000;
-    this.#timer = setTimeout(() => this.#end(gone(this.#failure)), timerDelay(this.#untilMs - performance.now()));
+    this.#awaitExpiry();
+  }
+
+  /** A timer waits for at most 24 days, so a longer TTL takes several. */
+  #awaitExpiry(): void {
+    const leftMs = this.#untilMs - performance.now();
+    const onDue = () => leftMs > TIMER_MS_MAX ? this.#awaitExpiry() : this.#end(gone(this.#failure));
+    this.#timer = setTimeout(onDue, timerDelay(leftMs));
   }
 
   async #keepAlive(): Promise<void> {
