@@ -200,18 +200,23 @@ test("a damaged base is not taken for expired because the log before it is remov
   await world.server.stop();
 });
 
-test("a clock that is a year ahead at the archiver's start removes no base", async () => {
-  const world = await BackupWorld.start(12, { baseIntervalMs: 5000, retentionMs: 3_600_000 });
+test.each([365, -365])("a clock that is %d days off at a start removes no base, then or later", async (days) => {
+  const world = await BackupWorld.start(12, { baseIntervalMs: 5000, retentionMs: 100_000 });
   await world.pass(15, 1);
-  const bases = world.names("base.json"), yearMs = 365 * 86_400_000;
+  const bases = world.names("base.json"), offMs = days * 86_400_000;
   expect(bases.length).toBeGreaterThan(1);
-  world.jumpClock(yearMs);
+  world.jumpClock(offMs);
   world.startArchiver();
   await world.pass(10, 1);
-  world.jumpClock(-yearMs);
+  world.jumpClock(-offMs);
   await world.pass(10, 1);
-  expect(world.names("base.json").length).toBeGreaterThan(bases.length);
+  world.startArchiver();
+  await world.pass(15, 1);
   expect(world.names("base.json")).toEqual(expect.arrayContaining(bases));
+  // The wrongly dated bases do not stop the retention either.
+  const all = world.names("base.json");
+  await world.pass(120, 1);
+  expect(world.names("base.json").filter((name) => all.includes(name))).toEqual([]);
   await world.archive(true);
   await world.expectNewest();
   await world.server.stop();

@@ -464,11 +464,11 @@ export class Archiver {
   }
 
   #removeExpired(timeline: Timeline): void {
-    const { log, retentionMs } = this.#options;
+    const { clock, log, retentionMs } = this.#options;
     if (this.#grace.postponesRemoval()) return;
     const cutoffMs = this.#ages.nowMs(this.#lastRunMs ?? 0) - retentionMs;
     this.#upkeep.start("removal", async () => {
-      await removeExpired(this.#archive, timeline, cutoffMs);
+      await removeExpired(this.#archive, timeline, cutoffMs, clock.wallMs());
       this.#survey.atMs = -Infinity;
     }, (error) => log.warn("failed to remove old backups", { "error": error.message }));
   }

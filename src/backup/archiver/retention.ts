@@ -18,15 +18,21 @@ import type { Timeline } from "../timeline.ts";
  * Deletes the timelines, bases and chunks that have expired by `cutoffMs`. `live` is the timeline being written. Call
  * this after a base of `live` was stored and read back. Rejects with ObjectsError and DamagedObjectError.
  */
-export async function removeExpired(archive: Archive, live: Timeline, cutoffMs: number): Promise<void> {
+export async function removeExpired(archive: Archive, live: Timeline, cutoffMs: number, nowMs: number): Promise<void> {
   await expireTimelines({ archive, live, cutoffMs, visited: new Set() }, live.name.cluster, false);
-  await trim(live, cutoffMs);
+  await trim(live, cutoffMs, nowMs);
 }
 
-/** Removes everything before the last base that is older than the cutoff, once that base has been read back. */
-async function trim(timeline: Timeline, cutoffMs: number): Promise<void> {
+/**
+ * Removes everything before the last base that is older than the cutoff, once that base has been read back. A base
+ * that is dated before an earlier one was stored while the clock was behind, so it does not count as old. But if the
+ * earlier one is dated after `nowMs`, the clock was ahead at that one.
+ */
+async function trim(timeline: Timeline, cutoffMs: number, nowMs: number): Promise<void> {
   const bases = await timeline.bases();
-  const first = bases.findLast(({ ms }) => ms <= cutoffMs);
+  const first = bases.findLast(({ ms }, i) =>
+    ms <= cutoffMs && !bases.slice(0, i).some((earlier) => earlier.ms > ms && earlier.ms <= nowMs)
+  );
   if (first === undefined || first === bases[0]) return;
   for (const piece of first.pieces) await timeline.readPiece(piece);
   const verified = `${timeline.name.folder}/verified/${indexText(first.index)}`;

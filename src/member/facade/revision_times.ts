@@ -66,7 +66,8 @@ const UNKNOWN = 0;
  * the second, and a change a week ago to a few minutes.
  *
  * The file is a sequence of notes. It is written periodically and never synced, so a crash loses a few seconds of
- * notes. Errors in the file never stop the member.
+ * notes. Errors in the file never stop the member. A stop appends a mark, which is a note of revision 0, so that the
+ * next start knows how long the notes have aged. Earlier releases take that mark for a torn end.
  */
 export class RevisionTimes {
   readonly #parts: RevisionTimesParts;
@@ -80,7 +81,7 @@ export class RevisionTimes {
   #started: Note | undefined;
   #canSave = true;
   readonly #ages: AgeClock;
-  /** The time of the file's last note at the start. */
+  /** The time of the file's last note or mark at the start. */
   #lastRunMs = 0;
 
   constructor(parts: RevisionTimesParts) {
@@ -106,7 +107,9 @@ export class RevisionTimes {
     this.#tasks.stop();
     if (this.#started !== undefined) this.#note();
     await this.#saving;
-    await this.#save();
+    // A process that has noted nothing leaves no trace of its clock, which may be wrong.
+    const lastRunMs = this.#notes.at(-1)?.steadyMs === undefined ? this.#lastRunMs : Infinity;
+    await this.#save(this.#started && { revision: 0, ms: Math.round(this.#ages.nowMs(lastRunMs)) });
   }
 
   /** Returns when a revision was written, in milliseconds since 1970, or 0 if that is unknown. */
@@ -178,14 +181,14 @@ export class RevisionTimes {
     this.#savedCount = 0;
   }
 
-  #save(): Promise<void> {
-    return this.#saving ??= this.#tryOnDisk(() => this.#write()).finally(() => this.#saving = undefined);
+  #save(mark?: RevisionTime): Promise<void> {
+    return this.#saving ??= this.#tryOnDisk(() => this.#write(mark)).finally(() => this.#saving = undefined);
   }
 
-  async #write(): Promise<void> {
+  async #write(mark: RevisionTime | undefined): Promise<void> {
     const { disk, path, whenDurable } = this.#parts;
     const from = this.#savedCount;
-    const notes = this.#notes.slice(from);
+    const notes = [...this.#notes.slice(from), ...mark ? [mark] : []];
     if (notes.length === 0) return;
     const written = from === 0 ? `${path}.tmp` : path;
     this.#savedCount = this.#notes.length;
@@ -209,9 +212,9 @@ export class RevisionTimes {
 
   async #load(): Promise<Note[]> {
     const { disk, path } = this.#parts;
-    const { notes, isWhole } = await readNotes(disk, path);
+    const { notes, isWhole, stoppedMs } = await readNotes(disk, path);
     this.#savedCount = isWhole ? notes.length : 0;
-    this.#lastRunMs = notes.findLast(({ ms }) => ms !== UNKNOWN)?.ms ?? 0;
+    this.#lastRunMs = Math.max(stoppedMs, notes.findLast(({ ms }) => ms !== UNKNOWN)?.ms ?? 0);
     // A revision is no older than those before it, also where the clock was set back between them.
     let latestMs = 0;
     return notes.map((note) => {
@@ -238,11 +241,15 @@ export async function newestRevisionTime(disk: Disk, path: string): Promise<Revi
   return (await readNotes(disk, path)).notes.findLast(({ ms }) => ms !== UNKNOWN);
 }
 
-/** Reads the valid notes of a file. `isWhole` is false if other bytes follow them. */
-async function readNotes(disk: Disk, path: string): Promise<{ notes: RevisionTime[]; isWhole: boolean }> {
+/** Reads the valid notes of a file. `isWhole` is false if other bytes follow them. `stoppedMs` is 0 without a mark. */
+async function readNotes(
+  disk: Disk,
+  path: string,
+): Promise<{ notes: RevisionTime[]; isWhole: boolean; stoppedMs: number }> {
   const bytes = await readSmallFile(disk, path) ?? EMPTY_BYTES;
   const notes = decode(bytes.subarray(0, REVISION_TIMES_MAX * NOTE_SIZE));
-  return { notes, isWhole: notes.length * NOTE_SIZE === bytes.length };
+  const rest = bytes.subarray(notes.length * NOTE_SIZE), [mark] = rest.length === NOTE_SIZE ? decode(rest, -1) : [];
+  return { notes, isWhole: rest.length === 0, stoppedMs: mark?.revision === 0 ? mark.ms : 0 };
 }
 
 /**
@@ -271,13 +278,13 @@ function encode(notes: readonly RevisionTime[]): Uint8Array {
 }
 
 /** Decodes notes up to the first invalid one, since a crash may have torn the end of the file. */
-function decode(bytes: Uint8Array): RevisionTime[] {
+function decode(bytes: Uint8Array, afterRevision: number = 0): RevisionTime[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const notes: RevisionTime[] = [];
   for (let at = 0; at + NOTE_SIZE <= bytes.length; at += NOTE_SIZE) {
     const revision = view.getFloat64(at, true);
     const ms = view.getFloat64(at + 8, true);
-    const isSound = Number.isSafeInteger(revision) && revision > (notes.at(-1)?.revision ?? 0) &&
+    const isSound = Number.isSafeInteger(revision) && revision > (notes.at(-1)?.revision ?? afterRevision) &&
       Number.isSafeInteger(ms) && ms >= 0;
     if (!isSound) break;
     notes.push({ revision, ms });

@@ -34,7 +34,7 @@ test("a short retention deletes only after its grace, which restarts neither ski
 
 test("the grace also passes for an archiver on standby", async () => {
   const { world, run } = await start();
-  await run(6);
+  await run(12);
   expect(await run(35, { ...SHORT, source: world.source(() => false) })).toBe(false);
   expect(await run(8)).toBe(true);
   await world.server.stop();
@@ -78,7 +78,7 @@ test.each([
 
 test("a smaller reduction applies at once if it is set, and may then be left to the default", async () => {
   const { world, run } = await startWithHistory(19);
-  expect(await run(2, DEFAULT)).toBe(false);
+  expect(await run(5, DEFAULT)).toBe(false);
   expect(await run(10, { ...DEFAULT, isRetentionSet: true })).toBe(true);
   await run(2, DEFAULT);
   expect(world.archiver.statistics.retentionWarning).toBeUndefined();

@@ -96,9 +96,9 @@ test.each([3_600_000, -3_600_000])("a step of the clock by %i ms makes no revisi
   const times = await startTimes(here);
   clock.wallMs = () => wallMs() + stepMs;
   await write(4, 5);
-  // The earlier process's revisions age from its last note on, and not at all while the clock is behind them.
-  expect([5, 15, 20, 30, 31].map((seconds) => times.revisionBefore(seconds * 1000)))
-    .toEqual([5, 4, 3, stepMs < 0 ? 0 : 2, 0]);
+  // The earlier process's revisions do not age while the clock is behind them.
+  expect([5, 15, 25, 35, 45].map((seconds) => times.revisionBefore(seconds * 1000)))
+    .toEqual(stepMs < 0 ? [5, 4, 0, 0, 0] : [5, 4, 3, 2, 0]);
   await clock.run(times.stop());
   // The step back is in the file too.
   if (stepMs < 0) clock.wallMs = wallMs;
