@@ -39,7 +39,9 @@ export function accessOptions(
   const provider = config.provider && openProvider(config.provider, clock, log);
   return {
     keyConditions: () => [...brokenFileConditions([signed?.keys, provider?.cas]), ...provider?.conditions() ?? []],
-    keyExpiries: () => bundleExpiry(provider?.cas),
+    // The file may be the system's bundle, in which some unused CA is always about to expire.
+    keyExpiries: () =>
+      bundleExpiry(provider?.cas).map(({ file, lastNotAfterMs }) => ({ file, notAfterMs: lastNotAfterMs! })),
     passwords: new SystemPasswords(passwordThreadsMax(cpuLimit(), memoryLimit())),
     bcryptCost: costOf(config.bcryptCost, log),
     tokenTtlMs: config.authTokenTtl * 1000 || undefined,

@@ -112,3 +112,17 @@ describe("an identity provider", () => {
     expect(refusal(issuer, audience, `--auth-oidc-ca-file=${file("bad.pem", "")}`)).toContain("no CA certificate");
   });
 });
+
+test("the OIDC CA file expires with its last CA", async () => {
+  const root = await Authority.create("root"), file = join(directory, "oidc-ca.crt");
+  const unused = await root.subordinate("unused", { validUntil: new Date(Date.now() - 1000) });
+  writeFileSync(file, unused.certificate + root.certificate);
+  const flags = [
+    "--auth-oidc-issuer=https://127.0.0.1:1",
+    "--auth-oidc-audience=keelson",
+    `--auth-oidc-ca-file=${file}`,
+  ];
+  const [expiry] = options(...flags).keyExpiries();
+  expect(expiry.file).toBe(file);
+  expect(expiry.notAfterMs).toBeGreaterThan(Date.now());
+});

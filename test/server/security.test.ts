@@ -76,7 +76,11 @@ test("what has no effect on a URL in cleartext is said", async () => {
 
 test("a peer certificate has an expiry only if a peer may verify it", async () => {
   const countOf = async (args: string[], ...peerUrls: string[]) =>
-    expiriesOf(await open(...args), configOf(...args), [{ peerUrls } as unknown as ClusterMember]).length;
+    new Set(
+      expiriesOf(await open(...args), configOf(...args), [{ peerUrls } as unknown as ClusterMember]).map(({ file }) =>
+        file
+      ),
+    ).size;
   const securePeers = "--listen-peer-urls=https://127.0.0.1:1", made = join(directory, "fixtures", "peer");
   expect(await countOf([securePeers, "--peer-auto-tls"], "https://b:2380")).toBe(0);
   const files = [`--peer-cert-file=${made}/cert.pem`, `--peer-key-file=${made}/key.pem`];

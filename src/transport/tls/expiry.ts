@@ -22,18 +22,15 @@ export function bundleExpiry(cas: WatchedFiles<CaBundle> | undefined): Expiry[] 
 }
 
 /**
- * Returns when a certificate file expires: with its leaf, or with an intermediate CA on the way to the root. Of two
- * certificates of one CA, the later one counts. A root does not, since the verifier uses its own copy.
+ * Returns when a certificate file expires: with its leaf, or with the intermediate CA that has signed it. A root does not
+ * count, since the verifier uses its own copy. Nor does a higher CA, which may be an unused, cross-signed copy of a root.
  */
 export function pairExpiry(pair: WatchedFiles<KeyPair> | undefined): Expiry[] {
   if (pair === undefined) return [];
   const [leaf, ...others] = certificatesIn(pair.current.certificate).map(readCertificateBody);
-  others.sort((a, b) => b.notAfterMs - a.notAfterMs);
-  const path = new Set([leaf]);
-  // A set also visits what is added meanwhile, and nothing twice, so CAs that sign each other cause no endless loop.
-  for (const { issuer } of path) {
-    const next = others.find(({ subject }) => equalBytes(subject, issuer));
-    if (next !== undefined && !equalBytes(next.subject, next.issuer)) path.add(next);
-  }
-  return [{ file: pair.paths[0], notAfterMs: Math.min(...[...path].map(({ notAfterMs }) => notAfterMs)) }];
+  const issuers = others.filter(({ subject, issuer }) =>
+    equalBytes(subject, leaf.issuer) && !equalBytes(subject, issuer)
+  );
+  const issuerEndMs = issuers.length === 0 ? Infinity : Math.max(...issuers.map(({ notAfterMs }) => notAfterMs));
+  return [{ file: pair.paths[0], notAfterMs: Math.min(leaf.notAfterMs, issuerEndMs) }];
 }

@@ -248,10 +248,9 @@ export class Security {
     return this.#filesFingerprint !== before;
   }
 
-  /** Returns the expiry of each file in use. A member never presents the client port's client certificate. */
+  /** Returns the expiry of each certificate file. */
   expiries(): Expiry[] {
-    const pairs = this.#endpoint === "peer" ? new Set([this.#server, this.#client]) : [this.#server];
-    return [...[...pairs].flatMap(pairExpiry), ...bundleExpiry(this.#caBundle)];
+    return [...[...new Set([this.#server, this.#client])].flatMap(pairExpiry), ...bundleExpiry(this.#caBundle)];
   }
 
   /** Returns warnings about the names of the current public certificate, if there is one. */

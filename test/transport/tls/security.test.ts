@@ -195,25 +195,23 @@ describe("the expiries", () => {
   const soon = new Date(Math.floor(Date.now() / 1000) * 1000 + 5 * 86_400_000);
   const endsOf = (security: Security) => new Map(security.expiries().map((one) => [one.file, one.notAfterMs]));
 
-  test("cover the peer port's three files, but not the client port's unused client certificate", async () => {
+  test("cover all three files", async () => {
     write("client", await authority.issue("client", { validUntil: soon }));
     const files = { clientCertificateFile: path("client.crt"), clientKeyFile: path("client.key") };
-    const security = open({ ...files, caFile: path("ca.crt") });
-    const ends = endsOf(new Security(security.options, log, "peer"));
+    const ends = endsOf(open({ ...files, caFile: path("ca.crt") }));
     expect([...ends.keys()]).toEqual([path("server.crt"), path("client.crt"), path("ca.crt")]);
     expect(ends.get(path("client.crt"))).toBe(soon.getTime());
-    expect([...endsOf(security).keys()]).toEqual([path("server.crt"), path("ca.crt")]);
   });
 
   test("count an intermediate CA that ends before its leaf", async () => {
-    const upper = await authority.subordinate("upper", { validUntil: soon });
-    write("server", await (await upper.subordinate("lower")).issue("server"));
+    write("server", await (await authority.subordinate("lower", { validUntil: soon })).issue("server"));
     expect(endsOf(open()).get(path("server.crt"))).toBe(soon.getTime());
   });
 
-  test("ignore the certificates in the file that are not on the path", async () => {
+  test("ignore a replaced intermediate, and a cross-signed copy of the root", async () => {
+    const other = await Authority.create("another root");
     const stale = await Promise.all(
-      ["lower", "unrelated"].map((one) => authority.subordinate(one, { validUntil: soon })),
+      ["lower", "an authority"].map((one) => other.subordinate(one, { validUntil: soon })),
     );
     const leaf = await (await authority.subordinate("lower")).issue("server");
     write("server", { ...leaf, certificate: leaf.certificate + stale.map((one) => one.certificate).join("") });

@@ -263,9 +263,12 @@ describe("keys", () => {
   test("are awaited by any number of tokens while a load runs, as at a start", async () => {
     const keys = new ProviderKeys({ clock, log, load: () => sleep(clock, 300).then(() => keySetOf(first)) });
     const waiting = Array.from({ length: 2 * PROVIDER_WAITERS_MAX }, (_, i) => keys.refresh(`token ${i}`));
-    expect((await clock.run(Promise.all(waiting))).every(({ length }) => length === 1)).toBe(true);
+    await clock.advance(300);
+    expect((await Promise.all(waiting)).every(({ length }) => length === 1)).toBe(true);
     // The pause has only just begun, and the next load must still end within the wait.
-    expect(await clock.run(keys.refresh("another"))).toHaveLength(1);
+    const next = keys.refresh("another");
+    await clock.advance(PROVIDER_WAIT_MS);
+    expect(await next).toHaveLength(1);
   });
 
   test("are awaited for a limited time if the provider is slow", async () => {
