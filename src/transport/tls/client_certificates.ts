@@ -34,7 +34,7 @@ export class ClientCertificates {
     { commonName, uris, dnsNames, serialNumber, notBeforeMs, notAfterMs }: Certificate,
   ): void {
     const name = (commonName || uris[0] || dnsNames[0] || `serial number ${serialNumber}`).slice(0, NAME_LENGTH_MAX);
-    if (notAfterMs > (this.#closed.get(name)?.notAfterMs ?? Infinity)) this.#closed.delete(name);
+    this.#forgetRenewed({ name, notAfterMs });
     if (notAfterMs - notBeforeMs > LIFETIME_MS_MIN) this.#open.set(remoteAddress, { name, notAfterMs });
   }
 
@@ -42,15 +42,17 @@ export class ClientCertificates {
     const use = this.#open.get(remoteAddress);
     this.#open.delete(remoteAddress);
     if (use === undefined || !isExpiring(use, nowMs) || this.#closed.size >= NAMES_MAX) return;
-    // In a rolling restart, the client with the renewed certificate connects before the old one disconnects.
-    const isRenewed = this.#open.values().some(({ name, notAfterMs }) =>
-      name === use.name && notAfterMs > use.notAfterMs
-    );
-    if (!isRenewed) this.#closed.set(use.name, { ...use, closedMs: nowMs });
+    this.#closed.set(use.name, { ...use, closedMs: nowMs });
+  }
+
+  #forgetRenewed({ name, notAfterMs }: CertificateUse): void {
+    if (notAfterMs > (this.#closed.get(name)?.notAfterMs ?? Infinity)) this.#closed.delete(name);
   }
 
   /** Returns the certificates in use that expire soon or have expired, one for each name. */
   expiring(nowMs: number): CertificateUse[] {
+    // In a rolling restart, the client with the renewed certificate connects before the old one disconnects.
+    for (const use of this.#open.values()) this.#forgetRenewed(use);
     for (const [name, { closedMs }] of this.#closed) {
       if (Math.abs(nowMs - closedMs) > MEMORY_MS) this.#closed.delete(name);
     }
