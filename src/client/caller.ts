@@ -283,7 +283,12 @@ export class Caller {
 
   /** Like `persist`, for a handle that has begun. It also outlasts a token function that fails for a while. */
   persistForHandle<Result>(call: () => Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
-    return this.persist(call, signal, isInterruption, new TokenOutage(this.#login));
+    return this.persist(call, signal, isInterruption, this.newTokenOutage());
+  }
+
+  /** @internal */
+  newTokenOutage(): TokenOutage {
+    return new TokenOutage(this.#login);
   }
 }
 

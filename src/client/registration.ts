@@ -102,7 +102,7 @@ export class Registration implements AsyncDisposable {
 
   async #keep(onError: RegisterOptions["onError"]): Promise<void> {
     const signal = AbortSignal.any([this.#released.signal, this.#caller.closed]);
-    while (!signal.aborted) {
+    for (let outage = this.#caller.newTokenOutage(); !signal.aborted;) {
       const written = this.#written;
       if (this.#isWritten) await this.#untilChanged(written.header);
       const leave = await this.#turns.enter("");
@@ -111,12 +111,14 @@ export class Registration implements AsyncDisposable {
         if (written !== this.#written) continue;
         this.#isWritten = false;
         await this.#write(written.value, { signal }).finally(leave);
+        outage = this.#caller.newTokenOutage();
       } catch (error) {
         if (signal.aborted) return;
         const isRefused = !isInterruption(error as EtcdError);
         // An exception of the callback must not end the registration.
         if (isRefused) queueMicrotask(() => onError?.(error as EtcdError));
-        await pause(isRefused ? REFUSED_RETRY_MS : OUTAGE_RETRY_MS, signal).catch(() => {});
+        const ownMs = isRefused ? REFUSED_RETRY_MS : OUTAGE_RETRY_MS;
+        await (outage.isBlamed(error as EtcdError) ? outage.pause(signal) : pause(ownMs, signal)).catch(() => {});
       } finally {
         leave();
       }

@@ -36,6 +36,11 @@ export class TokenOutage {
     return this.#countedMs < OUTAGE_MS_MAX;
   }
 
+  /** Whether the token function has caused `error`. A registration asks this, because it never gives up. */
+  isBlamed(error: EtcdError): boolean {
+    return this.#login.blamesFunction(error);
+  }
+
   /** Waits until the next attempt is due. Rejects with an EtcdError if `signal` is aborted or the client is closed. */
   pause(signal: AbortSignal | undefined): Promise<void> {
     return this.#login.pauseTogether(this.#backoff.next(), signal);

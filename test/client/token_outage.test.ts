@@ -1,8 +1,9 @@
 /** Handles whose token function fails for a while, on a simulated clock. */
 
 import { afterEach, beforeEach, expect, jest, test } from "bun:test";
-import { KV, WatchRequest, WatchResponse } from "../../src/client/messages/mod.ts";
+import { KV, LeaseGrantResponse, PutResponse, WatchRequest, WatchResponse } from "../../src/client/messages/mod.ts";
 import { Caller, type CallerOptions, EtcdError, type Transport } from "../../src/client/mod.ts";
+import { Registration } from "../../src/client/registration.ts";
 import type { CallListener } from "../../src/client/transport.ts";
 import { readWithRetries, Watch } from "../../src/client/watch.ts";
 
@@ -10,6 +11,10 @@ const INVALID = new EtcdError("UNAUTHENTICATED", "etcdserver: invalid auth token
 const DENIED = new EtcdError("PERMISSION_DENIED", "etcdserver: permission denied");
 const UNREACHABLE = new EtcdError("UNAVAILABLE", "connection refused", { isUnsent: true });
 const RANGE = { key: Uint8Array.of(97), range_end: new Uint8Array(0) };
+const RESPONSES: Record<string, Uint8Array> = {
+  LeaseGrant: LeaseGrantResponse.encode({ ID: 1n, TTL: 5n }),
+  Put: PutResponse.encode({ header: { revision: 1n } }),
+};
 
 /** A member that accepts one token. Each response takes a little longer than the previous one, up to 50 ms. */
 class Member implements Transport {
@@ -30,7 +35,7 @@ class Member implements Transport {
       if (!this.isReachable) return listener.onEnd(UNREACHABLE);
       const isRefused = token !== this.valid && !path.endsWith("Check");
       if (!path.endsWith("Watch")) {
-        if (!isRefused) listener.onMessage(new Uint8Array(0));
+        if (!isRefused) listener.onMessage(RESPONSES[path.split("/").at(-1)!] ?? new Uint8Array(0));
         return listener.onEnd(isRefused ? this.refusal : undefined);
       }
       const cancel_reason = `rpc error: code = Unauthenticated desc = ${this.refusal.message}`;
@@ -137,6 +142,27 @@ test.each([["throws", throwing, 1], ["is stale", () => "first", 4]])(
     expect(callCount).toBeWithin(3, 6 * callsPerRound + 1);
   },
 );
+
+test("registrations share their calls of a function that throws, and never give up", async () => {
+  await begin();
+  const opening = Promise.all(
+    Array.from({ length: 10 }, (_, i) => Registration.open(caller, Uint8Array.of(i), RANGE.key)),
+  );
+  await pass(500);
+  const registrations = await opening;
+  source = throwing;
+  member.expire();
+  await pass(80_000);
+  callCount = 0;
+  await pass(20_000);
+  expect(callCount).toBeWithin(3, 8);
+  source = healthy;
+  let putCount = 0;
+  const open = member.open.bind(member);
+  member.open = (path, ...rest) => (putCount += Number(path.endsWith("/Put")), open(path, ...rest));
+  await pass(5000);
+  expect(putCount).toBeGreaterThanOrEqual(registrations.length);
+});
 
 test("meanwhile, a request and a new watch fail at once, and start at once when the function has recovered", async () => {
   const loop = await begin();
