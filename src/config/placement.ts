@@ -68,7 +68,8 @@ export async function placeMember(
   const own = given ?? await findOwn(peers, isListed, machine);
   const doubt = given === undefined && isListed ? contradictionOf(own, peers, machine) : undefined;
   if (doubt !== undefined) {
-    // A member that has data does not wait, so that a host name that is always different delays no restart.
+    // A member that has data waits only if its host name is exactly another entry. A name that is merely similar may
+    // always differ from DNS, and must not delay every restart.
     const isExact = peers.some(({ host }) => host === machine.hostName);
     if (isPatient && (isExact || (await membersIn(dataDir)).length === 0)) throw new UnplacedError(doubt);
     settings.verdicts.log("warn", "following DNS, which contradicts the host name", { reason: doubt });
