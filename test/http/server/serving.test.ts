@@ -50,6 +50,20 @@ test("over TLS, it sends no SETTINGS to a client that waits for them, and serves
   probe.close();
 });
 
+test("over TLS, a gRPC call that comes with the preface is refused, and so is its connection", async () => {
+  const { ca, security } = await loopbackSecurity();
+  const urls = [{ ...tcpUrl(0), scheme: "https" as const }];
+  const opened = await ClientServer.open({ network: systemNetwork, urls, httpUrls: [], security });
+  opened.setOutage(AWAY);
+  server = await startDoors([], {}, urls, [], opened);
+  const eager = connect(`https://127.0.0.1:${server.port}`, { ca }), goaway = once(eager, "goaway");
+  const headers = { ":method": "POST", ":path": "/etcdserverpb.KV/Range", "content-type": "application/grpc" };
+  const call = eager.request(headers, { endStream: true });
+  await new Promise((resolve) => call.once("error", resolve));
+  expect([call.rstCode, (await goaway)[0]]).toEqual([constants.NGHTTP2_REFUSED_STREAM, 0]);
+  eager.close();
+});
+
 test("a member that cannot finish its start closes the connections that wait for it", async () => {
   const opened = await ClientServer.open({ network: systemNetwork, urls: [tcpUrl(0)], httpUrls: [] });
   const waiting = connect(`http://${opened.addresses[0].address}`).on("error", () => {});

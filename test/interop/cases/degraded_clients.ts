@@ -239,6 +239,7 @@ function commands(context: Context, kind: Variant["kind"], isBalanced: boolean):
     // It takes only one URL.
     ...isBalanced && { etcd3gw: [PYTHON_CLIENTS.path, python("gateway")] },
     keelson_grpc: [process.execPath, `${own}.ts`, "grpc"],
+    keelson_reads: [process.execPath, `${own}.ts`, "reads"],
     // etcd does not serve Connect.
     ...kind === "subject" && { keelson_fetch: [process.execPath, `${own}.ts`, "fetch"] },
     commands: ["bash", `${own}.sh`, context.settings.subject],

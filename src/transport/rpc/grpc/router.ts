@@ -61,7 +61,9 @@ export class GrpcRouter implements Application {
     }
     if (!this.#isServing(stream)) {
       stream.handler = RESPONDED;
-      return stream.reset(ErrorCode.REFUSED_STREAM);
+      stream.reset(ErrorCode.REFUSED_STREAM);
+      // A client with one URL would retry on this connection for ever. A new one may lead to another member.
+      return stream.drainConnection();
     }
     if (request.rejection !== undefined) return this.#reject(stream, request.rejection);
 
