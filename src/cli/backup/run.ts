@@ -34,7 +34,8 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   }
   const stop = new AbortController();
   const parent = flags.boolean("for-parent") ? new ParentMember(() => stop.abort()) : undefined;
-  const session = parent === undefined ? await openSession(invocation, { logsIn: false }) : undefined;
+  // The archiver reads the disk of one member, so it cannot move to another if that one is exhausted.
+  const session = parent ? undefined : await openSession(invocation, { logsIn: false, isDiagnosing: true });
   const source: BackupSource = parent ?? memberSource(session!);
   const log = parent?.log ?? await console.log();
   const dataDirectory = flags.string("data-dir");
