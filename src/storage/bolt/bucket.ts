@@ -73,16 +73,7 @@ export class BoltBucket {
 
   /** The greatest key; undefined in an empty bucket. */
   async lastKey(): Promise<Uint8Array | undefined> {
-    const reader = new PageReader(this.#source);
-    const node = this.inlineNode() ?? reader.node;
-    if (node === reader.node) await reader.open(this.rootPage);
-    for (let depth = 1; !node.isLeaf; depth++) {
-      if (depth > BOLT_DEPTH_MAX) throw node.error(`it is more than ${BOLT_DEPTH_MAX} levels below its bucket's root`);
-      node.requireTree(depth === 1);
-      node.child(node.count - 1);
-      await reader.open(node.childPage);
-    }
-    node.requireTree(true);
+    const node = await this.#descend((branch) => branch.count - 1);
     if (node.count === 0) return undefined;
     node.element(node.count - 1);
     return node.bytes.slice(node.keyStart, node.keyStart + node.keySize);
@@ -102,18 +93,24 @@ export class BoltBucket {
     return this.#inline === undefined ? undefined : inlineNode(this.#source.file.path, this.#inline);
   }
 
-  /** Returns the leaf that has this key, positioned at the key's element, or undefined if there is no such key. */
-  async #find(key: Uint8Array): Promise<Node | undefined> {
+  /** Returns the leaf that is reached by following the child that `choose` picks in each branch. */
+  async #descend(choose: (branch: Node) => number): Promise<Node> {
     const reader = new PageReader(this.#source);
     const node = this.inlineNode() ?? reader.node;
     if (node === reader.node) await reader.open(this.rootPage);
     for (let depth = 1; !node.isLeaf; depth++) {
       if (depth > BOLT_DEPTH_MAX) throw node.error(`it is more than ${BOLT_DEPTH_MAX} levels below its bucket's root`);
       node.requireTree(depth === 1);
-      node.child(childFor(node, key));
+      node.child(choose(node));
       await reader.open(node.childPage);
     }
     node.requireTree(true);
+    return node;
+  }
+
+  /** Returns the leaf that has this key, positioned at the key's element, or undefined if there is no such key. */
+  async #find(key: Uint8Array): Promise<Node | undefined> {
+    const node = await this.#descend((branch) => childFor(branch, key));
     const i = lowerBound(node, key);
     return i < node.count && node.compareKey(i, key) === 0 ? node : undefined;
   }
