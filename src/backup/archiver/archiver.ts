@@ -19,18 +19,9 @@ import { Discontinuity } from "./discontinuity.ts";
 import { BackupError, isDamage } from "../error.ts";
 import type { Origin } from "../format.ts";
 import { parseManifestName, timelineName } from "../names.ts";
-import {
-  type BaseParts,
-  completeBase,
-  completeLaterBase,
-  copyPathOf,
-  DECISION_MS,
-  type NewBase,
-  requireCurrent,
-  uploadBase,
-} from "./new_base.ts";
+import { type BaseParts, completeBase, completeLaterBase, copyPathOf, type NewBase, uploadBase } from "./new_base.ts";
 import { Lateness } from "./lateness.ts";
-import { Observer, type ObserverParts, type Poll } from "./observer.ts";
+import { DECISION_MS, Observer, type ObserverParts, type Poll } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
 import { removeExpired } from "./retention.ts";
 import { RetentionGrace, type RetentionGraceParts } from "./retention_grace.ts";
@@ -39,7 +30,7 @@ import { Rivals } from "./rivals.ts";
 import { Scrubber } from "./scrubber.ts";
 import { Standby } from "./standby.ts";
 import { type ArchiveParts, Timeline } from "../timeline.ts";
-import { Upkeep } from "./upkeep.ts";
+import { spaceLack, Upkeep } from "./upkeep.ts";
 import { Writer } from "./writer.ts";
 
 /** The number of `intervalMs` periods between checks of the archive. CHECK_MS caps the resulting time. */
@@ -367,8 +358,7 @@ export class Archiver {
     }
     // Wait for a running base upload, which uses the same local file for its copy of the database.
     await this.#upkeep.running;
-    const before = await this.#observer.observe(DECISION_MS);
-    requireCurrent(before);
+    const before = await this.#observer.observeCurrent();
     const { run } = before;
     run.holdIndex = before.status.appliedIndex;
     const random = this.#random ??= hex(entropy.fill(new Uint8Array(3)));
@@ -379,7 +369,10 @@ export class Archiver {
     );
     const reason = kind as Origin["reason"];
     const previousCluster = this.#observer.previousCluster || await this.#options.restoredFrom();
-    const { manifest: base, poll } = await uploadBase(this.#options, this.#observer, this.#upkeep, before, timeline, {
+    // Nothing is archived without this base, so the cause shows at once.
+    const lack = this.#upkeep.spaceWarning = await spaceLack(this.#options, before);
+    if (lack !== undefined) throw new BackupError(`${this.#options.workDirectory} ${lack.text}`);
+    const { manifest: base, poll } = await uploadBase(this.#options, this.#observer, before, timeline, {
       reason,
       previousCluster,
       history: await this.#options.recordedIncarnation?.(run.cluster),
@@ -450,13 +443,14 @@ export class Archiver {
       return;
     }
     const isOld = Math.abs(clock.wallMs() - base.ms) >= baseIntervalMs || base.name === this.#unpointedBase;
-    const isLogLarge = logSize > Math.max(baseLogSize, base.size);
-    const poll = this.#observer.last!;
-    // Another archiver may have stored the base for which this one lacked the space.
-    if (!(isOld || isLogLarge)) this.#upkeep.spaceWarning = undefined;
-    if (!(isOld || isLogLarge) || poll.run !== writer.run || clock.monotonicMs() < this.#nextBaseMs) return;
+    const poll = this.#observer.last!, nowMs = clock.monotonicMs();
+    const isDue = (isOld || logSize > Math.max(baseLogSize, base.size)) && nowMs >= this.#nextBaseMs;
+    // A lack of space is not a failure, so there is no pause: every round measures the disk again.
+    const lack = isDue ? await spaceLack(this.#options, poll) : undefined;
+    if (this.#upkeep.noteLack(lack, nowMs)) log.warn("cannot store a new base", { "error": lack!.text });
+    if (!isDue || lack !== undefined || poll.run !== writer.run) return;
     this.#upkeep.start("base", async () => {
-      this.#uploaded = await uploadBase(this.#options, this.#observer, this.#upkeep, poll, timeline, base.origin);
+      this.#uploaded = await uploadBase(this.#options, this.#observer, poll, timeline, base.origin);
     }, (error) => {
       this.#nextBaseMs = clock.monotonicMs() + BASE_PAUSE_MS;
       log.warn("failed to store a new base; the previous base and the WAL after it remain", { "error": error.message });

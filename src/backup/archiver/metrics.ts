@@ -22,7 +22,7 @@ export interface ArchiverMetrics {
   readonly sharedWith: readonly string[];
   /** Whether the last upload of a base, or the last removal of expired objects, has failed. */
   readonly isUpkeepFailing?: boolean;
-  /** This is set while the member's disk has no space for a base that is due. */
+  /** This is set while the member's disk has no space for a first base, or has long had none for a later one. */
   readonly spaceWarning?: Condition | undefined;
   /** This is set while the archiver waits before it applies a doubtful retention. */
   readonly retentionWarning?: Condition | undefined;

@@ -2,10 +2,8 @@
  * Creates a base: copies the member's database to a local file, identifies its last entry in the WAL, and uploads it.
  */
 
-import { condition } from "../../base/conditions/condition.ts";
 import { endRangesAt, recentRanges, type TermRange } from "../../cluster/membership/mod.ts";
 import { BASE_COPY_NAME } from "../../storage/data_directory.ts";
-import { baseReserve } from "../../storage/free_space.ts";
 import type { WalMetadata } from "../../storage/wal/mod.ts";
 import { readFacts, storePieces } from "../database_file.ts";
 import { BackupError } from "../error.ts";
@@ -15,14 +13,7 @@ import { basePointerName, folderOf, manifestName, pathFrom } from "../names.ts";
 import { basesFrom, pointTo, storePointer } from "../pointers.ts";
 import type { Observer, ObserverParts, Poll } from "./observer.ts";
 import { appliedOf, openCursor, type WalParts } from "./resume.ts";
-import type { Upkeep } from "./upkeep.ts";
 import type { Timeline } from "../timeline.ts";
-
-/**
- * How long the member may take to confirm with a quorum that it is up to date, when the archiver needs that for a
- * decision.
- */
-export const DECISION_MS = 10_000;
 
 export interface BaseParts extends ObserverParts, WalParts {
   /**
@@ -40,28 +31,19 @@ export interface NewBase {
 }
 
 /**
- * Copies the member's database and uploads it as a base backup, except for the manifest, which is returned. Rejects
- * with BackupError if the disk is too full, which it also records in `upkeep`, or if the member restarts or has no
- * quorum.
+ * Copies the member's database and uploads it as a base backup, except for the manifest, which is returned. Check
+ * `spaceLack` first. Rejects with BackupError if the member restarts or has no quorum.
  */
 export async function uploadBase(
   parts: BaseParts,
   observer: Observer,
-  upkeep: Upkeep,
   before: Poll,
   timeline: Timeline,
   origin: Omit<Origin, "ms"> & Partial<Origin>,
 ): Promise<NewBase> {
-  const { disk, source, workDirectory, walDirectory } = parts;
-  const path = copyPathOf(parts);
+  const { disk, source, workDirectory } = parts, path = copyPathOf(parts);
   await disk.makeDirectory(workDirectory);
   await disk.remove(path);
-  const space = await disk.space(workDirectory), freeBytes = space.freeSize;
-  const neededBytes = before.status.databaseSize + baseReserve(space, await disk.space(walDirectory));
-  upkeep.spaceWarning = freeBytes < neededBytes
-    ? condition("BACKUP_LACKS_SPACE", { neededBytes, freeBytes })
-    : undefined;
-  if (upkeep.spaceWarning !== undefined) throw new BackupError(`${workDirectory} ${upkeep.spaceWarning.text}`);
   // Opening the WAL fails if the data directory is another member's. Check that before anything large is copied.
   await (await openCursor(parts, before, Infinity)).close();
   const file = await disk.open(path, { write: true, create: true });
@@ -70,9 +52,8 @@ export async function uploadBase(
     const facts = await readFacts(file);
     const link = await linkAt(parts, await observer.observe(), facts.index, facts.term);
     // Poll again, to confirm that the member did not restart while its database and its WAL were read.
-    const poll = await observer.observe(DECISION_MS);
+    const poll = await observer.observeCurrent();
     if (poll.run !== before.run) throw new BackupError("the member restarted while its database was copied");
-    requireCurrent(poll);
     const current = poll.moment.note;
     const [, , ms] = current;
     const name = manifestName(timeline.name.folder, facts.index, ms);
@@ -120,11 +101,6 @@ export async function completeLaterBase(
 
 export function copyPathOf({ workDirectory }: BaseParts): string {
   return `${workDirectory}/${BASE_COPY_NAME}`;
-}
-
-/** Throws unless a quorum has confirmed the member's state, so that a partitioned member's stale state is not used. */
-export function requireCurrent({ status }: Poll): void {
-  if (!status.isCurrent) throw new BackupError("the member cannot confirm that it is up to date: it has no quorum");
 }
 
 /**

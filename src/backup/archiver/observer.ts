@@ -7,12 +7,18 @@
 import type { Clock } from "../../io/clock.ts";
 import { idText } from "../../cluster/membership/mod.ts";
 import { peekFacts } from "../database_file.ts";
+import { BackupError } from "../error.ts";
 import { HeldLog, type HeldLogParts } from "./held_log.ts";
 import { Notes, type Vouched } from "./notes.ts";
 import type { BackupSource, MemberStatus } from "./source.ts";
 
 /** How long a routine poll waits for the member to confirm with a quorum that it is up to date. */
 const CONFIRM_MS = 1000;
+/**
+ * How long the member may take to confirm with a quorum that it is up to date, when the archiver needs that for a
+ * decision.
+ */
+export const DECISION_MS = 10_000;
 /** A status that takes longer than this does not count as current: the cluster may have advanced meanwhile. */
 const RESPONSE_MS_MAX = 1500;
 
@@ -65,6 +71,13 @@ export class Observer {
     const polled = this.#polling.then(() => this.#poll(waitMs));
     this.#polling = polled.catch(() => {});
     return polled;
+  }
+
+  /** Polls the member, and rejects unless a quorum confirms its state, so that a partitioned member's is not used. */
+  async observeCurrent(): Promise<Poll> {
+    const poll = await this.observe(DECISION_MS);
+    if (poll.status.isCurrent) return poll;
+    throw new BackupError("the member cannot confirm that it is up to date: it has no quorum");
   }
 
   /**
