@@ -27,7 +27,8 @@ export const POD: Command = {
     examples: ["pod pre-upgrade --endpoints db-0:2379,db-1:2379,db-2:2379"],
     description: "Succeeds if the ready members are a quorum without any one of them, or if there is only one\n" +
       "member. It waits for that for at most 10 s or --command-timeout. Name each member once in\n" +
-      "--endpoints. Hosts that DNS does not know are ignored, and if it knows none, the check succeeds.",
+      "--endpoints. Hosts that DNS does not know are ignored, and if it knows none, the check succeeds.\n" +
+      "If KEELSON_MIN_UPTIME is a duration, a member counts as ready only after that uptime.",
     argumentCount: 0,
     run: async (invocation) => (await import("./quorum.ts")).checkUpgrade(invocation),
   }, {

@@ -7,9 +7,10 @@
 
 import { lookup } from "node:dns/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { parseDuration } from "../../base/text/duration.ts";
 import { quorumOf, toleranceOf } from "../../cluster/membership/mod.ts";
 import { type ClientSettings, type PeerView, peerViewOf, readPage, readSettings } from "../../connection/mod.ts";
-import { CommandError, failed, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, CommandError, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 
 const POLL_MS = 500;
 /** The default wait is longer than an election or a quick restart, and well within the usual grace period of 30 s. */
@@ -27,8 +28,10 @@ interface Verdict {
   readonly text: string;
 }
 
-export async function checkUpgrade(invocation: Invocation): Promise<void> {
-  const { flags, console } = invocation;
+export async function checkUpgrade({ flags, console }: Invocation): Promise<void> {
+  // This is not a flag, because the chart may run an older image, which would refuse one.
+  const uptimeMsMin = parseDuration(console.environment["KEELSON_MIN_UPTIME"] || "0");
+  if (uptimeMsMin === undefined) throw badArguments("KEELSON_MIN_UPTIME must be a duration, such as 40s");
   // Succeed before reading the settings if there are no pods. Argo CD also runs this hook before the first sync, when
   // not even the cluster secret exists.
   if (!(await Promise.all(flags.strings("endpoints").map(mayExist))).includes(true)) {
@@ -38,7 +41,7 @@ export async function checkUpgrade(invocation: Invocation): Promise<void> {
   const settings = await readSettings(flags, console).catch((error: unknown) => {
     throw error instanceof CommandError ? new CommandError(error.code, `${error.message}\n${REMEDY}`) : error;
   });
-  const { canSpare, text } = await awaitSpare(settings, () => judgeCluster(settings));
+  const { canSpare, text } = await awaitSpare(settings, () => judgeCluster(settings, uptimeMsMin));
   if (!canSpare) throw failed(`the cluster cannot spare a member: ${text}\n${REMEDY}`);
   console.out(`The upgrade may begin: ${text}.\n`);
 }
@@ -72,19 +75,20 @@ async function awaitSpare(settings: ClientSettings, judge: () => Promise<Verdict
 
 /**
  * Decides whether the cluster can spare a member. Only a voter that has caught up is ready. A learner counts as a
- * member that is not ready, so the replacement of a member must finish first.
+ * member that is not ready, so the replacement of a member must finish first. So does a member that has been up
+ * for less than `uptimeMsMin`: its pod is not ready yet, and Kubernetes 1.37 replaces all such pods at once.
  */
-async function judgeCluster(settings: ClientSettings): Promise<Verdict> {
+async function judgeCluster(settings: ClientSettings, uptimeMsMin: number): Promise<Verdict> {
   const problems: string[] = [], views = new Map<bigint, PeerView>();
   await Promise.all(settings.endpoints.map(async (endpoint) => {
     if (!await mayExist(endpoint)) return;
     const page = await readPage(settings, endpoint, "/readyz");
-    if ("problem" in page) {
-      problems.push(`\n  ${endpoint}: ${/^\[-\](.*)/m.exec(page.body ?? "")?.[1] ?? page.problem}`);
-      return;
-    }
+    const note = (problem: string): void => void problems.push(`\n  ${endpoint}: ${problem}`);
+    if ("problem" in page) return note(/^\[-\](.*)/m.exec(page.body ?? "")?.[1] ?? page.problem);
     const view = await readPeers(settings, endpoint);
-    if (view === undefined) problems.push(`\n  ${endpoint}: is ready, but its /metrics do not list its peers`);
+    if (view === undefined) note("is ready, but its /metrics do not list its peers");
+    // The uptime can be slightly negative, because the Date header has whole seconds.
+    else if (Math.max(0, view.connections.uptimeMs ?? Infinity) < uptimeMsMin) note("has started too recently");
     else views.set(view.id, view);
   }));
   const ready = [...views.values()], memberCount = Math.max(0, ...ready.map((view) => view.memberCount));

@@ -13,13 +13,22 @@ export const podQuorum: Case = {
   async run(context) {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);
     const [first, second, third] = cluster.members;
-    const run = async (command: string, members: readonly Member[], limit: string): Promise<string> => {
+    const run = async (
+      command: string,
+      members: readonly Member[],
+      limit: string,
+      uptime = "",
+    ): Promise<string> => {
       const flags = [`--endpoints=${members.map(({ url }) => url)}`, `--command-timeout=${limit}`];
-      const { code, stdout, stderr } = await context.attempt(["pod", command, ...flags]);
+      const environment = { KEELSON_MIN_UPTIME: uptime };
+      const { code, stdout, stderr } = await context.attempt(["pod", command, ...flags], { environment });
       return `${code} ${stdout}${stderr}`;
     };
     await gateway(first.url, "maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: "1" });
     match(await run("pre-upgrade", cluster.members, "30s"), /^0 The upgrade may begin: 3 of 3 members are ready/);
+    match(await run("pre-upgrade", cluster.members, "1ms", "1h"), /^1 .*has started too recently/s);
+    match(await run("pre-upgrade", cluster.members, "1ms", "soon"), /KEELSON_MIN_UPTIME must be a duration/);
+    match(await run("pre-upgrade", cluster.members, "30s", "3s"), /^0 .* 3 of 3 members are ready/);
     await gateway(first.url, "maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE", memberID: "1" });
     await gateway(first.url, "auth/user/add", { name: "root", password: "root" });
     await gateway(first.url, "auth/user/grant", { user: "root", role: "root" });

@@ -67,13 +67,10 @@ Renders the Unix time at which voters' pods were last deleted, or nothing.
   {{- /* An update replaces pods from the highest down, and waits for each. So it overlooks only those below a ready one. */ -}}
   {{- $unready := list -}}
   {{- $overlooked := list -}}
-  {{- /* A voter may serve while its pod waits out the readiness delay. Kubernetes 1.37 replaces all such pods at once. */ -}}
-  {{- $starting := list -}}
   {{- range $ordinal := until $oldReplicas -}}
     {{- $pod := printf "%s-%d" $name $ordinal -}}
     {{- $isReady := false -}}
-    {{- $status := lookup "v1" "Pod" $.Release.Namespace $pod | dig "status" dict -}}
-    {{- range $status.conditions -}}
+    {{- range lookup "v1" "Pod" $.Release.Namespace $pod | dig "status" "conditions" list -}}
       {{- if and (eq .type "Ready") (eq .status "True") }}{{ $isReady = true }}{{ end -}}
     {{- end -}}
     {{- if $isReady -}}
@@ -82,7 +79,6 @@ Renders the Unix time at which voters' pods were last deleted, or nothing.
       {{- $overlooked = $unready -}}
     {{- else -}}
       {{- $unready = append $unready $pod -}}
-      {{- if and (lt $ordinal $oldSize) (eq (toString $status.phase) "Running") }}{{ $starting = append $starting $pod }}{{ end -}}
     {{- end -}}
   {{- end -}}
 
@@ -99,9 +95,6 @@ Renders the Unix time at which voters' pods were last deleted, or nothing.
   {{- end -}}
 
   {{- if include "keelson.restartsPods" $ -}}
-    {{- if and (lt (len $unready) $oldReplicas) (gt (len $starting) (div (sub $voters 1) 2)) -}}
-      {{- $overlooked = $unready -}}
-    {{- end -}}
     {{- if and $overlooked (ge (len $overlooked) (div (sub $voters 1) 2)) -}}
       {{- fail (printf "This upgrade would restart a pod that the quorum needs. Not ready: %s. Wait, or if this upgrade is the repair, do it in stages. 1: upgrade with updateStrategy=OnDelete. 2: delete the pods that are not ready, and wait for their replacements. 3: upgrade with updateStrategy=RollingUpdate." (join ", " $overlooked)) -}}
     {{- end -}}

@@ -99,7 +99,7 @@ spec:
         dial its old address while DNS caches that, usually for 30 s. If all pods were replaced within that time, none
         would reach another.
         */}}
-        initialDelaySeconds: 35
+        initialDelaySeconds: {{ include "keelson.pauseSeconds" . }}
         periodSeconds: {{ $readiness.periodSeconds | default $election }}
         timeoutSeconds: {{ $readiness.timeoutSeconds | default $election }}
         failureThreshold: {{ $readiness.failureThreshold | default 2 }}
@@ -160,6 +160,10 @@ spec:
   {{- if and $isOpenShift (eq (get $context $key | int) 65534) }}{{ $context = omit $context $key }}{{ end -}}
 {{- end -}}
 {{- toYaml $context -}}
+{{- end -}}
+
+{{- define "keelson.pauseSeconds" -}}
+35
 {{- end -}}
 
 {{/*

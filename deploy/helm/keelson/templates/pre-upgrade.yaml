@@ -12,7 +12,14 @@ ServiceAccount may hold the pull secret, so it has the members' new one if that 
   {{- $host := printf "%s-%d.%s" (include "keelson.name" $) . (include "keelson.peers" $) }}
   {{- $endpoints = append $endpoints (printf "%s://%s:2379" (ternary "http" "https" ($.Values.insecure | default false)) $host) }}
 {{- end }}
-{{- $args := list "pod" "pre-upgrade" "--command-timeout=30s" (printf "--endpoints=%s" (join "," $endpoints)) }}
+{{- /*
+A member serves while its pod waits out the readiness delay, and Kubernetes 1.37 replaces all unready pods at once. So a
+member counts only after that delay, one more probe, and 4 s for the kubelet's report. The limit keeps the Job's deadline.
+*/}}
+{{- $probe := (first (include "keelson.pod" . | fromYaml).spec.containers).readinessProbe }}
+{{- $readySeconds := add $probe.initialDelaySeconds $probe.periodSeconds 4 | min 150 }}
+{{- $timeout := printf "--command-timeout=%ds" (add $readySeconds 10) }}
+{{- $args := list "pod" "pre-upgrade" $timeout (printf "--endpoints=%s" (join "," $endpoints)) }}
 {{- $volumes := list }}
 {{- $mounts := list }}
 {{- if not .Values.insecure }}
@@ -28,7 +35,9 @@ ServiceAccount may hold the pull secret, so it has the members' new one if that 
 {{- end }}
 {{- $overrides := dict "volumes" $volumes "serviceAccountName" $account }}
 {{- $pod := include "keelson.jobPod" (dict "root" . "role" "pre-upgrade" "args" $args "overrides" $overrides) | fromYaml }}
-{{- $container := omit (first $pod.spec.containers) "env" "envFrom" }}
+{{- $container := omit (first $pod.spec.containers) "envFrom" }}
+{{- /* An image up to 0.9.0 ignores this variable. */}}
+{{- $_ := set $container "env" (list (dict "name" "KEELSON_MIN_UPTIME" "value" (printf "%ds" $readySeconds))) }}
 {{- $_ := set $container "volumeMounts" $mounts }}
 {{- /* A cluster with space for three large members need not have it for a fourth. */}}
 {{- $_ := set $container "resources" (dict "requests" (dict "cpu" "100m" "memory" "256Mi") "limits" (dict "cpu" "500m" "memory" "256Mi")) }}

@@ -21,7 +21,13 @@ spec:
   serviceName: {{ include "keelson.name" . }}-peers
   # No member is ready before the others run.
   podManagementPolicy: Parallel
-  # There is no minReadySeconds. Kubernetes 1.37 would delete at once all old pods that have been ready for less time.
+  {{- $template := include "keelson.pausedPod" . }}
+  {{- $probe := (first (fromYaml $template).spec.containers).readinessProbe }}
+  {{- if and (not $probe.initialDelaySeconds) (gt (include "keelson.replicas" . | int) 1) }}
+  # This is the pause only for pods that lack the readiness delay, after scaling from one. The upgrade that adds the delay
+  # removes it, because Kubernetes 1.37 deletes at once all old pods that have been ready for less time.
+  minReadySeconds: {{ include "keelson.pauseSeconds" . }}
+  {{- end }}
   {{- if eq (.Values.updateStrategy | default "") "OnDelete" }}
   updateStrategy: { type: OnDelete }
   {{- else }}
@@ -30,7 +36,7 @@ spec:
   {{- end }}
   selector:
     matchLabels: {{- include "keelson.selector" . | nindent 6 }}
-  template: {{- include "keelson.pausedPod" . | nindent 4 }}
+  template: {{- $template | nindent 4 }}
   # This list is atomic, so it states the defaults that the API server would add: volumeMode and status.
   volumeClaimTemplates:
     - apiVersion: v1
