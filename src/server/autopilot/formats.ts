@@ -1,6 +1,7 @@
 /** Validation of what the autopilot reads: the reports of peers, and its own record on disk (both frozen). */
 
 import * as v from "valibot";
+import { attempt } from "../../base/errors/attempt.ts";
 import type { ArchivedTimeline, Report } from "../../cluster/autopilot/mod.ts";
 import {
   type FailoverLog,
@@ -118,17 +119,9 @@ export function parseRecord(text: string): DiskRecord | undefined {
 }
 
 function parse<Schema extends v.GenericSchema>(schema: Schema, text: string): v.InferOutput<Schema> | undefined {
-  try {
-    return v.parse(schema, JSON.parse(text));
-  } catch {
-    return undefined;
-  }
+  return attempt(() => v.parse(schema, JSON.parse(text)));
 }
 
 function isPeerUrl(text: string): boolean {
-  try {
-    return parseUrls([text])[0].path === "";
-  } catch {
-    return false;
-  }
+  return attempt(() => parseUrls([text])[0].path) === "";
 }

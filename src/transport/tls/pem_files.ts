@@ -2,6 +2,7 @@
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
+import { attempt } from "../../base/errors/attempt.ts";
 import type { Logger } from "../../io/log.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { type OnBroken, WatchedFiles } from "../../io/watched/mod.ts";
@@ -42,13 +43,9 @@ export function watchKeyPair(
     if (first === undefined) {
       throw new PemError(`tls: failed to find any PEM data in certificate input (${certificatePath})`);
     }
-    let isOfKey: boolean;
-    try {
-      isOfKey = new X509Certificate(first).checkPrivateKey(createPrivateKey(key));
-    } catch {
-      // The runtime's error is discarded, because its message may quote the key.
-      throw new PemError(`tls: failed to parse private key (${keyPath})`);
-    }
+    // The runtime's error is discarded, because its message may quote the key.
+    const isOfKey = attempt(() => new X509Certificate(first).checkPrivateKey(createPrivateKey(key)));
+    if (isOfKey === undefined) throw new PemError(`tls: failed to parse private key (${keyPath})`);
     if (!isOfKey) throw new PemError(`tls: private key does not match public key (${keyPath}, ${certificatePath})`);
     checkUsable({ cert: certificate, key }, certificatePath);
     return { certificate, key, own: readCertificate(first) };

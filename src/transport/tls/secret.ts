@@ -9,6 +9,7 @@
 
 import { createHash, randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
+import { attempt } from "../../base/errors/attempt.ts";
 import { type OnBroken, WatchedFiles } from "../../io/watched/mod.ts";
 
 const PREFIX = "keelson1-";
@@ -78,13 +79,9 @@ export function watchSecrets(path: string, onBroken: OnBroken, inUse?: Secrets):
  * Returns a warning if the file is world-readable. Group access is allowed, since Kubernetes grants access that way.
  */
 export function exposureOf(path: string): string | undefined {
-  try {
-    const stats = statSync(path);
-    if (process.platform === "win32" || !stats.isFile() || (stats.mode & 0o004) === 0) return undefined;
-  } catch {
-    // The error is ignored here, because it is reported when the file is read.
-    return undefined;
-  }
+  // An error is ignored here, because it is reported when the file is read.
+  const stats = attempt(() => statSync(path));
+  if (process.platform === "win32" || !stats?.isFile() || (stats.mode & 0o004) === 0) return undefined;
   return `other users can read the secret file, which gives full control of the cluster: run chmod 600 ${path}`;
 }
 

@@ -9,6 +9,7 @@ import { statSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { domainToASCII } from "node:url";
+import { attempt } from "../../base/errors/attempt.ts";
 import { isWildcardHost } from "../../base/addresses.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { type Condition, conditionOf } from "../../base/conditions/condition.ts";
@@ -77,7 +78,7 @@ export class SecretCredentials {
     this.#role = role;
     this.#log = log;
     // A pipe, as in `--secret-file <(command)`, can be read only once.
-    if (role !== "caller" && isSpecialFile(identity.file)) {
+    if (role !== "caller" && attempt(() => statSync(identity.file).isFile()) === false) {
       throw new Error(`--secret-file ${identity.file}: must be a regular file, because a member reads it again`);
     }
     this.#secrets = watchSecrets(identity.file, ([path], error) => {
@@ -181,15 +182,6 @@ export class SecretCredentials {
   }
 }
 
-function isSpecialFile(path: string): boolean {
-  try {
-    return !statSync(path).isFile();
-  } catch {
-    // The error is ignored here, because it is reported when the file is read.
-    return false;
-  }
-}
-
 /** Returns the hosts in the form that SANs require: ASCII, without an IPv6 zone or a trailing dot. */
 function subjectNames(hosts: readonly string[]): string[] {
   const names = hosts.filter(Boolean).flatMap((host) => isWildcardHost(host) ? machineNames() : [host])
@@ -198,10 +190,7 @@ function subjectNames(hosts: readonly string[]): string[] {
 }
 
 function machineNames(): string[] {
-  try {
-    return [hostname(), ...Object.values(networkInterfaces()).flatMap((list = []) => list.map((a) => a.address))];
-  } catch {
-    // Listing the interfaces needs a netlink socket, which systemd's RestrictAddressFamilies= may forbid.
-    return [hostname()];
-  }
+  // Listing the interfaces needs a netlink socket, which systemd's RestrictAddressFamilies= may forbid.
+  const interfaces = Object.values(attempt(networkInterfaces) ?? {});
+  return [hostname(), ...interfaces.flatMap((list = []) => list.map(({ address }) => address))];
 }

@@ -1,3 +1,4 @@
+import { attempt } from "../../base/errors/attempt.ts";
 import { assert } from "../../base/assert.ts";
 import type { Condition } from "../../base/conditions/condition.ts";
 import type { Logger } from "../../io/log.ts";
@@ -363,7 +364,7 @@ export class Security {
     // A reset is logged only at debug level, since port scanners and load balancers' health checks connect and send
     // nothing.
     const isSilent = reason.code === "ECONNRESET";
-    const shown = certificateOf(reason);
+    const shown = attempt(() => reason.certificate && readCertificate(reason.certificate));
     const error = refusalText(reason);
     const isForeign = this.#derived !== undefined && /unknown authority|bad certificate/.test(error);
     this.#log[isSilent ? "debug" : "warn"](`rejected connection on ${this.#endpoint} endpoint`, {
@@ -381,12 +382,3 @@ export class Security {
 const OTHER_SECRET = "the other side has a different secret, or a certificate that is not for this port";
 
 const NOTHING_REVOKED: ReadonlySet<string> = new Set();
-
-/** Returns the certificate that the other side presented, if it can be parsed. */
-function certificateOf({ certificate }: TlsError): Certificate | undefined {
-  try {
-    return certificate && readCertificate(certificate);
-  } catch {
-    return undefined;
-  }
-}
