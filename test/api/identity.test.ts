@@ -274,7 +274,8 @@ describe("a new watcher on a stream whose token has expired", () => {
   }
 
   beforeEach(() => {
-    const current = readKeySet(keySetOf(key)), keys = { current, hasFailed: false, refresh: async () => current };
+    const current = readKeySet(keySetOf(key)),
+      keys = { current, hasFailed: false, isNew: () => false, refresh: async () => current };
     const names = { usernameClaim: "sub", usernamePrefix: "oidc:", groupsClaim: "groups", groupsPrefix: "oidc-group:" };
     const rules = { issuer: ISSUER, audiences: ["keelson"], ...names };
     providerTokens = new IssuedTokens(rules, keys, clock, new RecordingLog());

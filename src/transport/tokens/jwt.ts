@@ -40,12 +40,8 @@ export class JwtTokens implements SignedTokens {
 
   async verify(token: string): Promise<TokenClaims | undefined> {
     const keys = this.#currentKeys();
-    let payload;
-    try {
-      payload = await verifyToken(token, keys.verify, { currentDate: new Date(this.#clock.wallMs()) });
-    } catch {
-      return undefined;
-    }
+    const options = { currentDate: new Date(this.#clock.wallMs()) };
+    const payload = await verifyToken(token, keys.verify, options).catch(() => undefined);
     if (payload === undefined) return undefined;
     const { username, revision, exp, keelson: binding } = payload;
     if (typeof username !== "string" || typeof revision !== "number" || !(revision >= 0)) return undefined;

@@ -30,14 +30,14 @@ export interface ProviderRules {
 /** Tokens of an OpenID Connect provider, or of any other signer of JWTs with an issuer, an audience and an expiry. */
 export class IssuedTokens implements ProviderTokens {
   readonly #rules: ProviderRules;
-  readonly #keys: Pick<ProviderKeys, "current" | "refresh" | "hasFailed">;
+  readonly #keys: Pick<ProviderKeys, "current" | "isNew" | "refresh" | "hasFailed">;
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #known = new KnownTokens<Person>();
 
   constructor(
     rules: ProviderRules,
-    keys: Pick<ProviderKeys, "current" | "refresh" | "hasFailed">,
+    keys: Pick<ProviderKeys, "current" | "isNew" | "refresh" | "hasFailed">,
     clock: Clock,
     log: Logger,
   ) {
@@ -64,7 +64,7 @@ export class IssuedTokens implements ProviderTokens {
       let payload = await this.#read(token, before);
       // The provider may have begun to sign with a new key. No key would make an expired token valid.
       const { kid } = decodeProtectedHeader(token), isExpired = exp * 1000 + PROVIDER_LEEWAY_MS <= this.#clock.wallMs();
-      const hasNewKey = kid !== undefined && !isExpired && !this.#keys.current.some(({ id }) => id === kid);
+      const hasNewKey = kid !== undefined && !isExpired && this.#keys.isNew(kid);
       const keys = payload === undefined ? await this.#keys.refresh(hasNewKey ? token : undefined) : before;
       if (keys !== before) payload = await this.#read(token, keys);
       if (payload === undefined && this.#keys.hasFailed) throw new ProviderUnavailableError();

@@ -31,6 +31,8 @@ export class ProviderKeys {
   readonly #parts: ProviderKeysParts;
   #text = "";
   #keys: readonly VerificationKey[] = [];
+  /** The keys before the last change. */
+  #previous: readonly VerificationKey[] = [];
   #isLoading = false;
   /** Each function resumes one call of `refresh`. */
   readonly #waiters = new Set<() => void>();
@@ -60,6 +62,11 @@ export class ProviderKeys {
   /** The current keys. It returns the same array until they change. */
   get current(): readonly VerificationKey[] {
     return this.#keys;
+  }
+
+  /** Whether a key ID is neither current nor withdrawn. */
+  isNew(keyId: string): boolean {
+    return ![...this.#keys, ...this.#previous].some(({ id }) => id === keyId);
   }
 
   /**
@@ -100,7 +107,7 @@ export class ProviderKeys {
     try {
       const text = await load();
       if (text !== this.#text || this.#hasFailed) {
-        if (text !== this.#text) this.#keys = readKeySet(text);
+        if (text !== this.#text) [this.#previous, this.#keys] = [this.#keys, readKeySet(text)];
         this.#text = text;
         log.info("loaded the OIDC signing keys", { "key-ids": this.#keys.map(({ id }) => id) });
       }

@@ -260,6 +260,14 @@ describe("keys", () => {
     expect([person!.usernames, others.filter(Boolean), loads]).toEqual([["oidc:ann"], [], 2]);
   });
 
+  test("are not awaited by a token of a key that has been withdrawn", async () => {
+    const tokens = open();
+    await clock.settle();
+    published = keySetOf(second);
+    await clock.advance(PROVIDER_KEYS_AGE_MS);
+    expect([await tokens.verify(await issue({ exp: 2 ** 32 }, first)), loads]).toEqual([undefined, 2]);
+  });
+
   test("are awaited by any number of tokens while a load runs, as at a start", async () => {
     const keys = new ProviderKeys({ clock, log, load: () => sleep(clock, 300).then(() => keySetOf(first)) });
     const waiting = Array.from({ length: 2 * PROVIDER_WAITERS_MAX }, (_, i) => keys.refresh(`token ${i}`));
