@@ -150,12 +150,13 @@ export class RevisionTimes {
   }
 
   /**
-   * Corrects this process's notes if the clock has gone back soon after the start. Otherwise their times would lie in
-   * the future, and after a restart no later revision would age until then.
+   * Corrects this process's notes if the clock is set soon after the start. A note with a wrong time would be chosen
+   * for a rollback to that time.
    */
   #followCorrection(): void {
     const { ms, steadyMs } = this.#now(), offsetMs = ms - steadyMs!;
-    if (!this.#ages.isSettling || this.#started!.ms - this.#started!.steadyMs! - offsetMs < STEP_MS_MIN) return;
+    const stepMs = offsetMs - (this.#started!.ms - this.#started!.steadyMs!);
+    if (!this.#ages.isSettling || Math.abs(stepMs) < STEP_MS_MIN) return;
     const corrected = (note: Note): Note => ({ ...note, ms: Math.round(note.steadyMs! + offsetMs) });
     this.#notes = this.#notes.map((note) => note.steadyMs === undefined ? note : corrected(note));
     this.#started = corrected(this.#started!);
@@ -211,15 +212,17 @@ export class RevisionTimes {
   }
 
   async #load(): Promise<Note[]> {
-    const { disk, path } = this.#parts;
+    const { clock, disk, path } = this.#parts;
     const { notes, isWhole, stoppedMs } = await readNotes(disk, path);
     this.#savedCount = isWhole ? notes.length : 0;
     this.#lastRunMs = Math.max(stoppedMs, notes.findLast(({ ms }) => ms !== UNKNOWN)?.ms ?? 0);
-    // A revision is no older than those before it, also where the clock was set back between them.
+    // A revision is no older than those before it, also where the clock was set back between them. But a time
+    // in the future is from a clock that was ahead, and must not keep all later revisions young.
+    const nowMs = clock.wallMs();
     let latestMs = 0;
     return notes.map((note) => {
-      latestMs = Math.max(latestMs, note.ms);
-      return note.ms === UNKNOWN ? note : { ...note, latestMs };
+      if (note.ms === UNKNOWN || note.ms > nowMs + STEP_MS_MIN) return note;
+      return { ...note, latestMs: latestMs = Math.max(latestMs, note.ms) };
     });
   }
 

@@ -145,3 +145,21 @@ test("downtime counts as age ten minutes after a start", async () => {
   expect(times.revisionBefore(60 * MINUTE_MS)).toBe(here.revision);
   await here.clock.run(times.stop());
 });
+
+test("a run whose clock was never corrected does not keep later revisions young", async () => {
+  const here = world(), ageMs = 12 * MINUTE_MS;
+  here.clock.wallOffsetMs = YEAR_MS;
+  await live(here, 2, ageMs);
+  here.clock.wallOffsetMs = 0;
+  for (let restart = 0; restart < 4; restart++) await live(here, 5, ageMs);
+  expect(await live(here, 5, ageMs)).toBeGreaterThanOrEqual(here.revision - 13);
+});
+
+test("a time before a start with a late clock still gives the revision of that time", async () => {
+  const here = world();
+  await live(here, 3, YEAR_MS);
+  const ms = here.clock.wallMs(), { revision } = here;
+  here.clock.wallOffsetMs = -86_400_000;
+  await live(here, 1, YEAR_MS, () => here.clock.wallOffsetMs = 0);
+  expect((await startTimes(here)).around(ms).before?.revision).toBe(revision);
+});
