@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { backupUrl } from "../../config/mod.ts";
 import type { Objects } from "../../io/objects.ts";
 import { AzureObjects, DirectoryObjects, S3Objects, SealedObjects } from "../../io/stores/mod.ts";
-import { systemDisk } from "../../io/system/mod.ts";
+import { copyOwner, systemDisk } from "../../io/system/mod.ts";
 import { badArguments, failed, readInput } from "../../terminal/command_line/mod.ts";
 
 const KEY_SIZE = 32;
@@ -24,8 +24,13 @@ export function openObjects(
     ? new S3Objects(address, environment, { onRetry })
     : address.startsWith("azblob:")
     ? new AzureObjects(address, environment, { onRetry })
-    : new DirectoryObjects(systemDisk, resolve(fileURLToPath(address)), randomUUID());
+    : new DirectoryObjects(systemDisk, resolve(fileURLToPath(address)), randomUUID(), shareVerified);
   return keyFile === "" ? objects : new SealedObjects(objects, readKey(keyFile));
+}
+
+/** An operator may run `backup verify` as root, and the archiver must still be able to list and remove its records. */
+async function shareVerified(parent: string, folder: string): Promise<void> {
+  if (folder.endsWith("/verified")) await copyOwner(parent, folder);
 }
 
 function readKey(path: string): Uint8Array {

@@ -9,15 +9,20 @@ import { type Objects, ObjectsError, type StoredObject } from "../objects.ts";
 
 const PART_PREFIX = ".part-";
 
+/** Called when `folder` has been created in `parent`. */
+type OnFolder = (parent: string, folder: string) => Promise<void>;
+
 export class DirectoryObjects implements Objects {
   readonly address: string;
   readonly #disk: Disk;
   readonly #root: string;
   /** An ID that is unique among all writers. A process ID would not do, because it is the same in every container. */
   readonly #writer: string;
+  readonly #onFolder: OnFolder | undefined;
   #partCount = 0;
 
-  constructor(disk: Disk, root: string, writer: string) {
+  constructor(disk: Disk, root: string, writer: string, onFolder?: OnFolder) {
+    this.#onFolder = onFolder;
     this.address = `file://${root}`;
     this.#disk = disk;
     this.#root = root;
@@ -131,7 +136,9 @@ export class DirectoryObjects implements Objects {
     for (let at = path; !await this.#exists(at); at = at.slice(0, at.lastIndexOf("/"))) missing.unshift(at);
     for (const directory of missing) {
       await this.#disk.makeDirectory(directory);
-      await this.#disk.syncDirectory(directory.slice(0, directory.lastIndexOf("/")));
+      const parent = directory.slice(0, directory.lastIndexOf("/"));
+      await this.#onFolder?.(parent, directory);
+      await this.#disk.syncDirectory(parent);
     }
   }
 }
