@@ -10,6 +10,7 @@ import type { AccessOptions } from "../member/mod.ts";
 import {
   brokenFileConditions,
   bundleExpiry,
+  byLastCa,
   type Certificate,
   type Expiry,
   readCertificate,
@@ -39,9 +40,7 @@ export function accessOptions(
   const provider = config.provider && openProvider(config.provider, clock, log);
   return {
     keyConditions: () => [...brokenFileConditions([signed?.keys, provider?.cas]), ...provider?.conditions() ?? []],
-    // The file may be the system's bundle, in which some unused CA is always about to expire.
-    keyExpiries: () =>
-      bundleExpiry(provider?.cas).map(({ file, lastNotAfterMs }) => ({ file, notAfterMs: lastNotAfterMs! })),
+    keyExpiries: () => bundleExpiry(provider?.cas).map(byLastCa),
     passwords: new SystemPasswords(passwordThreadsMax(cpuLimit(), memoryLimit())),
     bcryptCost: costOf(config.bcryptCost, log),
     tokenTtlMs: config.authTokenTtl * 1000 || undefined,

@@ -9,7 +9,7 @@ import { GrpcTransport } from "../../client/grpc/mod.ts";
 import { ClientServer, ListenError, type ListenUrl, OperationsMetrics, OwnCentral } from "../../http/mod.ts";
 import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod.ts";
 import { GrpcProxy, PROXY_WINDOW_SIZE, type ProxyAddress, Upstream } from "../../server/proxy/grpc/mod.ts";
-import type { Security } from "../../transport/tls/mod.ts";
+import { byLastCa, type Security } from "../../transport/tls/mod.ts";
 import type { FlagValues, Invocation } from "../../terminal/command_line/mod.ts";
 import { readOrigins, tellConnectionRefused } from "../../config/mod.ts";
 import { connectionsFor, processVars, type RunningServer } from "../../server/mod.ts";
@@ -88,7 +88,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
   };
   const debug = flags.boolean("enable-pprof") ? { log, hasProfiles: true, vars: processVars } : undefined;
   const tasks = new TaskGroup(systemClock);
-  const expiries = () => [...toClients?.expiries() ?? [], ...toMembers.security.expiries()];
+  const expiries = () => [...toClients?.expiries() ?? [], ...toMembers.security.expiries().map(byLastCa)];
   const shared = {
     clock: systemClock,
     pages: operationsPages({

@@ -38,11 +38,14 @@ export class ClientCertificates {
     if (notAfterMs - notBeforeMs > LIFETIME_MS_MIN) this.#open.set(remoteAddress, { name, notAfterMs });
   }
 
-  onClosed(remoteAddress: string, nowMs: number): void {
+  /** Returns the connection's certificate if it is expiring, and its name has not been remembered yet. */
+  onClosed(remoteAddress: string, nowMs: number): CertificateUse | undefined {
     const use = this.#open.get(remoteAddress);
     this.#open.delete(remoteAddress);
-    if (use === undefined || !isExpiring(use, nowMs) || this.#closed.size >= NAMES_MAX) return;
+    if (use === undefined || !isExpiring(use, nowMs) || this.#closed.size >= NAMES_MAX) return undefined;
+    const isNew = !this.#closed.has(use.name);
     this.#closed.set(use.name, { ...use, closedMs: nowMs });
+    return isNew ? use : undefined;
   }
 
   #forgetRenewed({ name, notAfterMs }: CertificateUse): void {

@@ -21,6 +21,11 @@ export function bundleExpiry(cas: WatchedFiles<CaBundle> | undefined): Expiry[] 
   return [{ file: cas.paths[0], notAfterMs: Math.min(...ends), lastNotAfterMs: Math.max(...ends) }];
 }
 
+/** Lets a bundle expire with its last CA. It may be the system's, in which some unused CA is always about to expire. */
+export function byLastCa({ file, notAfterMs, lastNotAfterMs = notAfterMs }: Expiry): Expiry {
+  return { file, notAfterMs: lastNotAfterMs };
+}
+
 /**
  * Returns when a certificate file expires: with its leaf, or with the intermediate CA that has signed it. A root does not
  * count, since the verifier uses its own copy. Nor does a higher CA, which may be an unused, cross-signed copy of a root.

@@ -32,7 +32,7 @@ export { type Certificate, namesUser, readCertificate } from "./certificate.ts";
 export { openSslCiphers, warnOfUnsupportedSuites } from "./cipher_suites.ts";
 export { watchClientFiles } from "./client_files.ts";
 export { type CertificateUse, clientCertificateCondition } from "./client_certificates.ts";
-export { bundleExpiry, type Expiry } from "./expiry.ts";
+export { bundleExpiry, byLastCa, type Expiry } from "./expiry.ts";
 export { type RefusedHandshake, Security, type SecurityOptions } from "./security.ts";
 export { derivedBundle, DerivedCa, isDerivedCaName } from "./derived_ca.ts";
 export { exposureOf, newSecret, secretPathProblem, type Secrets, watchSecrets } from "./secret.ts";

@@ -1,6 +1,7 @@
 import { attempt } from "../../base/errors/attempt.ts";
 import { assert } from "../../base/assert.ts";
 import type { Condition } from "../../base/conditions/condition.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import type { Logger } from "../../io/log.ts";
 import {
   type ChainRequest,
@@ -194,7 +195,13 @@ export class Security {
         if (own === undefined || !checksAddresses || host === undefined) return;
         return checkAddress(own, host);
       },
-      closed: (remoteAddress) => this.clientCertificates.onClosed(remoteAddress, Date.now()),
+      closed: (remoteAddress) => {
+        // The condition ends an hour after a job's connection, so only the server log keeps the name.
+        const use = this.clientCertificates.onClosed(remoteAddress, Date.now());
+        if (use) {
+          this.#log.warn("a client's certificate expires soon", { name: use.name, expiry: timeText(use.notAfterMs) });
+        }
+      },
       refused: (remoteAddress, serverName, reason) => this.#tellRefusal(remoteAddress, serverName, reason),
     };
   }

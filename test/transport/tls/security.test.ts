@@ -219,6 +219,16 @@ describe("the expiries", () => {
   });
 });
 
+test("the server log names a client whose certificate expires soon, once", async () => {
+  const dates = { validFrom: new Date(Date.now() - 300 * 86_400_000), validUntil: new Date(Date.now() + 86_400_000) };
+  const job = await authority.issue("job", dates), tls = open().server(PORT);
+  for (let run = 0; run < 2; run++) {
+    await tls.admit(shown(job), "127.0.0.1:1");
+    tls.closed!("127.0.0.1:1");
+  }
+  expect(log.with("a client's certificate expires soon").map(({ fields }) => fields.name)).toEqual(["job"]);
+});
+
 test("a changed file that cannot be loaded is a condition until it is restored", () => {
   const file = path("changing.crt");
   writeFileSync(file, authority.certificate);
