@@ -1,6 +1,14 @@
 /**
  * Large operations on one member with aged data: values of 2 KB, each written twice in random order. test/interop/bulk sends and
  * times them. Each row starts a member of its own, so the second client of bulk-beside adds nothing to the CPU times of the others.
+ *
+ * The rows run 23 operations on 100,000 values, or as many as `--bulk-keys` says. A round takes two to three minutes.
+ * CPU time that the member spends after an operation's response is not counted for that operation.
+ *
+ *   bulk         the wall time and CPU time of each operation
+ *   bulk-beside  the p99 latency of another client's gets, one every 2 ms, and the peak memory
+ *   bulk-growth  the cost with all keys, divided by the cost with a tenth of them
+ *   bulk-hash    HashKV, a compaction and the request for its hash, with 1 GB of history
  */
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";

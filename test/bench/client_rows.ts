@@ -1,4 +1,14 @@
-/** The TypeScript client on Node.js: what idle clients cost a cluster, and how many gets one client makes. */
+/**
+ * The TypeScript client on Node.js: what idle clients cost a cluster, and how many gets one client makes.
+ *
+ * The rows `client-idle-grpc` and `client-idle-fetch` measure the CPU time of three members while 1,200 clients, each
+ * with one URL, observe a prefix in which nothing changes. The members and clients of 0.4.0 run beside them, and the
+ * goal is at most twice their CPU time. `client-gets` counts the linearizable gets a second of `keelson/grpc`, `etcd3`
+ * and `keelson` at one member, with 64 calls in flight.
+ *
+ *   npm run bench -- --only 'client-idle-*' --rounds 1   # about 2 minutes
+ *   npm run bench -- --only client-gets                  # about 1 minute
+ */
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { CLIENT_DIRECTORY, NODE_ETCD3 } from "../interop/cases/node_client.ts";

@@ -1,6 +1,21 @@
 /**
- * What etcd's Go client sees while one member of three runs with a bad disk or link. The figures cover an event and the time
- * after it. A row fails if a write is lost or applied twice, or if a watcher misses an event.
+ * What etcd's Go client sees while one member of three runs with a bad disk or link. These rows need root.
+ *
+ * The rows `degraded-EVENT` and `degraded-tls-EVENT` use that client with all three endpoints, its defaults and no
+ * retries. Eight callers put new keys and four make linearizable gets, each with a pause of 20 ms and a deadline of
+ * 20 s. A watcher at each member times the events. A row gives the failed calls, and the p99 and maximum latency,
+ * during the event and 2 s after it. A caller that waits makes no further calls, so one long wait may show only in the
+ * maximum. A row fails if a write is lost or applied twice, or if a watcher misses an event. The `tls` rows add TLS and
+ * tokens.
+ *
+ *   nothing                           no fault, for 3 s
+ *   slow-follower, slow-leader        its disk pauses 20 times for 250 ms
+ *   stalled-follower, stalled-leader  its disk stalls for 15 s
+ *   resets, stall-resets              a follower's peer connections are reset for 0.4 s, alone or during a stall
+ *                                     of 12 s
+ *   cut-4s, cut-15s, cut-15s-leader   a follower, or the leader, loses its peers for that time
+ *
+ *   npm run bench -- --only 'degraded-*' --rounds 1   # about 12 minutes
  */
 import { delay, until } from "../harness/until.ts";
 import { type Cluster, SETTLING } from "../interop/cluster/cluster.ts";

@@ -1,6 +1,17 @@
 /**
- * What clients that never retry see while the leader or the roles change. Eight writers at each member that survives put new keys,
- * one after the other. A row fails if a write is lost or applied twice.
+ * What clients that never retry see while the leader or the roles change.
+ *
+ * The rows `failover-EVENT` and `failover-tls-EVENT` count the calls that fail, and give the longest call. The events
+ * are `kill`, `freeze` (for 4 s), `stop` (SIGTERM), `move` and `roles` (ten unrelated roles are added). Eight gRPC
+ * writers at each surviving member put new keys, with a deadline of 20 s. The `tls` rows add TLS and tokens. "Slowest
+ * after recovery" is the longest time that a call took after the election, which the server log dates. At the frozen
+ * leader, it counts from that member's return.
+ *
+ * `failover-haproxy` restarts each member in turn behind the manual's HAProxy
+ * (docs/protocols.md#behind-haproxy-or-nginx). Its 24 writers use Connect over HTTP/1.1 with TLS, or etcd's JSON
+ * gateway. Every row fails if a write is lost or applied twice.
+ *
+ *   npm run bench -- --only 'failover-*' --rounds 3   # about 3 minutes a round
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,24 @@
-/** The rows of one member under what kube-apiserver sends. Every run also checks that no watcher misses an event. */
+/**
+ * The `kubernetes-*` rows send what kube-apiserver sends, through etcd's Go client (`test/interop/apiserver`). Writes
+ * begin at planned times, and their latency counts from those; only the rows with 64 writers use a closed loop. Values
+ * compress 4:1. A row fails if a watcher misses an event or the members' hashes differ.
+ *
+ *   row               nodes  pods                                     pod updates/s  events/s  members
+ *   kubernetes-small  100    10,000 of 10 KB                          100            20        1
+ *   kubernetes-large  5,000  150,000 of 10 KB                         1,000          250       3, with mTLS
+ *   kubernetes-huge   5,000  1,000,000 of 15 KB, and as much history  500            250       1
+ *
+ * The store is first loaded, in large transactions, with the objects and the history that it would hold at a
+ * compaction. The run then takes one of Kubernetes' compaction intervals, 5 minutes per server and round, with one
+ * compaction and one list of all pods. `--kubernetes-seconds N` shortens the run and the interval, which favors
+ * Keelson. `--alone` leaves out etcd. Restarts are measured with `kill -9` under load.
+ *
+ * `kubernetes-huge` and `kubernetes-8gb` run only if `--only` names them. `kubernetes-huge` needs 51 GB of free disk
+ * space and runs the server in a memory cgroup of 4 GB, a child of the benchmark's own. It is skipped if it may not
+ * create one.
+ *
+ * The rows of three members are in kubernetes_cluster_rows.ts.
+ */
 import { delay } from "../harness/until.ts";
 import type { MemberProcess } from "../processes/member.ts";
 import { age, fill, type Profile, requireSpace, run, scaled, type Store, withMemory } from "./api_server.ts";

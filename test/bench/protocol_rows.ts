@@ -4,6 +4,14 @@
  *
  * etcd is measured once for all rows of a call, on HTTP/1.1: without TLS, it passes every HTTP/2 connection to its gRPC server. In
  * the row protocols-secure, both servers use HTTP/2.
+ *
+ * The rows `protocols-PROTOCOL-CALL-hVERSION` compare the CPU time and throughput of unary calls with those of etcd's
+ * JSON gateway. The protocols are `connect`, `connect-json`, `grpc-web`, `gateway` and `kv`, and the calls are `get`,
+ * `put` and `list` (20 keys). `protocols-secure` is a Connect get on three members, with TLS and a token.
+ *
+ *   npm run bench -- --only 'protocols-*' --rounds 3          # about 8 minutes
+ *   npm run bench -- --only 'protocols-connect-get-*' --alone
+ *   go -C test/interop run ./protocols -protocol connect -call get -http 2 -pids PID   # against a running member
  */
 import { join } from "node:path";
 import type { Cluster } from "../interop/cluster/cluster.ts";

@@ -1,6 +1,15 @@
 /**
  * CPU time per request, relative to the last release. A machine's speed changes by more within seconds than a regression
  * costs, so both servers run at once and take the load in short, alternating slices. Each round gives one ratio.
+ *
+ * The rows `release-put`, `release-get`, `release-txn`, `release-compact`, `release-renewal`, `release-watch`,
+ * `release-connect` and `release-connect-json` compare a single member with the last release, which is built from the
+ * repository's history. The run fails if the median ratio of a row exceeds 1.05, or 1.10 for Connect. Single rounds
+ * differ by about 3 %, so `.ci/release` runs nine. `release-leader-put` and `release-follower-put` compare two clusters
+ * of three in the same way: the puts go to that member, and only its CPU time counts.
+ *
+ *   npm run bench -- --only release-put,release-get --rounds 5
+ *   npm run bench -- --only release-get --reference /tmp/keelson-before   # against another executable
  */
 import { dirname, join } from "node:path";
 import { create, toBinary, toJsonString } from "@bufbuild/protobuf";

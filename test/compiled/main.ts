@@ -3,6 +3,9 @@
  * npm run test:compiled -- --sweeps   their sweeps instead
  *
  * `bun test --aot` also passes if it has interpreted a module, or compiled a file without its types. This run then fails.
+ *
+ * The run also fails if the compiler warns, if a test is skipped, or if a file runs none. It leaves out one file, which
+ * tests its subject in a child process. It takes about 50 s of CPU time, and the sweeps about 95 s.
  */
 import { spawnSync } from "node:child_process";
 import { globSync, mkdirSync, readFileSync, rmSync } from "node:fs";

@@ -19,6 +19,47 @@
  * Time limits grow with the machine's load, by a factor of up to KEELSON_PATIENCE (default 10).
  * A seed fixes the setup, the events and their choices, but not the timing, so a failure may need several attempts.
  *
+ * Each life runs in Linux namespaces of its own. The seed chooses the members and their features, a quota that is 40 to
+ * 85 % full, and episodes of overlapping events: faults, old disks, restores, rollbacks and greedy clients. Some lives
+ * have the settings of the packages, and leave compaction to the members. Some have the smallest memory limit, and fill
+ * it. In some, every second member runs the JIT build. Tenants check every response against a ledger
+ * (`test/interop/workload`), and an application of the TypeScript client runs beside them. The invariants are:
+ *
+ *   1. Nothing acknowledged is lost, except what a restore said it would drop, since the last verification. Histories
+ *      are linearizable, watches have no gaps, all members have the same HashKV, and none enters quarantine.
+ *   2. No good client is refused: no alarm while the retained data fits, no tenant fails because of another, and a
+ *      whole cluster fails nothing.
+ *   3. The cluster heals, or says why it cannot, within a minute of the last fault. `status` never calls a broken
+ *      cluster healthy.
+ *   4. Commands tell the truth: a command does what it prints, changes nothing, or prints a line that finishes or
+ *      undoes it.
+ *   5. Resources stay within limits: memory, file size, disk and descriptors, as docs/sizing.md states them.
+ *
+ * After each episode the drill verifies the data. From then until the next fault the cluster counts as whole, and any
+ * failed request or command is a violation. A timeout or an election is excused only if the kernel shows that a member
+ * has just waited half a second for a core; the life is then inconclusive (test/README.md).
+ *
+ * In half of the lives, an event waits for the machines, network or data that another event uses, so the cluster must
+ * always recover. The other half has "no locks": a disk may be reverted during a partition, or a rollback meet a
+ * restore. After their founding, those lives are judged only by invariant 1 and by crashes. One ends early if the
+ * cluster does not recover; its last episode is then not verified, and meets no pair. Even there, a quorum keeps its
+ * data, and the operator runs one restore or resize at a time.
+ *
+ *   npm run test:drill -- --seed 100 --minutes 30     # the lives of seeds 100, 101, ...
+ *   npm run test:drill -- --pairs --jobs 2            # the lives that meet the missing pairs, two side by side
+ *   npm run test:drill -- --seed 104 --steps 3,4,9    # only these events of one life; --plan lists them
+ *   npm run test:drill -- --without "no locks"        # lives that do not draw this option of test/drill/setup.ts
+ *   npm run test:drill -- --tier ci                   # the lives kept in test/drill/kept.ts; also --tier nightly
+ *   npm run test:drill -- --soak 90                   # steady load: memory, descriptors, files and p99 must stay flat
+ *
+ * A failure prints its story as commands, after up to `--shrink` minutes of removing events. When you have fixed the
+ * fault, keep its life in `kept.ts`. Each run ends with the pairs of (event, event) and (event, feature) that no run in
+ * this checkout has met. Two events meet only if they overlap in time. A life takes about half a core.
+ *
+ * To add an event, export it from `test/drill/events`. It does what a machine, a client or an operator may do, and
+ * leaves the judgment to the invariants: write none for a single bug. Stop a member with `whileDown`, so that faults
+ * can overlap, and call `errors.allow()` before a new kind of fault.
+ *
  * Files in reading order: setup, plan, isolation, isolated, life, founding, site/, workload, typescript/, events/, invariants/, story,
  * shrink, pairs, coverage, kept, soak.
  */

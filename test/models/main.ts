@@ -4,6 +4,12 @@
  * A model guards each of its rules with `#ifdef WITHOUT_NAME` or `#ifndef WITHOUT_NAME`, and may list its bounds in
  * lines such as `// configuration: -DA=1 -DB=2`. With all rules, a complete search of each configuration must find no
  * error. Without any one rule, an assertion must fail in at least one configuration.
+ *
+ * The models describe Keelson's extensions of Raft. `npm run test:models` checks all, and `-- NAME` selects one. When
+ * you change a rule in the code, change the model too. To read a counterexample, run these commands in an empty
+ * directory, with the definitions of a configuration added to both `spin` commands:
+ *
+ *   cp CHECKOUT/test/models/NAME.pml . && spin -DWITHOUT_RULE -run NAME.pml && spin -DWITHOUT_RULE -t -p -g NAME.pml
  */
 import { execFile } from "node:child_process";
 import { globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";

@@ -10,6 +10,51 @@
  * A seed gives three worlds; `--world members`, `deployments` or `programs` runs only one. `--without a,b` or `--features a,b`
  * limits what deployments may have. `--jobs N` uses so many processes (default: one for each core). `--until-failure` stops
  * at the first seed that fails.
+ *
+ * A seed fixes time, randomness and the order of events, so it gives the same run on every machine. There are three
+ * worlds:
+ *
+ * - members (`test/simulation/world`) watches Raft and the store from inside, and checks linearizability, watches and
+ *   leases under faults of clocks, networks and disks. Some events are timed by what a member does, since chance would
+ *   seldom hit the moment: successive leaders crash in mid-replication, power fails again during recovery, and requests
+ *   race with a lease's expiry. Every second seed also has a short life in which only the leader or a link fails
+ *   (`failovers.ts`). Its clients never retry, and a call at a member that stays up may fail only for a listed reason.
+ *   In the other seeds a disk stalls instead (`stall_events.ts`), and no call may wait for it. `stored_log.ts` checks
+ *   that a commit is durable on a quorum, and that no stored state is ahead of its WAL.
+ * - deployments (`test/simulation/deployment`) runs the product's command lines on a simulated operating system:
+ *   self-managing members, archivers, `restore`, `recover` and `rollback`, with disks and memory of limited size. An
+ *   operator follows the advice of `status`. `violation.ts` lists what must never happen: a lost write, but also a
+ *   refusal or a hold that was not needed. Once faults end, each member must serve puts, reads, transactions, leases
+ *   and watches. Seeds draw full or short names, a DNS cache, typos in lists, and stalled disks. Each seed turns most
+ *   features off. Faults and a minority of old disks overlap freely, but a disaster, such as a reverted quorum or a
+ *   restore, happens alone.
+ * - programs (`test/simulation/programs`) runs random programs of the client on that operating system, over gRPC and
+ *   Connect, through faults, compactions, expired tokens and token functions that misbehave for a while. It checks the
+ *   four rules in `src/client/mod.ts`, and that each observer ends equal to the store. So must each synced state of a
+ *   call of Observe. `outage.ts` checks the time limits of failover, behind a load balancer and with distant members.
+ *   Give a new kind of handle an action in `actions.ts`.
+ *
+ * Examples:
+ *
+ *   npm run sim -- --world deployments --seeds 200 --seed-start 5000   # about 9 s of CPU time each
+ *   npm run sim -- --world deployments --features quota,disk --seed 7 --story
+ *   npm run sim -- --mutations                                         # each seeded bug must be found
+ *   npm run sim -- --mutations --list --only keep-torn-tail            # and this one by the nightly tier's seeds
+ *   npm run sim -- --mutants 48 --seed-start 3                         # a random draw of changed decisions
+ *
+ * `--mutations` seeds the bugs of `mutants/seeded.ts`. A bug that few seeds meet names a test file there, which must
+ * find it instead. `--list` and `--seed` ignore that file, so use them with `--only`. `--mutants` measures the search:
+ * it negates or ignores a condition, or moves a limit, in the areas of `mutants/draw.ts`. A first run of the seeds
+ * records which decisions each mutant would change, and the mutant then runs only seeds that it affects. The score is
+ * the mutants caught of all drawn, so one that no seed reaches is missed. It is reported, and has no pass mark. For a
+ * survivor, add the missing event or check, or delete the rule from the product. Write no check for a single bug.
+ *
+ * A run of 100 seeds or more (50 of deployments) also fails if it has met too few of the faults and checks that
+ * `minimums.ts` lists. That is an alarm about the search and not a fault of the product, so the tiers report it in a
+ * step of its own, `minimums`.
+ *
+ * For deployments, `deployment/mod.ts` says what they leave out, `deployment/exemptions.ts` when a check may let the
+ * product fail, and `deployment/trials/mod.ts` how they test the limits of the manual.
  */
 
 import { availableParallelism } from "node:os";

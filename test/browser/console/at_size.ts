@@ -4,6 +4,8 @@
  * that shows no data counts as GIVE_UP_MS, and the remaining screens are still measured.
  *
  *     --only REGEXP   only the screens with such a name, as in "role=tenant as root"
+ *
+ * The store has 100,000 keys, and the link 100 ms of latency. A run takes several minutes.
  */
 
 import { type AddressInfo, connect as dial, createServer, type Socket } from "node:net";

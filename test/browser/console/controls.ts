@@ -2,6 +2,11 @@
  * Tries every control of every screen as root, a reader and a tenant. Controls are found by their accessibility roles,
  * also those that another control reveals, so a new one is covered without a change here. A new notice needs its claim
  * in controls_store.ts.
+ *
+ * Moving through a control must write nothing, two activations no more than one, and each notice must agree with the
+ * store.
+ *
+ *   npx bun test/browser/console/main.ts --only controls   # add --executable PATH to test another release
  */
 
 import type { Locator, Page, Request } from "playwright-core";

@@ -1,4 +1,9 @@
-/** `npm run generate:pictures` takes the manual's pictures of the console, from a healthy cluster with sample data. */
+/**
+ * `npm run generate:pictures` takes the manual's pictures of the console, from a healthy cluster with sample data.
+ *
+ * It uses Chromium, and needs the ports 2379 and 2380. Look at the result, since a slow disk adds a warning to the
+ * overview.
+ */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,11 @@
 /**
  * `npm run test:guide`: the code of docs/browsers.md and docs/languages.md, behind load balancers, while members fail.
  * Needs root, Chromium, Go and Python.
+ *
+ * It runs in the nightly tier. It builds the programs of docs/browsers.md and of docs/languages.md#generated-clients
+ * from their code blocks, and changes only the URL and the transport. The programs log in once to three members behind
+ * the manual's HAProxy and nginx. After restarts, kills, partitions, a compaction and a hang, each map must equal the
+ * store, and none may ever show a part of a transaction.
  */
 
 import assert from "node:assert/strict";

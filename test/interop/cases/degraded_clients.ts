@@ -10,6 +10,13 @@
  *   served MS           a write has succeeded at this time of the wall clock
  *   failed MS ERROR     a write has failed
  *   lost                the library has given up the lease
+ *
+ * The cases `degraded_clients_*` run etcd's Go client, jetcd, grpcio, Node's `etcd3`, the DCS class of the current and
+ * of Debian's Patroni, and our own clients and commands. The first member, a follower, is `full`, too `slow` or in
+ * `quarantine` for 15 s; in `full_alone`, grpcio is the only writer. Each client must keep its lease, and its failures
+ * and waits must end within 5 s of the first. In the `balanced` cases, these clients and etcd3gw have one URL. They run
+ * behind HAProxy with checks, nginx without, and Caddy, all during the same fault. The `tls` cases use mTLS. The `etcd`
+ * cases only report what the same clients see with etcd.
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";

@@ -1,3 +1,9 @@
+/**
+ * The cases `failover*` use the clients of the benchmark's failover rows (`test/interop/failover`), which never retry.
+ * In `failover`, they make every kind of write over every protocol and through the gRPC proxy, with TLS and tokens,
+ * while the leader and unrelated users change. No call at a surviving member may fail, and pipelined puts must keep
+ * their order. `failover_twice` disturbs two leaders in a row, and `unrelated_roles` adds roles without a pause.
+ */
 import { delay } from "../../harness/until.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Member } from "../cluster/member.ts";

@@ -1,3 +1,7 @@
+/**
+ * `failover_etcd` and `failover_0_6` change each member's program and change it back, while leaders are moved, frozen
+ * and killed. Calls may fail there, but no write may be lost, and no request may be in the WAL twice.
+ */
 import { delay } from "../../harness/until.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";

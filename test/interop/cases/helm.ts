@@ -3,6 +3,11 @@
  *
  * The emulation runs each container with its arguments, volumes, probes, user and read-only root, and fails if stopping
  * a pod loses the quorum. It has no scheduler, seccomp profile, `kubectl exec` or disruption budget.
+ *
+ * The `helm_*` cases run Helm 4.2 against the API server and controller manager of Kubernetes 1.34. `helm_rollout_1_37`
+ * substitutes the StatefulSet controller of 1.37. They use no kubelet, storage driver, NetworkPolicy, Docker daemon,
+ * Prometheus Operator, Argo CD or OpenShift. Bitnami's directory is imitated with etcd, and APISIX and Milvus by
+ * clients that authenticate as they do.
  */
 import { deepStrictEqual, doesNotMatch, match, ok, strictEqual } from "node:assert/strict";
 import { X509Certificate } from "node:crypto";

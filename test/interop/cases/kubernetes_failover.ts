@@ -1,4 +1,9 @@
-/** An API server that uses only one member, as under kubeadm, creates and watches objects while the cluster has a fault. */
+/**
+ * An API server that uses only one member, as under kubeadm, creates and watches objects while the cluster has a fault.
+ *
+ * In `kubernetes_failover`, an API server that uses one follower must create objects without an error while leaders are
+ * killed.
+ */
 import assert from "node:assert/strict";
 import { delay, until } from "../../harness/until.ts";
 import { TooSlow } from "../../runner/starvation.ts";

@@ -2,6 +2,9 @@
  * Runs the scripts in test/compatibility/scripts with each of the last two releases, and again with the server under
  * test. A script stops at its first unexpected exit code, and prints one JSON value on each line, such as a command's
  * output or an expected exit code. A comment `# Fails with: VERSION` exempts it from that release.
+ *
+ * The case compares the exit codes and the JSON. Before a command refuses anything new, add the job that would do it on
+ * purpose. After a release, update `RELEASES`.
  */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";

@@ -1,4 +1,15 @@
-/** Load on a build that overwrites released and uninitialized buffers. It tests the sources, so it ignores --subject. */
+/**
+ * Searches for reads of released and uninitialized buffers. It tests the sources, so it ignores --subject.
+ *
+ * A released buffer keeps its bytes until it is reused, so code that still reads it usually works. This case builds an
+ * executable that overwrites each buffer at its release, fills uninitialized ones, and asserts that pooled ones are not
+ * written while they are free. Three members then take values of 1 byte to 1.2 MB over gRPC, Connect, gRPC-Web, the
+ * gateway and `/kv`, and every byte of their lists and events is checked. A short differential run against etcd
+ * follows. The case does not cover TLS, peer snapshots or the gRPC proxy.
+ *
+ * The build rewrites a copy of `src`, and fails if a rewrite no longer matches or has a type error. Give a new pool or
+ * reused buffer a row in test/interop/poison/build.ts.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Random } from "../../simulation/world/random.ts";

@@ -1,4 +1,9 @@
-/** A network namespace and an ext4 file system for each member, so that its links can break and its disk can stall. */
+/**
+ * A network namespace and an ext4 file system for each member, so that its links can break and its disk can stall.
+ *
+ * The rows and cases that use `Machines` need root. `fsfreeze` stalls a disk. nftables drops or resets the packets
+ * between members, while clients still reach all of them.
+ */
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { Pod } from "../../robustness/pods/pod.ts";
 import { PodNetwork } from "../../robustness/pods/pod_network.ts";

@@ -5,6 +5,18 @@
  * npx bun test/replication/group/main.ts --seed N [--story]            one seed
  * npx bun test/replication/group/main.ts --without RULE --seeds N      with one rule of removals.ts removed
  * npx bun test/replication/group/main.ts --removals [--seeds N]        each removal must fail one of N (3000) seeds
+ *
+ * Up to six processes run `src/replication` with the real Raft, and the real WAL on a simulated disk. Only the state
+ * machine, its database and the network are stand-ins. Each process plays Keelson, 0.7.0 or etcd. Disks stall, power
+ * fails, old connections deliver late, and leaders and members change.
+ *
+ * The checks are those of the models in test/models and of Raft's paper. `stored_log.ts` judges each call of the WAL as
+ * if the power failed during it, and `writes.ts` checks that writes are applied once and in order. The sweeps run 100
+ * seeds. A thousand take about a minute.
+ *
+ * `removals.ts` removes each rule of docs/reference/raft-extensions.md, such as HOLD, that lies in `src/replication` or
+ * in Raft, and names the others. `test/tidy` requires one or the other for a new rule. Scripted tests of the module
+ * start from `test/replication/follower.ts`.
  */
 
 import { withChangedSources } from "../../harness/changed_sources.ts";

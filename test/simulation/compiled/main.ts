@@ -4,6 +4,18 @@
  *
  * `--seeds A,B,C` gives the worlds of members, deployments and programs their own counts; 0 leaves one out. `--jobs N` uses
  * so many processes (default: one for each core).
+ *
+ * `sim:compiled` applies the simulation's rewrites to a copy of `src` in `.cache/compiled_simulation`, and compiles
+ * that with the executable's options. The compiler checks its types, so a rewrite and a replacement in
+ * `test/simulation/os` must be type-correct. Both runs of a seed together take about 2.5 s for members, 12 s for a
+ * deployment and 1.5 s for programs. The nightly step, which takes new seeds, therefore needs about 13 minutes on two
+ * cores.
+ *
+ * For a seed that differs, the command prints the first different line and keeps both stories. Either the compiler is
+ * wrong, or the code relies on something in which compiled programs differ
+ * (https://bun.com/docs/compiler/compatibility). Reduce it to a small program before a release. The comparison sees
+ * stored data only through the stories' hashes, sizes and responses. The compiler also optimizes each program as a
+ * whole, so the machine code of these checks is not identical to the executable's.
  */
 
 import { availableParallelism } from "node:os";

@@ -5,7 +5,10 @@
  * A check that lacks its precondition is skipped where it stands, such as a restore to a time that no backup need cover.
  * `minimums.ts` notices one that is always skipped.
  *
- * A minority of old disks is not among them. Before you add one, narrow the event that needs it.
+ * A minority of old disks is not among them. Before you add an exemption, narrow the event that needs it.
+ *
+ * An expected failure (test/README.md) is no exemption: it is a fault that the run counts and reports, with
+ * `expectedFailureOf`.
  */
 
 import type { Computer } from "../os/mod.ts";

@@ -5,6 +5,11 @@
  *
  * It knows nothing of Raft: `../world` watches that from inside, in one history.
  *
+ * A deployment is about a thousandth of its real size. A new absolute size in `src` therefore needs a line in
+ * `limits.ts`. A process's simulated memory is a constant plus what its MVCC store reports, so only drills notice other
+ * memory that grows. Outside trials, deployments have no TLS, users, compression or front threads, and their members
+ * all use `--cluster-peers`. Their object store replaces the S3 client.
+ *
  * Read: setup, life, violation, episode, exemptions, ledger, judge, operator; then site, machine, dns_cache, clients, procedures, events/ and
  * trials/.
  */

@@ -5,6 +5,11 @@
  *
  * Their numbers come from the manual and never from the sources, or a changed limit would change its check too.
  *
+ * A trial puts its members in one situation that the manual describes: a full disk, a slow rewrite, slow disks, a
+ * stalled WAL or client, a lost quorum, an old volume, or a damaged backup. It then compares thresholds, waits, shares,
+ * `status` and restored states with the manual. If you change a documented limit, change its trial too. Add a new trial
+ * at the end of `TRIALS`, so that each seed keeps its earlier ones.
+ *
  * Read: rig, connection; then any trial.
  */
 
