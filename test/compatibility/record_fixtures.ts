@@ -99,7 +99,7 @@ async function recordLogins(server: Server, output: string): Promise<void> {
   await logOut(loggedLogout);
   await post(server, "v3/auth/user/changepw", { name: "ann", password: "another" }, saved);
   await server.stop("SIGKILL");
-  // The file is as it would be after a power failure, since appends to it are not synced.
+  // SIGKILL keeps unsynced appends to the file. Writing its earlier content back simulates a power loss.
   writeFileSync(path, file);
   await copyData(server, join(output, "data"));
   writeFileSync(join(output, "tokens.json"), JSON.stringify(logins));

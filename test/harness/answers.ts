@@ -1,9 +1,9 @@
-/** What other members answer, by URL, to one that asks before it takes part in a cluster. */
+/** Fake responses of running members, by URL, to the requests that a new member sends before it joins a cluster. */
 import { utf8 } from "../../src/base/bytes.ts";
 import { type ClusterMember, membersJson } from "../../src/cluster/membership/mod.ts";
 import type { AskUrl, PeerResponse } from "../../src/cluster/peer/mod.ts";
 
-/** A member that runs: whom it knows, and which version the cluster agreed on. */
+/** What a running member reports: its cluster's members and version. */
 export interface RunningMember {
   readonly clusterId: bigint;
   readonly members: readonly ClusterMember[];
@@ -11,7 +11,7 @@ export interface RunningMember {
   readonly isDowngrading?: boolean;
 }
 
-/** Those that have no entry do not answer. */
+/** A URL that is not in `running` does not respond. */
 export function askThese(running: Readonly<Record<string, RunningMember>>): AskUrl {
   return (url, { path }) => {
     const member = running[url];

@@ -1,4 +1,4 @@
-/** Certificate authorities, certificates and revocation lists for tests, made in memory. */
+/** CAs, certificates and CRLs for tests, created in memory. */
 
 import "reflect-metadata";
 import { isIP } from "node:net";
@@ -28,9 +28,9 @@ export interface Identity {
 }
 
 export interface IdentityOptions {
-  /** Host names and addresses that it is for. Default: none. */
+  /** The host names and IP addresses that the certificate is valid for. Default: none. */
   readonly names?: readonly string[];
-  /** Kubernetes takes it for a group. */
+  /** Kubernetes uses the organization as the user's group. */
   readonly organization?: string;
   readonly uris?: readonly string[];
   /** Default: yesterday and in 90 days. */
@@ -40,13 +40,13 @@ export interface IdentityOptions {
   readonly usages?: readonly (keyof typeof USAGES)[];
 }
 
-/** Serial numbers are unique over all authorities: a revocation list names no more than them. */
+/** Serial numbers are unique across all CAs, because a CRL identifies a certificate only by its serial number. */
 let issuedCount = 0;
 
 export class Authority {
   readonly #keys: CryptoKeyPair;
   readonly #own: X509Certificate;
-  /** What stands behind an issued certificate for its reader to find the root: empty for a root. */
+  /** The intermediate certificates that follow each issued certificate, in PEM. A root CA has none. */
   readonly #chain: string;
 
   private constructor(keys: CryptoKeyPair, own: X509Certificate, chain: string) {
@@ -68,12 +68,15 @@ export class Authority {
     return new Authority(keys, own, "");
   }
 
-  /** PEM, for those who are to trust it. */
+  /** The CA's own certificate, in PEM. */
   get certificate(): string {
     return `${this.#own.toString("pem")}\n`;
   }
 
-  /** Another authority, whose certificates come with its own. */
+  /**
+   * Creates an intermediate CA. Each certificate that it issues is followed by the chain up to the root, without the
+   * root.
+   */
   async subordinate(name: string, options: IdentityOptions = {}): Promise<Authority> {
     const keys = await newKeys();
     const own = await this.#sign(name, keys, options, [new BasicConstraintsExtension(true, undefined, true)]);
@@ -101,7 +104,7 @@ export class Authority {
     };
   }
 
-  /** A revocation list in DER. */
+  /** Returns a CRL, in DER, that revokes these identities. */
   async revoke(...identities: readonly Identity[]): Promise<Uint8Array> {
     const list = await X509CrlGenerator.create({
       issuer: this.#own.subject,

@@ -16,7 +16,7 @@ import { MEMBER_DEFAULTS, seededEntropy } from "./member.ts";
 import { SimulatedClock } from "./simulated_clock.ts";
 import { SimulatedDisk, type SimulatedDiskOptions } from "./simulated_disk.ts";
 
-/** Milliseconds from one member to another. */
+/** The one-way latency between two members. */
 const DELAY_MS = 1;
 const PIECE_SIZE = 4096;
 
@@ -30,11 +30,11 @@ export class MemoryNetwork {
   readonly clock: SimulatedClock;
   readonly endpoints = new Map<bigint, Endpoint>();
   readonly #cuts = new Set<string>();
-  /** Decides over every message; by default all get through. */
+  /** A message is dropped if this returns false. By default, none is. */
   filter: (message: Message) => boolean = () => true;
   /** The members that their peers take for etcd or an earlier release. */
   readonly withoutFences = new Set<bigint>();
-  /** The members whose release their peers do not know, as if those had not reached them since their own start. */
+  /** The members whose release is unknown to their peers, as if the peers had not reached them since starting. */
   readonly ofUnknownRelease = new Set<bigint>();
   snapshotCount = 0;
 
@@ -46,7 +46,7 @@ export class MemoryNetwork {
     this.#cuts.add(`${from}>${to}`);
   }
 
-  /** Nobody reaches this member, and it reaches nobody. */
+  /** Cuts the links between this member and `others`, in both directions. */
   isolate(id: bigint, others: Iterable<bigint>): void {
     for (const other of others) {
       this.cut(id, other);
@@ -84,7 +84,7 @@ class MemoryTransport implements Transport {
     return Promise.resolve();
   }
 
-  /** False for a process that was ended, or that another has followed. */
+  /** False once the process has ended, or a new process of the same member has replaced it. */
   get #isAttached(): boolean {
     return this.#endpoint !== undefined && this.#network.endpoints.get(this.#id) === this.#endpoint;
   }
@@ -105,7 +105,7 @@ class MemoryTransport implements Transport {
     const from = this.#endpoint;
     if (from === undefined || !this.#isAttached) return;
     for (const message of messages) {
-      // As on the peer port, a member that is not known yet gets messages once it has sent one, but no request.
+      // As on the peer port, an unknown member can be sent messages once it has sent one. It is never sent a request.
       if (!this.#peers.has(message.to) && !from.senders.has(message.to)) continue;
       if (!network.filter(message)) continue;
       network.clock.after(DELAY_MS, () => {
@@ -137,7 +137,7 @@ class MemoryTransport implements Transport {
     const { endpoints, clock } = this.#network;
     if (!this.#peers.has(to) || !this.#network.isOpen(this.#id, to)) return Promise.resolve(undefined);
     return new Promise((resolve) => {
-      // A process that has ended answers nothing any more.
+      // A process that has ended never responds, so the request needs a timeout.
       const timer = clock.after(timeoutMs, () => resolve(undefined));
       void endpoints.get(to)!.handler.respond(question).then((answer) => {
         timer.cancel();
@@ -172,9 +172,9 @@ class MemoryTransport implements Transport {
 export class ClusterMember {
   readonly name: string;
   disk: SimulatedDisk;
-  /** While its process runs. */
+  /** Undefined while the process is not running. */
   member: Member | undefined;
-  /** Why it could not go on. */
+  /** The fatal errors that the member has reported. */
   readonly fatal: Error[] = [];
 
   constructor(name: string, disk: SimulatedDisk) {
@@ -201,7 +201,7 @@ export class SimulatedCluster {
     this.#options = options;
   }
 
-  /** Starts so many members as a new cluster, and waits until all are ready. */
+  /** Starts `count` members as a new cluster, and waits until all are ready. */
   static async start(count: number, options: Partial<MemberOptions> = {}, seed = 1): Promise<SimulatedCluster> {
     const cluster = new SimulatedCluster(seed, options);
     for (let i = 1; i <= count; i++) cluster.#initial.push({ name: `m${i}`, peerUrls: [peerUrl(`m${i}`)] });
@@ -211,7 +211,7 @@ export class SimulatedCluster {
     return cluster;
   }
 
-  /** Runs a member on what its disk holds. */
+  /** Starts a member on the machine's disk. The caller must advance the clock meanwhile. */
   async begin(machine: ClusterMember, options: Partial<MemberOptions> = {}): Promise<void> {
     machine.member = await Member.start({
       ...MEMBER_DEFAULTS,
@@ -231,7 +231,7 @@ export class SimulatedCluster {
     });
   }
 
-  /** Its member has ended; it gets a new disk. */
+  /** Gives the machine an empty disk. Its member must have ended. */
   wipe(machine: ClusterMember): void {
     machine.disk = new SimulatedDisk({ seed: this.#seed + 1000 });
   }
@@ -241,7 +241,10 @@ export class SimulatedCluster {
     await this.clock.run(this.begin(machine));
   }
 
-  /** Adds a machine as a member of the cluster, by asking `through`; it is started, and takes part when it is ready. */
+  /**
+   * Adds a member by a request to `through`, and starts it on a new machine. It does not wait until the member is
+   * ready.
+   */
   async add(
     name: string,
     isLearner: boolean,
@@ -258,21 +261,21 @@ export class SimulatedCluster {
     return machine;
   }
 
-  /** Starts a machine whose member was added and has no log yet; it is told by `through` who belongs to the cluster. */
+  /** Starts a member that was added and has no WAL yet. It gets the membership from `through`. */
   async join(machine: ClusterMember, memberId: bigint, through: ClusterMember): Promise<void> {
     const { clusterId, membership } = through.running;
     const existing = { clusterId, memberId, members: membership.list() };
     await this.clock.run(this.begin(machine, { origin: () => Promise.resolve({ existing }) }));
   }
 
-  /** Ends a process as a loss of power does; `options` are those of the disk in its next life. */
+  /** Simulates a power loss, so unsynced writes may be lost. `options` configure the disk after the restart. */
   crash(machine: ClusterMember, options: SimulatedDiskOptions = { seed: 1 }): void {
     const { member } = machine;
     machine.disk = machine.disk.crash(options);
     if (member === undefined) return;
     this.network.endpoints.delete(member.id);
     machine.member = undefined;
-    // Its timers would go on; without a disk nothing that it does counts.
+    // The stop only cancels the member's timers. Its disk is dead, so it can store nothing more.
     member.stop().catch(() => {});
   }
 
@@ -291,18 +294,18 @@ export class SimulatedCluster {
     await this.wait(Promise.all(this.machines.map(({ member }) => member?.whenReady)));
   }
 
-  /** Lets time pass until whoever can be reached has been for so long that changes of the membership are safe. */
+  /** Advances the clock until the members have been connected for long enough to allow a membership change. */
   async healthy(): Promise<void> {
     await this.clock.advance(6000);
   }
 
-  /** Puts a question to a machine, as whoever reaches its peer port. */
+  /** Sends a request to the machine's peer port. */
   ask(machine: ClusterMember, question: Partial<PeerRequest> & Pick<PeerRequest, "path">): Promise<PeerResponse> {
     const { handler } = this.network.endpoints.get(machine.running.id)!;
     return this.wait(handler.respond({ method: "GET", contentType: "", body: EMPTY_BYTES, ...question }));
   }
 
-  /** Lets time pass until a promise has settled. */
+  /** Advances the clock until the promise has settled. */
   async wait<T>(promise: Promise<T>, forMs = 60_000): Promise<T> {
     let isSettled = false;
     const mark = (): void => void (isSettled = true);
@@ -311,12 +314,12 @@ export class SimulatedCluster {
     return await promise;
   }
 
-  /** The same for what answers by a callback. */
+  /** Like `wait`, for an operation that reports its result to a callback. */
   clockUntilSettled<T>(start: (settle: (value: T) => void) => void): Promise<T> {
     return this.wait(new Promise<T>((resolve) => start(resolve)));
   }
 
-  /** Lets time pass until something is so. */
+  /** Advances the clock until `isSo` returns true, and throws after `forMs`. */
   async until(isSo: () => boolean, forMs = 60_000): Promise<void> {
     for (const endMs = this.clock.nowMs + forMs; !isSo();) {
       if (this.clock.nowMs >= endMs) throw new Error(`it has not come to that in ${forMs} ms`);
@@ -324,7 +327,7 @@ export class SimulatedCluster {
     }
   }
 
-  /** The machine whose member leads, as it knows itself; with several, the one of the latest term. */
+  /** The machine whose member considers itself the leader. If several do, it is the one with the highest term. */
   leader(): ClusterMember | undefined {
     const leaders = this.machines.filter(({ member }) => member?.isLeader);
     return leaders.sort((a, b) => b.running.raftTerm - a.running.raftTerm)[0];
@@ -339,7 +342,7 @@ export class SimulatedCluster {
     return this.machines.filter((other) => other !== machine);
   }
 
-  /** The seconds that a lease has left, as a machine learns them; undefined where there is no such lease. */
+  /** The remaining TTL of a lease in seconds, as this machine reports it. Undefined if the lease does not exist. */
   remainingTtl({ running }: ClusterMember, id: bigint): Promise<number | undefined> {
     return this.clockUntilSettled((settle) => running.facade.leases.findStatus(id, (status) => settle(status?.ttl)));
   }

@@ -1,4 +1,4 @@
-/** Calls to one machine of a cluster, as its clients make them. */
+/** A client that calls the services of one member of a `SimulatedCluster`. */
 import {
   create,
   type DescMessage,
@@ -32,9 +32,9 @@ interface NamedMethod {
 export class ClusterClient {
   readonly #cluster: SimulatedCluster;
   readonly #methods: ReadonlyMap<string, Method>;
-  /** Whether calls ask for a member that has a leader. */
+  /** Whether calls carry the metadata `hasleader: true`. */
   wantsLeader = false;
-  /** What calls show. */
+  /** The auth token that calls carry. */
   token: string | undefined;
 
   constructor(cluster: SimulatedCluster, machine: ClusterMember) {
@@ -43,7 +43,7 @@ export class ClusterClient {
     this.#methods = new Map(methods.map((method) => [method.path, method]));
   }
 
-  /** Calls a unary method, and lets time pass until it has answered. */
+  /** Calls a unary method, and advances the clock until it responds. */
   async call<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     request: MessageInitShape<I> = {} as MessageInitShape<I>,
@@ -60,7 +60,7 @@ export class ClusterClient {
     return { result: call.response.then(() => "done", errorText), cancel: () => call.cancel(CANCELED) };
   }
 
-  /** "code text" of the error that a call fails with; "none" if it does not. */
+  /** Returns "code text" of the call's error, or "none" if the call succeeds. */
   async errorOf<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     request: MessageInitShape<I> = {} as MessageInitShape<I>,
@@ -86,7 +86,7 @@ export class ClusterClient {
     return call;
   }
 
-  /** What a stream ends with, once it does: "end", or "code text" of its error. Messages before are passed over. */
+  /** Discards the stream's messages until it ends. Returns "end", or "code text" of its error. */
   async endOf(call: LocalStreamCall): Promise<string> {
     try {
       for (;;) if (await call.receive() === undefined) return "end";

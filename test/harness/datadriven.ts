@@ -1,7 +1,7 @@
 /**
- * Tests as text: blocks of a command line, `----`, and the output it must have, up to an empty line. Lines that begin
- * with # between blocks are comments. With KEELSON_REWRITE=1 in the environment the file is written anew with the output
- * as it is, to be reviewed as a difference.
+ * Runs tests that are written as text. A block has a command line, `----`, and the expected output up to an empty line.
+ * Between blocks, lines that begin with # are comments. With KEELSON_REWRITE=1, the file is rewritten with the actual
+ * output, so that you can review the diff.
  */
 
 import { expect, test } from "bun:test";
@@ -43,7 +43,7 @@ function parse(text: string): { blocks: Block[]; rest: string[] } {
   let preamble: string[] = [];
   for (let i = 0; i < lines.length; i++) {
     if (lines[i] === "" || lines[i].startsWith("#")) {
-      // The empty line behind the output belongs to the block.
+      // The empty line after the output belongs to the block.
       if (lines[i] !== "" || preamble.length > 0) preamble.push(lines[i]);
       continue;
     }

@@ -1,11 +1,11 @@
 /**
- * After every test nothing may be held any more: no byte of a budget, no range of a store. What a test starts that holds
- * something for clients says here how to look.
+ * Checks after each test that nothing has leaked, such as bytes of a budget or open ranges of an MVCC store. A fixture
+ * that holds such resources for clients registers its check here.
  */
 
 let checks: (() => unknown)[] = [];
 
-/** `check` runs once, when the present test is over, and throws if something is still held. */
+/** `check` runs once, after the current test, and throws if a resource is still held. */
 export function checkAfterTest(check: () => unknown): void {
   checks.push(check);
 }

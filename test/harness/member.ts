@@ -66,13 +66,13 @@ export const MEMBER_DEFAULTS = {
   compactionSleepMs: 0,
 } as const satisfies Partial<MemberOptions>;
 
-/** A call that has been started: its answer, and what its client may still do. */
+/** A call in progress. The test can await its `response`, or cancel the `call`. */
 export interface StartedCall<Response> {
   readonly response: Promise<Response>;
   readonly call: LocalUnaryCall;
 }
 
-/** What a call shows of its caller. */
+/** The caller's credentials: its metadata and its client certificate. */
 export type Shown = Pick<LocalCallOptions, "metadata" | "certificate">;
 
 export class TestMember {
@@ -80,9 +80,9 @@ export class TestMember {
   readonly methods: ReadonlyMap<string, Method>;
   readonly disk: SimulatedDisk;
   readonly clock: SimulatedClock;
-  /** What responses hold in memory. */
+  /** Counts the memory that responses hold. */
   readonly budget: Budget;
-  /** Why the member could not go on, once per report; and the first of them. */
+  /** `fatal` lists every fatal error that the member has reported, and `failure` resolves to the first. */
   readonly fatal: Error[];
   readonly failure: Promise<Error>;
   /** All calls come over one connection. */
@@ -108,7 +108,7 @@ export class TestMember {
     this.failure = failure;
   }
 
-  /** Starts a member without turning the clock: for disks that may fail. */
+  /** Starts a member, but leaves it to the caller to run the clock. Use it if the disk may fail during the start. */
   static async begin(options: TestMemberOptions = {}): Promise<TestMember> {
     const { seed = 1, clock = new SimulatedClock() } = options;
     const disk = options.disk ?? new SimulatedDisk({ seed });
@@ -148,7 +148,7 @@ export class TestMember {
     return server;
   }
 
-  /** Calls a unary method and turns the clock until it has answered. */
+  /** Calls a unary method, and runs the clock until it responds. */
   call<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     request: MessageInitShape<I>,
@@ -174,12 +174,12 @@ export class TestMember {
     const response = call.response.then((message) =>
       message instanceof Uint8Array ? decode(message) : gatherMessage(message).then(decode)
     );
-    // A test may look at the answer much later, or never.
+    // A test may await the response much later, or never, so a failure must not be an unhandled rejection.
     response.catch(() => {});
     return { response, call };
   }
 
-  /** The error that a call fails with. */
+  /** Returns "code text" of the call's error, or "no error" if the call succeeds. */
   async errorOf<I extends DescMessage, O extends DescMessage>(
     method: DescMethodUnary<I, O>,
     request: MessageInitShape<I>,
@@ -213,14 +213,17 @@ export class TestMember {
     await this.clock.run(this.member.stop());
   }
 
-  /** Ends the process and starts another one on what it left. */
+  /** Stops the member cleanly, and starts a new one with default options on the same disk. */
   async restart(): Promise<TestMember> {
     await this.stop();
     const disk = this.disk.kill({ seed: 1 });
     return await TestMember.start({ disk });
   }
 
-  /** Once its calls are over: those that the test has left open end here. A member that has ended, or whose machine has, is gone with all it held. */
+  /**
+   * Cancels the calls that the test has left open, and checks that the member then holds no budget and no range. A
+   * member that has failed or lost its disk is not checked, because its process would have exited.
+   */
   async #checkNothingHeld(): Promise<void> {
     if (this.fatal.length > 0 || this.disk.isDead) return;
     for (const call of this.#calls) call.cancel(new RpcError(Code.CANCELED, "context canceled"));
@@ -255,12 +258,12 @@ export class TestStream<I extends DescMessage, O extends DescMessage> {
     this.call.write(toBinary(this.#input, create(this.#input, request)));
   }
 
-  /** The next message; undefined after the last. Turns the clock meanwhile. */
+  /** Runs the clock until the next message arrives. Returns undefined at the end of the stream. */
   next(): Promise<MessageShape<O> | undefined> {
     return this.#clock.run(this.receive());
   }
 
-  /** The same, while somebody else turns the clock. */
+  /** Like `next`, but the caller must run the clock. */
   async receive(): Promise<MessageShape<O> | undefined> {
     const message = await this.call.receive();
     return message === undefined ? undefined : fromBinary(this.#output, await gatherMessage(message));

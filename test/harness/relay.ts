@@ -1,4 +1,7 @@
-/** Both ends of a relay on one thread. With KEELSON_RING=4096 the tests of the doors call their methods through such a one. */
+/**
+ * Both ends of a relay on one thread. With KEELSON_RING=4096, the tests of the protocols call their methods through
+ * such a relay.
+ */
 import process from "node:process";
 import type { Budget } from "../../src/transport/admission/budget.ts";
 import type { Clock } from "../../src/io/clock.ts";
@@ -6,10 +9,10 @@ import type { Method } from "../../src/transport/rpc/call/call.ts";
 import type { Waker } from "../../src/io/threads.ts";
 import { CoreRelay, FrontRelay, linkEnds } from "../../src/transport/rpc/relay/mod.ts";
 
-/** Undefined: the doors call their methods directly. */
+/** If this is undefined, the protocol handlers call their methods directly. */
 export const RING_SIZE: number | undefined = Number(process.env["KEELSON_RING"]) || undefined;
 
-/** Wakes as the system does, and so loses a wake-up that comes while nobody waits. `later` decides when one arrives. */
+/** Like the real waker, this one loses a wake-up that comes while no thread waits. `later` schedules each delivery. */
 export function wakerBy(later: (wake: () => void) => void): Waker {
   const waiting = new Map<Int32Array, () => void>();
   return {

@@ -1,4 +1,4 @@
-/** Seeds of random tests: the fixed ones, or new ones where a run asks for them. */
+/** The seeds of random tests. They are fixed, unless a run asks for new ones. */
 
 const NEW_SEED_COUNT = 4;
 

@@ -1,6 +1,6 @@
 /**
- * Time that passes only when a test says so, and an event loop that turns only while a test waits for something. Nothing
- * depends on the real one.
+ * A clock that advances only when a test tells it to, with an event loop that runs only while a test waits. Nothing
+ * depends on real time. A turn is one iteration of that event loop.
  */
 import type { Clock, Timer } from "../../src/io/clock.ts";
 
@@ -15,14 +15,14 @@ export interface SimulatedClockOptions {
   readonly readingMs?: number;
 }
 
-/** Turns without anything to do after which a promise is taken for stuck. */
+/** After this many idle turns, `run` assumes that its promise will never settle. */
 const IDLE_TURNS_MAX = 1000;
 
-/** A wall clock's reading at the start: requests are given ids from it. */
+/** The wall clock's initial time, from which members derive their request IDs. */
 const START_MS = 1_700_000_000_000;
 
 export class SimulatedClock implements Clock {
-  /** What each reading of the clock takes: a stand-in for the work done between two readings. */
+  /** Each reading advances the clock by this time, which stands for the work between two readings. */
   readingMs: number;
   /** How far the wall clock is ahead. */
   wallOffsetMs = 0;
@@ -79,7 +79,10 @@ export class SimulatedClock implements Clock {
     return true;
   }
 
-  /** Turns until `promise` has settled. Fails when nothing is left that could settle it. */
+  /**
+   * Runs the event loop until `promise` has settled, without firing future timers. Throws if no work is left before
+   * that.
+   */
   async run<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false;
     const mark = (): void => void (isSettled = true);
@@ -96,12 +99,12 @@ export class SimulatedClock implements Clock {
     return await promise;
   }
 
-  /** Turns until nothing is left to do at this time. */
+  /** Runs the event loop until no work is due at the current time. */
   async settle(): Promise<void> {
     for (let idleTurns = 0; idleTurns < 10;) idleTurns = await this.turn() ? 0 : idleTurns + 1;
   }
 
-  /** Lets time pass, from timer to timer, with all that follows from each. */
+  /** Advances the clock from timer to timer, and completes the work that each one causes. */
   async advance(ms: number): Promise<void> {
     const endMs = this.#nowMs + ms;
     await this.settle();
@@ -114,7 +117,7 @@ export class SimulatedClock implements Clock {
     this.#nowMs = Math.max(this.#nowMs, endMs);
   }
 
-  /** Lets time pass, and turns once: whatever takes many turns is still under way. */
+  /** Advances the clock and runs a single turn, so work that needs several turns is still in progress afterwards. */
   pass(ms: number): Promise<boolean> {
     this.#nowMs += ms;
     return this.turn();
@@ -128,7 +131,7 @@ export class SimulatedClock implements Clock {
       else this.#due.splice(this.#due.indexOf(due), 1);
     }
     return taken.map((due) => () => {
-      // One that ran before in this turn may have cancelled it.
+      // An earlier callback of this turn may have canceled the interval.
       if (due.everyMs === 0 || this.#due.includes(due)) due.callback();
     });
   }

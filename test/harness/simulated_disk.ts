@@ -60,7 +60,7 @@ export interface SimulatedDiskOptions {
   readonly laterReadLatency?: () => Promise<void>;
 }
 
-/** A file as it is (`content`), as it is on the disk (`durable`), and how the one became the other. */
+/** A file. Reads see `content`. `durable` is its synced state, and `changes` are the operations since then. */
 interface Inode {
   readonly kind: "file";
   content: Uint8Array;
@@ -164,7 +164,9 @@ export class SimulatedDisk implements Disk {
     return disk;
   }
 
-  /** Ends the process and leaves the machine running: nothing is lost, but nothing is durable that was not. */
+  /**
+   * Simulates SIGKILL. Unlike a power loss, it keeps the page cache: unsynced writes stay visible, and stay unsynced.
+   */
   kill(options: SimulatedDiskOptions): SimulatedDisk {
     this.detach();
     return this.attach(options);
@@ -205,7 +207,7 @@ export class SimulatedDisk implements Disk {
     return found;
   }
 
-  /** Puts a durable file there, with the directories above it: what the test starts from. */
+  /** Creates a durable file and its parent directories, to set up a test. */
   place(path: string, content: Uint8Array): void {
     const names = split(path);
     const last = names.pop()!;
@@ -352,7 +354,7 @@ export class SimulatedDisk implements Disk {
       node.changes = [];
     }, () => {
       const node = this.#find(path);
-      // The names are still seen, and will never be durable by themselves.
+      // After a failed sync the names stay visible, but a power loss no longer keeps them.
       if (node?.kind === "directory") node.changes = [];
     });
   }
@@ -429,10 +431,10 @@ export class SimulatedDisk implements Disk {
     return this.#options.laterReadLatency?.() ?? turns(1 + this.#readRandom.below(20));
   }
 
-  /** A file that has lost its name takes space for as long as it is open. */
+  /** An unlinked file takes space for as long as it is open. */
   readonly openFiles = new Map<File, Inode>();
 
-  /** Bytes that may still be written beyond the present ends of the files. */
+  /** The free space, in bytes. */
   get room(): number {
     if (this.capacity === Infinity) return Infinity;
     let used = this.foreignSize;
@@ -440,7 +442,7 @@ export class SimulatedDisk implements Disk {
     return Math.max(0, this.capacity - used);
   }
 
-  /** Applies the changes of a failed sync in part, then forgets them: what was not written is never written. */
+  /** Makes a random part of a failed sync's changes durable, and drops the others. No later sync writes them. */
   forgetChanges(inode: Inode): void {
     inode.durable = withChanges(inode, () => this.#random.chance(0.5));
     inode.changes = [];
@@ -652,7 +654,7 @@ class SimulatedFile implements File {
 
   #write(data: Uint8Array, position: number): Promise<void> {
     assert(this.#isWritable, `${this.path} was opened for writing`);
-    // Taken when the operation takes effect: a caller that changes its buffer too early is found out.
+    // The data is copied only when the write takes effect, which exposes a caller that reuses its buffer too early.
     return this.#disk.perform("write", this.#name, ` [${position}, ${position + data.length})`, () => {
       const growth = Math.max(0, position + data.length - this.#inode.content.length);
       if (growth <= this.#disk.room) return this.#store(data, position);
@@ -661,7 +663,7 @@ class SimulatedFile implements File {
     }, () => this.#storeSectors(data, position, data.length >>> 1));
   }
 
-  /** A write that comes to a stop, for want of room or by an error: the whole sectors of its first `size` bytes. */
+  /** Stores the part of a write that preceded ENOSPC or another error: the whole sectors of its first `size` bytes. */
   #storeSectors(data: Uint8Array, position: number, size: number): void {
     const whole = position + size - (position + size) % SECTOR_SIZE - position;
     if (whole > 0) this.#store(data.subarray(0, whole), position);
@@ -669,7 +671,7 @@ class SimulatedFile implements File {
 
   #sync(): Promise<void> {
     return this.#disk.perform("sync", this.#name, "", () => {
-      // Not the content: what a failed sync has forgotten is in it and stays forgotten.
+      // Only the recorded changes become durable. `content` also has those that a failed sync has dropped for good.
       makeDurable(this.#inode);
     }, () => this.#disk.forgetChanges(this.#inode));
   }
@@ -702,7 +704,7 @@ function commitNames(directory: Directory): void {
   for (const node of directory.entries.values()) if (node.kind === "directory") commitNames(node);
 }
 
-/** All that was written is on the disk. */
+/** Applies all unsynced changes to the durable content. */
 function makeDurable(inode: Inode): void {
   for (const change of inode.changes) {
     if (change.kind === "resize") inode.durable = resized(inode.durable, change.size);
@@ -715,7 +717,10 @@ function makeDurable(inode: Inode): void {
   inode.changes = [];
 }
 
-/** What a file holds when of each sector written and each change of size since the last sync `survives` decides. */
+/**
+ * Returns a file's content after a power loss. `survives` decides for each unsynced sector and change of size whether
+ * it is kept.
+ */
 function withChanges(inode: Inode, survives: () => boolean): Uint8Array {
   let size = inode.durable.length;
   let sizeMax = size;
@@ -744,10 +749,12 @@ function withChanges(inode: Inode, survives: () => boolean): Uint8Array {
   return content.slice(0, size);
 }
 
-/** The same bytes, cut off or with zeros behind them. What grows gets room for more, so that appending copies little. */
+/**
+ * Truncates the content, or extends it with zeros. A growing buffer gets spare capacity, so that appends seldom copy.
+ */
 function resized(content: Uint8Array, size: number): Uint8Array {
   if (size <= content.length) return content.slice(0, size);
-  // Nobody has written there: what is cut off gets a buffer of its own.
+  // The spare capacity holds only zeros, because a truncation always copies to a new buffer.
   if (size <= content.buffer.byteLength) return new Uint8Array(content.buffer, 0, size);
   const larger = new Uint8Array(size + (size >>> 1));
   larger.set(content);

@@ -1,10 +1,10 @@
 /**
- * Networks of simulated machines: each process has a `Network` of its own, through which it reaches the others by name.
- * Everything happens in events of the scheduler, in an order that follows from its seed alone.
+ * A network of simulated machines. Each process has its own `Network`, through which it reaches the others by name.
+ * Everything happens in events of the scheduler, so the seed alone determines the order.
  *
- * What can go wrong: links that are slow, lossy (segments come later), or cut, each direction for itself; connections that
- * are reset, break in the middle of a write, or hold bytes back; processes that end (their connections are reset, and their ports refuse) and machines without power (which
- * answer nothing, until a next process runs on them, and then know of no connection).
+ * Each direction of a link can be slow, lossy or cut; a lost segment arrives later. A connection can be reset, break in
+ * the middle of a write, or delay its bytes. When a process ends, its connections are reset and its ports refuse new
+ * ones. A machine without power does not respond at all. Once a new process runs on it, it resets the old connections.
  */
 
 import type { ByteStream, ListenAddress, Network, StreamAcceptor, StreamServer } from "../../src/io/net.ts";
@@ -12,16 +12,18 @@ import { type ConnectionLink, SimulatedStream, type StreamProcess, type StreamWo
 
 export type { ConnectionLink } from "./simulated_stream.ts";
 
-/** The world's time: events in the order in which they are due, and then in which they were asked for. */
+/**
+ * The global scheduler. Events run in the order of their due times, and then in the order in which they were scheduled.
+ */
 export interface NetworkScheduler {
   readonly nowMs: number;
   after(delayMs: number, run: () => void): { cancel(): void };
 }
 
-/** A process's time: what is run through it waits while the process is paused, and is forgotten once it has ended. */
+/** The scheduler of one process. Its callbacks wait while the process is paused, and are dropped once it has ended. */
 export interface ProcessScheduler {
   run(delayMs: number, callback: () => void): { cancel(): void };
-  /** The same in the event at hand, unless the process is paused. */
+  /** Runs the callback within the current event, unless the process is paused. */
   runNow(callback: () => void): void;
 }
 
@@ -36,17 +38,17 @@ export interface NetworkRandom {
 export interface SimulatedNetworkOptions {
   readonly scheduler: NetworkScheduler;
   readonly random: NetworkRandom;
-  /** Milliseconds for which a system sends again what does not arrive, before it gives the connection up. Default: 10 s. */
+  /** How long TCP retransmits before it closes a connection with ETIMEDOUT. Default: 10 s. */
   readonly giveUpMs?: number;
-  /** Hears of what happens, by name: "connections opened", "connections refused", "segments lost", ... */
+  /** Is called with the name of each occurrence, such as "connections opened" or "segments lost". */
   readonly count?: (what: string) => void;
 }
 
-/** Until a lost segment is sent again, the first time. */
+/** The delay before the first retransmission of a lost segment. */
 const LOSS_DELAY_MS = 200;
 /** A segment's losses are drawn when it is sent, so they must not add up to a delay that outlasts the fault by long. */
 const LOSS_DELAY_MAX_MS = 1600;
-/** Between two tries to connect that nobody answers. */
+/** The delay before an unanswered attempt to connect is repeated. */
 const SYN_RETRY_MS = 1000;
 const RESOLVE_MS = 0.1;
 const EPHEMERAL_PORT_FIRST = 32_768;
@@ -62,7 +64,7 @@ export class SimulatedNetwork implements StreamWorld {
   readonly #count: (what: string) => void;
   /** By sender, then receiver. */
   readonly #links = new Map<string, Map<string, ConnectionLink>>();
-  /** Of every machine that was ever there; its process at present, if it has power. */
+  /** Every machine that has ever existed, with its latest process. The value is undefined while it has no power. */
   readonly #machines = new Map<string, SimulatedHost | undefined>();
   /** Machines whose connections with all others are refused. */
   readonly #refused = new Set<string>();
@@ -75,7 +77,7 @@ export class SimulatedNetwork implements StreamWorld {
     this.#count = count ?? (() => {});
   }
 
-  /** How bytes fare in this direction; to be changed at will. */
+  /** Returns the link in this direction. A test may change its fields at any time. */
   link(from: string, to: string): ConnectionLink {
     let links = this.#links.get(from);
     if (links === undefined) this.#links.set(from, links = new Map());
@@ -92,7 +94,7 @@ export class SimulatedNetwork implements StreamWorld {
     }
   }
 
-  /** A process begins to run on this machine, which has power from now on. The one before must have ended. */
+  /** Powers the machine on, and attaches a new process to it. The previous process must have ended. */
   host(machine: string, process: ProcessScheduler): SimulatedHost {
     const host = new SimulatedHost(this, machine, process);
     this.#machines.set(machine, host);
@@ -104,7 +106,10 @@ export class SimulatedNetwork implements StreamWorld {
     for (const stream of this.streams(one, other)) stream.process.run(0, () => stream.fail("ECONNRESET"));
   }
 
-  /** Resets the connections of a machine that keeps running, and refuses new ones in both directions. Returns what ends it. */
+  /**
+   * Resets the connections of a machine that keeps running, and refuses new ones in both directions. Returns a function
+   * that ends the fault.
+   */
   refuse(machine: string): () => void {
     this.#refused.add(machine);
     for (const other of this.#machines.keys()) if (other !== machine) this.reset(machine, other);
@@ -165,13 +170,13 @@ export class SimulatedNetwork implements StreamWorld {
     if (this.#machines.get(host.name) === host) this.#machines.set(host.name, undefined);
   }
 
-  /** "10.0.0.1" for the first machine; undefined: there never was one of this name. */
+  /** The first machine has "10.0.0.1". Returns undefined if no machine has ever had this name. */
   addressOf(machine: string): string | undefined {
     const position = [...this.#machines.keys()].indexOf(machine);
     return position < 0 ? undefined : `10.0.0.${position + 1}`;
   }
 
-  /** By name or address. */
+  /** Finds a machine by its name or its address. */
   machineOf(host: string): string | undefined {
     const names = [...this.#machines.keys()];
     return this.#machines.has(host) ? host : names.find((name) => this.addressOf(name) === host);
@@ -182,13 +187,13 @@ export class SimulatedNetwork implements StreamWorld {
   }
 }
 
-/** One process's way to the others, and theirs to it. */
+/** The network interface of one process, for outgoing and incoming connections. */
 export class SimulatedHost implements Network, StreamProcess {
   readonly name: string;
   readonly #network: SimulatedNetwork;
   readonly #process: ProcessScheduler;
   readonly #listeners = new Map<number, StreamAcceptor>();
-  /** With the acceptor of those that came in. */
+  /** Maps each open stream to its acceptor. An outgoing stream has none. */
   readonly #streams = new Map<SimulatedStream, StreamAcceptor | undefined>();
   #isEnded = false;
 
@@ -202,17 +207,17 @@ export class SimulatedHost implements Network, StreamProcess {
     return this.#streams.keys();
   }
 
-  /** Connections of this process, both ways. */
+  /** The number of open connections, incoming and outgoing. */
   get streamCount(): number {
     return this.#streams.size;
   }
 
-  /** The process has ended: its system resets its connections, and refuses new ones. */
+  /** Ends the process. Its kernel resets its connections, and refuses new ones. */
   end(): void {
     this.#end(true);
   }
 
-  /** The machine is without power: nobody is told, and nobody answers until a next process runs on it. */
+  /** Cuts the machine's power. Its peers are not notified, and get no response until a new process runs on it. */
   losePower(): void {
     this.#end(false);
     this.#network.cutPower(this);
@@ -294,7 +299,7 @@ export class SimulatedHost implements Network, StreamProcess {
   }
 }
 
-/** One connection being opened: a question there, an answer back, asked again while none comes. */
+/** The TCP handshake of one connection. The client repeats its SYN until it gets a response or times out. */
 class Handshake {
   readonly #network: SimulatedNetwork;
   readonly #client: SimulatedHost;
@@ -345,7 +350,7 @@ class Handshake {
       travel(() => this.#client.run(0, () => this.#fail("ECONNREFUSED")));
       return;
     }
-    // Whoever asked is not there any more.
+    // The client's process has ended meanwhile.
     if (this.#client.isEnded) return;
     const network = this.#network;
     const ours = `${network.addressOf(this.#client.name)}:${network.nextPort()}`;

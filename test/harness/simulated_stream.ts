@@ -1,60 +1,60 @@
 /**
- * One end of a connection in memory. Bytes travel in segments over a link that delays them and may be cut: then they wait,
- * as those of TCP do, for a retransmission that gets through. What is on its way, or not consumed by the other end, is
- * bounded by a window, so that a writer meets a reader that does not read, and a link of which one direction is cut.
+ * One end of a simulated TCP connection. Bytes travel in segments over a link that delays them. While the link is cut,
+ * they wait for a retransmission. A window limits the bytes that are in flight or unread, so a writer meets
+ * backpressure if the reader stops, or if either direction is cut.
  *
- * Like the system's streams, and unlike most fakes: a write that returns false goes on reading the writer's buffer until
+ * Buffers behave as with real sockets. A write that returns false continues to read the writer's buffer until
  * `onDrain`, and received bytes are overwritten once the listener has returned.
  */
 
 import { SHORT_KEEP_ALIVE } from "../../src/io/system/net/limits.ts";
 import type { ByteStream, ByteStreamListener } from "../../src/io/net.ts";
 
-/** How bytes fare from one machine to another. */
+/** The conditions on the path from one machine to another. */
 export interface ConnectionLink {
-  /** Nothing arrives; it is sent again until it does, or the connection is given up. */
+  /** While the link is cut, segments are retransmitted until it heals or the connection times out. */
   isCut: boolean;
-  /** Of segments, which then arrive later. */
+  /** The share of segments that are lost. They arrive later, by retransmission. */
   lossRate: number;
   delayMinMs: number;
   delayMaxMs: number;
 }
 
-/** What a stream needs of the world; the network gives it. */
+/** What a stream needs of its environment. `SimulatedNetwork` implements it. */
 export interface StreamWorld {
   readonly nowMs: number;
   after(delayMs: number, run: () => void): { cancel(): void };
   link(from: string, to: string): ConnectionLink;
-  /** Whether there is a system that answers, be it that nobody listens. */
+  /** Whether the machine's kernel responds, even if no process listens. */
   isPowered(machine: string): boolean;
-  /** On its way over that link, chance and all. */
+  /** Draws the time that a segment takes over this link, including retransmissions. */
   travelMs(link: ConnectionLink): number;
   chance(probability: number): boolean;
   below(bound: number): number;
-  /** Milliseconds of retransmissions after which the system gives a connection up. */
+  /** How long TCP retransmits before it closes a connection with ETIMEDOUT. */
   readonly giveUpMs: number;
   count(what: string): void;
 }
 
 /** The process that has the stream. */
 export interface StreamProcess {
-  /** The machine's. */
+  /** The name of the process's machine. */
   readonly name: string;
   /** Runs something in the process after that time, unless it has ended. */
   run(delayMs: number, callback: () => void): void;
-  /** The same in the event at hand, if the process has time. */
+  /** Runs the callback within the current event, unless the process is paused. */
   runNow(callback: () => void): void;
   streamClosed(stream: SimulatedStream): void;
 }
 
-/** Bytes on their way, and those not consumed. */
+/** The maximum of bytes that are in flight or unread. */
 const WINDOW_SIZE = 128 * 1024;
-/** Between two tries to get a segment through a cut link: at first, and at most. */
+/** The first and the longest interval between retransmissions over a cut link. */
 const RETRANSMISSION_MIN_MS = 200;
 const RETRANSMISSION_MAX_MS = 1600;
-/** Of segments that arrive in two. */
+/** The share of segments that are split in two. */
 const SPLIT_RATE = 0.1;
-/** What a listener finds in a buffer that it kept. */
+/** Received buffers are filled with this byte after delivery, which exposes a listener that keeps one. */
 const OVERWRITTEN = 0xdd;
 
 type Segment = {
@@ -75,20 +75,20 @@ export class SimulatedStream implements ByteStream {
   #listener: ByteStreamListener | undefined;
   #isPaused = false;
   #isClosed = false;
-  /** It was lost with its process. Maybe nobody was told. */
+  /** The stream's process has ended. After a power loss, the other end does not know that yet. */
   #isForgotten = false;
   #closeError: Error | undefined;
   #keepAliveTimer: { cancel(): void } | undefined;
 
   // Sending.
-  /** What the window has no room for. */
+  /** The part of the last write that does not fit in the window. */
   #rest: Uint8Array | undefined;
   #isDrainDue = false;
   #isEnding = false;
   #sentSize = 0;
   #acknowledgedSize = 0;
   readonly #flight: Segment[] = [];
-  /** The first of them has an event to come. */
+  /** Whether the arrival of the first segment in `#flight` is scheduled. */
   #isTravelling = false;
   #lastDueMs = 0;
   #isBreaking = false;
@@ -145,7 +145,7 @@ export class SimulatedStream implements ByteStream {
 
   destroy(): void {
     if (this.#isClosed) return;
-    // Which of the two the other end meets depends on what was left unread, and on luck.
+    // The other end sees a reset if data was left unsent or unread. Otherwise it sees a reset or an end, at random.
     const isReset = this.#rest !== undefined || this.#arrived.length > 0 || this.#world.chance(0.5);
     if (isReset) this.#emit("reset");
     else if (!this.#isEnding) this.#emit("end");
@@ -164,7 +164,7 @@ export class SimulatedStream implements ByteStream {
 
   // --- For the network.
 
-  /** The process has ended. Its system tells the other end, unless it is gone with it. */
+  /** Closes the stream because its process has ended. `isTold` sends a reset, and is false after a power loss. */
   abandon(isTold: boolean): void {
     if (this.#isClosed) return;
     if (isTold) this.#emit("reset");
@@ -174,18 +174,18 @@ export class SimulatedStream implements ByteStream {
     this.#keepAliveTimer?.cancel();
   }
 
-  /** What is written from now on does not arrive before then. */
+  /** Delays all further writes, so that none arrives before the time `ms`. */
   holdUntil(ms: number): void {
     if (ms > this.#lastDueMs) this.#world.count("connections held up");
     this.#lastDueMs = Math.max(this.#lastDueMs, ms);
   }
 
-  /** The connection breaks in the middle of the next write: what is left of it does not arrive. */
+  /** Makes the connection break in the middle of the next write. The rest of that write never arrives. */
   breakNextWrite(): void {
     this.#isBreaking = true;
   }
 
-  /** The system gives the connection up. */
+  /** Closes the connection with this error, as the kernel would. */
   fail(code: "ECONNRESET" | "ETIMEDOUT"): void {
     if (this.#isClosed) return;
     this.#world.count(code === "ECONNRESET" ? "connections reset" : "connections given up");
@@ -217,7 +217,7 @@ export class SimulatedStream implements ByteStream {
   #emit(kind: Segment["kind"], bytes: Uint8Array = NO_BYTES): void {
     const { nowMs } = this.#world;
     const link = this.#world.link(this.process.name, this.remoteMachine);
-    // In order, whatever was delayed before.
+    // A segment never overtakes an earlier one that was delayed.
     const dueMs = this.#lastDueMs = Math.max(this.#lastDueMs, nowMs + this.#world.travelMs(link));
     this.#flight.push({ kind, bytes, sentMs: nowMs, dueMs });
     if (!this.#isTravelling) this.#travel();
@@ -233,7 +233,7 @@ export class SimulatedStream implements ByteStream {
   #arrive(retransmissionMs: number): void {
     const world = this.#world;
     const segment = this.#flight[0];
-    // What was due was given up; what has followed is not due yet.
+    // The segment for which this event was scheduled has been dropped, and its successor is not due yet.
     if (segment === undefined || segment.dueMs > world.nowMs) return this.#travel();
     if (world.link(this.process.name, this.remoteMachine).isCut || !world.isPowered(this.remoteMachine)) {
       if (!this.#stall(segment.sentMs, retransmissionMs, (nextMs) => this.#arrive(nextMs))) this.#isTravelling = false;
@@ -244,7 +244,7 @@ export class SimulatedStream implements ByteStream {
     this.#other!.#receive(segment);
   }
 
-  /** Tries again later, each time after twice as long. False: the system has had enough. */
+  /** Schedules a retransmission, with exponential backoff. Returns false if the connection has timed out instead. */
   #stall(sinceMs: number, retransmissionMs: number, again: (nextMs: number) => void): boolean {
     const world = this.#world;
     world.count("segments stalled");
@@ -263,7 +263,7 @@ export class SimulatedStream implements ByteStream {
     this.#fillWindow();
     if (this.#rest !== undefined || this.#isDrainDue) return;
     this.#isDrainDue = true;
-    // The writer hears of it when its process has time.
+    // The writer is notified only when its process runs, which may be paused now.
     this.process.run(0, () => {
       this.#isDrainDue = false;
       if (this.#isClosed) return;
@@ -277,7 +277,7 @@ export class SimulatedStream implements ByteStream {
 
   #receive(segment: Segment): void {
     if (this.#isClosed) {
-      // Nobody is here any more, which the system says to whoever goes on sending.
+      // The kernel responds to data for a closed socket with a reset.
       if (segment.kind === "data") this.#emit("reset");
       return;
     }
@@ -317,13 +317,13 @@ export class SimulatedStream implements ByteStream {
     this.#consumedSize += size;
     if (this.#isAcknowledging) return;
     const link = this.#world.link(this.process.name, this.remoteMachine);
-    // Whoever does not wait for it, and cannot miss it, needs no event of its own for it.
+    // If the sender is not blocked and the link is up, an immediate acknowledgment saves an event.
     if (this.#other!.#rest === undefined && !link.isCut) return this.#other!.#acknowledge(this.#consumedSize);
     this.#isAcknowledging = true;
     const sinceMs = this.#world.nowMs;
     const attempt = (retransmissionMs: number): void => {
       if (this.#world.link(this.process.name, this.remoteMachine).isCut) {
-        // The sender cannot know that all is well: it is the one who gives up.
+        // The sender gets no acknowledgment, so its end of the connection is the one that times out.
         this.#other!.#stall(sinceMs, retransmissionMs, attempt);
         return;
       }
@@ -333,7 +333,7 @@ export class SimulatedStream implements ByteStream {
     this.#world.after(this.#world.travelMs(link), () => attempt(RETRANSMISSION_MIN_MS));
   }
 
-  /** The system asks now and then whether the other end knows of the connection, which it may have forgotten. */
+  /** Sends TCP keep-alive probes, which detect a peer that is unreachable or has lost the connection's state. */
   #keepAlive(failureCount = 0): void {
     const world = this.#world, { idleMs, intervalMs, probeCount } = SHORT_KEEP_ALIVE;
     this.#keepAliveTimer = world.after(failureCount === 0 ? idleMs : intervalMs, () => {

@@ -13,7 +13,7 @@ export interface Waiting {
   readonly retriesErrors?: boolean;
 }
 
-/** What a failure says that it waited for. A function is called when the wait fails. */
+/** Describes the awaited condition in the error message. A function is called only when the wait fails. */
 export type Goal = string | (() => string);
 
 /** Polls until `look` returns neither false nor undefined, and returns that. Without `what`, a failure quotes `look`. */

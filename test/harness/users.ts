@@ -38,12 +38,12 @@ export function permissionOf(text: PermissionText) {
   };
 }
 
-/** Logs in, and gives what calls show from then on. */
+/** Logs in, and returns the credentials for further calls. */
 export async function logIn(server: TestMember, name: string, password = name): Promise<Shown> {
   return withToken((await server.call(Auth.method.authenticate, { name, password })).token);
 }
 
-/** Why a watcher was ended, without the form in which clients in Go print errors. */
+/** Removes the prefix that Go's gRPC adds to errors from a watcher's cancel reason. */
 export function plainReason(cancelReason: string): string {
   return cancelReason.replace(/^rpc error: code = \w+ desc = /, "");
 }

@@ -69,7 +69,7 @@ export async function compareWithEtcd(
   ...flags: string[]
 ): Promise<string> {
   const { seed, port } = context.settings;
-  // Nothing here tests etcd's own durability, and a process killed does not lose the page cache.
+  // This case does not test etcd's durability, and a killed process does not lose the page cache.
   const reference = `${etcdCommand()} --unsafe-no-fsync --bcrypt-cost 4`;
   const { stdout } = await executeOrThrow(programPath("differential"), [
     ...["--reference", reference, "--subject", subject, "--dir", context.directory],

@@ -60,7 +60,7 @@ export async function outrunLog(): Promise<void> {
   for (let i = 0; i < 200; i++) await root.call(KV.method.put, { key: KEY });
 }
 
-/** As `kill -9`: the disk keeps what was not synced. */
+/** Simulates `kill -9`. Unlike a power loss, it keeps the writes that were not synced. */
 export function kill(machine: ClusterMember): void {
   const disk = machine.disk.kill({ seed: 1 });
   cluster.network.endpoints.delete(machine.running.id);

@@ -1,7 +1,7 @@
 /**
- * kill -9 while checkpoints are written: snapshots for clients (each brings one about), Defragment (which writes the
- * database anew), compactions and segments of the log that are cut and purged, all at once and under the load of `kill`,
- * whose writers know what must be there afterwards.
+ * kill -9 while the member writes checkpoints. Snapshots for clients each cause a checkpoint, Defragment rewrites the
+ * database, compactions run, and WAL segments are cut and purged. All of that happens at once, under the load of the
+ * case `kill`, whose writers know what must be there afterwards.
  */
 import { createHash } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";

@@ -1,7 +1,10 @@
 /**
- * kill -9 at random moments. Each writer owns its keys and has one request under way per key set, so that after a
- * restart only two states are allowed: as last acknowledged, or as the request under way would have left it. Whichever is
- * found counts as acknowledged from then on: what was read once must not vanish either.
+ * kill -9 at random moments. A kill keeps the page cache, so this case cannot find a missing fsync. The crash sweeps
+ * and the drills simulate power losses.
+ *
+ * Each writer owns its keys, and has one request in progress per set of keys. After a restart, only two states are
+ * therefore allowed: the last acknowledged one, or the result of that request. The state that is found then counts as
+ * acknowledged, because data that was read once must not vanish either.
  */
 import { delay } from "../../harness/until.ts";
 import { bytes, CallError, Client, prefixEnd, text } from "../../processes/client.ts";

@@ -1,4 +1,6 @@
-/** The quota used up under load and a kill in the midst of it: nothing is lost, and room made is room had. */
+/**
+ * The quota fills up under load, and the member is killed meanwhile. Nothing is lost, and deleting keys frees space.
+ */
 import { until } from "../../harness/until.ts";
 import { bytes, CallError, Client, prefixEnd, text } from "../../processes/client.ts";
 import { type Case, check } from "../context.ts";
