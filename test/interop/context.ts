@@ -13,12 +13,12 @@ export interface Settings {
   readonly seed: number;
   readonly operations: number;
   readonly port: number;
-  /** Do more of the same, where a test can. */
+  /** Selects larger sizes in the cases that have them. */
   readonly isLong: boolean;
 }
 
 export interface Case extends CaseDescription {
-  /** Throws if it fails. What it returns is printed behind its name. */
+  /** Throws if the case fails. The result is printed after the case's name. */
   run(context: Context): Promise<string | void>;
 }
 
@@ -46,7 +46,7 @@ export class Context {
     return this.#nextPort++;
   }
 
-  /** A server that is stopped after the test, and whose log is shown if it fails. */
+  /** Registers a server to be stopped after the case. Its log is shown if the case fails. */
   adopt<Started extends Running>(server: Started): Started {
     this.#servers.push(server);
     return server;
@@ -102,7 +102,7 @@ export class Context {
     await Promise.all(this.#servers.map((server) => server.stop("SIGKILL")));
   }
 
-  /** Every server reserves 128 MB for its log, so all tests together would leave 28 GB. */
+  /** Every server preallocates 128 MB for its WAL, so all cases together would otherwise leave 28 GB. */
   removeFiles(): Promise<void> {
     return removeWhenFree(this.directory);
   }

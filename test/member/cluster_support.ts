@@ -6,11 +6,11 @@ import { NO_ROW, RecordView } from "../../src/state/mvcc/mod.ts";
 import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 
-/** A put that was begun, and what is known of it. */
+/** A put that has been started, and its result. */
 export interface Put {
   readonly key: string;
   readonly value: string;
-  /** Undefined: not answered yet. */
+  /** Undefined until the member responds. */
   answer: "done" | MemberError | undefined;
 }
 
@@ -30,7 +30,7 @@ export function beginPut({ running }: ClusterMember, key: string, value: string)
   return put;
 }
 
-/** Puts through a machine, and waits for the answer. */
+/** Puts a key at this machine, and waits for the result. */
 export async function put(
   cluster: SimulatedCluster,
   machine: ClusterMember,
@@ -42,7 +42,7 @@ export async function put(
   return begun.answer;
 }
 
-/** The value that a machine holds now; undefined: none. */
+/** Reads the key directly from the machine's MVCC store. Returns undefined if it does not exist. */
 export function valueAt({ running }: ClusterMember, key: string): string | undefined {
   const { store } = running.keyspace;
   const row = store.getRow(utf8(key), 0);
@@ -52,7 +52,7 @@ export function valueAt({ running }: ClusterMember, key: string): string | undef
   return utf8Text(record.bytes.slice(record.valueStart, record.valueEnd));
 }
 
-/** What a linearizable read through a machine finds, or the error it ends with, each once it is known. */
+/** Starts a linearizable read. `result` later becomes the value, "nothing" for a missing key, or the error. */
 export function beginRead(machine: ClusterMember, key: string): { result: string | undefined } {
   const read: { result: string | undefined } = { result: undefined };
   machine.running.linearizableRead((error) => read.result = error ?? valueAt(machine, key) ?? "nothing");
@@ -65,7 +65,7 @@ export async function read(cluster: SimulatedCluster, machine: ClusterMember, ke
   return begun.result!;
 }
 
-/** Until all that run hold the same, as far as the log goes. */
+/** Waits until every running member has applied the highest commit index. It does not compare their data. */
 export async function untilEqual(cluster: SimulatedCluster): Promise<void> {
   const running = () => cluster.machines.filter(({ member }) => member !== undefined).map(({ running }) => running);
   await cluster.until(() => {
@@ -75,7 +75,7 @@ export async function untilEqual(cluster: SimulatedCluster): Promise<void> {
   });
 }
 
-/** Members with a few keys. */
+/** Starts a cluster of `count` members, and puts five keys. */
 export async function startWithKeys(corruptionChecks: CorruptionOptions, count: number): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start(count, { corruptionChecks });
   const leader = await cluster.untilLeader();
@@ -87,7 +87,7 @@ export async function startWithKeys(corruptionChecks: CorruptionOptions, count: 
   return cluster;
 }
 
-/** Flips a bit in the memory of one member. */
+/** Flips a bit of the value of "key2" in one member's memory. */
 export function damage({ running }: ClusterMember): void {
   const { store } = running.keyspace;
   const record = new RecordView();
@@ -95,7 +95,7 @@ export function damage({ running }: ClusterMember): void {
   record.bytes[record.valueStart] ^= 1;
 }
 
-/** Another program leaves so many bytes free on these disks, which then have 4 MB. */
+/** Limits these disks to 4 MB, and fills them with another file until `size` bytes are free. */
 export async function leaveFree(cluster: SimulatedCluster, size: number, ...machines: ClusterMember[]): Promise<void> {
   for (const { disk } of machines) {
     disk.capacity = 4e6;

@@ -1,4 +1,4 @@
-/** Calls by method and message, on one connection. */
+/** A typed gRPC client on one connection. */
 import {
   create,
   type DescMessage,
@@ -13,7 +13,7 @@ import { Connection, type ConnectionOptions, LOST } from "./connection.ts";
 
 const UNAVAILABLE = 14;
 
-/** An answer that is not OK, or none at all (LOST). */
+/** A call has ended with an error status, or without any status (LOST). */
 export class CallError extends Error {
   readonly code: number;
 
@@ -22,7 +22,7 @@ export class CallError extends Error {
     this.code = code;
   }
 
-  /** Whether the call took effect is not known. */
+  /** True if the call's outcome is unknown, because its stream or connection broke. */
   get isLost(): boolean {
     return this.code === LOST;
   }

@@ -1,7 +1,6 @@
 /**
- * An HTTP/2 connection to the server under test, made by hand on a socket: a light gRPC client that can also do everything a
- * well-behaved client never does. It grants window only as it is told to, stops reading when it is told to, and sends
- * any bytes.
+ * A minimal gRPC client that speaks HTTP/2 directly on a socket, so that it can also misbehave. A test can make it
+ * withhold flow-control credit, stop reading, or send arbitrary bytes.
  */
 import { createConnection, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
@@ -24,7 +23,7 @@ export interface Status {
   readonly message: string;
 }
 
-/** Not a gRPC code: nobody knows what became of the call. */
+/** The stream or connection broke, so the call's outcome is unknown. This is not a gRPC code. */
 export const LOST = -1;
 
 export interface ConnectionOptions {
@@ -32,9 +31,11 @@ export interface ConnectionOptions {
   readonly host?: string;
   /** The certificate of the CA that verifies the server. Default: no TLS. */
   readonly ca?: string | undefined;
-  /** Window of each stream. Given, nothing is granted beyond it unless `grant` is called. Default: as much as is read. */
+  /**
+   * The flow-control window of each stream. If it is set, only `grant` extends it. Default: it grows as data is read.
+   */
   readonly streamWindow?: number;
-  /** The same for the connection. Default: never in the way. */
+  /** The flow-control window of the connection. Default: 16 MiB. */
   readonly connectionWindow?: number;
   /** Bytes sent instead of the preface and SETTINGS. */
   readonly greeting?: Uint8Array;
@@ -54,7 +55,7 @@ export class Connection {
   #sendWindow = 65_535;
   #serverStreamWindow = 65_535;
   #block: Uint8Array[] = [];
-  /** Streams up to this one were, or are going to be, served; all, unless the server has said otherwise. */
+  /** The last stream ID that the server has served or will serve. Only a GOAWAY lowers it. */
   lastServedId = 0x7fff_ffff;
   /** The server's SETTINGS have arrived and were acknowledged. */
   hasSettings = false;
@@ -98,7 +99,7 @@ export class Connection {
     return this.#isClosed;
   }
 
-  /** What the server said when it ended the connection: "code text", or nothing. */
+  /** The "code text" of the server's GOAWAY, or an empty string if it has sent none. */
   get farewell(): string {
     return this.#goaway;
   }
@@ -140,7 +141,7 @@ export class Connection {
     this.send(frame(FrameType.WINDOW_UPDATE, 0, 0, uint32(size)));
   }
 
-  /** The id the next stream gets; for requests that are built by hand. */
+  /** Allocates the next stream ID, for a request that a test builds by hand. */
   takeId(): number {
     const id = this.#nextId;
     this.#nextId += 2;
@@ -162,7 +163,7 @@ export class Connection {
     return stream;
   }
 
-  /** One unary call; the answer is undefined unless the code is 0. */
+  /** Makes one unary call. The response is undefined unless the code is 0. */
   async unary(
     path: string,
     request: Uint8Array,
@@ -176,12 +177,14 @@ export class Connection {
     return { status, answer };
   }
 
-  /** For streams. */
+  /** Only `ClientStream` calls this. */
   forget(id: number): void {
     this.#streams.delete(id);
   }
 
-  /** For streams: sends what both windows allow of `bytes`; returns how much. */
+  /**
+   * Sends as much of `bytes` as both flow-control windows allow, and returns that size. Only `ClientStream` calls this.
+   */
   sendData(stream: ClientStream, bytes: Uint8Array, isEnd: boolean): number {
     let sent = 0;
     do {
@@ -299,9 +302,9 @@ export class ClientStream {
   readonly id: number;
   readonly done: Promise<Status>;
   onHeaders: ((fields: Map<string, string>) => void) | undefined;
-  /** Valid until it returns. */
+  /** The message's bytes are valid only until the callback returns. */
   onMessage: ((message: Uint8Array) => void) | undefined;
-  /** Instead of `onMessage`: the bytes as they come, prefixes included. */
+  /** Replaces `onMessage`, and receives the raw payloads of DATA frames, including the length prefixes. */
   onData: ((bytes: Uint8Array) => void) | undefined;
   trailers: Iterable<[string, string]> = [];
   /** Bytes of DATA frames so far. */
@@ -354,7 +357,7 @@ export class ClientStream {
     this.#connection.send(frame(FrameType.WINDOW_UPDATE, 0, this.id, uint32(size)));
   }
 
-  /** For the connection. */
+  /** Sends queued data. The connection calls this when a window opens. */
   pump(): void {
     while (this.#unsent.length > 0) {
       const first = this.#unsent[0]!;
@@ -367,7 +370,7 @@ export class ClientStream {
     }
   }
 
-  /** For the connection: bytes of a DATA frame. */
+  /** The connection calls this with the payload of each DATA frame. */
   take(bytes: Uint8Array): void {
     this.receivedSize += bytes.length;
     if (this.onData !== undefined) {
@@ -393,7 +396,7 @@ export class ClientStream {
     return this.#parts[0]!;
   }
 
-  /** For the connection: the call has ended. */
+  /** The connection calls this when the call ends. */
   finish(code: number, message: string): void {
     if (this.#status !== undefined) return;
     this.#status = { code, message };

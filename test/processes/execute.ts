@@ -20,7 +20,7 @@ export interface ExecuteOptions {
   readonly onLine?: (line: string) => Promise<string | undefined>;
 }
 
-/** Runs a program to its end. It is killed, and the code null, when it takes too long. */
+/** Runs a program to its end. After the timeout it is killed, and its exit code is null. */
 export async function execute(program: string, args: string[], options: ExecuteOptions = {}): Promise<Execution> {
   const child = spawn(program, args, {
     cwd: options.directory ?? PROJECT_DIRECTORY,

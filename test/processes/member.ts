@@ -22,7 +22,7 @@ export interface MemberOptions extends LaunchOptions {
   readonly port: number;
   /** Default: "default", as in etcd. */
   readonly name?: string;
-  /** It listens here and advertises this. Default: it listens on any free port, for a member without peers. */
+  /** The peer URL to listen on and advertise. Default: any free port, which suits a member without peers. */
   readonly peerUrl?: string;
   /** They come last, so they override the flags that follow from the other options. */
   readonly flags?: readonly string[];
@@ -131,14 +131,14 @@ export class MemberProcess extends Process {
     return samples;
   }
 
-  /** Resident bytes of the process, now and at most. */
+  /** The current and the peak resident memory of the process, in bytes. */
   memory(): { now: number; peak: number } {
     const status = readFileSync(`/proc/${this.pid}/status`, "utf8");
     const sizeOf = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(status)?.[1]) * 1024;
     return { now: sizeOf("VmRSS"), peak: sizeOf("VmHWM") };
   }
 
-  /** The most resident memory from now on. */
+  /** Resets the peak that `memory` reports to the current resident memory. */
   resetMemoryPeak(): void {
     const file = openSync(`/proc/${this.pid}/clear_refs`, "w");
     try {

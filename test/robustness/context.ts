@@ -1,4 +1,4 @@
-/** What a case is given: fresh directories, free ports, a seed, servers that are ended after it. */
+/** What a robustness case is given: fresh directories, free ports, a seed, and servers that are killed after it. */
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Running } from "../interop/context.ts";
@@ -12,14 +12,14 @@ export interface Settings {
   readonly guest: readonly string[] | undefined;
   readonly seed: number;
   readonly port: number;
-  /** The size that the promises are made for, rather than the one that fits into a few minutes. */
+  /** Selects the sizes that the manual promises, instead of those that fit in a few minutes. */
   readonly isLong: boolean;
-  /** Rounds of kill -9; undefined: as many as the size calls for. */
+  /** The number of rounds of kills or faults. If it is undefined, the case chooses by `isLong`. */
   readonly rounds: number | undefined;
 }
 
 export interface Case extends CaseDescription {
-  /** Throws if it fails. What it returns is printed behind its name. */
+  /** Throws if the case fails. The result is printed after the case's name. */
   run(context: Context): Promise<string>;
 }
 
@@ -72,13 +72,13 @@ export class Context {
     return this.adopt(server);
   }
 
-  /** A server that is killed after the case, and whose log may be shown if it fails. */
+  /** Registers a server to be killed after the case. Its log may be shown if the case fails. */
   adopt<Started extends Running>(server: Started): Started {
     this.#servers.push(server);
     return server;
   }
 
-  /** Runs when the case is over, whatever came of it; the last one first. */
+  /** Registers a cleanup that runs after the case, even if it fails. Cleanups run in reverse order. */
   onEnd(cleanup: () => void | Promise<void>): void {
     this.#cleanups.push(cleanup);
   }
@@ -98,7 +98,7 @@ export class Context {
   }
 }
 
-/** Repeatable choices (mulberry32). */
+/** A seeded random number generator (mulberry32). */
 export class Random {
   #state: number;
 

@@ -4,7 +4,7 @@ import type { MemberProcess } from "../processes/member.ts";
 /** A single member, or a member of a cluster. */
 export type Server = MemberProcess;
 
-/** A wrapper for a server that may have so many file descriptors. */
+/** A wrapper that limits a server to `count` file descriptors. */
 export function withDescriptors(count: number): string[] {
   return ["sh", "-c", `ulimit -n ${count} && exec "$@"`, "sh"];
 }

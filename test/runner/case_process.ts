@@ -14,7 +14,7 @@ const TICKS_PER_SECOND = 100;
 /** What the runner has decided for one run of a case. */
 export interface Assignment {
   readonly name: string;
-  /** That exports the case, if `findCases` found it. */
+  /** The file that exports the case, if `findCases` found it. */
   readonly file?: string | undefined;
   /** The command under test. */
   readonly subject: string;
@@ -28,7 +28,7 @@ export interface Outcome {
   readonly detail: string;
   /** Set if the case has failed only because an operation was too slow. */
   readonly slowPeriod?: Period;
-  /** Of the case and of the processes that it has waited for. */
+  /** The CPU time of the case, and of the processes that it has waited for. */
   readonly cpuSeconds?: number;
 }
 

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 export const SAMPLE_MS = 200;
 /** A process is starved if it waits for a core for half of an election timeout. */
 const WINDOW_MS = 1000, STARVED_MS = 500;
-/** The election that follows may take this long. */
+/** How long the election that follows a stall may take. */
 export const AFTERMATH_MS = 5000;
 /** The errors that a member causes if it stands still. */
 export const STALL_TEXT = /deadline exceeded|timed out|timeout|leader changed|no leader/i;
@@ -40,12 +40,12 @@ export function slownessOf(error: unknown): TooSlow | undefined {
   return [error, (error as Error | undefined)?.cause].find((each) => each instanceof TooSlow);
 }
 
-/** Its period is the time between the two samples that have shown it. */
+/** A stall lasts from the sample before it to the sample that has shown it. */
 export interface Stall extends Period {
   readonly evidence: string;
 }
 
-/** A stall that can have delayed the operation. */
+/** Finds a stall that may have delayed an operation in this period. */
 export function stallDuring({ beganMs, endedMs }: Period, stalls: readonly Stall[]): Stall | undefined {
   return stalls.findLast((stall) => stall.endedMs >= beganMs - AFTERMATH_MS && stall.beganMs <= endedMs);
 }

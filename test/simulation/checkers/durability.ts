@@ -1,6 +1,6 @@
 /**
- * What a single member has acknowledged survives: whenever it comes up again, its store is at no lower revision than any
- * client had been told of, and what it executes again is what it executed (`checkHistory`).
+ * Checks that a single member keeps what it has acknowledged. After each restart, its revision must be at least the
+ * highest that any client has seen. `checkHistory` checks that it replays its entries with the same results.
  */
 
 import type { Observations } from "../observations.ts";

@@ -1,6 +1,6 @@
 /**
- * The one history of the store that all members must agree upon: the events of every revision, in order. What it says is
- * taken as the truth by the checkers of responses and watches; here it is checked that there is such a truth.
+ * The history of the MVCC store: the events of every revision, in order. The checkers of responses and watches treat it
+ * as the truth. This file checks that all members agree on it.
  */
 
 import type { AppliedRevision, Event, KeyValue, Moment, Observations } from "../observations.ts";

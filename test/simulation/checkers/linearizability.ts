@@ -1,10 +1,11 @@
 /**
- * Linearizability of the operations on keys, by a search for an order (see search.ts) in each group of keys that belong
- * together. It takes nothing from the members but their answers: a second opinion beside revisions.ts, which believes the
- * reported history.
+ * Checks that the operations on keys are linearizable, by searching for a valid order in each group of related keys
+ * (search.ts). It uses only the members' responses, so it is a second opinion beside revisions.ts, which trusts the
+ * history that the members report.
  *
- * Etcd's revisions make the search short: they never fall along a valid order. Operations of unknown outcome are the hard
- * part. Where the history tells what became of one (`resolved`), it has a revision like any other, or did not happen.
+ * Revisions never decrease along a valid order, which keeps the search short. Operations with an unknown outcome are
+ * the hard part. If the history shows what became of one (`resolved`), it either has a revision like any other, or did
+ * not happen.
  */
 
 import type { KvResponse, LeaseEnd, Observations, Operation, Request } from "../observations.ts";

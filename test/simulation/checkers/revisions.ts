@@ -1,6 +1,6 @@
 /**
- * Holds every answer against the history, by the revision it names: the strictest check of a store like etcd's, and one
- * without any search. An operation has its place in the order of all operations by its response's revision, so
+ * Checks every response against the history. The revision in a response gives the operation's position in the order of
+ * all operations, so this check is strict and needs no search. For each operation:
  * 1. its response must be what the model says at that place;
  * 2. a write must be the one that made its revision, within the time of its call;
  * 3. a revision must not lie before one that any client knew when the call began;

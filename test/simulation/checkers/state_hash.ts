@@ -1,6 +1,6 @@
 /**
- * Members that have executed the same entries hold the same state: hashes of one kind at one applied index are equal. In
- * the end, when the world is at rest, all members have executed everything.
+ * Checks that members that have applied the same entries have the same state: hashes of one kind at one applied index
+ * must be equal. At the end of a run, every member must have applied all entries.
  */
 
 import type { Observations, StateHash } from "../observations.ts";

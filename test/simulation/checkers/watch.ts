@@ -1,7 +1,7 @@
 /**
- * Watches against the history: every watcher gets the events of its range from its start on, in their order, each once,
- * none left out, and not before they happened (etcd's guarantees: ordered, unique, reliable, atomic, resumable,
- * bookmarkable).
+ * Checks watches against the history. Each watcher must get every event of its range from its start revision on, in
+ * order, exactly once, and not before the event happened. These are etcd's guarantees: ordered, unique, reliable,
+ * atomic, resumable and bookmarkable.
  */
 
 import type { Event, KeyValue, Moment, Observations, WatchEvent, WatchRecord, WatchResponse } from "../observations.ts";

@@ -1,7 +1,7 @@
 /**
- * One simulated world: a cluster of whole members on machines of its own, clients, an operator, and whatever breaks, all
- * on one scheduler and from one seed. It runs through three times: faults; healing, until all members agree; and rest,
- * in which leases run out and nothing may go wrong any more.
+ * One simulated world: a cluster of complete members on their own machines, with clients, an operator and faults, all
+ * on one scheduler and from one seed. A run has three phases. First faults occur. Then the cluster heals, until all
+ * members agree. Finally it is idle: leases expire, and nothing may fail any more.
  */
 
 import type { AuthStore } from "../../../src/state/auth/mod.ts";
