@@ -119,7 +119,10 @@ export class LocalMember {
     for (const handle of this.#handles()) handle?.unref?.();
   }
 
-  /** Signals the member's process, and waits for its exit. SIGKILL is like a power cut, SIGTERM a clean shutdown. */
+  /**
+   * Signals the member's process, and waits for its exit. SIGTERM is a clean shutdown. SIGKILL is a crash, after which,
+   * unlike after a power loss, the operating system still has the writes that were not synced.
+   */
   async stop(signal: "SIGKILL" | "SIGTERM"): Promise<void> {
     for (const handle of this.#handles()) handle?.ref?.();
     this.#child?.kill(signal);
