@@ -1,5 +1,6 @@
-import type { Case, Context } from "../context.ts";
-import { searchForLeak } from "../leaks/mod.ts";
+import { join } from "node:path";
+import { type Case, type Context, expectMatch } from "../context.ts";
+import { buildLeaking, searchForLeak, SEEDED_LEAKS } from "../leaks/mod.ts";
 
 const GUESTS = "--auth-guest-role=reader";
 
@@ -19,6 +20,24 @@ export const leaksLong: Case = {
     for (const [index, flags] of [[], [GUESTS], [GUESTS, "--front-threads=2"]].entries()) {
       await expectNoLeak(context, seed + index, flags, isLong ? 100_000 : 8000);
     }
+  },
+};
+
+export const leaksSeeded: Case = {
+  name: "leaks_seeded",
+  about: "the search for leaks finds each permission check that a changed executable skips",
+  nightly: "builds an executable",
+  async run(context) {
+    const commandWith = buildLeaking(join(context.directory, "build")), results: string[] = [];
+    for (const seeded of SEEDED_LEAKS) {
+      // The search ends at the first leak, so only a failing run makes as many calls as `leaks_long`.
+      const plan = { command: commandWith(seeded), flags: [GUESTS], seed: 1, callCount: 8000 };
+      const leak = await searchForLeak(context, plan);
+      if (leak === undefined) throw new Error(`the search has missed the seeded leak "${seeded.name}"`);
+      expectMatch(`the report of "${seeded.name}"`, leak.report, seeded.report);
+      results.push(`${seeded.name}: ${leak.report.split(":")[0]}`);
+    }
+    return results.join("; ");
   },
 };
 

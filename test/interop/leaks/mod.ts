@@ -4,6 +4,7 @@
  *
  * It has no model of permissions, and expects no particular response. It does not compare response times.
  *
- * Read: data, twin, requests, protocols, view, exemptions, search.
+ * Read: data, twin, requests, protocols, view, exemptions, search, seeded.
  */
 export { type Leak, searchForLeak, type SearchPlan } from "./search.ts";
+export { buildLeaking, SEEDED_LEAKS } from "./seeded.ts";
