@@ -1,6 +1,7 @@
 /** Many seeds: what failed, how fast it went, and how much was met. */
 
 import { FEATURES } from "./deployment/setup.ts";
+import { checkCeilings, expectedFailuresIn } from "./expected_failures.ts";
 import { checkMinimums } from "./minimums.ts";
 import { runInProcesses } from "./workers.ts";
 import { Coverage } from "./world/coverage.ts";
@@ -19,10 +20,10 @@ export interface RunOptions {
 const VIOLATIONS_PRINTED_MAX = 3;
 const FAILURES_REPEATED_MAX = 20;
 
-/** True if every seed is clean, and together they have met enough of each kind of fault, state and path. */
+/** True if every seed is clean, no expected failure exceeds its ceiling, and the seeds have met their minimums. */
 export async function runSeeds({ world, seeds, jobs, stopsAtFailure }: RunOptions): Promise<boolean> {
   const coverage = new Coverage();
-  const failures: string[] = [];
+  const failures: string[] = [], expectedFailures: string[] = [];
   const sums = { seedCount: 0, operationCount: 0, faultCount: 0, simulatedMs: 0, processorMs: 0 };
   const startMs = performance.now();
   for await (const result of runInProcesses(world, seeds, jobs)) {
@@ -31,6 +32,7 @@ export async function runSeeds({ world, seeds, jobs, stopsAtFailure }: RunOption
       sums[name] += result[name];
     }
     coverage.add(result.coverage);
+    expectedFailures.push(...expectedFailuresIn(result.coverage));
     if (result.violations.length === 0) continue;
     const failure = [
       `seed ${result.seed} failed; to see its story: npm run sim -- ${flagsOf(world)} --seed ${result.seed} --story`,
@@ -42,6 +44,7 @@ export async function runSeeds({ world, seeds, jobs, stopsAtFailure }: RunOption
   }
   const missing = stopsAtFailure ? [] : checkMinimums(world, coverage, sums.seedCount);
   if (!stopsAtFailure) {
+    failures.push(...checkCeilings(expectedFailures, sums.seedCount));
     for (const [name, count] of [...coverage.counts].sort(([a], [b]) => a < b ? -1 : 1)) {
       console.log(`${String(count).padStart(10)}  ${name}`);
     }
