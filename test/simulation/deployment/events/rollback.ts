@@ -37,7 +37,9 @@ export async function rollBack(scene: Scene): Promise<void> {
     site.lab.time.after(random.pick([30_000, 30_000, random.between(20, 120)]), () => process.signal("SIGKILL"));
     rivalWrite = writeAfterPreview(scene, process, rival);
   });
-  const { code, stdout, stderr } = result, isFinished = code !== undefined && stdout.includes("Finished in");
+  // A command that exits with 0 is checked whatever it has printed.
+  const { code, stdout, stderr } = result,
+    isFinished = code === 0 || (code !== undefined && stdout.includes("Finished in"));
   site.coverage.count(`rollback: ${code === undefined ? "killed" : `exit code ${code}`}`);
   if (code !== undefined && !isFinished && !site.excuses("failed request")) {
     site.fail("command", `a rollback fails in a calm cluster: ${stderr}`);
