@@ -12,21 +12,23 @@ export function expectedFailureOf(title: string): string {
 
 /**
  * Runs `work`, which must fail with an error that matches `symptom`. Any other error is passed on. Success is an error
- * too, since the manual would then state a limit that is gone, unless the fault shows only in some runs.
+ * too, since the manual would then state a limit that is gone. If the fault depends on timing, `work` is repeated until
+ * it fails, at most `attemptsMax` times.
  */
 export async function expectFailure(
   title: string,
   symptom: RegExp,
   work: () => Promise<unknown>,
-  { isIntermittent = false } = {},
+  { attemptsMax = 1 } = {},
 ): Promise<string> {
   const line = expectedFailureOf(title);
-  try {
-    await work();
-  } catch (error) {
-    if (error instanceof Error && symptom.test(error.message)) return line;
-    throw error;
+  for (let attempt = 1; attempt <= attemptsMax; attempt++) {
+    try {
+      await work();
+    } catch (error) {
+      if (!(error instanceof Error && symptom.test(error.message))) throw error;
+      return attemptsMax === 1 ? line : `${line} (in attempt ${attempt} of at most ${attemptsMax})`;
+    }
   }
-  if (isIntermittent) return `${line} (not in this run)`;
   throw new Error(`this has passed, although ${PAGE} states the limit "${title}"`);
 }

@@ -1,5 +1,6 @@
 /** A member runs on with a stalled disk or a bad link, while clients that never retry make every kind of call. */
 import assert from "node:assert/strict";
+import { expectFailure } from "../../harness/known_limits.ts";
 import { delay, until } from "../../harness/until.ts";
 import { TooSlow } from "../../runner/starvation.ts";
 import { Cluster, PATIENT } from "../cluster/cluster.ts";
@@ -21,6 +22,10 @@ const STALL_MS = 5000;
 /** Far above a transfer of the leadership or a new connection. The benchmark has the exact goals. */
 const CALL_MS_MAX = 3000;
 const RESET_COUNT = 3, RESETS_MS = 400, BETWEEN_RESETS_MS = 700, LOSS_MS = 4000;
+/** A member notices a silent connection after 5 s. A call that begins later than this after the reset must succeed. */
+const ONE_ENDED_MS_MAX = 5000 + CALL_MS_MAX;
+/** The resets outlast the timeout of a request. */
+const ONE_ENDED_RESET_COUNT = 12;
 const MIXED_PAUSE_MS = 15;
 
 export const degradedDisk: Case = {
@@ -92,6 +97,47 @@ export const degradedLink: Case = {
       summaries.push(await (name === "loss" ? trial.judge(name, load, isJudged, Infinity) : trial.judge(name, load)));
     }
     return await trial.end(summaries);
+  },
+};
+
+export const degradedOneEnd: Case = {
+  name: "degraded_link_one_end",
+  about: "a reset reaches only one end of a follower's links: calls time out, but only there and only for seconds",
+  nightly: "takes more than 20 s",
+  needs: MACHINES,
+  isTimed: true,
+  async run(context) {
+    const trial = await Trial.start(context, 3), { machines, cluster } = trial;
+    const reset = async (): Promise<void> => {
+      const [, follower] = await trial.roles(), load = await trial.startLoad(follower);
+      let resetMs = 0;
+      await load.during(async () => {
+        await machines.cutOff(follower, cluster.members, "hide_resets", async () => {
+          for (let i = 0; i < ONE_ENDED_RESET_COUNT; i++) {
+            await delay(BETWEEN_RESETS_MS);
+            await machines.cutOff(follower, cluster.members, "reset_acceptors", () => delay(RESETS_MS));
+          }
+          resetMs = Date.now();
+          await delay(ONE_ENDED_MS_MAX);
+        });
+        await load.advance(MARGIN_COUNT);
+      });
+      // This is the ceiling of the expected failure.
+      const isExposed = ({ member, startMs }: CallRecord) =>
+        member === follower.name && startMs < resetMs + ONE_ENDED_MS_MAX;
+      await trial.judge("beyond the known limit", load, (call) => !isExposed(call));
+      // As in `degraded_link`, a member without a leader may send away the clients of the HTTP protocols.
+      expectNoFailure(
+        "a one-ended reset",
+        load.calls.filter((call) => isExposed(call) && call.kind.startsWith("gRPC ")),
+      );
+    };
+    const symptom = /^a one-ended reset:(\n.*timed out.*)+$/;
+    const line = await expectFailure("A write times out although its member is healthy", symptom, reset, {
+      attemptsMax: 4,
+    });
+    await trial.end([]);
+    return line;
   },
 };
 

@@ -23,23 +23,46 @@ export const identityStreams: Case = {
   nightly: "waits for several lifetimes of a token",
   needs: [goProgram("renewing")],
   isTimed: true,
-  run: (context) => renew(context, compactOften),
+  run: renew,
 };
 
 export const identityStreamsCompacted: Case = {
   ...identityStreams,
   name: "identity_streams_compacted",
-  about: "the same, with compactions that can remove a quiet Go watch's revision just while it resumes",
-  run: (context) =>
-    expectFailure(
+  about: "a compaction cancels a Go client's watches just while they resume with a renewed token",
+  async run(context) {
+    const { runGo, routes } = await startSite(context);
+    // The client compacts only if its watches resume. `identity_streams` is the ceiling: no other compaction cancels them.
+    return await expectFailure(
       "Renewed tokens in Go's client",
       /renewing .*required revision has been compacted/s,
-      () => renew(context, compactInStep),
-      { isIntermittent: true },
-    ),
+      () => runGo("direct", routes.direct, "app/go/", 2 * LIFE_MS, "root:root"),
+    );
+  },
 };
 
-async function renew(context: Context, compact: (root: Client) => Promise<void>): Promise<string> {
+export const identityStreamsWithdrawn: Case = {
+  ...identityStreams,
+  name: "identity_streams_withdrawn",
+  about: "a key is withdrawn while its tokens are in use: watches end, but only behind the gRPC proxy",
+  async run(context) {
+    const { runGo, routes, provider, root } = await startSite(context);
+    let attempt = 0;
+    const withdraw = async (): Promise<void> => {
+      const run = (route: keyof typeof routes) => runGo(route, routes[route], `app/${route}-${attempt}/`, RUN_MS);
+      attempt++;
+      const rotation = provider.keepReplacingKey(), proxied = run("proxy");
+      // This is the ceiling: the clients of the members must not fail, whatever happens behind the proxy.
+      await Promise.all([run("direct"), run("fronted"), rotation, compactOften(root), proxied.catch(() => {})]);
+      await proxied;
+    };
+    const symptom = /renewing .* proxy exited with .*(invalid auth token|required revision has been compacted)/s;
+    return await expectFailure("OIDC", symptom, withdraw, { attemptsMax: 5 }).finally(() => root.close());
+  },
+};
+
+/** Starts a provider, three members that trust it, and a gRPC proxy. */
+async function startSite(context: Context) {
   const file = (name: string) => `${context.directory}/${name}`;
   await writeCertificates(context.directory);
   const ca = readFileSync(file("ca.crt"), "utf8"), provider = await startProvider(context, file);
@@ -58,30 +81,35 @@ async function renew(context: Context, compact: (root: Client) => Promise<void>)
     ...[...context.subject, "grpc-proxy", "start", "--listen-addr", `127.0.0.1:${port}`, ...tlsFlags],
     ...["--endpoints", proxied, "--cacert", file("ca.crt")],
   ]).listensAt(port);
-  const routes = Object.entries({ direct, fronted, proxy: `https://127.0.0.1:${port}` });
-
-  const token = () => readFileSync(file("token"), "utf8");
-  const overTls = (url: string | URL, init?: RequestInit) => fetch(url, { ...init, tls: { ca } });
-  const runs = routes.flatMap(([name, url]) => [
+  const routes = { direct, fronted, proxy: `https://127.0.0.1:${port}` };
+  const root = connect(direct, { user: "root", password: "root", tls: { ca } });
+  const runGo = (route: string, url: string, prefix: string, ms: number, ...compactor: string[]) =>
     executeOrThrow(programPath("renewing"), [
       url,
       file("ca.crt"),
       file("token"),
-      `app/go-${name}/`,
-      `${RUN_MS}ms`,
-      name,
-    ]),
+      prefix,
+      `${ms}ms`,
+      route,
+      ...compactor,
+    ]);
+  return { file, ca, provider, routes, root, runGo };
+}
+
+async function renew(context: Context): Promise<string> {
+  const { file, ca, provider, routes, root, runGo } = await startSite(context);
+  const token = () => readFileSync(file("token"), "utf8");
+  const overTls = (url: string | URL, init?: RequestInit) => fetch(url, { ...init, tls: { ca } });
+  const runs = Object.entries(routes).flatMap(([name, url]) => [
+    runGo(name, url, `app/go-${name}/`, RUN_MS),
     useClient(connect(url, { token, tls: { ca } }), `app/grpc-${name}/`),
     name === "proxy" ? undefined : useClient(connectOverHttp(url, { token, fetch: overTls }), `app/http-${name}/`),
     useCommands(context, connect(url, { token, tls: { ca } }), `app/cli-${name}/`, [
       ...["--endpoints", url, "--cacert", file("ca.crt"), "--auth-jwt-token", provider.longerToken],
     ]),
   ]);
-  const root = connect(direct, { user: "root", password: "root", tls: { ca } });
-  await Promise.all([provider.rotateAndFail(), compact(root), ...runs]);
-  return `Go's client, ours and our commands for ${RUN_MS / LIFE_MS} lifetimes: ${
-    routes.map(([name]) => name).join(", ")
-  }`;
+  await Promise.all([provider.rotateAndFail(), compactOften(root).then(() => root.close()), ...runs]);
+  return `Go's client, ours and our commands for ${RUN_MS / LIFE_MS} lifetimes: ${Object.keys(routes).join(", ")}`;
 }
 
 const SETUP = [
@@ -106,26 +134,15 @@ async function compactOften(root: Client): Promise<void> {
     const old = history.splice(0, history.findLastIndex(({ ms }) => ms <= Date.now() - LIFE_MS / 2) + 1).at(-1);
     if (old !== undefined) await root.call(KV.compact, { revision: BigInt(old.revision) });
   }
-  await root.close();
-}
-
-/** Compacts twice in each lifetime of a token, so that a compaction may coincide with a renewal. */
-async function compactInStep(root: Client): Promise<void> {
-  for (const endMs = Date.now() + RUN_MS; Date.now() < endMs;) {
-    const { revision } = await root.list("compactor");
-    await delay(LIFE_MS / 2);
-    await root.call(KV.compact, { revision: BigInt(revision) });
-  }
-  await root.close();
 }
 
 /**
  * Serves a key set, and writes a new token to the file `token` twice a second. As real providers do, it keeps publishing
- * the old key while its tokens are valid.
+ * the old key while its tokens are valid. Only `keepReplacingKey` withdraws a key.
  */
 async function startProvider(context: Context, file: (name: string) => string) {
   const [old, next] = [newIssuerKey("old"), newIssuerKey("next")], port = context.takePort();
-  let key: IssuerKey = old, isUp = true;
+  let key: IssuerKey = old, published = [old], keyCount = 0, isUp = true;
   const issue = (lifeMs: number) =>
     issueToken(key, {
       sub: "ann",
@@ -139,7 +156,7 @@ async function startProvider(context: Context, file: (name: string) => string) {
   const tls = { cert: readFileSync(file("server.crt")), key: readFileSync(file("server.key")) };
   const server = createServer(
     tls,
-    (request, response) => isUp ? response.end(keySetOf(...new Set([old, key]))) : request.destroy(),
+    (request, response) => isUp ? response.end(keySetOf(...published)) : request.destroy(),
   );
   await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   await renew();
@@ -151,9 +168,19 @@ async function startProvider(context: Context, file: (name: string) => string) {
     get longerToken(): Promise<string> {
       return issue(2 * LIFE_MS);
     },
+    /** The period differs from a token's lifetime, so the withdrawals meet tokens of different ages. */
+    async keepReplacingKey(): Promise<void> {
+      for (let i = 0; i < 4; i++) {
+        await delay(0.8 * LIFE_MS);
+        key = newIssuerKey(`replacement-${++keyCount}`);
+        published = [key];
+        await renew();
+      }
+    },
     async rotateAndFail(): Promise<void> {
       await delay(2 * LIFE_MS);
       key = next;
+      published = [old, next];
       await delay(LIFE_MS / 2);
       isUp = false;
       await delay(LIFE_MS);

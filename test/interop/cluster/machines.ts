@@ -16,7 +16,13 @@ import type { Member, MemberPlan } from "./member.ts";
 export const DISK_SIZE: number = 4 * 2 ** 30;
 const NFT = fromDebian("nftables", "nft");
 /** The rules of nftables for a packet that arrives. A reset must pass, or its sender's connection would stay open. */
-const LINK_FAULTS = { drop: "drop", reset: "tcp flags & rst == 0 reject with tcp reset" };
+const LINK_FAULTS = {
+  drop: "drop",
+  reset: "tcp flags & rst == 0 reject with tcp reset",
+  // Together, these two reset only the end that has accepted a connection. The end that has dialed is never told.
+  reset_acceptors: "tcp sport 2380 tcp flags & (syn | rst) == 0 reject with tcp reset",
+  hide_resets: "tcp sport 2380 tcp flags & rst != 0 drop",
+};
 
 export const MACHINES: readonly Requirement[] = [ROOT_USER, onPath("mkfs.ext4"), onPath("fsfreeze"), NFT];
 
@@ -65,7 +71,7 @@ export class Machines {
     fault: keyof typeof LINK_FAULTS,
     during: () => Promise<T>,
   ): Promise<T> {
-    const others = peers.filter((peer) => peer !== member);
+    const others = peers.filter((peer) => peer !== member), table = `fault_${fault}`;
     const atEachEnd = (commandsOf: (senders: string) => string) =>
       Promise.all([member, ...others].map((end) => {
         const senders = (end === member ? others : [member]).map(({ host }) => host).join();
@@ -73,10 +79,10 @@ export class Machines {
         return executeOrThrow(program, args);
       }));
     await atEachEnd((senders) =>
-      `add table ip faults; add chain ip faults peers { type filter hook input priority 0; }; ` +
-      `add rule ip faults peers ip saddr { ${senders} } ${LINK_FAULTS[fault]}`
+      `add table ip ${table}; add chain ip ${table} peers { type filter hook input priority 0; }; ` +
+      `add rule ip ${table} peers ip saddr { ${senders} } ${LINK_FAULTS[fault]}`
     );
-    return await during().finally(() => atEachEnd(() => "delete table ip faults"));
+    return await during().finally(() => atEachEnd(() => `delete table ip ${table}`));
   }
 
   #machineOf({ host }: Member): Machine {

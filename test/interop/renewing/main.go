@@ -1,8 +1,9 @@
 // Renewing uses every long-lived call of etcd's Go client with a token that it reads from a file for each call, as a pod
 // does. It exits with 1 at the first call that fails, and otherwise prints what it has done after DURATION.
 // If ROUTE is "proxy", the calls of the lock and election services may instead end with the error of their expired token.
+// With USER:PASSWORD, that user compacts the whole history just before the client resumes its watches on a new stream.
 //
-//	renewing URL CA_FILE TOKEN_FILE PREFIX DURATION ROUTE
+//	renewing URL CA_FILE TOKEN_FILE PREFIX DURATION ROUTE [USER:PASSWORD]
 package main
 
 import (
@@ -11,6 +12,7 @@ import (
 	"log"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
@@ -35,11 +37,13 @@ func main() {
 	isProxied := os.Args[6] == "proxy"
 	ctx, cancel := context.WithTimeout(context.Background(), duration+time.Minute)
 	defer cancel()
-	client := must(clientv3.New(clientv3.Config{
-		Endpoints:   []string{url},
-		TLS:         must(transport.TLSInfo{TrustedCAFile: ca}.ClientConfig()),
-		DialOptions: []grpc.DialOption{grpc.WithPerRPCCredentials(tokenFile(token))},
-	}))
+	config := clientv3.Config{Endpoints: []string{url}, TLS: must(transport.TLSInfo{TrustedCAFile: ca}.ClientConfig())}
+	options := []grpc.DialOption{grpc.WithPerRPCCredentials(tokenFile(token))}
+	if len(os.Args) > 7 {
+		options = append(options, compactBeforeResuming(config, os.Args[7], prefix+"compactor"))
+	}
+	config.DialOptions = options
+	client := must(clientv3.New(config))
 	first, second := must(concurrency.NewSession(client, concurrency.WithTTL(10))), must(concurrency.NewSession(client, concurrency.WithTTL(10)))
 	events := client.Watch(ctx, prefix+"key", clientv3.WithCreatedNotify())
 	created := <-events
@@ -90,6 +94,22 @@ func main() {
 	must(locks.Unlock(ctx, &v3lockpb.UnlockRequest{Key: held.Key}))
 	<-waited
 	fmt.Println(rounds, "rounds")
+}
+
+// All watches of the client share one stream, so each further stream resumes them.
+func compactBeforeResuming(config clientv3.Config, credentials, key string) grpc.DialOption {
+	config.Username, config.Password, _ = strings.Cut(credentials, ":")
+	compactor := must(clientv3.New(config))
+	var hasWatched atomic.Bool
+	return grpc.WithChainStreamInterceptor(func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+		if method == "/etcdserverpb.Watch/Watch" && hasWatched.Swap(true) {
+			// A watch resumes one revision after the last that it has seen, so one write would not be enough.
+			must(compactor.Put(context.Background(), key, ""))
+			revision := must(compactor.Put(context.Background(), key, "")).Header.Revision
+			must(compactor.Compact(context.Background(), revision))
+		}
+		return open(ctx, desc, conn, method, options...)
+	})
 }
 
 func isExpired(err error) bool {

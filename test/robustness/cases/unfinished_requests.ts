@@ -12,7 +12,7 @@ import { together } from "../sockets.ts";
 const BUDGET = 16 << 20;
 /** What docs/sizing.md states for a connection, by protocol. */
 const CONNECTION_SIZES = { http1: 13 << 10, http2: 20_000 }, TLS_SIZE = 7 << 10;
-const CONNECTION_COUNT = 10_000;
+const CONNECTION_COUNT = 10_000, HARMLESS_UPLOAD_COUNT = 500;
 
 const PUT = "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\n", SIZED_PUT = `${PUT}Content-Length: 1000000\r\n\r\n`;
 const LONG_FIELD = `x: ${"a".repeat(60_000)}`, FULL_FRAME = "a".repeat(16_384);
@@ -53,7 +53,7 @@ export const unfinishedShapes: Case = {
     // `unfinished_one_address` sends the Connect uploads from the user's address.
     for (const scheme of ["http", "https"] as const) {
       for (const shape of Object.keys(SHAPES) as Shape[]) {
-        results.push(await flood(context, shape, scheme, shape === "Connect uploads" ? "127.0.0.2" : USER_ADDRESS));
+        results.push(await flood(context, shape, scheme, shape === "Connect uploads" ? { from: "127.0.0.2" } : {}));
       }
     }
     return results.join("; ");
@@ -65,20 +65,23 @@ export const unfinishedOneAddress: Case = {
   about: "a user is served beside unfinished Connect uploads from its own address",
   nightly: "opens 10,000 connections",
   isTimed: true,
-  run: (context) =>
-    expectFailure(
+  async run(context) {
+    // This is the ceiling: half as many uploads as the known limit states must do no harm.
+    await flood(context, "Connect uploads", "http", { count: HARMLESS_UPLOAD_COUNT });
+    return await expectFailure(
       "Thousands of stalled uploads from one address",
       /too many requests at once|reset with code 7/,
       () => flood(context, "Connect uploads", "http"),
-      { isIntermittent: true },
-    ),
+      { attemptsMax: 15 },
+    );
+  },
 };
 
 async function flood(
   context: Context,
   shape: Shape,
   scheme: "http" | "https",
-  from = USER_ADDRESS,
+  { from = USER_ADDRESS, count = CONNECTION_COUNT } = {},
 ): Promise<string> {
   const [userPort, port] = [context.takePort(), context.takePort()], isSecure = scheme === "https";
   const urls = `http://127.0.0.1:${userPort},${scheme}://127.0.0.1:${port}`;
@@ -95,7 +98,7 @@ async function flood(
   const before = server.memory().now, sockets: Bun.Socket[] = [], bytes = Buffer.from(SHAPES[shape], "latin1");
   const closeAll = () => sockets.splice(0).forEach((socket) => socket.terminate());
   context.onEnd(closeAll);
-  await together(CONNECTION_COUNT, async () => void sockets.push(await send(from, port, isSecure, bytes)), 100);
+  await together(count, async () => void sockets.push(await send(from, port, isSecure, bytes)), 100);
   await delay(1000);
   await server.put("a", "a new connection");
   const longestMs = await bystander.longestMs(), growth = server.memory().peak - before;
@@ -106,7 +109,7 @@ async function flood(
   await server.stop("SIGKILL");
 
   const connectionSize = CONNECTION_SIZES[SHAPES[shape].startsWith(PREFACE) ? "http2" : "http1"];
-  const growthMax = BUDGET + CONNECTION_COUNT * (connectionSize + (isSecure ? TLS_SIZE : 0));
+  const growthMax = BUDGET + count * (connectionSize + (isSecure ? TLS_SIZE : 0));
   const result = `${shape} over ${scheme}: grew by ${megabytes(growth)} of ${megabytes(growthMax)}, ` +
     `counted ${megabytes(counted)}, longest call ${longestMs} ms`;
   // The growth includes garbage, which varies between runs. Uncounted input would take several times as much.
