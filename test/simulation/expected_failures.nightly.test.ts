@@ -1,5 +1,5 @@
 /**
- * Each expected failure that has an example still occurs. A change of the product or of the events can give a seed another course. If the
+ * Each expected failure still occurs. A change of the product or of the events can give a seed another course. If the
  * limit still holds then, search for a new example. Otherwise remove the limit from the manual and from the simulation.
  */
 import { expect, test } from "bun:test";
@@ -8,10 +8,9 @@ import { EXPECTED_FAILURES, expectedFailuresIn } from "./expected_failures.ts";
 import { runInProcesses } from "./workers.ts";
 
 for (const [title, { example }] of Object.entries(EXPECTED_FAILURES)) {
-  if (example === undefined) continue;
-  const { kind, seed } = example;
+  const { kind, seed, features = Object.keys(FEATURES) as Feature[] } = example;
   test(`seed ${seed} of ${kind} still meets the known limit "${title}"`, async () => {
-    const world = kind === "members" ? { kind } : { kind, features: Object.keys(FEATURES) as Feature[] };
+    const world = kind === "members" ? { kind } : { kind, features };
     const [{ coverage }] = await Array.fromAsync(runInProcesses(world, [seed], 1));
     expect(expectedFailuresIn(coverage)).toContain(title);
   }, 600_000);

@@ -2,21 +2,24 @@
  * The known limits that a seed may meet without failing. Each has a ceiling, so that a new fault cannot hide behind one.
  * expected_failures.nightly.test.ts notices if one no longer occurs in its example.
  */
+import type { Feature } from "./deployment/setup.ts";
 import type { Coverage } from "./world/coverage.ts";
 
 interface ExpectedFailure {
   /** The most seeds of a hundred that may meet it. That is several times the usual number, so chance does not exceed it. */
   readonly ceiling: number;
-  /** A seed that meets it. */
-  readonly example?: { readonly kind: "members" | "deployments"; readonly seed: number };
+  /** A seed that meets it. A deployment may have all features, unless some are named. */
+  readonly example: { readonly kind: "members" | "deployments"; readonly seed: number; readonly features?: Feature[] };
 }
 
 /** By their titles in the manual's known limits. */
 export const EXPECTED_FAILURES: Readonly<Record<string, ExpectedFailure>> = {
   "A write times out although its member is healthy": { ceiling: 5, example: { kind: "members", seed: 100 } },
   "A member takes another's entry of the list": { ceiling: 15, example: { kind: "deployments", seed: 29 } },
-  // No seed is known to meet this one, so nothing would notice if it no longer occurred.
-  "A restore cannot choose a timeline": { ceiling: 6 },
+  "A restore cannot choose a timeline": {
+    ceiling: 6,
+    example: { kind: "deployments", seed: 27, features: ["backup"] },
+  },
 };
 
 /** In fewer seeds, chance alone could exceed a ceiling. */

@@ -31,10 +31,15 @@ export async function stalledWal(rig: Rig): Promise<void> {
   startSidecar();
   await archive.sync();
   // The leader may have changed during the first base, so that two archivers have each begun a timeline.
-  const restored = archive.timelineCount > 1 ? await archive.restore([]) : undefined;
-  if (typeof restored === "string") {
-    rig.check(restored.includes("several timelines were live"), `a restore fails: ${restored}`);
-    site.coverage.count(expectedFailureOf("A restore cannot choose a timeline"));
+  if (archive.timelineCount > 1) {
+    // The timelines overlap only once both archivers have stored a later write.
+    await archive.sync();
+    await site.sleep(PAUSE_MS);
+    const restored = await archive.restore([]);
+    if (typeof restored === "string") {
+      rig.check(restored.includes("several timelines were live"), `a restore fails: ${restored}`);
+      site.coverage.count(expectedFailureOf("A restore cannot choose a timeline"));
+    }
     await site.sleep(CHOICE_MS);
   }
   await archive.syncTimeline();
