@@ -33,12 +33,12 @@ async function run(words: string) {
   return { code, connectionCount };
 }
 
-test.each(["put a b", "get a", "lease grant 60", "alarm list", "member list", "snapshot save FILE"])(
+test.each(["put a b", "get a", "lease grant 60", "alarm list", "snapshot save FILE"])(
   "%s moves on to a member that serves",
   async (words) => expect(await run(words)).toEqual({ code: 0, connectionCount: 2 }),
 );
 
-test.each(["endpoint status", "endpoint hashkv", "member list --consistency s", "defrag"])(
+test.each(["endpoint status", "endpoint hashkv", "member list", "defrag"])(
   "%s is admitted by the member without space",
   async (words) => expect(await run(words)).toEqual({ code: 0, connectionCount: 1 }),
 );

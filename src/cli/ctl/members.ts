@@ -62,7 +62,7 @@ export async function promoteMember(invocation: Invocation): Promise<void> {
 
 export async function listMembers(invocation: Invocation): Promise<void> {
   const linearizable = !isSerializable(invocation.flags.string("consistency"));
-  const session = await openSession(invocation, { isDiagnosing: !linearizable });
+  const session = await openSession(invocation, { isDiagnosing: true });
   session.show("memberList", { response: await session.call(Cluster.memberList, { linearizable }) });
 }
 
