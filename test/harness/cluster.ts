@@ -36,6 +36,8 @@ export class MemoryNetwork {
   readonly withoutFences = new Set<bigint>();
   /** The members whose release is unknown to their peers, as if the peers had not reached them since starting. */
   readonly ofUnknownRelease = new Set<bigint>();
+  /** The members whose own streams to their peers are not connected. Their messages still travel, as by POST. */
+  readonly withoutStreams = new Set<bigint>();
   snapshotCount = 0;
 
   constructor(clock: SimulatedClock) {
@@ -147,6 +149,7 @@ class MemoryTransport implements Transport {
   }
 
   activeSinceMs(id: bigint): number | undefined {
+    if (this.#network.withoutStreams.has(this.#id)) return undefined;
     return this.#peers.has(id) && this.#network.isOpen(this.#id, id) ? 0 : undefined;
   }
 

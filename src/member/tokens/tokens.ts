@@ -18,7 +18,7 @@ import type { TokenTable } from "./table.ts";
 const INTERVAL_MS = 1000;
 /**
  * The table is out of date if the peers' changes have not been fetched for this long. This is also the longest that a
- * start or a snapshot install waits for the peers' tables.
+ * start, a snapshot install or a call at a member that has caught up waits for the peers' tables.
  */
 const TABLE_AGE_MS_MAX = 3 * INTERVAL_MS;
 /** The fetch interval while calls wait. It is short, so that a client with a short deadline learns to log in again. */
@@ -35,9 +35,15 @@ export interface SimpleTokensParts
   readonly proposeAsRoot: Common["propose"];
 }
 
-interface Waiter {
-  readonly token: string;
+/** A wait until every peer has been asked for its tokens, by a request that began at `sinceMs` or later. */
+interface Wait {
   readonly sinceMs: number;
+  /** Before this time, a quorum must also have responded. */
+  readonly untilMs: number;
+}
+
+interface Waiter extends Wait {
+  readonly token: string;
   readonly resume: () => void;
 }
 
@@ -261,22 +267,24 @@ export class SimpleTokens {
 
   async #decide(token: string, index: number, sinceMs: number, call: Patience): Promise<MemberError | undefined> {
     const { clock, linearizableRead } = this.#parts;
-    await this.#whenAskedOrIssued(token, sinceMs);
+    await this.#whenAskedOrIssued(token, { sinceMs, untilMs: sinceMs });
     if (this.userOf(token) !== undefined || this.#isRuledOut(index, sinceMs)) return undefined;
     // The token is still undecided: this member lags, is partitioned, or has etcd peers. Make a linearizable read,
     // which waits until the member has caught up, or fails.
     const error = await new Promise<MemberError | undefined>((resolve) => linearizableRead(resolve, call));
     if (error !== undefined || this.userOf(token) !== undefined) return error;
-    await this.#whenAskedOrIssued(token, clock.monotonicMs());
+    // After a partition, the leader's messages can arrive before this member's own connections have recovered.
+    const readMs = clock.monotonicMs();
+    await this.#whenAskedOrIssued(token, { sinceMs: readMs, untilMs: readMs + TABLE_AGE_MS_MAX });
     return undefined;
   }
 
-  #whenAskedOrIssued(token: string, sinceMs: number): Promise<void> | undefined {
-    if (this.#isWaitOver(sinceMs) || this.#waiterCount >= WAITERS_MAX) return undefined;
+  #whenAskedOrIssued(token: string, wait: Wait): Promise<void> | undefined {
+    if (this.#isWaitOver(wait) || this.#waiterCount >= WAITERS_MAX) return undefined;
     const key = hashedKeyOf(this.#parts.options.crypto, token), waiters = this.#waiters.get(key) ?? [];
     this.#waiters.set(key, waiters);
     this.#waiterCount++;
-    const resumed = new Promise<void>((resume) => waiters.push({ token, sinceMs, resume }));
+    const resumed = new Promise<void>((resume) => waiters.push({ ...wait, token, resume }));
     if (!this.#isFetchingForWaiters) this.#fetchForWaiters();
     return resumed;
   }
@@ -291,15 +299,16 @@ export class SimpleTokens {
     tasks.after(AWAITED_INTERVAL_MS, () => this.#fetchForWaiters());
   }
 
-  #isWaitOver(sinceMs: number): boolean {
-    const { tasks, keyspace } = this.#parts;
-    return tasks.isStopped || !keyspace.auth.isEnabled || this.#exchange.hasAskedAll(sinceMs);
+  #isWaitOver({ sinceMs, untilMs }: Wait): boolean {
+    const { tasks, clock, keyspace } = this.#parts;
+    const needsQuorum = clock.monotonicMs() < untilMs && this.#exchange.quorumLastIndex(sinceMs) === undefined;
+    return tasks.isStopped || !keyspace.auth.isEnabled || (!needsQuorum && this.#exchange.hasAskedAll(sinceMs));
   }
 
   #resumeWaiters(): void {
     for (const [key, [{ token }]] of this.#waiters) {
       const isValid = this.userOf(token) !== undefined;
-      this.#resume(key, ({ sinceMs }) => isValid || this.#isWaitOver(sinceMs));
+      this.#resume(key, (waiter) => isValid || this.#isWaitOver(waiter));
     }
   }
 

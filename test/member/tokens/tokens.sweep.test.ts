@@ -135,6 +135,31 @@ test("a stream's token is valid at every moment of a snapshot that changes anoth
   expect(seen[0]).toMatchObject({ username: "ann" });
 });
 
+/** Brings the follower back by a snapshot, before its streams. Returns a token that was issued while it was cut off. */
+async function returnWithoutStreams(): Promise<string> {
+  await start(3, SHORT_LOG);
+  cluster.isolate(follower);
+  const token = await logIn();
+  await outrunLog();
+  cluster.network.withoutStreams.add(follower.running.id);
+  cluster.network.heal();
+  await untilEqual(cluster);
+  expect(cluster.network.snapshotCount).toBe(1);
+  return token;
+}
+
+test("a member that returns by a snapshot waits for its streams before it judges a token", async () => {
+  const token = await returnWithoutStreams();
+  cluster.clock.after(2000, () => cluster.network.withoutStreams.clear());
+  expect(await read(follower, token)).toBe(VALID);
+});
+
+test("if the streams stay down, it refuses the token after 3 s, so that the client logs in again", async () => {
+  const token = await returnWithoutStreams(), startMs = cluster.clock.nowMs;
+  expect(await read(follower, token)).toBe(INVALID);
+  expect(cluster.clock.nowMs - startMs).toBeWithin(3000, 3500);
+});
+
 test("a member that is cut off does not call a token invalid that is in use elsewhere", async () => {
   const token = await start();
   await untilEqual(cluster);
