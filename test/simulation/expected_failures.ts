@@ -16,6 +16,10 @@ interface ExpectedFailure {
 export const EXPECTED_FAILURES: Readonly<Record<string, ExpectedFailure>> = {
   "A write times out although its member is healthy": { ceiling: 5, example: { kind: "members", seed: 100 } },
   "A member takes another's entry of the list": { ceiling: 15, example: { kind: "deployments", seed: 29 } },
+  "A copy writes to the original's backup": {
+    ceiling: 6,
+    example: { kind: "deployments", seed: 10, features: ["processes", "network", "restores", "backup"] },
+  },
   "A restore cannot choose a timeline": {
     ceiling: 6,
     example: { kind: "deployments", seed: 27, features: ["backup"] },

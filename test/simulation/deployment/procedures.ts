@@ -7,10 +7,17 @@ import { BACKUP_URL, DATA_DIRECTORY, type Machine } from "./machine.ts";
 import type { Site } from "./site.ts";
 
 export const SNAPSHOT_PATH = "/tmp/snapshot.db";
-/** The command promises that the member acts on it within seconds. */
-const DISCARD_MS = 8000;
+/** `resolve` promises that the member acts on it within seconds. */
+export const RESOLUTION_MS = 8000;
 /** What `recover` says of a member that it can recover. */
 const REPORT = /last entry (\d+) of term (\d+)/;
+/** The refusals that an undamaged data directory can get. Any other one is a fault of the command. */
+const REFUSALS = [
+  /nothing to recover/,
+  /is not in the cluster's member list/,
+  /has received a snapshot but not installed it yet/,
+  /has no data to recover/,
+];
 
 /** Stops the members, and starts them again after `work`. */
 export function whileStopped<Result>(machines: readonly Machine[], work: () => Promise<Result>): Promise<Result> {
@@ -35,7 +42,7 @@ export async function discardHeld(site: Site, machine: Machine): Promise<void> {
   if (code !== 0) return site.fail("advice", `resolve --discard fails on ${machine.name}: ${stderr}`);
   site.episode.touched.add(machine);
   site.episode.hasGivenUpData = true;
-  await site.sleep(DISCARD_MS);
+  await site.sleep(RESOLUTION_MS);
   site.onDestroyed(lost);
 }
 
@@ -50,9 +57,10 @@ export async function keepHeld(site: Site, machine: Machine): Promise<boolean> {
 export async function bestSurvivor(site: Site): Promise<Machine | undefined> {
   const found: { machine: Machine; term: number; index: number }[] = [];
   for (const machine of site.running.filter(({ hasData }) => hasData)) {
-    const { stdout } = await machine.run(["recover", "--data-dir", DATA_DIRECTORY, ...archiveFlags(site)]);
-    const [, index, term] = REPORT.exec(stdout)?.map(Number) ?? [];
-    if (index !== undefined) found.push({ machine, term, index });
+    const result = await machine.run(["recover", "--data-dir", DATA_DIRECTORY, ...archiveFlags(site)]);
+    const [, index, term] = REPORT.exec(result.stdout)?.map(Number) ?? [];
+    if (index === undefined) checkRefusal(site, machine, result.stderr);
+    else found.push({ machine, term, index });
   }
   return found.sort((a, b) => b.term - a.term || b.index - a.index)[0]?.machine;
 }
@@ -64,9 +72,7 @@ export async function recover(site: Site, survivor: Machine, usesArchive = true)
   const result = await survivor.run(["recover", "--data-dir", DATA_DIRECTORY, "--yes", ...archive]);
   const { episode } = site;
   if (result.code !== 0) {
-    if (REPORT.test(result.stdout) && !lacksSpace(site, result.stderr)) {
-      site.fail("command", `recover fails on ${survivor.name} after its report: ${result.stderr}`);
-    }
+    checkRefusal(site, survivor, result.stderr);
     return false;
   }
   episode.hadReplacement = true;
@@ -77,6 +83,12 @@ export async function recover(site: Site, survivor: Machine, usesArchive = true)
   if (lost !== undefined) site.fail("loss", `recover has dropped ${lost.token}, which ${survivor.name} had`);
   site.onDestroyed(before);
   return true;
+}
+
+/** A refusal must be judged here: the operator goes on to give up the member, and the ledger then forgives its writes. */
+function checkRefusal(site: Site, { name }: Machine, error: string): void {
+  if (REFUSALS.some((refusal) => refusal.test(error)) || lacksSpace(site, error)) return;
+  site.fail("command", `recover fails on ${name}: ${error}`);
 }
 
 /** Restores the snapshot on the laptop, or else the backup, into the empty data directory of a stopped member. */

@@ -13,7 +13,8 @@ import type { Scene } from "./event.ts";
 type State = ReadonlyMap<string, string | undefined>;
 
 const KEYS = Array.from({ length: 20 }, (_, i) => `${APP_PREFIX}${i}`);
-const PREVIEW_MS = 1000;
+/** A command that has not ended by then hangs. */
+const COMMAND_MS = 30_000;
 
 /** Whatever stops a rollback, its plan file leads to the wanted state or back to the one before. Concurrent writes win. */
 export async function rollBack(scene: Scene): Promise<void> {
@@ -33,15 +34,17 @@ export async function rollBack(scene: Scene): Promise<void> {
   const plan = `/tmp/${site.nowMs.toFixed(0)}.plan`;
   const target = ["--prefix", APP_PREFIX, "--to-revision", `${good.revision}`, "--plan-file", plan, "--yes"];
   let rivalWrite: ReturnType<typeof write> | undefined;
+  let killMs = COMMAND_MS;
   const result = await site.run(["rollback", ...target, ...site.endpoints], site.laptop, (process) => {
-    site.lab.time.after(random.pick([30_000, 30_000, random.between(20, 120)]), () => process.signal("SIGKILL"));
+    killMs = random.pick([COMMAND_MS, COMMAND_MS, random.between(20, 120)]);
+    site.lab.time.after(killMs, () => process.signal("SIGKILL"));
     rivalWrite = writeAfterPreview(scene, process, rival);
   });
   // A command that exits with 0 is checked whatever it has printed.
   const { code, stdout, stderr } = result,
     isFinished = code === 0 || (code !== undefined && stdout.includes("Finished in"));
   site.coverage.count(`rollback: ${code === undefined ? "killed" : `exit code ${code}`}`);
-  if (code !== undefined && !isFinished && !site.excuses("failed request")) {
+  if ((code !== undefined || killMs === COMMAND_MS) && !isFinished && !site.excuses("failed request")) {
     site.fail("command", `a rollback fails in a calm cluster: ${stderr}`);
   }
   const found = (await rivalWrite)?.before;
@@ -77,8 +80,7 @@ export async function rollBack(scene: Scene): Promise<void> {
 /** The command may be held up meanwhile, as it is by an operator who reads the preview. */
 async function writeAfterPreview(scene: Scene, process: Process, change: State): ReturnType<typeof write> {
   const { site, random } = scene, hasPreview = (): boolean => process.stdout.text.includes(" to create, ");
-  await site.until(PREVIEW_MS, 2, () => Promise.resolve(hasPreview() || process.exit !== undefined));
-  if (!hasPreview() && process.exit === undefined) process.signal("SIGKILL");
+  await site.until(COMMAND_MS, 2, () => Promise.resolve(hasPreview() || process.exit !== undefined));
   if (change.size > 0 && random.chance(0.7)) process.time.pauseUntil(site.nowMs + 100);
   return await write(scene, change);
 }
