@@ -26,6 +26,8 @@ export interface Write {
   readonly password: string;
   readonly loginMs: number;
   readonly beganMs: number;
+  /** The committed entries that its member had not applied when the write arrived. */
+  unappliedCount?: number;
   /** When its caller left, if it did. */
   canceledMs?: number;
   end?: { readonly ms: number; readonly error: string | undefined };
@@ -95,6 +97,8 @@ export class FailoverWriter {
     };
     process.time.run(0, () => {
       const method = process.methods.get(`/etcdserverpb.KV/${name}`) as UnaryMethod;
+      const { commitIndex, appliedIndex } = process.member!.raftStatus;
+      write.unappliedCount = commitIndex - appliedIndex;
       const call = startUnary(method, bytes, { ...login.shown, budget: process.budget });
       call.response.then(() => end(undefined), (error: RpcError) => end(error.message));
       if (patienceMs === undefined) return;

@@ -55,6 +55,8 @@ const CALM_MS = 1500;
 const RECOVERY_MS = 1000;
 const DEADLINE_MS = 30_000;
 const LOOK_MS = 20;
+/** A member with more unapplied entries refuses writes. small_limits.ts sets this limit. */
+const UNAPPLIED_COUNT_MAX = 30;
 
 /** Returns the world after its end. */
 export function runFailovers(options: SeedOptions): World {
@@ -210,8 +212,10 @@ class Failovers {
       const hasSkipped = process.installedMs.some((ms) => ms >= write.loginMs && ms <= endMs);
       return hasSkipped ? "its member installed a snapshot" : undefined;
     }
-    // The limits on a backlog are so small here that a member which catches up reaches them. `#judge` checks the refusal.
-    if (error === TOO_MANY_REQUESTS) return "its member had a backlog";
+    // The limit on unapplied entries is so small here that a member which catches up reaches it.
+    if (error === TOO_MANY_REQUESTS) {
+      return write.unappliedCount! > UNAPPLIED_COUNT_MAX ? "its member had a backlog" : undefined;
+    }
     if (process.stoppedMs <= endMs) return "its member stopped";
     if (process.installedMs.some(isDuring)) return "its member installed a snapshot";
     const hasLeaderChanged = this.#world.leaders.some(({ sinceMs }) => isDuring(sinceMs));
