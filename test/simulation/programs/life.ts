@@ -157,7 +157,9 @@ class Life {
           // Even a fast watcher is some milliseconds behind.
           await operator.call(KV.compact, { revision: BigInt(stage.revisionBefore(stage.nowMs - 100)) }, options);
         } else {
-          await operator.call(Auth.userChangePassword, { name: LOGIN.user, password: LOGIN.password }, options);
+          stage.revokedMs = Infinity;
+          await operator.call(Auth.userChangePassword, { name: LOGIN.user, password: LOGIN.password }, options)
+            .finally(() => stage.revokedMs = stage.nowMs);
         }
       } catch {
         // A fault, or a revision that is compacted already.

@@ -43,7 +43,7 @@ export async function runOutage(stage: Stage, random: Random): Promise<void> {
     if (!service.isBalanced) await stage.sleep(Math.max(0, SURVIVABLE.noticeMs - electionMs));
     const keepsLocks = noticeMs <= SURVIVABLE.noticeMs && readyMs <= SURVIVABLE.electionMs &&
       distanceMs <= SURVIVABLE.distanceMs;
-    const lapses = await service.judge({ startMs, revision, limitMs, keepsLocks });
+    const lapses = await service.judge({ startMs, revision, limitMs, loginMs: travelMs, keepsLocks });
     const facts = `${failure}, ${distanceMs} ms to the others, which served after ${Math.round(readyMs)} ms`;
     return lapses.map((lapse) => `${lapse} (${facts})`);
   }));

@@ -15,6 +15,8 @@ export interface Expectation {
   readonly revision: number;
   /** From now, for the failover. */
   readonly limitMs: number;
+  /** The time that an observer has to log in and load again, after its token was revoked. */
+  readonly loginMs: number;
   readonly keepsLocks: boolean;
 }
 
@@ -31,6 +33,8 @@ export class Service {
   /** What to report of each call that has not ended. */
   readonly #waiting = new Set<string>();
   #config!: Observed;
+  /** The last revision at which `#config` said that it was current. */
+  #currentRevision = 0;
   #lost: AbortSignal | undefined;
 
   constructor(stage: Stage, random: Random, index: number) {
@@ -46,7 +50,11 @@ export class Service {
       // Concurrent requests fill the pool of `fetch` with connections to every member.
       await Promise.all(Array.from({ length: random.pick([1, 1, 4, 12]) }, () => etcd.get(CONFIG)));
       this.#config = await etcd.observe(CONFIG);
-      this.#config.subscribe(() => program.tell(`is at ${this.#config.revision}, current: ${this.#config.isCurrent}`));
+      this.#config.subscribe(() => {
+        const { revision, isCurrent } = this.#config;
+        program.tell(`is at ${revision}, current: ${isCurrent}`);
+        if (isCurrent) this.#currentRevision = revision;
+      });
       // Each call helps the client to notice a failure, so some services make none.
       if (random.chance(0.25)) return;
       this.#lost = (await etcd.lock(`${name}/kept`)).lost;
@@ -88,11 +96,13 @@ export class Service {
   }
 
   /** Resolves to what went wrong. */
-  async judge({ startMs, revision, limitMs, keepsLocks }: Expectation): Promise<string[]> {
+  async judge({ startMs, revision, limitMs, loginMs, keepsLocks }: Expectation): Promise<string[]> {
     const { stage, description } = this.#program, config = this.#config;
     await stage.sleep(limitMs);
     stage.coverage.count(`failover: observers ${this.isBalanced ? "behind the balancer" : "with all URLs"}`);
-    if (!config.isCurrent || config.revision < revision) {
+    // An observer that has completed the failover is interrupted again whenever the operator revokes its token.
+    const isLoggingIn = this.#currentRevision >= revision && stage.nowMs < stage.revokedMs + loginMs;
+    if ((!config.isCurrent || config.revision < revision) && !isLoggingIn) {
       this.#lapses.push(`${description}: its observer is not current`);
     }
     this.#reportWaiting();

@@ -44,6 +44,8 @@ export class Stage {
   readonly holders = new Map<string, AbortSignal>();
   /** No fault has happened yet. Compactions and expired tokens are none. */
   isCalm = true;
+  /** When the operator's last change of the programs' password ended. Infinity while one is in progress. */
+  revokedMs = -Infinity;
   /** Since when some members, or all, have refused connections. */
   someDownMs = Infinity;
   allDownMs = Infinity;
