@@ -1,4 +1,11 @@
-/** A member runs on with a stalled disk or a bad link, while clients that never retry make every kind of call. */
+/**
+ * A member runs on with a stalled disk or a bad link, while clients that never retry make every kind of call. These cases
+ * need root. They use the clients of the case `failover`, and add watches and keep-alives. A disk thaws only after the
+ * last call has ended, so a call that waits for it fails.
+ *
+ * degraded_limits.ts has stalls that outlast the memory or end in a power loss, degraded_clients.ts has real client
+ * libraries, and the case `kubernetes_stall` has an API server.
+ */
 import assert from "node:assert/strict";
 import { expectFailure } from "../../harness/known_limits.ts";
 import { delay, until } from "../../harness/until.ts";

@@ -52,6 +52,26 @@ export class Requests {
     return request.message;
   }
 
+  /**
+   * One plain request for each option and each area of keys. An option such as `prev_kv` can need a permission of its
+   * own, and random requests seldom combine it with the one area in which only that permission is missing.
+   */
+  *eachOption(schema: DescMessage): Generator<Message> {
+    for (const path of optionPathsOf(schema)) {
+      for (const area of new Set(AREAS)) {
+        this.#area = area;
+        const request = path.reduceRight<unknown>((item, field) => {
+          const parent = this.#fill(field.parent, DEPTH_MAX, [0]);
+          if (field.fieldKind === "list") parent.get(field).add(item);
+          else parent.set(field, item);
+          return parent;
+        }, true) as ReflectMessage;
+        this.#makeRepeatable(request.message);
+        yield request.message;
+      }
+    }
+  }
+
   /** `/kv` has no descriptor. */
   plainHttp(): { path: string; init: { method: string; headers: Record<string, string>; body?: string } } {
     const draw = this.#draw, key = draw.pick(draw.pick(AREAS));
@@ -75,9 +95,9 @@ export class Requests {
     return { path, init: { method, headers: Object.fromEntries(tags), body } };
   }
 
-  #fill(schema: DescMessage, depth: number): ReflectMessage {
-    // The chance of each option. Many at once are seldom valid, or filter everything out.
-    const draw = this.#draw, message = reflect(schema), density = draw.pick([0.5, 1, 2, 5]) / schema.members.length;
+  /** The message has about one of `optionCounts` options. Many at once are seldom valid, or filter everything out. */
+  #fill(schema: DescMessage, depth: number, optionCounts = [0.5, 1, 2, 5]): ReflectMessage {
+    const draw = this.#draw, message = reflect(schema), density = draw.pick(optionCounts) / schema.members.length;
     for (const member of schema.members) {
       const field = member.kind === "oneof"
         ? draw.pick(depth === 0 ? byFieldCount(member.fields) : member.fields)
@@ -222,6 +242,15 @@ function pathsOf(schema: DescMessage, above: readonly DescMessage[] = []): DescF
     if (message === undefined) return isList(field) ? [[field]] : [];
     const below = pathsOf(message, [...above, schema]).map((path) => [field, ...path]);
     return message.fields.some((inner) => inner.message) ? below : [[field], ...below];
+  });
+}
+
+/** Every way down to a boolean field on which no message contains itself. */
+function optionPathsOf(schema: DescMessage, above: readonly DescMessage[] = []): DescField[][] {
+  if (above.includes(schema)) return [];
+  return schema.fields.flatMap((field) => {
+    if (field.message === undefined) return field.scalar === ScalarType.BOOL ? [[field]] : [];
+    return optionPathsOf(field.message, [...above, schema]).map((path) => [field, ...path]);
   });
 }
 

@@ -27,7 +27,7 @@ const OPEN_PATHS = ["/metrics", "/debug/vars", "/health", "/readyz?verbose", "/v
 
 export interface SearchPlan extends Program {
   readonly seed: number;
-  /** The random calls, which follow one call of each method to the member and one to the proxy. */
+  /** The random calls, which follow a call of each method to the member and to the proxy, and those of each option. */
   readonly callCount: number;
 }
 
@@ -113,6 +113,9 @@ class Search {
     for (const method of METHODS) {
       yield [this.#rpc(method, draw.pick(protocolsOf(method))), "tenant", "member"];
       yield [this.#rpc(method, "gRPC"), "tenant", "proxy"];
+      for (const request of this.#requests.eachOption(method.input)) {
+        yield [this.#rpc(method, "gRPC", request), "tenant", "member"];
+      }
     }
     for (let i = 0; i < randomCount; i++) {
       const method = draw.pick(WEIGHTED_METHODS), caller = draw.chance(0.4) ? "tenant" : draw.pick(CALLERS);
@@ -121,10 +124,10 @@ class Search {
     }
   }
 
-  #rpc(method: DescMethod, protocol: string): Call {
+  #rpc(method: DescMethod, protocol: string, request = this.#requests.message(method.input)): Call {
     const { input, methodKind } = method, path = pathOf(method);
     const { effect } = declaredMethods.get(path)!;
-    const request = this.#requests.message(input), isStream = methodKind !== "unary";
+    const isStream = methodKind !== "unary";
     const claimsStreamId = "streamId" in request && (request.streamId as Uint8Array).length > 0;
     return {
       path,

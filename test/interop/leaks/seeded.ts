@@ -13,7 +13,7 @@ export interface SeededLeak {
   readonly report: RegExp;
 }
 
-/** There is one leak for each way in which the search notices one. */
+/** There is one leak for each way in which the search notices one, and one for each option that returns values. */
 export const SEEDED_LEAKS: readonly SeededLeak[] = [
   {
     // The response has no private text, so only the difference between the twins shows this leak.
@@ -26,6 +26,8 @@ export const SEEDED_LEAKS: readonly SeededLeak[] = [
     check: "auth.checkRead(requester, operation.range.key, operation.range.rangeEnd)",
     report: /twin \d discloses /,
   },
+  { name: "put", check: "auth.checkRead(requester, key, EMPTY_BYTES)", report: /"prevKv":true.*twin \d discloses /s },
+  { name: "delete", check: "auth.checkRead(requester, key, rangeEnd)", report: /"prevKv":true.*twin \d discloses /s },
 ];
 
 /** Builds in `directory`, and returns a function that gives the command with one leak. One build serves all leaks. */
