@@ -184,7 +184,7 @@ const writesNothingTwice: Check = async (etcd, setup) => {
 const locksForOne: Check = async (etcd, setup) => {
   const { library: { version }, prefix, open, proxyUrl } = setup;
   const holder = `${prefix}holder`;
-  let turns = 0, isCutting = true;
+  let turns = 0, fencingToken = 0, isCutting = true;
   const compete = async (name: string) => {
     const own = open(proxyUrl);
     while (isCutting) {
@@ -192,6 +192,11 @@ const locksForOne: Check = async (etcd, setup) => {
       const entered = await etcd.txn().when(version(holder).is(0)).do((t) => t.put(holder, name)).commit();
       if (!entered.succeeded) throw new Error(`${name} has the lock that ${(await etcd.get(holder))?.text()} holds`);
       if (lock.lost.aborted) throw new Error(`${name} has lost the lock`);
+      const { createRevision } = (await etcd.get(lock.key))!;
+      if (createRevision <= fencingToken) {
+        throw new Error(`the fencing token ${createRevision} follows ${fencingToken}`);
+      }
+      fencingToken = createRevision;
       await etcd.delete(holder);
       turns++;
       await lock.release();

@@ -3,6 +3,7 @@ import type { ReconfigurationError } from "../../src/member/mod.ts";
 import { ANONYMOUS, MemberRemovedError } from "../../src/member/mod.ts";
 import { MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
 import { type ClusterMember, peerUrl, SimulatedCluster } from "../harness/cluster.ts";
+import { MEMBER_DEFAULTS } from "../harness/member.ts";
 import { beginPut, beginRead, put, read, untilEqual, valueAt } from "./cluster_support.ts";
 
 /** Entries behind which a member needs a snapshot, small; and checkpoints that are made often. */
@@ -52,6 +53,22 @@ describe("three members", () => {
     for (const machine of cluster.machines) await cluster.restart(machine);
     await cluster.ready();
     for (const machine of cluster.machines) expect(await read(cluster, machine, "key4")).toBe("value4");
+    await cluster.stopAll();
+  });
+
+  test.each([1, 2, 3])("begin an election 1 to 2 s after their leader falls silent (seed %d)", async (seed) => {
+    const cluster = await SimulatedCluster.start(3, {}, seed);
+    const leader = await cluster.untilLeader();
+    await put(cluster, leader, "key", "value");
+    await untilEqual(cluster);
+    cluster.isolate(leader);
+    const isFollowed = () =>
+      cluster.others(leader).every(({ running }) => running.raftStatus.leader === leader.running.id);
+    // The first tick may be almost due.
+    await cluster.clock.advance(1000 - MEMBER_DEFAULTS.tickMs - 1);
+    expect(isFollowed()).toBe(true);
+    await cluster.clock.advance(1000 + MEMBER_DEFAULTS.tickMs + 1);
+    expect(isFollowed()).toBe(false);
     await cluster.stopAll();
   });
 

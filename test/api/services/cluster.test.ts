@@ -372,3 +372,14 @@ test("the leadership moves only from the leader, and only to a voter", async () 
   await cluster.untilLeader((machine) => machine === follower);
   await cluster.stopAll();
 });
+
+test("a member without a quorum serves serializable reads, and no others", async () => {
+  const { cluster, follower, atFollower } = await healthyCluster(), key = utf8("a");
+  await atFollower.call(KV.method.put, { key, value: utf8("1") });
+  for (const machine of cluster.others(follower)) cluster.crash(machine);
+  expect(await atFollower.errorOf(KV.method.range, { key })).toBe("14 etcdserver: request timed out");
+  expect(follower.running.raftStatus.leader).toBe(0n);
+  const { kvs } = await atFollower.call(KV.method.range, { key, serializable: true });
+  expect(kvs.map(({ value }) => value)).toEqual([utf8("1")]);
+  await cluster.stopAll();
+});

@@ -67,6 +67,20 @@ test("a leader without a quorum stops acknowledging renewals before it steps dow
   await cluster.stopAll();
 });
 
+test("a lease does not expire without a quorum, and has its whole TTL when the quorum returns", async () => {
+  const { cluster } = await startWithLease();
+  const holders = () => cluster.machines.filter(({ running }) => running.keyspace.lessor.has(LEASE)).length;
+  await untilEqual(cluster);
+  for (const machine of cluster.machines) cluster.isolate(machine);
+  await cluster.clock.advance(5 * TTL_MS);
+  cluster.network.heal();
+  await cluster.untilLeader();
+  await cluster.clock.advance(TTL_MS);
+  expect(holders()).toBe(3);
+  await cluster.until(() => holders() === 0);
+  await cluster.stopAll();
+});
+
 test("after an early election leases last as long as a predecessor that is etcd may have promised", async () => {
   const { cluster, leader } = await startWithLease();
   const refusedMs = cluster.clock.nowMs;
