@@ -42,6 +42,8 @@ export interface PageOptions {
   readonly shell?: readonly string[];
   /** A line before the page's own. */
   readonly before?: string;
+  /** Commands that follow the page's own, while its members still run. */
+  readonly after?: string;
   /** How many of its blocks can be run here. Default: all. */
   readonly blockCount?: number;
   /** The title of a section of which nothing is run or expected, if the page has it. */
@@ -83,7 +85,8 @@ export async function runPage(page: string, options: PageOptions): Promise<void>
     mkdirSync(work);
     symlinkSync(programs, join(work, "dist"));
     writePrograms(programs, options);
-    const { code, printed } = await runScript([options.before ?? "", ...commands].join("\n"), work, programs, options);
+    const script = [options.before ?? "", ...commands, options.after ?? ""].join("\n");
+    const { code, printed } = await runScript(script, work, programs, options);
     if (code !== 0) throw new Error(`${page}: a command failed (${code})\n${printed}`);
     const logs = readdirSync(work).filter((name) => /log$/.test(name)).map((name) => readFileSync(join(work, name)));
     const slip = Object.values(SLIPS).find((text) => [printed, ...logs].some((said) => said.includes(` ${text}`)));
