@@ -28,7 +28,7 @@ export interface ClientSettings {
   readonly skipsVerification: boolean;
   readonly login: Login | undefined;
   /**
-   * Whether the calls diagnose the only endpoint, so that a member without space should admit them. No other command may
+   * Whether the calls diagnose the only endpoint, so that an exhausted member should admit them. No other command may
    * ask for that: behind a load balancer it would stay with that member, and fail. Default: false.
    */
   readonly isDiagnosing?: boolean;

@@ -55,7 +55,8 @@ export const REASONS = {
     applied: "no",
     text:
       "keelson: this member is falling behind for lack of space; it serves again once it has more disk space or memory",
-    cause: "This member's disk or memory is too full for the leader's writes, so its data is out of date.",
+    cause:
+      "This member is exhausted: it has no disk space or memory for the leader's writes, so its data is out of date.",
     remedy: "Use another member. Enlarge this one's volume or raise its memory limit; `status` says which.",
   },
   MEMBER_DISK_STALLED: {

@@ -132,7 +132,7 @@ export async function moveLeader(invocation: Invocation): Promise<void> {
   const to = await findId(session);
   const { endpoints } = session.settings;
   for (const endpoint of endpoints) {
-    // With several endpoints, each is asked whether it leads, and a member without space must not end that search.
+    // With several endpoints, each is asked whether it leads, and an exhausted member must not end that search.
     const at = session.at(endpoint, { isDiagnosing: endpoints.length > 1 });
     const { header, leader } = await at.call(Maintenance.status, {});
     if (header?.member_id !== leader) continue;

@@ -56,7 +56,7 @@ function followMoves({ seats }: Roster): Decision | undefined {
 
 function followPriority(roster: Roster): Decision | undefined {
   const { voters, learners, cluster, view: { own, leadingMs } } = roster;
-  // A leader with a slow disk or without space decides by itself when to hand over, and to which member.
+  // A leader that is full or has a slow disk decides by itself when to hand over, and to which member.
   if (leadingMs < LEADER_SETTLING_MS || own.hasStalled) return undefined;
   // Keep the leadership while a learner catches up, because a new leader would restart the snapshot transfer.
   if (learners.some(({ report, isUp, absentMs }) => report && !isUp && absentMs < AWAY_REPLACEMENT_MS)) {

@@ -1,6 +1,6 @@
 /**
- * Real clients with their defaults, while their member is full, too slow or in quarantine. They have all endpoints, or
- * the one URL of a load balancer. The clients of all load balancers share one event.
+ * Real clients with their defaults, while their member is exhausted, too slow or in quarantine. They have all endpoints,
+ * or the one URL of a load balancer. The clients of all load balancers share one event.
  *
  * Each library has a small application without retries. It holds a lease that it renews at the first member, and makes
  * one write every 100 ms, with a deadline of 20 s. Commands pause for 250 ms, and keep their default of 5 s.
@@ -81,7 +81,7 @@ const FULL: Impairment = {
   },
 };
 
-/** No put reaches the full member from its leader, so the member misses no entry. */
+/** No put reaches the exhausted member from its leader, so the member misses no entry. */
 const FULL_ALONE: Impairment = {
   about: "has a full disk, and no other client writes",
   only: "grpcio",

@@ -26,7 +26,7 @@ export interface Limit {
   readonly size: number;
   /** The outcome beyond the limit. No input within the limit may have it, or its parser was not reached. */
   readonly refusal?: string;
-  /** For an input that is known to miss its goal. docs/limits.md names each. With `needsCaller`, it is for root. */
+  /** For an input that is known to miss its goal. The known limits name each. With `needsCaller`, it is for root. */
   readonly blockedMsMax?: number;
   /** Only the input of an identified caller is parsed at this size, so it is sent both with and without a token. */
   readonly needsCaller?: true;

@@ -76,7 +76,7 @@ export function moveSome(site: Site, machine: Machine, share: number): void {
 
 function loseDisks({ site, random }: Scene, machines: readonly Machine[]): Promise<void> {
   const { episode, setup } = site;
-  // docs/clustering.md#resize forbids it for a member that is to stay alone, and lists only itself.
+  // The known limit "A shrink to one member" forbids it for a member that is to stay alone, and lists only itself.
   const isAlone = setup.discovery === "list" && site.size === 1 && site.replicas > 1;
   return exclusively(machines, () => {
     if (episode.touched.size >= episode.sizeMin || (isAlone && machines.includes(site.machines[0]))) return;
