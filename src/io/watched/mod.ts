@@ -14,6 +14,8 @@ export class WatchedFiles<T> {
   readonly paths: readonly string[];
   readonly #read: (files: readonly Uint8Array[]) => T;
   readonly #onBroken: OnBroken;
+  /** The contents of pipes, as in `--key <(command)`. A second read would find a pipe empty, or wait for a writer. */
+  readonly #piped = new Map<string, Uint8Array>();
   #stamp: string;
   #current: T;
   /** The files' fingerprint when they were last checked. It differs from `#stamp` while they cannot be read. */
@@ -75,12 +77,16 @@ export class WatchedFiles<T> {
   }
 
   #readNow(): T {
-    return this.#read(this.paths.map((path) => readFileSync(path)));
+    return this.#read(this.paths.map((path) => {
+      const bytes = this.#piped.get(path) ?? readFileSync(path);
+      if (statSync(path).isFIFO()) this.#piped.set(path, bytes);
+      return bytes;
+    }));
   }
 
   /**
    * Returns a fingerprint of the files' metadata. It includes the inode, which changes when a symlink is redirected. A
-   * pipe, as in `--cert <(command)`, can be read only once, so its fingerprint never changes.
+   * pipe is read only once, so its fingerprint never changes.
    */
   #stampNow(): string {
     return this.paths.map((path) => {

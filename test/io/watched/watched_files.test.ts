@@ -66,3 +66,19 @@ test("a pipe is read only once", async () => {
   utimesSync(path, 1, 1);
   expect([files.current, files.isBroken, told]).toEqual(["once", false, []]);
 });
+
+test("a key from a pipe stays in use when its certificate is renewed", async () => {
+  const pipe = join(directory, "pipe");
+  await executeOrThrow("mkfifo", [pipe]);
+  // The writer serves a second read too, so that one would show as a wrong key instead of blocking the test.
+  const writer = Bun.spawn(["sh", "-c", 'printf key > "$0"; sleep 0.2; printf again > "$0"', pipe]);
+  try {
+    const read = (files: readonly Uint8Array[]) => files.map((file) => textOf([file])).join(" ");
+    const files = new WatchedFiles([path, pipe], read, onBroken);
+    expect(files.current).toBe("old key");
+    writeFileSync(path, "renewed");
+    expect([files.current, told]).toEqual(["renewed key", []]);
+  } finally {
+    writer.kill();
+  }
+});
