@@ -37,3 +37,13 @@ export class AgeClock {
     return Math.min(steadyMs + offsetMs, lastRunMs + steadyMs - this.#startMs);
   }
 }
+
+/**
+ * Takes the wall-clock times of successive events, and returns the time from which each may age. An event is no older
+ * than those before it, also where the clock was set back between them. A time after `nowMs` is from a clock that was
+ * ahead, and must not keep all later events young. Such a time, or NaN, gives undefined.
+ */
+export function agingTimesOf(timesMs: readonly number[], nowMs: number): (number | undefined)[] {
+  let latestMs = 0;
+  return timesMs.map((ms) => ms <= nowMs ? latestMs = Math.max(latestMs, ms) : undefined);
+}

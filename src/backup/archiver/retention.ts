@@ -8,6 +8,7 @@
  */
 
 import { timeText } from "../../base/text/time_text.ts";
+import { agingTimesOf } from "../../io/age_clock.ts";
 import type { StoredObject } from "../../io/objects.ts";
 import type { Archive } from "../archive.ts";
 import { readTimeline } from "../recording.ts";
@@ -25,14 +26,11 @@ export async function removeExpired(archive: Archive, live: Timeline, cutoffMs: 
 
 /**
  * Removes everything before the last base that is older than the cutoff, once that base has been read back. A base
- * that is dated before an earlier one was stored while the clock was behind, so it does not count as old. But if the
- * earlier one is dated after `nowMs`, the clock was ahead at that one.
+ * that is dated before an earlier one was stored while the clock was behind, so it does not count as old.
  */
 async function trim(timeline: Timeline, cutoffMs: number, nowMs: number): Promise<void> {
-  const bases = await timeline.bases();
-  const first = bases.findLast(({ ms }, i) =>
-    ms <= cutoffMs && !bases.slice(0, i).some((earlier) => earlier.ms > ms && earlier.ms <= nowMs)
-  );
+  const bases = await timeline.bases(), agingMs = agingTimesOf(bases.map(({ ms }) => ms), nowMs);
+  const first = bases.findLast(({ ms }, i) => ms <= cutoffMs && ms === agingMs[i]);
   if (first === undefined || first === bases[0]) return;
   for (const piece of first.pieces) await timeline.readPiece(piece);
   const verified = `${timeline.name.folder}/verified/${indexText(first.index)}`;

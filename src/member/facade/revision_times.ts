@@ -1,6 +1,6 @@
 import { partitionPoint } from "../../base/binary_search.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import { AgeClock } from "../../io/age_clock.ts";
+import { AgeClock, agingTimesOf } from "../../io/age_clock.ts";
 import { readSmallFile } from "../../io/atomic_file.ts";
 import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError, WriteGivenUp } from "../../io/disk.ts";
@@ -37,7 +37,7 @@ export interface RevisionTime {
  * A note of this process has its time on the monotonic clock, `steadyMs`. A note from the file has `latestMs`, which is
  * the latest time of it and the notes before it. Neither is saved.
  */
-type Note = RevisionTime & { readonly steadyMs?: number; readonly latestMs?: number };
+type Note = RevisionTime & { readonly steadyMs?: number; readonly latestMs?: number | undefined };
 
 /** The recorded (revision, time) notes just before and just after a requested time. */
 export interface RevisionsAround {
@@ -216,14 +216,8 @@ export class RevisionTimes {
     const { notes, isWhole, stoppedMs } = await readNotes(disk, path);
     this.#savedCount = isWhole ? notes.length : 0;
     this.#lastRunMs = Math.max(stoppedMs, notes.findLast(({ ms }) => ms !== UNKNOWN)?.ms ?? 0);
-    // A revision is no older than those before it, also where the clock was set back between them. But a time
-    // in the future is from a clock that was ahead, and must not keep all later revisions young.
-    const nowMs = clock.wallMs();
-    let latestMs = 0;
-    return notes.map((note) => {
-      if (note.ms === UNKNOWN || note.ms > nowMs + STEP_MS_MIN) return note;
-      return { ...note, latestMs: latestMs = Math.max(latestMs, note.ms) };
-    });
+    const agingMs = agingTimesOf(notes.map(({ ms }) => ms === UNKNOWN ? NaN : ms), clock.wallMs() + STEP_MS_MIN);
+    return notes.map((note, i) => ({ ...note, latestMs: agingMs[i] }));
   }
 
   /** Runs a file operation. The first disk error is logged, and ends all use of the file. */
