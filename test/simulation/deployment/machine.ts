@@ -131,10 +131,13 @@ export class Machine {
       : SERVICE_NAME;
     this.hasStartedAlone ||= isListed && listed.length === 1 && !this.hasData;
     const needsName = !setup.hasDefaultNames || setup.discovery === "addresses" || this.hasStartedAlone;
+    // docs/clustering.md#resize: with a size file, a member that stays alone would take its list for a service.
+    const staysAlone = isListed && listed.length === 1 && !this.hasStartedAlone && !this.isStaging;
     const needsAddress = setup.discovery === "pods" || this.isStaging;
     const priority = isLeaving ? 0 : machines[setup.preferredLeader ?? -1] === this ? 10 : undefined;
     return [
-      ...["--data-dir", DATA_DIRECTORY, "--cluster-size-file", SIZE_FILE],
+      ...["--data-dir", DATA_DIRECTORY],
+      ...staysAlone ? ["--cluster-size", "1"] : ["--cluster-size-file", SIZE_FILE],
       ...needsName ? ["--name", this.name] : [],
       ...["--cluster-peers", this.isStaging ? this.name : peers],
       ...needsAddress ? ["--cluster-address", this.name] : [],
