@@ -11,11 +11,11 @@ import { Lessor } from "../../../src/state/lease/mod.ts";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { LeaseRevokeRequestSchema } from "../../../src/gen/etcdserverpb/lease_pb.ts";
-import { PendingProposals } from "../../../src/member/common/proposals/pending_proposals.ts";
 import { SnapshotInstall } from "../../../src/member/database/snapshot_install.ts";
 import { Replica } from "../../../src/member/common/replica.ts";
 import { hashState } from "../../../src/member/integrity/state_hash.ts";
 import type { Member } from "../../../src/member/mod.ts";
+import { Capacity } from "../../../src/member/space/capacity.ts";
 import { type CompactionJob, RecordView, type Store } from "../../../src/state/mvcc/mod.ts";
 import { Loads } from "../../../src/state/mvcc/values/loads.ts";
 import { PeerTransport, type SnapshotView } from "../../../src/cluster/peer/mod.ts";
@@ -416,10 +416,11 @@ function wrapDoors(): void {
     }
     return locate.call(this, chunk, position);
   };
-  const { add } = PendingProposals.prototype;
-  PendingProposals.prototype.add = function (this: PendingProposals, ...parameters) {
-    current?.busyLoops.count(`${current.entered?.machine.name} proposes operation ${parameters[0]}`);
-    add.apply(this, parameters);
+  // Every proposal passes this check, including one that is then refused at once.
+  const { admitWrite } = Capacity.prototype;
+  Capacity.prototype.admitWrite = function (this: Capacity, operation, body) {
+    current?.busyLoops.count(`${current.entered?.machine.name} proposes operation ${operation}`);
+    return admitWrite.call(this, operation, body);
   };
   const { expired } = Lessor.prototype;
   Lessor.prototype.expired = function (this: Lessor, ...parameters) {
