@@ -102,6 +102,7 @@ const MEMBERS: Minimums = {
   "failovers: delayed proposals meet a former leader": 5,
   "failovers: delayed proposals meet a leader that was elected again": 5,
   "failovers: events in a row": 25,
+  "failovers: leader restarted as another program": 5,
   "failovers: a call failed because its member installed a snapshot": 15,
   "failovers: a call failed because it met an older program": 25,
   "late proposals": 40,

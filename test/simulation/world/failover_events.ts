@@ -6,6 +6,7 @@ import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { AS_ROOT, startCall } from "./connection.ts";
 import type { FailoverWriter } from "./failover_writer.ts";
 import { ELECTION_TICKS, type Machine, TICK_MS } from "./machine.ts";
+import { PROGRAMS } from "./older_program.ts";
 import type { Random } from "./random.ts";
 import type { World } from "./world.ts";
 
@@ -146,6 +147,22 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     }
   },
 };
+
+/**
+ * An upgrade or a downgrade restarts the leader before its distant followers notice, so what they have sent to one program
+ * reaches another.
+ */
+export function replaceProgram({ world, random, leader, follower, third, wait }: Scene): void {
+  const links = [follower, third].map(({ name }) => world.network.link(name, leader.name));
+  const usual = links.map((link) => ({ ...link }));
+  for (const link of links) link.delayMinMs = link.delayMaxMs = random.between(150, 300);
+  leader.nextProgram = random.pick(PROGRAMS.filter((program) => program !== leader.process!.program));
+  wait(random.between(300, 600));
+  leader.kill();
+  leader.start();
+  wait(ELECTION_MS);
+  links.forEach((link, i) => Object.assign(link, usual[i]));
+}
 
 /** The member returns before or after the election, perhaps as another program. A follower is slow to learn which. */
 function restart({ world, random, leader, follower, wait }: Scene, end: () => void): void {

@@ -15,7 +15,7 @@ import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { NO_ROW, RecordView } from "../../../src/state/mvcc/mod.ts";
 import { expectedFailureOf } from "../../harness/known_limits.ts";
 import type { SeedOptions } from "../seed_result.ts";
-import { administer, type Excuse, FAILOVER_EVENTS, LOST_LINK, type Scene } from "./failover_events.ts";
+import { administer, type Excuse, FAILOVER_EVENTS, LOST_LINK, replaceProgram, type Scene } from "./failover_events.ts";
 import { FailoverWriter, INVALID_TOKEN, TOO_MANY_REQUESTS, type Write } from "./failover_writer.ts";
 import { TICK_MS } from "./machine.ts";
 import type { Program } from "./older_program.ts";
@@ -100,9 +100,13 @@ class Failovers {
         world.coverage.count("failovers: events in a row");
       } else scheduler.runUntil(scheduler.nowMs + CALM_MS);
       if (!this.#awaitLeader()) return;
-      this.#happen(random.pick(Object.keys(this.#plan.events)));
+      this.#happen(...random.pick(Object.entries(this.#plan.events)));
     }
     scheduler.runUntil(scheduler.nowMs + CALM_MS);
+    if (world.setup.hasOlderPrograms && this.#awaitLeader()) {
+      this.#happen("leader restarted as another program", replaceProgram);
+      scheduler.runUntil(scheduler.nowMs + CALM_MS);
+    }
     for (const writer of this.#writers) writer.isStopped = true;
     const isOver = ({ end, process }: Write) => end !== undefined || !process.isRunning;
     const haveEnded = () => this.#writers.every(({ writes }) => writes.every(isOver));
@@ -139,14 +143,14 @@ class Failovers {
     if (!administer({ world }, leader, method.authEnable, {})) world.violation("failovers: the set-up has failed");
   }
 
-  #happen(name: string): void {
+  #happen(name: string, event: (scene: Scene) => void): void {
     const world = this.#world, random = this.#random, { scheduler } = world, leader = world.leaderMachine()!;
     const others = world.machines.filter((machine) => machine !== leader);
     const [follower, third] = random.chance(0.5) ? others : others.reverse();
     const passwords = this.#writers.map(({ password }) => password);
     world.coverage.count(`failovers: ${name}`);
     world.story.tell(() => `event: ${name}; ${leader.name} leads, and the follower is ${follower.name}`);
-    this.#plan.events[name]({
+    event({
       world,
       random,
       leader,

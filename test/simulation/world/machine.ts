@@ -32,7 +32,7 @@ import { servicesOf } from "../../harness/services.ts";
 
 /** Small, so that a minute of few clients fills segments, makes checkpoints, and leaves followers too far behind. */
 const WAL_SEGMENT_SIZE = 16 * 1024;
-const SNAPSHOT_COUNT = 40;
+export const SNAPSHOT_COUNT = 40;
 const CHECKPOINT_LOG_SIZE = 2048;
 /** Half as many heartbeats as etcd's default has, in about the same time until an election. */
 export const TICK_MS = 200;
@@ -57,9 +57,11 @@ export interface DiskState {
   syncMs: number;
   /** Nothing is done to the stalled files before then. */
   stalledUntilMs: number;
-  /** A WAL on a disk of its own stalls alone. */
-  stalledFiles: "WAL" | "all files";
+  stalledFiles: keyof typeof STALLED_PATHS;
 }
+
+/** A part of the paths that stall. A WAL on a disk of its own stalls alone, and a large rewrite may just take long. */
+const STALLED_PATHS = { "all files": "", "WAL": "/wal", "new database": "/tmp-db" } as const;
 
 const GOOD_DISK: DiskState = { syncMs: 2, stalledUntilMs: 0, stalledFiles: "all files" };
 
@@ -105,6 +107,8 @@ export class Process {
   hasFailedDisk = false;
   /** A disk operation has taken so long that the member may be behind because of it. */
   hadSlowDisk = false;
+  /** While this is set, every read of its WAL for a follower fails. */
+  cannotReadWal = false;
   /** What the next entry that is applied in steps has besides. */
   largeEntry: LargeEntry | undefined;
   /** The members to which its messages of Raft are lost. */
@@ -153,6 +157,8 @@ export class Machine {
   isSpoiled = false;
   /** Loading the next snapshot from a leader takes this much longer. */
   nextLoadMs = 0;
+  /** The program of its next process, if that is not left to chance. */
+  nextProgram: Program | undefined;
   /** Known once it has been a member. */
   memberId: bigint | undefined;
   readonly #world: World;
@@ -205,7 +211,8 @@ export class Machine {
     const process: Process = new Process(this, time, world.network.host(this.name, time), new MemberObserver(world));
     this.process = process;
     process.startedMs = world.scheduler.nowMs;
-    if (world.setup.hasOlderPrograms) process.program = this.#programs.weighted(PROGRAM_WEIGHTS);
+    if (world.setup.hasOlderPrograms) process.program = this.nextProgram ?? this.#programs.weighted(PROGRAM_WEIGHTS);
+    this.nextProgram = undefined;
     world.coverage.count("starts");
     if (process.program !== "this release") world.coverage.count("starts of older programs");
     world.story.tell(() => `${this.name} starts ${process.program}${readingCostMs > 0 ? ", slowly" : ""}`);
@@ -487,7 +494,7 @@ export class Machine {
   #readLatencyOf(path: string): Promise<void> | undefined {
     const { process } = this;
     if (process?.member === undefined || !path.endsWith(".wal")) return undefined;
-    if (this.#random.chance(0.03)) return Promise.reject(new DiskError("EIO", "read", path));
+    if (process.cannotReadWal || this.#random.chance(0.03)) return Promise.reject(new DiskError("EIO", "read", path));
     const isLate = this.#random.chance(0.05);
     if (isLate) this.#world.coverage.count("late reads of the WAL");
     const delayMs = this.#random.between(0.1, isLate ? 2 * ELECTION_TICKS * TICK_MS : 10);
@@ -506,7 +513,7 @@ export class Machine {
     const { process, diskState } = this;
     const worstMs = kind === "sync" || kind === "sync-directory" ? diskState.syncMs : diskState.syncMs / 10;
     const delayMs = this.#random.between(worstMs / 10, worstMs);
-    const isAffected = diskState.stalledFiles === "all files" || path.includes("/wal");
+    const isAffected = path.includes(STALLED_PATHS[diskState.stalledFiles]);
     const stalledMs = isAffected ? Math.max(0, diskState.stalledUntilMs - this.#world.scheduler.nowMs) : 0;
     if (process !== undefined && stalledMs + delayMs > TICK_MS / 2) process.hadSlowDisk = true;
     return new Promise((resolve) => void process?.time.run(stalledMs + delayMs, resolve));

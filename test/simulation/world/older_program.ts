@@ -16,7 +16,8 @@ import { type Message, MessageType, Raft } from "../../../src/cluster/raft/mod.t
 import type { HttpField } from "../../../src/io/net.ts";
 import type { World } from "./world.ts";
 
-export type Program = "this release" | "0.7.0" | "etcd";
+export const PROGRAMS = ["this release", "0.7.0", "etcd"] as const;
+export type Program = typeof PROGRAMS[number];
 
 const withoutFence = (fields: readonly HttpField[]) => fields.filter(([name]) => name !== FENCE_FIELD[0]);
 

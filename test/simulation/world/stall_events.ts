@@ -11,7 +11,7 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { administer, begin, cut, ELECTION_MS, LOST_LINK, move, type Scene } from "./failover_events.ts";
-import { type Machine, peerUrlOf, TICK_MS } from "./machine.ts";
+import { type Machine, peerUrlOf, SNAPSHOT_COUNT, TICK_MS } from "./machine.ts";
 
 /** The longest call. After a lost or overtaken append, a stalled follower reports its receipt with the next heartbeat. */
 const PROMPT_MS = 3 * TICK_MS;
@@ -95,6 +95,28 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
       () => administer(scene, leader, Cluster.method.memberUpdate, { ID, peerURLs: [peerUrlOf(name)] }),
     );
   },
+  "a follower stalls during a long defragmentation"(scene) {
+    const { world, random, leader, follower } = scene, rewriteMs = random.between(1, 3) * ELECTION_MS;
+    follower.stallDisk(world.scheduler.nowMs + rewriteMs, "new database");
+    begin(world, follower, Maintenance.method.defragment, {}, () => {});
+    // This many entries make a checkpoint due meanwhile.
+    putMany(scene, leader, SNAPSHOT_COUNT);
+    scene.wait(random.between(0, rewriteMs));
+    whileStalled(scene, follower, () => {});
+  },
+  "a stalled follower misses entries, and gets a snapshot"(scene) {
+    const { world, leader, follower } = scene, process = leader.process!;
+    // The leader would otherwise send the entries from its WAL.
+    process.cannotReadWal = true;
+    whileStalled(scene, follower, () => {
+      callFor(scene, follower, scene.random.between(0, ELECTION_MS), PROMPT_MS);
+      scene.excuse(follower, "it was cut off", STALL_MS + RECOVERY_MS);
+      process.unheardBy = [follower.memberId];
+      putMany(scene, leader, world.setup.catchUpEntries + 2 * SNAPSHOT_COUNT);
+      process.unheardBy = undefined;
+    }, leader);
+    process.cannotReadWal = false;
+  },
 };
 
 /** What happens to a member in the last moment of its stall. */
@@ -156,6 +178,10 @@ function fallBehind(scene: Scene, cause: () => void): void {
     if (isRight && world.scheduler.nowMs - startMs < PROMPT_MS) return;
     world.violation(`${follower.name} cannot follow, but does not refuse calls and report its status at once`);
   }, leader);
+}
+
+function putMany(scene: Scene, machine: Machine, count: number): void {
+  for (let i = 0; i < count; i++) CALLS.put(scene, machine);
 }
 
 function callFor(scene: Scene, machine: Machine, durationMs: number, limitMs: number): void {
