@@ -1,6 +1,9 @@
 /** docs/clustering.md#what-it-does-by-itself and #resize: one situation, what the members do in it, and what they say. */
 
+import { utf8 } from "../../../../src/base/bytes.ts";
 import { Cluster, KV } from "../../../../src/client/messages/mod.ts";
+import { startCommand } from "../../os/mod.ts";
+import { DATA_DIRECTORY } from "../machine.ts";
 import {
   awaitStatus,
   awaitVoters,
@@ -120,4 +123,31 @@ export async function omittedPod(rig: Rig): Promise<void> {
   show(members.slice(0, SIZE));
   rig.relaunch(omitted);
   await awaitVoters(rig, members.slice(0, SIZE));
+}
+
+/**
+ * docs/clustering.md#adopt-the-autopilot: a user has tried plain `keelson` on some machines, and may have written to one.
+ * They then become one cluster, which has that write.
+ */
+export async function adoption(rig: Rig): Promise<void> {
+  launch(rig, SIZE, SIZE);
+  const { site, random, members } = rig, tried = members.slice(random.below(SIZE));
+  const used = random.chance(0.5) ? random.pick(tried) : undefined;
+  site.tell(() => `${tried.length} members run alone, and ${used?.computer.name ?? "none"} gets a write`);
+  for (const { computer } of members) computer.mount(computer.newVolume());
+  for (const member of tried) {
+    const args = ["--data-dir", DATA_DIRECTORY, "--listen-client-urls", "http://0.0.0.0:2379"];
+    args.push("--advertise-client-urls", `http://${member.computer.name}:2379`);
+    member.process = startCommand(member.computer, args, { isServer: true });
+    await rig.awaitService(member);
+    if (member === used) await rig.served("a put", member.admin.call(KV.put, putOf("key", 10)));
+    await rig.stop(member);
+  }
+  for (const member of members) rig.relaunch(member);
+  await awaitVoters(rig, members);
+  for (const member of members) {
+    await rig.awaitService(member);
+    const { kvs } = await rig.served("a read", member.admin.call(KV.range, { key: utf8("key") }));
+    rig.check(kvs.length === (used === undefined ? 0 : 1), `${member.computer.name} has ${kvs.length} keys`);
+  }
 }

@@ -28,6 +28,16 @@ export async function found(rig: Rig, count: number, size: number): Promise<Memb
   return voters;
 }
 
+/** As `found`, for members that find each other by one DNS name, and advertise their addresses. */
+export async function foundPods(rig: Rig, size: number): Promise<Member[]> {
+  const { site, members } = rig;
+  site.cloud.services.set("trial", () => members.map(({ computer }) => computer));
+  launch(rig, size, size, { "cluster-peers": "trial", "initial-advertise-peer-urls": false });
+  await awaitVoters(rig, members);
+  for (const member of members) await rig.awaitService(member);
+  return members;
+}
+
 export function configureSize({ computer }: Member, size: number): void {
   computer.configFiles.set(SIZE_FILE, utf8(`${size}\n`));
 }

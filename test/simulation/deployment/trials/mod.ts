@@ -16,7 +16,7 @@
 import type { Random } from "../../world/random.ts";
 import type { Feature } from "../setup.ts";
 import type { Site } from "../site.ts";
-import { autopilot, lastingStall, omittedPod, slowLearner, unstartedLearner } from "./autopilot.ts";
+import { adoption, autopilot, lastingStall, omittedPod, slowLearner, unstartedLearner } from "./autopilot.ts";
 import { backlog } from "./backlog.ts";
 import { busySidecar, damagedBackup, disturbedBackup, faultyListings, lastWrites, revertedMember } from "./backup.ts";
 import { buffers, stalledNeighbor } from "./buffers.ts";
@@ -25,13 +25,14 @@ import { fairShares } from "./fair_shares.ts";
 import { fullMember } from "./full_member.ts";
 import { logins } from "./logins.ts";
 import { namespaceLimits } from "./namespace_limits.ts";
-import { replacedVolume, revertedFollower, revertedFounder, revertedQuorum } from "./old_volumes.ts";
+import { removedVolume, replacedVolume, revertedFollower, revertedFounder, revertedQuorum } from "./old_volumes.ts";
 import { drawResource, type Resource } from "./resources.ts";
 import { Rig } from "./rig.ts";
 import { lostObjectStore, slowDisks } from "./slow_disks.ts";
 import { smallMembers } from "./small_members.ts";
 import { stalledWal } from "./stalled_wal.ts";
 import { mistakenDelete, steadyUpdates } from "./steady_updates.ts";
+import { troubledShrink } from "./troubled_shrink.ts";
 import { awaitedCompaction, shortStall, slowRewrite } from "./waiting_puts.ts";
 
 interface Trial {
@@ -88,6 +89,9 @@ const TRIALS: readonly Trial[] = [
   { name: "slow disks", needs: "processes", share: 0.6, run: slowDisks },
   { name: "lost object store", needs: "backup", share: 0.15, run: lostObjectStore },
   { name: "lasting stall", needs: "membership", share: 0.6, run: lastingStall },
+  { name: "troubled shrink", needs: "membership", share: 0.5, run: troubledShrink },
+  { name: "adoption", needs: "membership", share: 0.3, run: adoption },
+  { name: "removed volume", needs: "old-disks", share: 0.3, run: removedVolume },
 ];
 
 export async function runTrials(site: Site, random: Random): Promise<void> {

@@ -6,7 +6,7 @@ import { EtcdError } from "../../../../src/client/mod.ts";
 import type { SimulatedDisk } from "../../../harness/simulated_disk.ts";
 import { isHeld } from "../conflict_check.ts";
 import { Archive } from "./archive.ts";
-import { awaitStatus, awaitVoters, configureSize, found, NOTICE_MS } from "./managed.ts";
+import { awaitStatus, awaitVoters, configureSize, found, foundPods, NOTICE_MS } from "./managed.ts";
 import { type Member, putOf, type Rig } from "./rig.ts";
 
 /** The cluster grows, and its founder is reverted to the time when it was alone. It joins the others again. */
@@ -25,6 +25,23 @@ export async function revertedFollower(rig: Rig): Promise<void> {
   const follower = voters[leader === header!.member_id ? 1 : 0];
   await revert(rig, follower, follower.computer.snapshot());
   await rig.awaitService(follower);
+}
+
+/**
+ * Some or all pods are replaced in turn, each by one with an empty disk and a new address. Then an old volume returns. Its
+ * member has been removed, and may know none of the present ones.
+ */
+export async function removedVolume(rig: Rig): Promise<void> {
+  const voters = await foundPods(rig, 3), [first] = voters, volume = first.computer.snapshot();
+  for (const member of voters.slice(0, rig.random.within(1, 3))) {
+    member.computer.move();
+    rig.relaunchOn(member);
+    await rig.awaitService(member);
+    await awaitVoters(rig, voters);
+  }
+  await revert(rig, first, volume);
+  await rig.awaitService(first);
+  await awaitVoters(rig, voters);
 }
 
 /** A reverted quorum accepts a write while the intact member is off. That member is held when it returns. */
