@@ -2,7 +2,7 @@
  * npm run sim -- --seed N [--story]              one seed, exactly as it was
  * npm run sim -- --seeds N [--seed-start S]      as many, from that one on
  * npm run sim -- --list [--seeds N ...]          the fixed list, and new ones besides
- * npm run sim -- --mutations [--only a,b]        show that each seeded bug fails one of --seeds (500), or the test file that it names;
+ * npm run sim -- --mutations [--only a,b]        show that each seeded bug fails one of --seeds (500);
  *                                                with --seed or --list, it must fail one of those seeds
  * npm run sim -- --mutants N [--seed-start S]    measure the search: N random changes of the product's decisions,
  *                                                each in at most --tries (10) of --seeds (100); --only takes areas or numbers
@@ -42,8 +42,9 @@
  *   npm run sim -- --mutations --list --only keep-torn-tail            # and this one by the nightly tier's seeds
  *   npm run sim -- --mutants 48 --seed-start 3                         # a random draw of changed decisions
  *
- * `--mutations` seeds the bugs of `mutants/seeded.ts`. A bug that few seeds meet names a test file there, which must
- * find it instead. `--list` and `--seed` ignore that file, so use them with `--only`. `--mutants` measures the search:
+ * `--mutations` seeds the bugs of `mutants/seeded.ts`. For a bug that few seeds find, `mutants/rare_bugs.ts` records a
+ * seed, which runs first, and a test file, which must find it too. If that seed no longer finds it, the run prints `STALE`
+ * and searches on. `--list` and `--seed` ignore these records, so use them with `--only`. `--mutants` measures the search:
  * it negates or ignores a condition, or moves a limit, in the areas of `mutants/draw.ts`. A first run of the seeds
  * records which decisions each mutant would change, and the mutant then runs only seeds that it affects. The score is
  * the mutants caught of all drawn, so one that no seed reaches is missed. It is reported, and has no pass mark. For a

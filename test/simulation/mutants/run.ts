@@ -34,7 +34,8 @@ const PRELOAD = `${import.meta.dirname}/preload.ts`;
 
 /**
  * True if each seeded bug is found. A bug of deployments is searched with the few features that it needs. With `seedsOf`,
- * it must be found in those seeds as they usually run, with all features of the chosen world.
+ * it must be found in those seeds as they usually run, with all features of the chosen world. Otherwise a rare bug runs its
+ * recorded seed first, and must also fail its test file.
  */
 export async function runSeededBugs(
   { worlds, seedCount, jobs, only }: Search,
@@ -43,17 +44,26 @@ export async function runSeededBugs(
   const chosen = seededBugs()
     .filter(({ name, world }) => worlds.some(({ kind }) => kind === world.kind) && (only?.includes(name) ?? true));
   let foundCount = 0;
+  const stale: string[] = [];
   await inParallel(chosen, jobs, async (bug) => {
     const world = seedsOf === undefined ? bug.world : worlds.find(({ kind }) => kind === bug.world.kind)!;
+    const { name } = bug, rare = seedsOf === undefined ? bug.rare : undefined;
     const seeds = seedsOf?.(world) ?? seedsUpTo(seedCount);
-    const { name } = bug, testFile = seedsOf === undefined ? bug.testFile : undefined;
-    const failure =
-      await (testFile === undefined ? firstFailure({ ...bug, world }, seeds) : failedTest(name, testFile));
-    if (failure !== undefined) foundCount++;
-    const searched = testFile ?? `${seeds.length} seeds`;
-    console.log(`${failure === undefined ? "FAIL" : "ok  "} ${name}: ${failure ?? `not found in ${searched}`}`);
+    const report = (failure: string | undefined, searched: string): boolean => {
+      console.log(`${failure === undefined ? "FAIL" : "ok  "} ${name}: ${failure ?? `not found in ${searched}`}`);
+      return failure !== undefined;
+    };
+    const recorded = rare && await firstFailure(bug, [rare.seed]);
+    if (rare !== undefined && recorded === undefined) {
+      stale.push(name);
+      console.log(`STALE ${name}: seed ${rare.seed} no longer finds it; searching for another`);
+    }
+    const isFoundBySeed = report(recorded ?? await firstFailure({ ...bug, world }, seeds), `${seeds.length} seeds`);
+    const isFoundByTest = rare === undefined || report(await failedTest(name, rare.testFile), rare.testFile);
+    if (isFoundBySeed && isFoundByTest) foundCount++;
   });
   const expectedCount = only?.length ?? chosen.length;
+  if (stale.length > 0) console.log(`record new seeds in test/simulation/mutants/rare_bugs.ts for ${stale.join(", ")}`);
   console.log(`${foundCount} of ${expectedCount} seeded bugs found`);
   return foundCount > 0 && foundCount === expectedCount;
 }

@@ -4,54 +4,28 @@ import { globSync } from "node:fs";
 import type { Feature } from "../deployment/setup.ts";
 import type { WorldChoice } from "../worlds.ts";
 import { type Change, ROOT, sourceOf } from "./change.ts";
+import { RARE_BUGS, type RareBug } from "./rare_bugs.ts";
 
 export interface SeededBug {
   readonly name: string;
   readonly world: WorldChoice;
   readonly changes: readonly Change[];
-  /** The test file that must find it, if the simulation does not. */
-  readonly testFile?: string;
+  readonly rare?: RareBug;
 }
 
 const MEMBERSHIP: readonly Feature[] = ["processes", "network", "membership"];
 const DISKS: readonly Feature[] = ["processes"];
-const BACKUP: readonly Feature[] = ["network", "membership", "backup"];
+const BACKUP: readonly Feature[] = ["membership", "backup"];
 const OLD_DISKS: readonly Feature[] = ["network", "membership", "old-disks", "restores", "backup"];
 /** Fewer features for the rows that seeds with all of them seldom need. */
 const ROW_FEATURES: Readonly<Record<string, readonly Feature[]>> = {
+  unused: ["membership"],
+  copied: ["old-disks"],
+  removed: ["old-disks"],
   outdatedByBackup: ["old-disks", "backup"],
   onlyVoterReverted: ["old-disks", "membership"],
   restoredBesideServing: ["restores"],
   replaced: ["restores"],
-};
-
-const VERDICT = "test/cluster/autopilot/verdict.test.ts";
-const DECISIONS = "test/cluster/autopilot/decisions.test.ts";
-/** Bugs that the simulation meets too seldom or never, each with the test file that must find it instead. */
-const TEST_FILES: Readonly<Record<string, string>> = {
-  "skip-checkpoint-fsync": "test/storage/bolt/crash.sweep.test.ts",
-  "judge-membership-change-once": "test/member/cluster/reconfiguration.test.ts",
-  "retry-publication-at-once": "test/member/startup/publication.test.ts",
-  "fence-for-an-older-leader": "test/member/repeated_writes.test.ts",
-  "post-a-fence-to-an-older-program": "test/cluster/peer/fence.test.ts",
-  "renew-behind-newer-writes": "test/member/repeated_writes.test.ts",
-  "append-an-old-epoch": "test/cluster/raft/rules.test.ts",
-  "send-a-barrier-to-an-older-leader": "test/cluster/raft/rules.test.ts",
-  "renew-without-quorum": "test/member/leases/lease_failover.test.ts",
-  "found-with-those-that-respond": DECISIONS,
-  "found-over-a-backup": DECISIONS,
-  "found-before-reading-the-backup": DECISIONS,
-  "change-without-a-quorum": DECISIONS,
-  "promote-at-once": DECISIONS,
-  "leave-the-data-on-a-departing-member": DECISIONS,
-  "be-ready-with-a-lagging-wal": "test/member/stalled_disk.test.ts",
-  "catch-up-ahead-of-the-wal": "test/member/stalled_disk.test.ts",
-  "stop-with-an-incomplete-wal": "test/member/stalled_disk.test.ts",
-  "without-copied": VERDICT,
-  // Raft's own notice of a removal has the same result a moment later, except for restored data.
-  "without-removed": VERDICT,
-  // No deployment begins with members that each ran alone.
-  "without-unused": VERDICT,
 };
 
 /** `module` is the end of a path in `src`, without `.ts`. `before` occurs exactly once in the files that it matches. */
@@ -257,7 +231,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
   ["found-over-a-backup", BACKUP, "founding", "if (restorer !== undefined)", "if (false)"],
   ["found-before-reading-the-backup", BACKUP, "founding", "if (unknown.length > 0)", "if (false)"],
   ["found-beyond-the-ordinals", MEMBERSHIP, "founding", "return beyond &&", "return undefined &&"],
-  ["change-without-a-quorum", MEMBERSHIP, "roster", ">= quorumOf(voters.length)", ">= 1"],
+  ["change-without-a-quorum", ["membership"], "roster", ">= quorumOf(voters.length)", ">= 1"],
   ["change-as-a-follower", MEMBERSHIP, "steering", "if (!cluster.isLeader)", "if (false)"],
   [
     "reuse-the-identity-of-a-wiped-disk",
@@ -266,7 +240,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
     "members.some(({ id }) => id === own.disk)",
     "members.some(({ name }) => name === own.name)",
   ],
-  ["promote-at-once", MEMBERSHIP, "resizing", 'isUp && learner.name !== ""', "true"],
+  ["promote-at-once", ["membership"], "resizing", 'isUp && learner.name !== ""', "true"],
   [
     "remove-a-member-that-is-away",
     MEMBERSHIP,
@@ -295,7 +269,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
     "const departing = last.filter((seat) => isDeparting(roster, seat));",
     "const departing = voters;",
   ],
-  ["leave-the-data-on-a-departing-member", MEMBERSHIP, "resizing", " || hasSuccessor(roster);", ";"],
+  ["leave-the-data-on-a-departing-member", ["membership"], "resizing", " || hasSuccessor(roster);", ";"],
   ["keep-an-unstarted-learner", MEMBERSHIP, "resizing", "absentMs >= UNSTARTED_REMOVAL_MS", "false"],
   ["ignore-moves", MEMBERSHIP, "steering", "if (moves.length === 0) return", "if (true) return"],
   ["ignore-priorities", MEMBERSHIP, "steering", "if (best === undefined) return", "if (true) return"],
@@ -382,7 +356,10 @@ export function seededBugs(): SeededBug[] {
   const inPrograms = IN_PROGRAMS.map(([name, ...replacement]): SeededBug => (
     { name, world: { kind: "programs" }, changes: [changeOf(name, replacement)] }
   ));
-  return [...inMembers, ...inDeployments, ...inPrograms].map((bug) => ({ ...bug, testFile: TEST_FILES[bug.name] }));
+  const bugs = [...inMembers, ...inDeployments, ...inPrograms];
+  const unknown = Object.keys(RARE_BUGS).find((name) => !bugs.some((bug) => bug.name === name));
+  if (unknown !== undefined) throw new Error(`the rare bug ${unknown} is not seeded`);
+  return bugs.map((bug) => ({ ...bug, rare: RARE_BUGS[bug.name] }));
 }
 
 function verdictRows(): DeploymentBug[] {
