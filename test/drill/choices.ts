@@ -1,7 +1,9 @@
 import { createHash } from "node:crypto";
 import { Random } from "../robustness/context.ts";
 
-/** A source of its own for each named choice, so that a new feature or event changes little of what a seed means. */
+/**
+ * Each named choice has its own random generator, so that a new feature or event changes few of a seed's other choices.
+ */
 export function randomFor(...names: (string | number)[]): Random {
   return new Random(createHash("md5").update(names.join("/")).digest().readUInt32LE());
 }

@@ -4,17 +4,17 @@ import { isPossibleAt } from "./events/event.ts";
 import { pairsOf } from "./pairs.ts";
 import { type Plan, planOf } from "./plan.ts";
 
-/** The seeds that are compared at first, and at most. */
+/** The initial and the maximum number of seeds that are compared. */
 const POOL_SIZE = 1000, POOL_SIZE_MAX = 5000;
 /** The work of a founding and of an episode's verification, in steps. */
 const FOUNDING_COST = 3, EPISODE_COST = 1;
-/** A pair that so many lives should have met, and did not, is left to the report. */
+/** If this many lives should have met a pair and did not, the search gives the pair up and the report lists it. */
 const ATTEMPTS_MAX = 4;
 /** Most events take longer. */
 const EVENT_MS = 1000;
 
 export interface Choice {
-  /** Without the episodes that meet no missing pair. */
+  /** The plan omits the episodes that meet no missing pair. */
   readonly plan: Plan;
   /** The missing pairs that it should meet. */
   readonly pairs: ReadonlySet<string>;

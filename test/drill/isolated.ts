@@ -36,7 +36,7 @@ const outcome: Outcome = {
 writeFileSync(outcomePath, JSON.stringify(outcome));
 process.exit(0);
 
-/** Of this process and of its children that have ended: utime, stime, cutime and cstime of proc_pid_stat(5). */
+/** The CPU time of this process and its ended children: utime, stime, cutime and cstime of proc_pid_stat(5). */
 function cpuSeconds(): number {
   const ticks = readFileSync("/proc/self/stat", "utf8").split(") ")[1]!.split(" ").slice(11, 15);
   return ticks.reduce((sum, each) => sum + Number(each), 0) / TICKS_PER_SECOND;

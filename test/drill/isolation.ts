@@ -35,7 +35,7 @@ export interface PlacedOrder extends Order {
 export interface Outcome {
   readonly violations: Story["violations"];
   readonly lines: readonly string[];
-  /** Of the logs. It stays only if the life has failed. */
+  /** The directory of the logs. It is kept only if the life has failed. */
   readonly directory: string;
   readonly pairs: readonly string[];
   readonly eventCount: number;
@@ -89,7 +89,7 @@ export class Isolation {
   }
 }
 
-/** Returns false while one still has a process. */
+/** Returns false while one of the cgroups still has a process. */
 function removeCgroups(id: number): boolean {
   try {
     for (let index = 0; index <= CLONE_INDEX; index++) MemoryCgroup.remove(cgroupNameOf(id, index));

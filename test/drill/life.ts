@@ -22,7 +22,7 @@ import { LifeEnded, Story, STORY_FILE } from "./story.ts";
 import { Application } from "./typescript/application.ts";
 import { Unserved, type Workload } from "./workload.ts";
 
-/** Without locks, events may leave each other nothing to wait for. The life then ends. */
+/** Without locks, events may block each other forever. The life ends if an episode takes longer than this. */
 const UNLOCKED_EPISODE_MS = 120_000;
 const UNSERVED = "the cluster does not serve its clients";
 
@@ -32,10 +32,12 @@ export interface OldDisk {
   readonly disk: Disk;
 }
 
-/** What an event needs for itself. An event that finds it taken waits, and then follows at once. */
+/**
+ * Something that an event uses exclusively. An event that finds it taken waits, and starts as soon as it is released.
+ */
 export type Resource = Machine | "machines" | "network" | "data" | Procedure;
 
-/** An operator does one of each at a time, so these stay in a life without locks. */
+/** An operator runs only one procedure of each kind at a time, so these locks apply even in a life without locks. */
 const PROCEDURES = ["membership", "secret", "clone"] as const;
 type Procedure = typeof PROCEDURES[number];
 
@@ -49,14 +51,14 @@ export class Life {
   readonly workload: Workload;
   readonly hasLocks: boolean;
   readonly happened: Occurrence[] = [];
-  /** How many of those were followed by a verification. A life that ends early says nothing about the others. */
+  /** How many of the events were followed by a verification. A life that ends early says nothing about the others. */
   verifiedCount = 0;
   /** Snapshots of disks, each with the cluster's size then, and the sets of disks that an event has replaced together. */
   readonly copies: (OldDisk & { readonly size: number })[] = [];
   readonly replaced: OldDisk[][] = [];
   /** Revisions at which the data was verified. */
   readonly marks: { readonly clusterId: string; readonly revision: number }[] = [];
-  /** Of the cluster that was last whole. */
+  /** The ID that the cluster had when it was last whole. */
   clusterId = "";
   /** Members that have lost data since the cluster was last whole. */
   readonly emptied = new Set<Machine>();
@@ -86,7 +88,7 @@ export class Life {
     this.workload = site.workload;
   }
 
-  /** Then files may be larger than usual for the rest of the life. */
+  /** If so, files may be larger than usual for the rest of the life. */
   get hasBeenShortOfSpace(): boolean {
     return this.#hasBeenShortOfSpace || this.wasDiskFull || this.hasExceededFill;
   }

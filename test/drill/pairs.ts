@@ -5,15 +5,15 @@ import { isPossibleAt } from "./events/event.ts";
 import { EVENTS } from "./events/mod.ts";
 import { chooseSetup, featuresAt, type Setup } from "./setup.ts";
 
-/** So many setups have every combination of two features that can occur. */
+/** This many setups contain every combination of two features that can occur. */
 const SETUP_COUNT = 500;
 
 /** An event that took place. */
 export interface Occurrence {
   readonly name: string;
-  /** Of the cluster. Undefined: another event changed it meanwhile. */
+  /** The cluster's size, or undefined if another event changed it meanwhile. */
   readonly size: number | undefined;
-  /** Without the time in which it waited for other events. */
+  /** The time at which it began to act, after any wait for other events. */
   readonly beganMs: number;
   readonly endedMs: number;
 }

@@ -4,7 +4,7 @@ import { availableParallelism, loadavg } from "node:os";
 /** The most by which a limit grows. A lower one ends a failing life sooner, and may fail a slow one. */
 const SLOWNESS_MAX = Number(process.env["KEELSON_PATIENCE"] ?? 10);
 
-/** `ms` on an idle machine. */
+/** Scales `ms`, the limit for an idle machine, by the current load. */
 export function patienceMs(ms: number): number {
   return Math.round(ms * Math.min(SLOWNESS_MAX, Math.max(1, loadavg()[0]! / availableParallelism())));
 }

@@ -13,7 +13,7 @@ export interface Step {
   readonly event: Event;
   /** From the start of its episode. */
   readonly delayMs: number;
-  /** For the event's own choices, which so do not depend on the other steps. */
+  /** The seed of the event's own choices. It makes them independent of the other steps. */
   readonly seed: number;
 }
 
@@ -29,7 +29,8 @@ export interface Plan {
 export function planOf(seed: number, without: readonly Feature[] = []): Plan {
   const random = randomFor(seed, "episodes"), setup = chooseSetup(seed, without);
   const possible = EVENTS.filter((event) => event.isPossible?.(setup) ?? true);
-  // Each event draws a lot, and the highest wins: with this power, in proportion to its weight.
+  // Each event draws a random number, and the highest wins. The exponent makes an event's chance proportional to its
+  // weight.
   const eventOf = (number: number) =>
     possible.map((event) => ({
       event,

@@ -10,7 +10,7 @@ const ENDPOINT_COUNT = 3;
 const FLAGS = ["--clients=4", "--pause=200ms", "--timeout=3s"];
 
 export class Registers {
-  /** Those that were judged. */
+  /** The number of operations that were checked. */
   operationCount = 0;
   readonly #context: Context;
   readonly #story: Story;

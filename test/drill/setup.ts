@@ -4,14 +4,14 @@ import { pick, randomFor } from "./choices.ts";
 export const KIB = 1 << 10, MIB = 1 << 20;
 export const SMALL_TRANSACTION_SIZE = 16;
 
-/** Of each group, a deployment has exactly one. */
+/** A deployment has exactly one feature of each group. */
 const ALTERNATIVES = {
   size: ["1 member", "3 members", "5 members"],
   management: ["etcd's flags", "self-managing"],
   values: ["small values", "medium values", "large values"],
 } as const;
 
-/** The others, with their probabilities. */
+/** The optional features, with their probabilities. */
 const OPTIONS = {
   "secret": 0.4,
   "users": 0.3,
@@ -101,7 +101,7 @@ export function chooseSetup(seed: number, without: readonly Feature[] = []): Set
   }
   if (features.has("packaged defaults")) { for (const feature of TUNING) features.delete(feature); }
   if (features.has("small memory")) features.add("memory limit");
-  // Beside the WAL's segments of 64 MB, no disk is small.
+  // The WAL's segments of 64 MB do not fit on a small disk, so they need their own volume.
   if (!features.has("WAL volume")) features.delete("small disk");
   return setupOf(features, size, FILL_MIN + random.next() * (FILL_MAX - marginOf(features) - FILL_MIN));
 }
@@ -126,7 +126,10 @@ export function setupOf(features: ReadonlySet<Feature>, size: number, fill: numb
   };
 }
 
-/** The most that the cluster retains with so many times the clients' history. Packaged members fill the quota. */
+/**
+ * The most data that the cluster retains with this multiple of the clients' history. Members with the packaged defaults
+ * fill the quota.
+ */
 export function retainedSizeOf({ features, quotaSize, liveSize, historySize }: Setup, historyCount: number): number {
   return features.has("packaged defaults") ? quotaSize : liveSize + historyCount * historySize;
 }

@@ -1,8 +1,8 @@
-/** Removes as many steps from a failing life as it still fails without. */
+/** Shrinks a failing life, by removing the steps that the failure does not need. */
 
 /**
- * `fails` runs a life with the given steps. Returns the shortest list that failed: parts of it are removed, from halves
- * down to single steps, early ones first, until none can be or the time is over.
+ * `fails` runs a life with the given steps. Returns the shortest list that failed. It removes halves first and single
+ * steps last, from early to late, until no step can be removed or the time is over.
  */
 export async function shrink(
   steps: readonly number[],

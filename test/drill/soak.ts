@@ -109,7 +109,7 @@ export async function soak(life: Life, minutes: number): Promise<void> {
   }
 }
 
-/** Of each member's measures, the highest. */
+/** Returns the highest value of each measurement among the members. */
 async function sampleOf({ site, workload }: Life): Promise<Sample> {
   const usages = site.members.flatMap((machine) => usageOf(machine) ?? []);
   const sizes = site.members.map(({ disk }) => disk.volumes.flatMap(({ path }) => fileSizesIn(path)));

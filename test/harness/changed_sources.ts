@@ -1,10 +1,12 @@
-/** Sources that are changed while they are loaded: what a test needs and nobody else may have is not in the sources then. */
+/** Changes source files while they are loaded, so that a hook that only a test may use stays out of the product. */
 
 import { plugin } from "bun";
 
 const ROOT = Bun.fileURLToPath(new URL("../../", import.meta.url));
 
-/** Whatever `load` imports for the first time sees the files (named from the project's root) as `changes` leave them. */
+/**
+ * The modules that `load` imports for the first time have `changes` applied. Paths are relative to the project's root.
+ */
 export async function withChangedSources<Module>(
   changes: ReadonlyMap<string, (text: string) => string>,
   load: () => Promise<Module>,

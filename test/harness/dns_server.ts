@@ -1,4 +1,4 @@
-/** A server of service records (RFC 1035, RFC 2782) on loopback, for whoever asks the system's resolver. */
+/** A DNS server on loopback that serves SRV records (RFC 1035, RFC 2782). */
 
 import { createSocket } from "node:dgram";
 
@@ -18,7 +18,7 @@ export interface DnsServerOptions {
   readonly hosts?: Readonly<Record<string, string | readonly string[]>>;
 }
 
-/** `services` by their names: "_etcd-client._tcp.example.com". Returns the address to ask, and how to stop. */
+/** `services` is keyed by names such as "_etcd-client._tcp.example.com". Returns the address and a stop function. */
 export async function startDnsServer(
   services: Readonly<Record<string, readonly Service[]>>,
   { host = "127.0.0.1", port = 0, hosts = {} }: DnsServerOptions = {},
@@ -70,7 +70,7 @@ function serviceData({ host, port }: Service): Buffer {
   ]);
 }
 
-/** The name is the question's, to which 0xc00c points; it may be kept for no time. */
+/** 0xc00c points to the name in the query's question section. The TTL is 0, so the record is not cached. */
 function answer(type: number, data: Buffer): Buffer {
   const record = Buffer.alloc(12);
   record.writeUInt16BE(0xc00c, 0);

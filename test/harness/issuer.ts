@@ -1,4 +1,4 @@
-/** An identity provider made in memory: its keys as it publishes them, and tokens signed with them. */
+/** An OIDC provider in memory: its published keys, and tokens signed with them. */
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { type JWTHeaderParameters, type JWTPayload, SignJWT } from "jose";
 
@@ -20,7 +20,7 @@ export function keySetOf(...keys: readonly IssuerKey[]): string {
   });
 }
 
-/** For the audience "keelson", ending in a minute of `nowMs`, unless `claims` say otherwise. */
+/** The token has the audience "keelson" and expires a minute after `nowMs`, unless `claims` say otherwise. */
 export function issueToken(
   key: IssuerKey,
   claims: JWTPayload,

@@ -1,12 +1,14 @@
-/** What ranges of keys cover, in its plainest form: for tests that judge access control. Keys are strings of a unit per byte. */
+/** A simple model of key ranges, for tests that check permissions. A key is a string with one code unit per byte. */
 
-/** `rangeEnd` as in a RangeRequest: "" for the one key, "\0" for all from it on. */
+/** `rangeEnd` is as in a RangeRequest: "" selects only `key`, and "\0" selects all keys from `key` on. */
 export interface KeyRange {
   readonly key: string;
   readonly rangeEnd: string;
 }
 
-/** Every key of the range is in one of the others. Between two neighbouring bounds either all keys are, or none. */
+/**
+ * Whether `others` together contain every key of `range`. Between two adjacent bounds, all keys are covered or none is.
+ */
 export function isCovered(range: KeyRange, others: readonly KeyRange[]): boolean {
   const [start, end] = boundsOf(range);
   const between = others.flatMap(boundsOf).filter((bound) => bound > start && bound < end);
@@ -18,10 +20,10 @@ export function isCovered(range: KeyRange, others: readonly KeyRange[]): boolean
   );
 }
 
-/** Behind all keys. */
+/** This string sorts after every key. */
 const INFINITY = "\uffff";
 
-/** The first key, and the first one behind. */
+/** Returns the range's inclusive start and exclusive end. */
 function boundsOf({ key, rangeEnd }: KeyRange): readonly [string, string] {
   if (rangeEnd === "") return [key, `${key}\0`];
   return [key, rangeEnd === "\0" ? INFINITY : rangeEnd];

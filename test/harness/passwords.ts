@@ -1,13 +1,13 @@
 import { hex } from "../../src/base/bytes.ts";
 import type { PasswordHasher } from "../../src/io/passwords.ts";
 
-/** Takes no time, and hides nothing. */
+/** A password hasher that is instant and reversible. */
 export const plainPasswords: PasswordHasher = {
   hash: (password, cost) => Promise.resolve(`plain$${cost}$${hex(password)}`),
   verify: (password, hash) => Promise.resolve(hash.startsWith("plain$") && hash.split("$")[2] === hex(password)),
 };
 
-/** What was hashed so. */
+/** Returns the password from which `plainPasswords` made this hash. */
 export function passwordOf(hash: string): string {
   return Buffer.from(hash.split("$")[2] ?? "", "hex").toString();
 }

@@ -1,4 +1,4 @@
-/** Loaded ahead of all tests (bunfig.toml): what holds for every one of them. */
+/** Settings for all tests. Bun loads this file first (bunfig.toml). */
 import { afterEach } from "bun:test";
 import { runChecks } from "./held.ts";
 

@@ -1,10 +1,10 @@
 /**
- * A disk in memory that keeps the contract of io/disk.ts as badly as it allows: after a power loss unsynced writes are
- * lost, torn at 512-byte sectors or reordered, unsynced names are lost, and a failed sync forgets what it was to write.
- * Everything follows from one seed; no real time passes.
+ * An in-memory disk with the worst behavior that the contract of io/disk.ts allows. After a power loss, unsynced writes
+ * are lost, torn at 512-byte sectors or reordered, and unsynced names are lost. A failed sync drops the changes that it
+ * should have written. The seed determines everything, and no real time passes.
  *
- * Every operation that changes something is numbered and traced. The `fault` hook decides for each of them whether the
- * power fails before or after it, whether it fails, or whether it takes long.
+ * Every operation that changes something is numbered and traced. For each one, the `fault` hook decides whether the
+ * power fails before or after it, whether it fails, or whether it is slow.
  */
 
 import { assert } from "../../src/base/assert.ts";
@@ -44,7 +44,10 @@ export type Fault =
 export interface SimulatedDiskOptions {
   readonly seed: number;
   readonly fault?: (operation: Operation) => Fault | undefined;
-  /** A sync for which this is true does nothing and reports success: to show that a test would notice. */
+  /**
+   * A sync for which this returns true does nothing and reports success. It shows that a test would notice a missing
+   * sync.
+   */
   readonly skipSync?: (operation: Operation) => boolean;
   /** Bytes that all files together may take. */
   readonly capacity?: number;

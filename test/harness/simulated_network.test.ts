@@ -8,7 +8,7 @@ import { type SimulatedHost, SimulatedNetwork } from "./simulated_network.ts";
 
 const PORT = 2380;
 
-/** Keeps what it hears, and what it was told to send. */
+/** Records the events of one end of a connection, and the data that it has sent. */
 class End implements ByteStreamListener {
   readonly stream: ByteStream;
   text = "";
@@ -342,7 +342,7 @@ describe("a stream", () => {
   });
 });
 
-/** A story of random writes and faults; returns what arrived, and whether all did. */
+/** Runs random writes and faults, and returns what was sent and what arrived. */
 function live(seed: number): { sent: string; received: string; story: string } {
   const random = new Random(seed);
   const world = new World(seed);

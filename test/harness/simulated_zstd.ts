@@ -6,7 +6,7 @@ import type { BackgroundCompression } from "../../src/io/compression.ts";
 export function simulatedZstd(clock: Clock): BackgroundCompression {
   let count = 0;
   const later = async (work: () => Uint8Array): Promise<Uint8Array> => {
-    // Every other piece overtakes the one before.
+    // Every second result overtakes the previous one.
     await new Promise<void>((resolve) => clock.after(count++ % 2 === 0 ? 3 : 1, resolve));
     return work();
   };

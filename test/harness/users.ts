@@ -1,4 +1,4 @@
-/** Access control on a test member, set up and used through its own services. */
+/** Sets up authentication and RBAC on a test member, through the member's own services. */
 import { utf8 } from "../../src/base/bytes.ts";
 import { Permission_Type } from "../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
@@ -8,7 +8,9 @@ import type { Shown, TestMember } from "./member.ts";
 /** "rw a", "r a-c" (from a to before c), "w a-" (from a on). */
 export type PermissionText = string;
 
-/** Adds the users with a role each, and a root user; enables access control. Passwords are the names. */
+/**
+ * Adds a root user and these users with one role each, and enables authentication. Each password is the user's name.
+ */
 export async function enableAccess(
   server: TestMember,
   users: Readonly<Record<string, readonly PermissionText[]>>,

@@ -10,7 +10,7 @@ const CHURN_MS_MAX = 8000, FULL_MS_MAX = 8000;
 const BURST_COUNTS = [20, 60, 100];
 /** The last exceeds a minute, a common timeout. */
 const WATCHER_PAUSES_MS = [2000, 5000, 5000, 10_000, 75_000];
-/** Beyond this, the other tenants take more than their share of the quota themselves. */
+/** Above this fill level, the other tenants themselves exceed their share of the quota. */
 const GREED_FILL_MAX = 0.6;
 
 const churn: Event = {
@@ -30,7 +30,7 @@ const burst: Event = {
       life.story.comment(`${TENANTS[tenant]} sends ${count} large reads and writes at once, on one connection`);
       await life.workload.order("burst", { tenant, count });
     };
-    // The last release lets fewer bursts wait, and is not under test.
+    // The last release queues fewer bursts, and is not under test.
     return life.setup.features.has("last release") ? withoutGuests(life, ["data"], send) : life.using(["data"], send);
   },
 };

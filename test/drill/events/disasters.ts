@@ -1,4 +1,7 @@
-/** The cluster is lost, and a new one continues from what a command says that it has. Invariants 1 and 4. */
+/**
+ * Events in which the cluster is lost, and a command creates a new one. The new cluster must have the state that the
+ * command has reported (invariants 1 and 4).
+ */
 import { delay } from "../../harness/until.ts";
 import type { Random } from "../../robustness/context.ts";
 import { BACKUP_URL } from "../../robustness/pods/deployment.ts";
@@ -22,8 +25,9 @@ function disaster(life: Life, action: () => Result): Result {
 }
 
 /**
- * Stops all members. `rebuild` makes the first one's disk that of a new cluster, and returns the revision whose state it
- * has. The others then join with empty disks. Unless an older state was asked for, it must have what was last verified.
+ * Stops all members. `rebuild` creates a new cluster on the first member's disk, and returns the revision of its state.
+ * The others then join with empty disks. Unless an older state was requested, the cluster must have the last verified
+ * data.
  */
 async function replaceCluster(
   life: Life,
@@ -64,7 +68,7 @@ async function complete(life: Life, random: Random, machine: Machine, args: read
   const all = [...args, "--data-dir=/data", ...machine.disk.wal === undefined ? [] : [`--wal-dir=${WAL_DIRECTORY}`]];
   const interruption = maybeInterruption(random, COMMAND_MS);
   const first = await life.operator.runOn(machine, all, { interruption });
-  // Without locks, another event may have been in its way.
+  // Without locks, another event may have made the command fail.
   const last = first.code === 0 || (interruption === undefined && life.hasLocks)
     ? first
     : await life.operator.runOn(machine, all);
@@ -156,7 +160,7 @@ const backupRestore: Event = {
     }),
 };
 
-/** What `backup list` shows, once that includes the cluster's present state. */
+/** Returns the output of `backup list` once the backup includes the cluster's present state. */
 async function untilBackedUp(life: Life, present: string): Promise<{ clusterId: string; from: number; to: number }[]> {
   const { revision } = await life.workload.order("dump", { tenant: 0, text: "/none/" });
   for (const deadline = new Deadline(BACKUP_MS);; await delay(POLL_MS)) {

@@ -21,7 +21,7 @@ export interface Event {
   weight?(setup: Setup): number;
   /** It uses snapshots of disks, so the life takes some before it. */
   readonly needsCopies?: boolean;
-  /** It takes "membership", so it never overlaps with another that does. */
+  /** The event takes the resource "membership", so it never overlaps with another procedure. */
   readonly isProcedure?: boolean;
   /** When it returns, none of its faults remains. */
   run(life: Life, random: Random): Result;
@@ -31,7 +31,7 @@ export function isPossibleAt(event: Event, setup: Setup, size: number): boolean 
   return (event.isPossible?.(setup) ?? true) && (size > 1 || !event.needsPeers?.(setup));
 }
 
-/** Runs `action` on a random member, unless that has left the cluster by its turn. */
+/** Runs `action` on a random member, unless that member leaves the cluster while the event waits for it. */
 export function onOne(life: Life, random: Random, action: (machine: Machine) => Result): Result {
   const machine = pick(random, life.site.members);
   return life.using([machine], async () => life.site.members.includes(machine) ? await action(machine) : "skipped");
@@ -62,7 +62,7 @@ export async function withFiller<T>(
   return result;
 }
 
-/** Every other command is interrupted. */
+/** Half of the commands are interrupted. */
 export function maybeInterruption(random: Random, delayMsMax: number, after?: RegExp): Interruption | undefined {
   const interruption = {
     signal: pick(random, ["SIGINT", "SIGKILL"] as const),

@@ -35,7 +35,7 @@ export async function admitGuest(life: Life): Promise<void> {
   await heal(life);
 }
 
-/** Member by member. */
+/** Upgrades the guests one at a time. */
 async function upgradeGuests(life: Life): Promise<void> {
   if (!life.site.hasGuests) return;
   if (life.hasLocks) await heal(life);

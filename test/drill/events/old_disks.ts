@@ -83,7 +83,7 @@ const comeback: Event = {
     if (!life.replaced.at(-1)?.length) await recover.run(life, random);
     return await withWholeCluster(life, async () => {
       const { members } = life.site;
-      // The first member keeps its disk, so the present history is there to be noticed.
+      // The first member keeps its disk, so that the other members can detect that their disks are outdated.
       const old = life.replaced.pop()?.filter(({ machine }) => members.indexOf(machine) > 0) ?? [];
       if (old.length === 0) return "skipped";
       const returning = shuffled(random, old).slice(0, life.hasLocks ? pick(random, [1, old.length, old.length]) : 1);
@@ -147,7 +147,10 @@ const missingVolume: Event = {
     }),
 };
 
-/** A copy of a running machine boots at another address. Once it can have been noticed, any member may fail beside it. */
+/**
+ * A copy of a running machine boots at another address. Once the cluster has had time to detect the clone, any member
+ * may fail.
+ */
 const clone: Event = {
   name: "cloned machine",
   needsPeers: () => true,

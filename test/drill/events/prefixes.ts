@@ -51,7 +51,7 @@ async function rewrite(life: Life, random: Random, { tenant, prefix, wanted, arg
   });
   await resume();
   if (first.code === 0) return await check(wanted, args[0]!);
-  // Its last writes arrive, the operator takes a moment, and the history is compacted as usual.
+  // Meanwhile the tenant's last writes arrive, and the history is compacted as usual.
   await observe(life, OUTAGE_MS);
   await delay(patienceMs(IN_FLIGHT_MS) + random.below(BREAK_MS_MAX));
   if (differences(before, await dump()).length === 0) return;
@@ -64,7 +64,7 @@ async function rewrite(life: Life, random: Random, { tenant, prefix, wanted, arg
     if (code === 0 || differences(expected, await dump(), before.doubtful).length === 0) {
       return await check(expected, `the advice of ${args[0]}`);
     }
-    // Other events may have been in its way.
+    // Other events may have made the command fail.
     await observe(life, OUTAGE_MS);
     if (attempt === ATTEMPTS_MAX) {
       if (life.wasDiskFull && NO_SPACE.test(text)) return;
@@ -105,7 +105,7 @@ const rollback: Event = {
         await rewrite(life, random, { tenant, prefix, wanted, args, mayFail: isLimited ? OVER_LIMIT : COMPACTED });
         if (!isLimited) return;
         await limitKeys(0);
-        // The tenant continues when every member knows.
+        // The tenant continues once every member has applied the change.
         await observe(life, OUTAGE_MS);
       });
     }),

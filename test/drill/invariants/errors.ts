@@ -9,7 +9,7 @@ import { CRASH, type Story } from "../story.ts";
 /** A request that has just failed. */
 export interface Failure {
   readonly text: string;
-  /** Since it began. */
+  /** The time since the request began. */
   readonly ageMs: number;
 }
 

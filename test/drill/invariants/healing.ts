@@ -11,7 +11,7 @@ import type { Machine } from "../site/machine.ts";
 import type { View } from "../workload.ts";
 
 const HEAL_MS = 60_000, POLL_MS = 500;
-/** So many starts outlast any fault that is still under way. */
+/** This many starts take longer than any fault that is still in progress. */
 const EXITS_MAX = 10, EXITS = "exits at every start";
 const HEALTHY = /^Healthy/m, PROBLEM = /^problem/m;
 /** What members and `recover` keep for the operator to delete. */
@@ -70,7 +70,7 @@ export async function heal(life: Life): Promise<void> {
 }
 
 function removeLeftovers({ story }: Life, { disk, label, isRunning }: Machine): void {
-  // A command may be at work on them.
+  // A command may be using the member's files.
   if (!isRunning) return;
   for (const { path } of disk.volumes) {
     for (const name of readdirSync(path).filter((name) => LEFTOVER.test(name))) {
@@ -93,7 +93,9 @@ export async function explain(life: Life, defect: string): Promise<string> {
   return text;
 }
 
-/** The advice for NOSPACE. The workload has reported the alarm, unless a disk was full. */
+/**
+ * Follows the advice for NOSPACE. The workload has already reported the alarm as a violation, unless a disk was full.
+ */
 async function clearAlarm({ workload, operator, story }: Life): Promise<void> {
   await workload.during("holdAll", 0, async () => {
     story.command("operator", `keelson compaction --physical ${await workload.order("compact", {})}`);

@@ -11,7 +11,7 @@ export const DATABASE_PATH = "member/snap/db";
 const INTERVAL_MS = 500;
 /** The workload has about 30 connections to a member. */
 const DESCRIPTORS_MAX = 300;
-/** While the retained data is below this part of the quota, so is the file below the quota. */
+/** While the retained data is below this share of the quota, the database file must stay below the quota. */
 const FILE_RULE_FILL_MAX = 0.75;
 
 export interface Usage {

@@ -3,7 +3,7 @@ import type { Mount } from "../../robustness/pods/pod.ts";
 import { Volume } from "../../robustness/pods/volume.ts";
 
 export class Disk {
-  /** How the story calls it. */
+  /** The disk's name in the story. */
   readonly name: string;
   readonly data: Volume;
   readonly wal: Volume | undefined;
@@ -30,7 +30,7 @@ export class Disks {
   readonly #volumes = new Set<Volume>();
   #count = 0;
 
-  /** `sizes`: of the data volume, and of the WAL volume if there is one. */
+  /** `sizes` has the size of the data volume, and of the WAL volume if there is one. */
   constructor(directory: string, sizes: readonly number[]) {
     this.#directory = directory;
     this.#sizes = sizes;

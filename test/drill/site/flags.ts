@@ -19,7 +19,7 @@ const ARCHIVER_SIZE = 256_000_000;
 const ROOMY_SIZE = 1024 * MIB;
 /** The smallest limits that docs/sizing.md allows. */
 const SMALL_MEMORY_SIZE = 384 * MIB, SMALL_MEMORY_SIZE_WITH_BACKUP = 512 * MIB;
-/** The settings of a package that say where its member is. */
+/** The settings of a package that give its member's name, directory and addresses. */
 const PLACE = /^(name|data-dir|initial-cluster)$|-urls$/;
 
 const COMMON_FLAGS: Partial<Record<Feature, readonly string[]>> = {

@@ -41,11 +41,11 @@ export class Machine implements Disposable {
   readonly #cgroup: MemoryCgroup | undefined;
   #disk: Disk;
   #program: Program = "keelson";
-  /** Between `start` and `shutDown`. */
+  /** True between `start` and `shutDown`. */
   #isInService = false;
   /** Whether the supervisor keeps a process running. */
   #isUp = false;
-  /** The faults under way that keep the member down, and that suspend it. */
+  /** The numbers of active faults that keep the member down, and that suspend it. */
   #downCount = 0;
   #pauseCount = 0;
   #turn: Promise<unknown> = Promise.resolve();
@@ -107,7 +107,10 @@ export class Machine implements Disposable {
     return this.#keptDown(() => this.#stop(signal).then(action));
   }
 
-  /** While the member is down: deletes the pod, so that the next has a new address, and these parts. */
+  /**
+   * Replaces the disk or the program while the member is down. It also deletes the pod, so that the next one has a new
+   * address.
+   */
   refit({ disk, program }: { readonly disk?: Disk; readonly program?: Program } = {}): Promise<void> {
     return this.exclusively(async () => {
       await this.#deletePod();

@@ -71,7 +71,7 @@ export class Operator {
     });
   }
 
-  /** Repeats a command until it succeeds, or says what `isDone` matches. */
+  /** Repeats a command until it succeeds, or its output matches `isDone`. */
   async insist(args: readonly string[], isDone?: RegExp, options: RunOptions = {}): Promise<Outcome> {
     for (const deadline = new Deadline(OUTAGE_MS);; await delay(RETRY_MS)) {
       const outcome = await this.run(args, { mayFail: isDone, ...options });

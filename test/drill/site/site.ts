@@ -13,7 +13,7 @@ import { type Disk, Disks } from "./disk.ts";
 import { dataVolumeSizeOf, urlOf, WAL_SIZE } from "./flags.ts";
 import { Machine } from "./machine.ts";
 
-/** After those of the largest cluster. There is one clone at a time. */
+/** The clone's index follows the indexes of the largest cluster. There is one clone at a time. */
 export const CLONE_INDEX = 5;
 /** `recover` keeps the old WAL beside the new one. */
 const WAL_VOLUME_SIZE = 2 * WAL_SIZE;
@@ -119,7 +119,7 @@ export class Site {
   async copyDiskOf(machine: Machine): Promise<Disk | undefined> {
     const copy = await this.disks.create();
     return await machine.exclusively(async () => {
-      // A command may be at work on its files.
+      // A command may be using the member's files.
       if (!machine.isRunning) return undefined;
       await machine.paused(async () => {
         for (const [i, volume] of copy.volumes.entries()) await volume.copyFrom(machine.disk.volumes[i]!);

@@ -10,7 +10,7 @@ import { mountsOf } from "../site/programs.ts";
 import type { Site } from "../site/site.ts";
 import { CRASH, type Violation } from "../story.ts";
 
-/** For the first round, and for the last one. */
+/** The time limit for the first round, and for the last one. */
 const ROUND_MS = 60_000;
 
 export type Transport = "gRPC" | "Connect";
@@ -72,7 +72,7 @@ export class Application {
     this.#run = undefined;
   }
 
-  /** Before its keys or its CA become invalid. */
+  /** Call this before the application's keys or its CA become invalid. */
   abandon(): void {
     this.#run?.child.kill("SIGKILL");
     this.#run = undefined;
