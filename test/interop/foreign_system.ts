@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { CACHE_ROOT, installOnce } from "../runner/cache.ts";
 import { fromDebian, type Requirement, runSetup } from "../runner/mod.ts";
 
-/** The first with a musl that can load Bun. */
+/** This is the first Debian release whose musl can load Bun. */
 const SUITE = "trixie";
 const CPUS = { amd64: "x86_64", arm64: "aarch64" } as const;
 /** binfmt_misc's pattern and mask for an ELF executable of arm64. */
@@ -70,7 +70,7 @@ export class ForeignSystem implements Requirement {
       runSetup([nm, "--dynamic", "--just-symbols", "--without-symbol-versions", flag, file], folder).trim().split("\n");
     const defined = new Set(symbolsOf("--defined-only", `${cpu}-linux-musl/libc.so`));
     const missing = symbolsOf("--undefined-only", `${cpu}-linux-gnu/libstdc++.so.6`)
-      // Those of tools, which the library calls if they exist.
+      // These symbols belong to tools, and the library calls them only if they exist.
       .filter((name) => !defined.has(name) && !/^(?:__gmon|_ITM)/.test(name));
     writeFileSync(
       join(folder, "missing.s"),
@@ -92,7 +92,7 @@ export function debianMirror(): string {
   return /^'(\S+\/debian)\/dists\//m.exec(runSetup(["apt-get", "update", "--print-uris"]))![1];
 }
 
-/** From the machine's own mirror, with package lists of its own. */
+/** Unpacks the packages from the machine's configured mirror, with separate package lists. */
 function unpack(packages: readonly string[], root: string): void {
   const apt = join(root, "apt");
   mkdirSync(join(apt, "lists/partial"), { recursive: true });

@@ -1,4 +1,4 @@
-/** A member's main job and its operator's, for a machine or a build that is unlike ours. */
+/** The main tasks of a member and its operator, as a test for another machine or another build. */
 import { match, strictEqual } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, realpathSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import type { Context } from "./context.ts";
 import { memberFlags, Program } from "./forms.ts";
 
 const COMMAND_MS_MAX = 300_000;
-/** For an emulator. */
+/** A long timeout, because the executable may run in an emulator. */
 const SLOW = { timeoutMs: COMMAND_MS_MAX };
 
 /**
@@ -43,7 +43,7 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
 
   const first = await start("data", `--backup-to=${backup}`, "--backup-interval=1s");
   await ask("user", "add", "ann:password");
-  // Too long for a command line of Windows.
+  // The value is too long for a Windows command line.
   await executeOrThrow(program, [...words, "put", "large", ...connection], { ...options, input: value });
   await until(
     async () => {

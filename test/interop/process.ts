@@ -19,11 +19,11 @@ export interface ServerOptions {
   /** Variables beside those of this process. */
   readonly environment?: Record<string, string>;
   /**
-   * What both servers of a comparison are told to advertise: member and cluster ids are hashes of it, so they are then
-   * equal too. Default: the server's own address.
+   * The port that both servers of a comparison advertise. Member and cluster IDs are hashes of it, so they are then
+   * equal too. Default: the server's own port.
    */
   readonly advertisedPort?: number;
-  /** One that another server has worked on. Default: one of its own below `directory`. */
+  /** A data directory that another server has used. Default: a new one below `directory`. */
   readonly dataDirectory?: string;
   /** Longest time from the start to the first linearizable read. */
   readonly readyTimeoutMs?: number;

@@ -23,7 +23,7 @@ export interface Replayed {
   readonly refusals: ReadonlySet<string>;
 }
 
-/** The log is opened for writing: `directory` is a copy that nobody minds. */
+/** The WAL is opened for writing, so `directory` must be a disposable copy. */
 export async function replayLog(directory: string): Promise<Replayed> {
   const replay = new Replay();
   const { wal } = await Wal.open(systemDisk, {

@@ -28,7 +28,7 @@ const PROGRAMS = [
   "traffic",
   "spoil",
 ] as const;
-/** Likewise, but built only for the cases, benchmark rows or drills that need them. */
+/** More of our Go programs, which are built only for the cases, benchmark rows or drills that need them. */
 const OPTIONAL_PROGRAMS = [
   "apiserver",
   "browsers",

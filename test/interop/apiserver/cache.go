@@ -16,7 +16,8 @@ import (
 
 const (
 	pageSize = 500
-	// For the lists of keys before and after a run, which are not measured. etcd counts the remaining keys for every page.
+	// The page size of the unmeasured lists before and after a run. It is large because etcd counts the remaining keys for
+	// every page.
 	keysPageSize = 100_000
 	// How often kube-apiserver requests progress while a consistent list waits.
 	progressInterval = 100 * time.Millisecond

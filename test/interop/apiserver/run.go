@@ -18,7 +18,7 @@ import (
 const (
 	leaseRenewalInterval   = 10 * time.Second
 	consistentListInterval = time.Second
-	// Unanswered writes per resource type. Further ones wait in the generator, and that wait counts as latency.
+	// The limit of pending writes per resource type. Further ones wait in the generator, and that wait counts as latency.
 	pendingWritesMax = 5000
 	compactionKey    = "compact_rev_key"
 	// When the first compaction and the first full list begin, as shares of their intervals. A run of one interval thus

@@ -1,6 +1,6 @@
-// Authlog makes one etcd write every kind of entry into its log that changes more than keys: users, roles and permissions,
-// with access control on and off, leases, alarms, members and versions, and keys in between. Refused requests are as good
-// as others: what an entry does not do has to be known as well.
+// Authlog makes one etcd write every kind of entry into its WAL: users, roles and permissions with authentication on
+// and off, leases, alarms, members, versions and keys. Refused requests are useful too, because their entries must have
+// no effect.
 //
 //	authlog --endpoint HOST:PORT --seed N --ops N [--leave-enabled] [--downgrade-to VERSION] [--separate-alarms]
 package main
@@ -24,9 +24,9 @@ import (
 const (
 	runTimeout   = 4 * time.Minute
 	rootPassword = "root's"
-	// Users at work at the same time as the administrator, so that permissions change while their requests are under way.
+	// These users run beside the administrator, so that permissions change while their requests are in progress.
 	concurrentUsers = 3
-	// Longer than the intervals at which etcd looks whether its version changed.
+	// This exceeds the interval at which etcd checks whether its version has changed.
 	versionDelay = 6 * time.Second
 )
 
@@ -40,7 +40,7 @@ func main() {
 	flag.Parse()
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{*endpoint}, DialTimeout: 10 * time.Second, Logger: zap.NewNop(),
-		// Tokens of users that were deleted meanwhile are sent again and again otherwise.
+		// Otherwise the client keeps retrying with the token of a deleted user.
 		MaxUnaryRetries: 1,
 	})
 	if err != nil {
@@ -71,7 +71,7 @@ type run struct {
 	accepted, refused int
 }
 
-// worker performs operations of its own, on behalf of one user or another.
+// worker performs its own random operations, as changing users.
 type worker struct {
 	*run
 	client *clientv3.Client
@@ -115,17 +115,17 @@ func (r *run) all(ctx context.Context, operations int, leaveEnabled bool, downgr
 	return r.underAccessControl(ctx, admin, share)
 }
 
-// enable turns access control on, with a root user that was made for it.
+// enable creates a root user and enables authentication.
 func (r *run) enable(ctx context.Context) error {
 	_, _ = r.client.UserDelete(ctx, "root")
 	if _, err := r.client.UserAdd(ctx, "root", rootPassword); err != nil {
 		return fmt.Errorf("add root: %w", err)
 	}
-	r.count(r.client.AuthEnable(ctx)) // Refused: the user does not have the role.
+	r.count(r.client.AuthEnable(ctx)) // etcd refuses this, because the user does not have the root role.
 	if _, err := r.client.UserGrantRole(ctx, "root", "root"); err != nil {
 		return fmt.Errorf("grant root: %w", err)
 	}
-	// Puts without an alarm in the way.
+	// An alarm would make etcd refuse the puts.
 	_, _ = r.client.AlarmDisarm(ctx, &clientv3.AlarmMember{})
 	_, err := r.client.AuthEnable(ctx)
 	r.isEnabled = true
@@ -155,7 +155,7 @@ func (r *run) login(ctx context.Context, user, password string) (context.Context
 	return metadata.AppendToOutgoingContext(ctx, "token", response.Token), nil
 }
 
-// downgradeAndBack gives the leader time to change the version. etcd 3.5 does as it is told and never answers.
+// downgradeAndBack gives the leader time to change the version. etcd 3.5 executes the request but never responds.
 func (r *run) downgradeAndBack(ctx context.Context, version string) {
 	for _, action := range []clientv3.DowngradeAction{clientv3.DowngradeEnable, clientv3.DowngradeCancel} {
 		r.count(r.client.Downgrade(ctx, action, version))
@@ -163,7 +163,7 @@ func (r *run) downgradeAndBack(ctx context.Context, version string) {
 	}
 }
 
-// count takes what a call returned.
+// count records the result of a call.
 func (r *run) count(_ any, err error) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -174,7 +174,7 @@ func (r *run) count(_ any, err error) {
 	}
 }
 
-// administer performs operations of every kind, on behalf of whom the context says.
+// administer performs operations of every kind, as the user in the context.
 func (w *worker) administer(ctx context.Context, operations int) {
 	for range operations {
 		if w.random.IntN(3) == 0 {
@@ -185,7 +185,7 @@ func (w *worker) administer(ctx context.Context, operations int) {
 	}
 }
 
-// use changes keys on behalf of one user after the other, some of whom are gone, or never were, or may not.
+// use changes keys as one user after another. Some of them were deleted, never existed, or lack the permission.
 func (w *worker) use(ctx context.Context, operations int) {
 	user := ctx
 	for i := range operations {
@@ -203,7 +203,7 @@ func (w *worker) use(ctx context.Context, operations int) {
 	}
 }
 
-// members adds learners that nobody ever starts, and removes them again.
+// members adds learners that are never started, and removes them again.
 func (w *worker) members(ctx context.Context) {
 	for i := range 4 {
 		url := fmt.Sprintf("http://127.0.0.1:%d", 1000+i/2)
@@ -213,8 +213,8 @@ func (w *worker) members(ctx context.Context) {
 			continue
 		}
 		w.count(w.client.MemberAddAsLearner(ctx, []string{url}))
-		w.count(w.client.MemberAddAsLearner(ctx, []string{url, "http://127.0.0.1:2000"})) // An URL that is taken.
-		w.count(w.client.MemberAddAsLearner(ctx, []string{"http://127.0.0.1:2000"}))      // One learner too many.
+		w.count(w.client.MemberAddAsLearner(ctx, []string{url, "http://127.0.0.1:2000"})) // This URL is already in use.
+		w.count(w.client.MemberAddAsLearner(ctx, []string{"http://127.0.0.1:2000"}))      // This exceeds the limit of learners.
 		id := response.Member.ID
 		w.count(w.client.MemberUpdate(ctx, id, []string{url, "http://127.0.0.1:3000"}))
 		if i < 3 {
@@ -236,7 +236,7 @@ func (w *worker) alarm(ctx context.Context) {
 		request.Alarm = pb.AlarmType_NOSPACE
 	}
 	w.count(pb.NewMaintenanceClient(w.client.ActiveConnection()).Alarm(ctx, request))
-	// Alarms refuse most of what comes after them; they are few, and short.
+	// An alarm makes etcd refuse most requests, so alarms are rare and short.
 	for range 5 {
 		w.changeKeys(ctx)
 	}

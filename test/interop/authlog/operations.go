@@ -12,7 +12,7 @@ import (
 var (
 	userNames = []string{"root", "ann", "bob", "c<&>\"d", "\u00fcml\u00e4ut", "\uffee", "\U0001f600"}
 	passwords = []string{"one", "two"}
-	// The first one is never deleted, and gets most permissions: Go sorts long lists in another way than short ones.
+	// The first role is never deleted and gets most permissions, because Go sorts long lists differently from short ones.
 	roleNames   = []string{"long", "r1", "r2", "\uffee", "\U0001f600", "root"}
 	permissions = []clientv3.PermissionType{clientv3.PermissionType(clientv3.PermRead), clientv3.PermissionType(clientv3.PermWrite), clientv3.PermissionType(clientv3.PermReadWrite)}
 )
@@ -35,7 +35,7 @@ func (w *worker) changeAccess(ctx context.Context) {
 	case 4:
 		w.count(c.UserDelete(ctx, user))
 	case 5:
-		// That of root is needed to go on.
+		// The run needs root's password to continue.
 		if user != "root" {
 			w.count(c.UserChangePassword(ctx, user, password))
 		}
@@ -156,7 +156,7 @@ func (w *worker) grantLease(ctx context.Context) {
 	}
 }
 
-// compact goes to one of the last revisions, and is finished when it returns.
+// compact compacts to a recent revision, and waits until the compaction has finished.
 func (w *worker) compact(ctx context.Context) {
 	response, err := w.client.Get(ctx, "k00")
 	if err != nil {

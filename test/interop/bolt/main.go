@@ -3,8 +3,8 @@
 //	bolt write PATH SEED TRANSACTIONS PAGE-SIZE (list|no-list)   makes a file by random transactions, then prints it
 //	bolt dump PATH                                              checks a file and prints it
 //
-// A file that exists is written on. Printed is one line for each problem that bbolt's check finds, each bucket (its path, in
-// hex, and its sequence) and each row (path of the bucket, key, size and CRC-32C of the value).
+// `write` modifies a file that already exists. The output has one line for each problem that bbolt's check finds, each
+// bucket (its path in hex, and its sequence) and each row (the bucket's path, the key, and the value's size and CRC-32C).
 package main
 
 import (
@@ -82,7 +82,7 @@ func dumpBucket(out *bufio.Writer, path string, bucket *bolt.Bucket) error {
 
 type writer struct {
 	random *rand.Rand
-	// Keys that are somewhere in the file, to be found again.
+	// Keys that were written to the file, for later updates and deletions.
 	keys [][]byte
 }
 
@@ -99,7 +99,7 @@ func write(path string, seed int64, transactions, pageSize int, noList bool) err
 		if err != nil {
 			return err
 		}
-		// Opened again now and then, so that what is free is found out from the file.
+		// The file is reopened at times, so that bbolt must derive the free pages from it.
 		for until := i + 1 + w.random.Intn(10); i < until && i < transactions; i++ {
 			if err := w.transaction(db); err != nil {
 				return err
@@ -155,7 +155,7 @@ func (w *writer) change(bucket *bolt.Bucket, depth int) error {
 		return w.change(nested, depth+1)
 	case 1:
 		for n := w.random.Intn(len(w.keys) + 1); n > 0; n-- {
-			// An error means that it is a bucket.
+			// An error means that the key names a bucket.
 			_ = bucket.Delete(w.keys[w.random.Intn(len(w.keys))])
 		}
 		return nil

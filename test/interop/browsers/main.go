@@ -27,10 +27,12 @@ import (
 
 const (
 	openersCount = 64
-	// Connections choose their ports. The kernel takes seconds to find the last ones of an address.
+	// Connections choose their own source ports, because the kernel takes seconds to find the last free ones of an
+	// address.
 	firstPort, portCount = 33000, 28000
 	valueSize            = 200
-	// Fan-outs during which another client puts. Its puts would distort the CPU time of the earlier ones.
+	// The number of fan-outs during which another client puts. Those puts would distort the CPU time of the earlier
+	// fan-outs.
 	disturbedPuts = 2
 	phaseTimeout  = 3 * time.Minute
 	// The longest text that a scanner finds across two reads.
@@ -96,7 +98,8 @@ func finish(phase string, figure float64) {
 	}
 }
 
-// fanOut makes put number i, repeats meanwhile until every connection has its event, and returns the milliseconds until then.
+// fanOut makes put number i, and calls `meanwhile` until every connection has the event. It returns the elapsed
+// milliseconds.
 func fanOut(put func(string, []byte), i int, meanwhile func()) float64 {
 	start := time.Now()
 	go put(prefix(i%*watchers)+"flag", value(i))

@@ -37,10 +37,10 @@ var protocols = map[string]protocol{
 
 const watchPath = "/keelson.v1.Watch/Watch"
 
-// Of keelson.v1.WatchRequest, for which no Go code is generated.
+// Field numbers of keelson.v1.WatchRequest, for which no Go code is generated.
 const createsField, streamIDField = 1, 2
 
-// Of keelson.v1.ObserveRequest and ObserveResponse.
+// Field numbers of keelson.v1.ObserveRequest and ObserveResponse.
 const prefixField, entriesField, syncedField = 2, 2, 3
 
 // What Chromium adds to a request. The server may keep these for as long as the watch lasts.

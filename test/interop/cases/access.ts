@@ -4,9 +4,9 @@ import { etcdCommand } from "../process.ts";
 import { programPath } from "../tools.ts";
 
 const TIMEOUT_MS = 20 * 60_000;
-/** A part of the operations without users: each sequence of 250 begins with new ones. */
+/** The share of the usual number of operations that this case runs. Each sequence of 250 first creates new users. */
 const OPERATIONS_PART = 0.06;
-/** Of both: neither hashing passwords nor the disk takes time. */
+/** These flags make password hashing and the disk fast on both servers. */
 const FLAGS = "--bcrypt-cost 4 --unsafe-no-fsync";
 
 export const access: Case = {
@@ -17,7 +17,7 @@ export const access: Case = {
     const { subject, seed, operations, port } = context.settings;
     const { stdout } = await executeOrThrow(programPath("differential"), [
       ...["--access", "--reference", `${etcdCommand()} ${FLAGS}`],
-      // Else watches end with the right to them, on purpose.
+      // Without --auth-keep-watches, Keelson deliberately cancels a watch when its permission is revoked.
       ...["--subject", `${subject} ${FLAGS} --auth-keep-watches`, "--dir", context.directory, "--port", String(port)],
       ...["--seed", String(seed), "--ops", String(Math.round(operations * OPERATIONS_PART)), "--restarts", "2"],
     ], { timeoutMs: TIMEOUT_MS });

@@ -28,7 +28,7 @@ interface Situation {
   readonly values: Values;
   /** The alerts that fire, as "name severity". */
   readonly firing: readonly string[];
-  /** Those of etcd's mixin, where they are not the same. */
+  /** The alerts of etcd's mixin that fire, if they differ. */
   readonly mixin?: readonly string[];
 }
 
@@ -76,7 +76,7 @@ const reporting = (code: string, severity: string, members: Values[string]): Val
 const alternating = (a: number, b: number | "stale"): string => `${a} ${b} `.repeat(MINUTES / 2) + a;
 const FRAGMENTED = "etcdDatabaseHighFragmentationRatio warning";
 
-/** A healthy cluster with other values stands beside each situation. */
+/** Each situation is evaluated beside a healthy cluster with other values. */
 const HEALTHY: Values = { ...peers(3), [COMMITTED]: [90_000, 90_000, 90_000], [APPLIED]: [90_000, 90_000, 90_000] };
 const SITUATIONS: readonly Situation[] = [
   { values: { keelson_autopilot_waiting: [1, 0, 0] }, firing: ["KeelsonAutopilotWaiting warning"], mixin: [] },
@@ -115,7 +115,7 @@ const SITUATIONS: readonly Situation[] = [
     values: ELECTIONS,
     firing: ["etcdHighNumberOfLeaderChanges warning"],
   },
-  // A rolling restart explains them, but one member that keeps restarting does not.
+  // A rolling restart explains these leader changes. One member that keeps restarting would not.
   {
     values: { ...ELECTIONS, process_start_time_seconds: [600, 700] },
     firing: [],
@@ -141,7 +141,8 @@ const SITUATIONS: readonly Situation[] = [
     firing: [NOT_SERVING],
     mixin: [],
   },
-  // One cause: the alarm fails requests, a quorum of full disks refuses puts everywhere, and no backup runs without a leader.
+  // Each of these has one cause: the alarm fails requests, a quorum of full disks refuses puts everywhere, and no
+  // backup runs without a leader.
   {
     values: { ...failing(50), ...reporting("ALARM_CORRUPT", "problem", [1, 1, 1]) },
     firing: ["KeelsonProblem critical", `${FAILED} warning`],
@@ -230,7 +231,7 @@ const SITUATIONS: readonly Situation[] = [
     mixin: [FULL, FRAGMENTED],
   },
   { values: { ...QUOTA, [SIZE]: [perSecond(1e5)], [IN_USE]: [1] }, firing: ["etcdExcessiveDatabaseGrowth warning"] },
-  // A negative quota is none.
+  // A negative quota means no quota.
   {
     values: { etcd_server_quota_backend_bytes: [-1], [SIZE]: [perSecond(1e5)], [IN_USE]: [1] },
     firing: [],

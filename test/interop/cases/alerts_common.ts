@@ -22,7 +22,7 @@ const RULES: Readonly<Record<string, string>> = {
 const PENDING_MS = 2000;
 const INTERVAL = "500ms";
 const WRITES = "pwrite64,pwritev,pwritev2,fsync,fdatasync";
-/** So that a new member needs a snapshot. */
+/** These flags shorten the Raft log, so that a new member needs a snapshot. */
 const SHORT_LOG = ["--snapshot-count", "100", "--snapshot-catchup-entries", "10"];
 
 export const alertsCommon: Case = {
@@ -56,7 +56,8 @@ export const alertsCommon: Case = {
     await delay(PENDING_MS);
     deepStrictEqual(await fired(), [], "a healthy cluster under load");
 
-    // The follower hears the leader, but can apply nothing after a change of membership, which needs its disk.
+    // The follower receives the leader's messages, but can apply nothing after a membership change, which needs its
+    // disk.
     let tracer = await delayCalls(context, slow, WRITES, "60s");
     await leader.call("cluster/member/update", { ID: await cluster.idOf(leader), peerURLs: [leader.peerUrl] });
     await put(1500, 100);
@@ -65,7 +66,7 @@ export const alertsCommon: Case = {
     await tracer.stop();
     await lagEnds();
 
-    // The follower hears nothing, so only the leader can tell.
+    // The follower is suspended, so only the leader can report its lag.
     hung.signal("SIGSTOP");
     await put(1500, 100);
     await fires(hungAtLeader);

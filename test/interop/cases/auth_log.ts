@@ -7,32 +7,35 @@ import { type Replayed, replayLog } from "../replay.ts";
 
 interface Origin {
   readonly server: Program;
-  /** The version that its clusters may go back to. */
+  /** The version to which its clusters can be downgraded. */
   readonly downgradeTo: string;
-  /** What it cannot be asked in the way the others can. */
+  /** The flags of authlog that avoid requests which this version handles differently. */
   readonly flags: readonly string[];
 }
 
 const ORIGINS: readonly Origin[] = [
   { server: "server", downgradeTo: "3.6.0", flags: [] },
   { server: "etcd-3.6", downgradeTo: "3.5.0", flags: [] },
-  // It lets everybody delete while an alarm is raised, and disarming one kind of alarm lifts the other kind too.
-  // Later versions, and Keelson, do neither.
+  // This version lets any user delete while an alarm is raised, and disarming one kind of alarm also clears the other
+  // kind. Later versions and Keelson do neither.
   { server: "etcd-3.5", downgradeTo: "3.4.0", flags: ["--separate-alarms"] },
 ];
 
 const OPERATIONS = 1600;
-/** Whatever the seed, the logs hold entries without effect for these reasons; if not, less is compared than it seems. */
+/**
+ * With any seed, the WALs must contain entries that were refused for these reasons. Otherwise the comparison covers too
+ * little.
+ */
 const REFUSALS = [
   ...["root_role_not_exist", "user_exists", "user_not_found", "role_exists", "role_not_found", "role_not_granted"],
   ...["permission_not_granted", "permission_denied", "invalid_auth_management", "no_space", "corrupt"],
   ...["lease_not_found", "key_not_found", "member_removed", "peer_url_exists", "too_many_learners"],
 ];
 const RUN_TIMEOUT_MS = 5 * 60_000;
-/** All that follows from the log alone. */
+/** The buckets whose content depends only on the WAL. */
 const BUCKETS = ["alarm", "auth", "authRoles", "authUsers", "cluster", "key", "lease", "members", "members_removed"];
 const COMPACTION_KEYS = ["finishedCompactRev", "scheduledCompactRev"].map((key) => Buffer.from(key).toString("hex"));
-/** The whole log stays, and neither hashing passwords nor the disk takes time. */
+/** These flags keep the whole WAL, and make password hashing and the disk fast. */
 const FLAGS = ["--snapshot-count", "1000000", "--bcrypt-cost", "4", "--unsafe-no-fsync", "--log-level", "error"];
 
 export const authLog: Case = {
@@ -50,7 +53,7 @@ export const authLog: Case = {
   },
 };
 
-/** The log is compared twice: once with access control disabled at its end, and once enabled. */
+/** The WAL is compared twice: once with authentication disabled at its end, and once enabled. */
 async function compare(
   context: Context,
   { server, downgradeTo, flags }: Origin,

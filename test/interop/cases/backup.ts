@@ -28,7 +28,7 @@ async function backUp(context: Context, version: Program): Promise<string> {
   const store = join(directory, "store");
   mkdirSync(store, { recursive: true });
   const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
-  // Its log is released while it is read.
+  // With these flags, the member releases WAL segments while the archiver reads them.
   const flags = ["--snapshot-count", "300", "--max-wals", "1", "--bcrypt-cost", "4"];
   const start = (dataDirectory: string) =>
     context.startServer("etcd", { command: programPath(version), directory, dataDirectory, ...ports, flags });
@@ -42,7 +42,7 @@ async function backUp(context: Context, version: Program): Promise<string> {
   await load;
   await populate(source, context.settings.seed + 1, ["--auth"]);
   await archiver.untilStored(await revisionOf(source));
-  // What follows the last revision, too.
+  // A clean stop also stores the entries that follow the last revision.
   await archiver.stop("SIGTERM");
   const expected = await record(source);
   await source.stop();
@@ -62,7 +62,10 @@ async function backUp(context: Context, version: Program): Promise<string> {
   return `${version.replace("server", "etcd-3.7")} ${/and (\d+) entries/.exec(stdout)![1]} entries`;
 }
 
-/** `--backup-to`: whatever becomes of its archiver, the member serves, and all that it was told is stored when it has stopped. */
+/**
+ * With `--backup-to`, the member serves whatever happens to its archiver. Once it has stopped, the backup has every
+ * write.
+ */
 async function keepOwnBackup(context: Context): Promise<void> {
   const store = join(context.directory, "own");
   mkdirSync(store);
@@ -136,7 +139,7 @@ async function populate(server: Server, seed: number, more: readonly string[]): 
   await executeOrThrow(programPath("state"), [...args, ...more]);
 }
 
-/** All that clients can see, the hash of the history included. */
+/** Returns all state that clients can see, including the hash of the history. */
 async function record(server: Server): Promise<string> {
   return (await executeOrThrow(programPath("state"), ["record", "--endpoint", server.endpoint])).stdout;
 }

@@ -21,9 +21,11 @@ import { type Case, type Context, expectEqual } from "../context.ts";
 import { goProgram, type Program, programPath } from "../tools.ts";
 
 const VERSIONS = ["bolt-1.3", "bolt-1.4", "bolt-1.5"] as const;
-/** bbolt does not find its own small files again if pages are smaller. */
+/** With smaller pages, bbolt cannot reopen its own small files. */
 const PAGE_SIZES = [1024, 4096, 16384, 65536];
-/** Files of each version that are read, and files of ours that each version reads and writes on. */
+/**
+ * For each version of bbolt, Keelson reads this many of its files, and it reads and modifies this many of Keelson's.
+ */
 const FILES = 5;
 
 export const bolt: Case = {
@@ -45,14 +47,14 @@ export const bolt: Case = {
   },
 };
 
-/** A file by random transactions of bbolt, read here. */
+/** bbolt creates a file with random transactions, and Keelson reads it. */
 async function readTheirs(context: Context, version: Program, random: SimulatedRandom): Promise<void> {
   const path = newPath(context);
   const written = await letWrite(version, path, random, PAGE_SIZES[random.below(PAGE_SIZES.length)]);
   await expectSame(`a file by ${version}`, path, written);
 }
 
-/** A file of ours after some appends: checked and read by bbolt, then written on by it and read here again. */
+/** Keelson appends to a file. bbolt then checks, reads and modifies it, and Keelson reads it again. */
 async function letThemRead(context: Context, version: Program, random: SimulatedRandom): Promise<void> {
   const path = newPath(context);
   const file = await systemDisk.open(path, { write: true, create: true });
@@ -76,7 +78,7 @@ async function letThemRead(context: Context, version: Program, random: Simulated
   }
 }
 
-/** Lets bbolt make some transactions on a file; returns what it then finds in it. */
+/** Runs some bbolt transactions on a file, and returns bbolt's dump of the result. */
 async function letWrite(version: Program, path: string, random: SimulatedRandom, pageSize: number): Promise<string> {
   const transactions = 1 + random.below(40);
   const list = random.chance(0.5) ? "list" : "no-list";
@@ -91,7 +93,7 @@ async function expectSame(what: string, path: string, theirs: string): Promise<v
   if (database.checksums !== "absent" || database.damage !== undefined) {
     throw new Error(`${what}: checksums ${database.checksums}, ${database.damage?.message}`);
   }
-  // bbolt forgets to free a page now and then; then both checks have to say so.
+  // bbolt sometimes leaks a page. Both checks must then report it.
   const lines = (await database.check()).map((problem) => `problem: ${problem}`);
   for (const name of await database.bucketNames()) {
     await dump((await database.bucket(name))!, hex(name), lines);
@@ -101,7 +103,7 @@ async function expectSame(what: string, path: string, theirs: string): Promise<v
   rmSync(path);
 }
 
-/** As the Go program prints it. */
+/** Lists the bucket in the format of the Go program. */
 async function dump(bucket: BoltBucket, path: string, lines: string[]): Promise<void> {
   lines.push(`${path} ${bucket.sequence}`);
   const scan = bucket.scan();

@@ -6,7 +6,7 @@ import { type Case, type Context, expectEqual } from "../context.ts";
 import type { ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
-/** The common names of certificates that clients show; "ghost" is no user, and the last one names nobody. */
+/** The common names of the client certificates. "ghost" is not a user, and the last name is empty. */
 const NAMES = ["root", "ann", "ghost", ""] as const;
 const COMMANDS: readonly (readonly string[])[] = [
   ["put", "ann/key", "value"],
@@ -18,7 +18,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ["lease", "list"],
   ["alarm", "list"],
   ["compaction", "1000"],
-  // A token counts more than the certificate.
+  // A token takes precedence over the certificate.
   ["get", "ann/key", "--user", "bob:secret"],
   ["get", "bob", "--user", "bob:secret"],
   ["get", "bob", "--user", "bob:wrong"],
@@ -78,7 +78,7 @@ async function answersOf(context: Context, kind: ServerKind): Promise<string[]> 
       const { code, stdout, stderr } = await execute(programPath("etcdctl"), [
         ...["--endpoints", `https://127.0.0.1:${secure}`, ...shown, ...command],
       ]);
-      // What comes before is the client's log, with times.
+      // The earlier lines are the client's log, which has timestamps.
       const error = stderr.trimEnd().split("\n").at(-1)!;
       // A deliberate difference: in etcd the empty name is a user without permissions, and here it is no user.
       const isRefused = kind === "etcd" && name === "" && !command.includes("--user") && command[0] !== "alarm";
@@ -93,8 +93,8 @@ async function answersOf(context: Context, kind: ServerKind): Promise<string[]> 
 }
 
 /**
- * Over the JSON gateway the certificate is not the user's own in etcd, and so counts for nothing in both. (etcd does not answer
- * those whose certificate has a name.)
+ * Over the JSON gateway, neither server authenticates a user by the client certificate. etcd also refuses a certificate
+ * that has a common name.
  */
 async function expectNobody(url: string, kind: ServerKind, name: string, shown: string[]): Promise<void> {
   const { stdout } = await execute("curl", [

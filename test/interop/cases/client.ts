@@ -9,7 +9,7 @@ import { type Case, type Context, expectMatch } from "../context.ts";
 import type { ServerKind } from "../process.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
-/** How often connections are cut in each check that does so; with --long a thousand times. */
+/** How often a check cuts its connections, without and with --long. */
 const CUTS = 5, CUTS_LONG = 1000;
 
 const bun = join(PROJECT_DIRECTORY, "node_modules/.bin/bun");
@@ -69,7 +69,7 @@ async function installPackage(directory: string): Promise<void> {
   copyFileSync(join(INTEROP_DIRECTORY, "clients/keelson/main.mjs"), join(directory, "main.mjs"));
 }
 
-/** Returns how many there were. Throws with those that fail. */
+/** Returns the number of checks. Throws an error that lists the failed ones. */
 async function runChecks(
   context: Context,
   [program, ...args]: readonly string[],

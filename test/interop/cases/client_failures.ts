@@ -79,12 +79,17 @@ interface Outcome {
   readonly lostCount: number;
   /** From the start of the failure to the end of the last interruption of the counter and the watch. */
   readonly servingMs: number;
-  /** Likewise until it is registered and leads again. 0: it always was. */
+  /**
+   * The same time, until the application is registered and leads again. It is 0 if the application never lost either.
+   */
   readonly holdingMs: number;
   readonly isWatchWhole: boolean;
 }
 
-/** Go's outcome first. Ours begin at the victim, and at another member, since they use one endpoint at a time. */
+/**
+ * Returns the Go client's outcome first. Our client uses one endpoint at a time, so one instance begins at the victim
+ * and one at another member.
+ */
 async function live(context: Context, cluster: Cluster, failure: Failure): Promise<Outcome[]> {
   const leader = await cluster.leader(), stopped = new AbortController();
   const victim = failure.victim === "leader" ? leader : cluster.members.find((member) => member !== leader)!;
@@ -144,7 +149,7 @@ function outcomeOf(name: string, lines: readonly Line[], beganMs: number): Outco
   };
 }
 
-/** Whether a write is under way when the failure begins is chance, and costs either client one deadline. */
+/** By chance, a write may be in progress when the failure begins. That costs either client one deadline. */
 function problemsOf(own: Outcome, go: Outcome): string[] {
   return [
     own.lostCount > go.lostCount && "lost a lease that Go's client kept",

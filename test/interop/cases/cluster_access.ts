@@ -28,7 +28,7 @@ async function administer(context: Context): Promise<string> {
   return `${userCount} users, 2 learners promoted`;
 }
 
-/** Each step through another member. */
+/** Enables authentication, and sends each step to a different member. */
 async function enable(cluster: Cluster): Promise<void> {
   const [a, b, c] = cluster.members as [Member, Member, Member];
   await gateway(a.url, "auth/user/add", ROOT);
@@ -57,7 +57,9 @@ async function logIn(
   return token;
 }
 
-/** A user comes, works with all members, gets another password and goes: each member knows of it at once. */
+/**
+ * Adds a user, uses it at all members, changes its password and deletes it. Every member must see each change at once.
+ */
 async function useUser(cluster: Cluster, through: Member, name: string): Promise<void> {
   const administer = (path: string, request: unknown) => gateway(through.url, `auth/${path}`, request, cluster.token);
   await administer("role/add", { name });
@@ -92,7 +94,10 @@ async function expectRefusal(
   if (!answer.includes(text)) throw new Error(`${member}, ${path} ${JSON.stringify(request)}: ${answer}`);
 }
 
-/** Only the leader knows whether a learner is ready: the member that is asked passes on whose request it is. */
+/**
+ * Only the leader knows whether a learner is ready, so the follower must forward the request with the caller's
+ * identity.
+ */
 async function promoteThroughFollower(cluster: Cluster, leader: Member): Promise<void> {
   const followers = cluster.members.filter((member) => member !== leader);
   const learner = await cluster.add("subject", true);

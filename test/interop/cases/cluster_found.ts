@@ -1,4 +1,4 @@
-/** Members of both programs that nobody has listed find each other. */
+/** Members of both programs find each other by discovery, without a list of members. */
 
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { Cluster, PATIENT } from "../cluster/cluster.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { MissingRequirement, programPath } from "../tools.ts";
 
-/** No other server of names is at this address of loopback. */
+/** No other DNS server listens on this loopback address. */
 const DNS_HOST = "127.0.0.77";
 const DOMAIN = "cluster.test";
 
@@ -50,13 +50,13 @@ export const clusterFound: Case = {
   },
 };
 
-/** etcd asks the system for names, so the system has to be told whom to ask. */
+/** etcd uses the system's resolver, and only root can point that resolver at the test's DNS server. */
 function requireRoot(): void {
   if (process.getuid?.() === 0 && existsSync("/usr/bin/unshare")) return;
   throw new MissingRequirement("cluster_found needs root and unshare, to give its members a resolv.conf of their own");
 }
 
-/** A command that resolves names by the test's server. */
+/** Wraps a command so that it resolves names with the test's DNS server. */
 function withNames(context: Context, command: readonly string[]): string[] {
   const path = join(context.directory, "resolv.conf");
   writeFileSync(path, `nameserver ${DNS_HOST}\n`);

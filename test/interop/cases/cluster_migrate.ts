@@ -7,7 +7,7 @@ import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 
 const CALM_MS = 300;
-/** So that each program finds snapshots and cut logs of the other. */
+/** With these flags, each program finds snapshots and truncated WALs that the other has written. */
 const FLAGS = ["--snapshot-count", "200", "--snapshot-catchup-entries", "20"];
 
 export const clusterMigrate: Case = {
@@ -18,7 +18,7 @@ export const clusterMigrate: Case = {
   run: migrate,
 };
 
-/** The cluster stays of version 3.6, and members go back to it as they like, until the last etcd 3.6 has left. */
+/** The cluster version stays 3.6 until the last etcd 3.6 has left, and until then any member can return to etcd 3.6. */
 async function migrate(context: Context): Promise<string> {
   const cluster = await Cluster.start(context, ["etcd-3.6", "etcd-3.6", "etcd-3.6"], { flags: FLAGS });
   const traffic = await Traffic.start(context, cluster);
@@ -31,7 +31,7 @@ async function migrate(context: Context): Promise<string> {
   for (const member of [b, c]) await exchange(cluster, member, "subject");
   await expectClusterVersion(cluster, "3.7.0");
   for (const kind of ["etcd", "subject"] as const) await exchange(cluster, a, kind);
-  // All the way back, as an operator does it.
+  // The cluster is downgraded to etcd 3.6 by the operator's procedure.
   await executeOrThrow(programPath("etcdctl"), ["--endpoints", a.endpoint, "downgrade", "enable", "3.6"]);
   await expectClusterVersion(cluster, "3.6.0");
   for (const member of cluster.members) await exchange(cluster, member, "etcd-3.6");

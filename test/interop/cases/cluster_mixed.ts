@@ -44,7 +44,7 @@ async function lead(context: Context, kinds: readonly Kind[]): Promise<string> {
   return `${kinds.join(" + ")}: ${verdict}; ${agreed.split(", ")[0]}`;
 }
 
-/** What each member was asked for is found at every other: all that a client can see. */
+/** Every member must have the writes that were sent to the others. This compares all state that a client can see. */
 async function compareStates(context: Context, cluster: Cluster): Promise<void> {
   for (const [turn, member] of cluster.members.entries()) {
     const seed = String(context.settings.seed * 100 + turn);

@@ -2,11 +2,11 @@ import { until } from "../../harness/until.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 import { Cluster, SETTLING } from "../cluster/cluster.ts";
 
-/** Longer than any member lets a request wait, and some that etcd makes wait twice. */
+/** This exceeds every member's request timeout, even for the requests that etcd lets time out twice. */
 const TIMEOUT_MS = 30_000;
 const KEY = btoa("key");
 
-/** What needs a quorum or a leader. */
+/** The requests that need a quorum or a leader. */
 const REQUESTS: readonly (readonly [path: string, request: unknown])[] = [
   ["kv/put", { key: KEY, value: KEY }],
   ["kv/deleterange", { key: KEY }],

@@ -5,13 +5,13 @@ import { Cluster, HASTY } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 
-/** So that whoever was away for a moment, or is new, lies before the first entry that the leader still has. */
+/** With these flags the leader keeps few entries, so a new or briefly absent member needs a snapshot. */
 const FLAGS = ["--snapshot-count", "100", "--snapshot-catchup-entries", "10", HASTY];
 const PUTS = 2_000;
 const LONG_PUTS = 100_000;
 const VALUE_SIZE = 512;
 
-/** Leader, and who catches up with it. */
+/** The program of the leader, and of the follower that catches up with it. */
 const PAIRS: readonly (readonly [leader: Kind, follower: Kind])[] = [
   ["etcd", "subject"],
   ["subject", "etcd"],
@@ -31,7 +31,7 @@ export const clusterSnapshot: Case = {
 };
 
 async function catchUp(context: Context, leaderKind: Kind, followerKind: Kind): Promise<string> {
-  // A third member of the leader's kind, so that a majority is left while the follower is away.
+  // A third member of the leader's kind keeps the quorum while the follower is away.
   const cluster = await Cluster.start(context, [leaderKind, leaderKind, followerKind], { flags: FLAGS });
   const [leader, , follower] = cluster.members as [Member, Member, Member];
   await cluster.moveLeader(leader);
@@ -68,7 +68,7 @@ async function catchUp(context: Context, leaderKind: Kind, followerKind: Kind): 
   return `${followerKind} from ${leaderKind}: ${verdict}; ${agreed.split(", ")[0]}`;
 }
 
-/** The leader says that it sends a snapshot while this is done; without one nothing was tested. */
+/** The leader must log that it sends a snapshot during the action. Otherwise the case would test nothing. */
 async function expectSnapshot<Result>(
   cluster: Cluster,
   leader: Member,

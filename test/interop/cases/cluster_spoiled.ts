@@ -13,7 +13,7 @@ const WHILE_IT_RUNS = ["--feature-gates", "CompactHashCheck=true"];
 const PUTS = 300;
 const END_MS = 60_000;
 
-/** Who finds it out, as the leader, and whose database is changed. */
+/** The program of the leader that detects the corruption, and of the member whose database is changed. */
 const PAIRS: readonly (readonly [leader: Kind, victim: Kind])[] = [["etcd", "subject"], ["subject", "etcd"]];
 
 export const clusterSpoiled: Case = {
@@ -42,7 +42,7 @@ async function findOut(context: Context, leaderKind: Kind, victimKind: Kind): Pr
   await load(leader);
   await cluster.compare();
   const victimId = await cluster.idOf(victim);
-  // Stopped in order, so that its database holds all that was put.
+  // The member stops cleanly, so that its database has every put.
   await victim.stop("SIGTERM");
   await executeOrThrow(programPath("spoil"), [join(victim.dataDirectory, "member", "snap", "db")]);
 
@@ -52,11 +52,12 @@ async function findOut(context: Context, leaderKind: Kind, victimKind: Kind): Pr
   clearTimeout(timer);
   if (code !== 1) throw new Error(`${victim}, spoiled, ended with ${code}\n${victim.logTail()}`);
 
-  // The sound follower must have its hash first. Else the leader finds no majority, and raises the alarm for everybody.
+  // The intact follower must have its hash first. Otherwise no quorum agrees, and the leader raises the alarm for the
+  // whole cluster.
   const { header } = await cluster.ask<{ header: { revision: string } }>("kv/put", { key: btoa("last") });
   await gateway(sound.url, "kv/compaction", { revision: header.revision, physical: true });
 
-  // Without the check at its start the victim takes part, until the leader compares what compactions have hashed.
+  // Without the initial corruption check, the victim serves until the leader compares the hashes of a compaction.
   await cluster.restart(victim);
   await cluster.moveLeader(leader);
   await until(

@@ -9,17 +9,17 @@ import { Traffic } from "../cluster/traffic.ts";
 import type { Case, Context } from "../context.ts";
 
 const LOOPBACK = { names: ["127.0.0.1", "localhost"] };
-/** Every check that a member can make of the others, as often as it goes. */
+/** These flags enable every corruption check, at short intervals. */
 const CHECKS = [
   ...["--feature-gates", "InitialCorruptCheck=true,CompactHashCheck=true"],
   ...["--corrupt-check-time", "1s", "--compact-hash-check-time", "1s"],
 ];
 const COMPARISONS = 2;
-/** What the checks of both programs say of what they find. */
+/** The messages with which either program reports a failed corruption check. */
 const SUSPICION = /"msg":"[^"]*(corruption detected|hash mismatch|different hash|CORRUPT|alarm raised)/;
 /** A member that was killed comes back by a snapshot. */
 const SHORT_LOG = ["--snapshot-count", "100", "--snapshot-catchup-entries", "50"];
-/** Between two steps of a rotation: several newcomers call each member meanwhile. */
+/** The pause between two steps of a rotation. Several new clients connect to each member meanwhile. */
 const STEP_MS = 1000;
 
 export const clusterChecks: Case = {
@@ -43,7 +43,7 @@ async function mixed(context: Context): Promise<string> {
   });
   const traffic = await Traffic.start(context, cluster);
   for (const member of cluster.members.slice(0, 2)) {
-    // It compares itself with the others before it serves.
+    // The restarted member compares its hash with its peers' before it serves.
     await member.stop("SIGKILL");
     await cluster.restart(member);
     if (!member.lastLog().includes("initial corruption checking passed")) {
@@ -58,7 +58,7 @@ async function mixed(context: Context): Promise<string> {
   return verdict;
 }
 
-/** Compactions whose hash all members have answered for, and alike. */
+/** Returns the number of compactions for which all members have reported the same hash. */
 function hashesComparedBy(member: Member): number {
   return member.lastLog().split('"successfully checked hash on whole cluster"').length - 1;
 }
@@ -72,7 +72,10 @@ async function expectNoAlarm(cluster: Cluster): Promise<void> {
   }
 }
 
-/** As an operator does it: first everybody trusts both authorities, then all certificates are renewed, then the old one goes. */
+/**
+ * Rotates the CA as an operator does: all members trust both CAs, then all certificates are renewed, then the old CA is
+ * removed.
+ */
 async function rotate(context: Context): Promise<string> {
   const names = ["a", "b", "c"], { directory } = context, revoked = join(directory, "revoked");
   // Each member has one certificate for everything that it does.
@@ -106,7 +109,7 @@ async function rotate(context: Context): Promise<string> {
   await delay(STEP_MS);
   trust(young);
   await delay(STEP_MS);
-  // Members, too, have to find one another again.
+  // The restart forces new peer connections too.
   await cluster.members[0].restart();
   const verdict = await traffic.judge();
   await cluster.compare();

@@ -11,7 +11,7 @@ export const clusterUnix: Case = {
     const killed = cluster.members[1]!;
     await killed.stop("SIGKILL");
     await cluster.ask("kv/put", { key: btoa("key"), value: btoa("value") });
-    // The socket of the process before it is still there.
+    // The socket file of the killed process still exists.
     await cluster.restart(killed);
     await (await cluster.add("subject")).ready();
     return await cluster.compare();

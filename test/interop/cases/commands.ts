@@ -5,10 +5,10 @@ import { type CommandLine, TABLE } from "../ctl/table.ts";
 import { missingFrom } from "../ctl/help.ts";
 import { programPath } from "../tools.ts";
 
-/** Longest a command of the table may take: one of them writes 10,000 keys. */
+/** The time limit of each command in the table. One of them writes 10,000 keys. */
 const TIMEOUT_MS = 300_000;
 
-/** Both programs work on an etcd of their own, with the same ids, so that every answer must be the same. */
+/** Each program uses its own etcd. Both servers have the same IDs, so every response must be the same. */
 export const commands: Case = {
   name: "commands",
   about: "our etcdctl beside the real one: outputs and exit codes of several hundred command lines",
@@ -71,7 +71,9 @@ class Twin {
     this.#lease = /lease ([0-9a-f]+) granted with TTL\(6000s\)/.exec(out)?.[1] ?? "no lease was granted";
   }
 
-  /** Exit code, output, and the first line of the error: what stands below that is each program's own. */
+  /**
+   * Returns the exit code, the output and the first line of the error. The later lines may differ between the programs.
+   */
   async run(line: CommandLine): Promise<string> {
     const args = ["--endpoints", this.#endpoint, ...line.args.map((word) => word.replace("{lease}", this.#lease))];
     const { code, out, error } = await this.#execute(args, line);
@@ -82,17 +84,17 @@ class Twin {
       .replaceAll(String(BigInt(`0x${this.#lease}`)), "LEASE")
       .replace(/remaining\(\d+s\)/g, "remaining").replace(/"(ttl|TTL)"( ?: ?)\d+/g, '"$1"$2SECONDS')
       .replace(/[\d.]+(ms|\u00b5s|s)\b/g, "DURATION")
-      // Each command line has an etcd of its own, whose database file grows when it likes.
+      // Each program has its own etcd, whose database file grows at unpredictable times.
       .replace(/"(dbSize|DBSize)(InUse)?"( ?: ?)\d+/g, '"$1$2"$3SIZE')
       .replace(/ *\d+ kB/g, " SIZE").replace(/ *\d+%/g, " SHARE")
       // After `downgrade enable`, etcd lowers the cluster's version when its monitor next runs.
       .replace(/"version":"3\.[67]"/, (version) => line.args[1] === "cancel" ? "VERSION" : version)
-      // etcdctl shows its questions on standard output, ours go where a pipe does not take them.
+      // etcdctl prints its prompts on standard output. Keelson keeps them out of a pipe.
       .replace(/^(Password|Type password|Password of \w+|Type password of \w+ again for confirmation): \n/gm, "")
       .replace(/memory used : -?[\d.]+ MB/, "memory used")
-      // Beside its log, which says the same, etcdctl prints no error there.
+      // etcdctl reports this error only in its log.
       .replace(/Error: both --\S+ and \S+ are given/, "")
-      // Go's protobuf package varies its spaces, so that nobody relies on them.
+      // Go's protobuf package deliberately varies the spaces in its text format.
       .replace(/(memberID:\d+) +/g, "$1 ");
   }
 }

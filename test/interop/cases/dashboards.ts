@@ -36,7 +36,7 @@ function queriesIn(tree: unknown): string[] {
   ];
 }
 
-/** Prometheus itself scrapes a cluster under load, over TLS, and evaluates what operators ask. */
+/** A real Prometheus scrapes a cluster under load, over TLS, and evaluates the queries that operators use. */
 export const dashboards: Case = {
   name: "dashboards",
   isTimed: true,
@@ -50,7 +50,7 @@ export const dashboards: Case = {
     const urls = [0, 1, 2].map(() => `https://127.0.0.1:${context.takePort()}`);
     const plans = urls.map((url) => ({ flags: [`--listen-metrics-urls=${url}`] }));
     const cluster = await Cluster.start(context, plans, { flags });
-    // The metrics of namespaces have no series without one.
+    // The namespace metrics have no series until a namespace exists.
     const definition = { key: btoa("__keelson/namespaces/idle"), value: btoa('{"prefix":"/idle/","keys":10}') };
     await gateway(cluster.members[0]!.url, "kv/put", definition);
     // The metrics of the autopilot exist only with --cluster-peers.
@@ -70,7 +70,7 @@ export const dashboards: Case = {
         })),
       }],
     }, targets.length);
-    // Failures to send have no series before there was one.
+    // The metrics of failed sends have no series until a send has failed.
     const [first, second, last] = cluster.members;
     await last!.stop("SIGKILL");
     // The database is written at checkpoints only, which are rare under so little load.

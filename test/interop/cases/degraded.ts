@@ -22,7 +22,7 @@ import { deletion, lease, transaction } from "../failover/scripts.ts";
 import { Site } from "../failover/site.ts";
 import { LONG_LOG, PIPELINE } from "./failover_mixed.ts";
 
-/** So many calls end before a fault, and after a fault of a link. */
+/** This many calls end before a fault, and after a fault of a link. */
 const MARGIN_COUNT = 250;
 /** Longer than a member may be unable to serve before it sends its clients away, and than a leader's window of messages lasts. */
 const STALL_MS = 5000;

@@ -11,9 +11,9 @@ const TIMEOUT_MS = 20 * 60_000;
 const SMALL_CACHE_SHARE = 1 / 10;
 /** Enough for several checkpoints between two restarts. */
 const SMALL_CACHE_OPERATIONS_MIN = 4000;
-/** Of each run through the proxy. */
+/** The maximum number of operations in each run through the proxy. */
 const PROXY_OPERATIONS_MAX = 5000;
-/** The run with users has this share of them. */
+/** The run with users has this share of the proxy's operations. */
 const PROXY_ACCESS_SHARE = 1 / 3;
 
 export const differential: Case = {
@@ -55,7 +55,7 @@ export const differentialProxy: Case = {
     for (const member of [subject, `${etcdCommand()} --unsafe-no-fsync`]) {
       outcomes.push(await compareWithEtcd(context, member, count, ...flags));
     }
-    // Without the last flag, watches end with the permission for them, on purpose.
+    // Without the last flag, Keelson deliberately cancels a watch when its permission is revoked.
     const guarded = `${subject} --bcrypt-cost 4 --unsafe-no-fsync --auth-keep-watches`;
     outcomes.push(await compareWithEtcd(context, guarded, Math.ceil(count * PROXY_ACCESS_SHARE), "--access", ...flags));
     return outcomes.join("; ");

@@ -21,7 +21,9 @@ interface Form {
   readonly cwd?: string;
   /** A shell condition that holds after every operation. */
   readonly kept?: string;
-  /** Root without its right to ignore permissions, which stands for the service's user. */
+  /**
+   * The programs run as root without the capability to bypass file permissions, which stands for the service's user.
+   */
   readonly isRestricted?: boolean;
 }
 
@@ -144,7 +146,7 @@ class Trials {
   readonly directory: string;
   readonly clientUrl: string;
   readonly peerUrl: string;
-  /** Of a member that never runs. */
+  /** The peer URL of a member that never runs. */
   readonly lostPeerUrl: string;
 
   constructor(context: Context, snapshot: string) {
@@ -208,7 +210,7 @@ class Trial {
     await this.#serve("range");
   }
 
-  /** The tools that change a directory leave it to its owner, and with its data. */
+  /** The tools that change a directory must preserve its owner and its data. */
   async maintain(): Promise<void> {
     const { snapshot, peerUrl, lostPeerUrl } = this.#trials;
     const { data, wal } = this.#form;

@@ -34,7 +34,7 @@ async function goBackAndForth(context: Context, signal: "SIGTERM" | "SIGKILL"): 
 
   const older = await context.startServer("etcd", { ...options, command: programPath("etcd-3.6") });
   expectEqual("what etcd 3.6 finds", left, await record(older));
-  // Once all members are of the older version the downgrade is over.
+  // The downgrade is over once all members run the older version.
   await until(async () => (await status(older)).includes(`"downgradeInfo":{}`), "the downgrade is over", WAITING);
   await populate(older, context.settings.seed + 1);
   const leftByOlder = await record(older);

@@ -10,7 +10,7 @@ import { type Case, expectEqual } from "../context.ts";
 interface Command {
   readonly words: string[];
   readonly input?: string;
-  /** Fields of JSON output that are the server's own business. */
+  /** Fields of the JSON output that may differ between the servers. */
   readonly ignore?: string[];
 }
 
@@ -100,7 +100,7 @@ function etcdctlArguments(server: Server, words: string[]): string[] {
   return ["--endpoints", server.endpoint, "--command-timeout", "10s", ...words];
 }
 
-/** Everything an operator sees, less addresses, log lines with times, and the fields named. */
+/** Returns the command's output without addresses, timestamped log lines and the ignored fields. */
 async function invoke(server: Server, command: Command): Promise<string> {
   const { code, stdout, stderr } = await execute(programPath("etcdctl"), etcdctlArguments(server, command.words), {
     input: command.input ?? "",
@@ -116,12 +116,12 @@ function without(text: string, fields: string[] | undefined): string {
   try {
     parsed = JSON.parse(text);
   } catch {
-    return text; // Not JSON is a difference, to be shown as it is.
+    return text; // Output that is not JSON is returned unchanged, so that it shows as a difference.
   }
   return JSON.stringify(parsed, (key, value) => fields.includes(key) ? undefined : value);
 }
 
-/** What takes several invocations, or one that goes on. Each returns what was seen. */
+/** Scenarios with several invocations, or with a long-running one. Each returns the output that it has seen. */
 const STORIES: Record<string, (server: Server) => Promise<string>> = {
   "lease grant, keep-alive, timetolive, revoke": async (server) => {
     const granted = await invoke(server, { words: ["lease", "grant", "600"] });
@@ -174,8 +174,8 @@ const STORIES: Record<string, (server: Server) => Promise<string>> = {
 };
 
 /**
- * Runs an etcdctl that does not end by itself until it has printed that many lines; `meanwhile` runs once it is up, as
- * far as that can be seen from outside: a watch prints nothing before its first event.
+ * Runs a long-running etcdctl until it has printed the given number of lines. `meanwhile` runs once etcdctl seems to be
+ * ready. That is not certain, because a watch prints nothing before its first event.
  */
 async function follow(
   server: Server,

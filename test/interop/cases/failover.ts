@@ -12,7 +12,7 @@ import { type CallRecord, expectNoFailure, longestMs } from "../failover/load.ts
 import { expectNoRepeatedEntry, moveOn, successorOf, whileFrozen } from "../failover/operator.ts";
 import { Site } from "../failover/site.ts";
 
-/** At least so many calls end before an event, and after it. */
+/** At least this many calls end before an event, and after it. */
 const MARGIN_COUNT = 250;
 
 /** Members that it stops stay down until the load has ended, unless it restarts them. Resolves to all that it has stopped. */

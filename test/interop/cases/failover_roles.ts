@@ -8,7 +8,7 @@ import { describeFailures, Load, longestMs, type Script } from "../failover/load
 import { APPLICATION, enableAuth, logIn, ROOT } from "../failover/operator.ts";
 import { put } from "../failover/scripts.ts";
 
-/** Longer than the request timeout, at which a member would give up on a write that never gets its turn. */
+/** This exceeds the request timeout, so a write that is postponed by every role change would fail. */
 const CHANGING_MS = 9000;
 const ADMINISTRATOR_COUNT = 4;
 const PAUSE_MS = 20;

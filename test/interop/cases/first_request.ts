@@ -14,7 +14,9 @@ users:
   - { name: root, password-file: password }
   - { name: ann, password-file: password, roles: [app] }
   - { name: service, roles: [app] }`;
-/** After a member has begun the setup. test/server/authentication stops it at every step. */
+/**
+ * The delays from the start of a member's setup to its kill. test/server/authentication stops a member at every step.
+ */
 const KILL_DELAYS_MS = [0, 100];
 const REFUSAL = /user name is empty/;
 
@@ -73,7 +75,7 @@ function etcdctl({ endpoint }: Member, ...args: string[]): Promise<Execution> {
   return execute(programPath("etcdctl"), [`--endpoints=${endpoint}`, ...args]);
 }
 
-/** By gRPC, the JSON gateway and Connect. */
+/** Returns a put without credentials for each of gRPC, the JSON gateway and Connect. */
 function anonymousPuts(member: Member): (() => Promise<{ isServed: boolean; text: string }>)[] {
   const byGrpc = async () => {
     const { code, stderr } = await etcdctl(member, "put", "a", "b");

@@ -131,8 +131,8 @@ const EXCHANGES: Exchange[] = [
 ];
 
 /**
- * Headers of an answer that a client may rely on. Lengths are not among them (see `showAnswer`), nor is whether a stream
- * that has ended already comes in chunks.
+ * The response headers that a client may rely on. They exclude lengths (see `showAnswer`), and whether a stream that
+ * has already ended is chunked.
  */
 const COMPARED_HEADERS = /^(content-type|allow|access-control-|grpc-metadata-|trailer|x-(?!accel-buffering))/;
 
@@ -140,7 +140,7 @@ export const gateway: Case = {
   name: "gateway",
   about: "curl against the JSON gateway and the health endpoints: etcd's answers, byte for byte",
   async run(context) {
-    // Where nothing is set, pages of other origins are served by etcd alone.
+    // By default, only etcd allows cross-origin requests.
     const [etcd, subject] = await context.startBoth(["--cors=*"]);
     const differences: string[] = [];
     for (const exchange of EXCHANGES) {
@@ -176,7 +176,7 @@ function curlArguments(server: Server, exchange: Exchange): string[] {
   return [...words, "--", server.url + exchange.path];
 }
 
-/** What both servers answer, in a form that can be compared. */
+/** Returns a server's response in a form that can be compared. */
 async function curl(server: Server, exchange: Exchange): Promise<string> {
   const { code, stdout, stderr } = await execute("curl", curlArguments(server, exchange), {
     input: exchange.body ?? "",
@@ -187,11 +187,11 @@ async function curl(server: Server, exchange: Exchange): Promise<string> {
 }
 
 /**
- * Status, the headers that matter in alphabetical order, and the body, byte for byte but for what Go varies on purpose from
- * build to build: its protojson puts a space behind every comma or none, and a no-break space into error texts.
+ * Returns the status, the compared headers in alphabetical order, and the body. It removes what Go deliberately varies
+ * between builds: protojson's spaces after commas, and no-break spaces in error texts.
  */
 function showAnswer(text: string): string {
-  // An interim answer to curl's Expect header comes first.
+  // An interim response to curl's Expect header comes first.
   const parts = text.replace(/^HTTP\/1.1 100 Continue\r\n\r\n/, "").split("\r\n\r\n");
   const [status, ...headers] = parts[0]!.split("\r\n");
   const kept = headers.map((line) => line.replace(/^[^:]+/, (name) => name.toLowerCase()))
@@ -211,7 +211,7 @@ function compactJson(line: string): string {
 
 const WATCH = `{"create_request":{"key":"${base64("watched")}","prev_kv":true}}`;
 
-/** Answers that go on: what arrived until as many lines as expected were there. */
+/** Streaming responses. Each function returns what has arrived once it has the expected number of lines. */
 const STREAMS: Record<string, (server: Server) => Promise<string>> = {
   "a watch": (server) =>
     stream(server, { path: "/v3/watch", body: WATCH }, 4, async () => {

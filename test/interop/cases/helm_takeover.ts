@@ -1,4 +1,4 @@
-/** The way from Bitnami's chart, as docs/kubernetes.md describes it. */
+/** The migration from Bitnami's chart, as docs/kubernetes.md describes it. */
 import { match, strictEqual } from "node:assert/strict";
 import { parse } from "yaml";
 import { until } from "../../harness/until.ts";

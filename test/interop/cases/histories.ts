@@ -1,6 +1,6 @@
 /**
- * Old disks and restores, where etcd, an earlier release or a separate WAL directory has a part, or the timing of the
- * backup's reader. test/cluster/autopilot has the decisions, and the simulated deployments their combinations.
+ * Cases of old disks and restores that involve etcd, an earlier release, a separate WAL directory, or the timing of the
+ * backup's reader. test/cluster/autopilot tests the decisions, and the simulated deployments test their combinations.
  */
 
 import assert from "node:assert/strict";
@@ -28,13 +28,13 @@ import { programPath } from "../tools.ts";
 const RELEASED = "keelson-0.3";
 const NIGHTLY = "restarts members many times";
 const SINGLE = ["--cluster-size", "1"];
-/** Each look starts a process, which takes CPU time from the members. */
+/** Each poll starts a process, which takes CPU time from the members. */
 const BY_COMMAND = { pollMs: 500 };
 
 const spawn = (member: Member): void => member.spawn();
 const imageOf = (member: Member): string => `${member.dataDirectory}-image`;
 
-/** m0 and m1 go back in time, and serve "other". Then m2 returns with "paid". */
+/** m0 and m1 return with old disks, and serve "other". Then m2 returns with "paid". */
 async function fork(cluster: Cluster): Promise<void> {
   const { members } = cluster, [m0, m1, m2] = members;
   members.forEach(spawn);

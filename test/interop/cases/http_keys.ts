@@ -1,4 +1,4 @@
-/** Keys over plain HTTP, for the programs that people have. test/browser/stock does the same for browsers. */
+/** Tests keys over plain HTTP with common HTTP clients. test/browser/stock does the same for browsers. */
 import { deepStrictEqual, strictEqual } from "node:assert";
 import { Buffer } from "node:buffer";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -128,7 +128,7 @@ async function restartAndWipe(cluster: Cluster): Promise<void> {
   };
   const etag = (await fetch(url, { method: "PUT", body: "dark" })).headers.get("etag")!;
   const [, id] = /^id: (.+\d)$/m.exec(await eventsUpTo("event: synced", url))!;
-  /** What each member makes of the ETag, and then of the ID. */
+  /** Returns how each member responds to the ETag, and then to the event ID. */
   const outcomes = async (): Promise<string[]> => {
     const urls = members.map(({ url }) => `${url}/kv/theme`), headers = { "if-none-match": etag };
     const reads = await Promise.all(urls.map(async (url) => (await fetch(url, { headers })).status));
@@ -216,7 +216,7 @@ async function refuseAndAudit({ members: [{ url }] }: Cluster, audit: string): P
       [line, "403 PERMISSION_DENIED", "401 USER_NAME_IS_EMPTY", "401 INVALID_AUTH_TOKEN"],
     );
   }
-  /** What each refused call would have done last to a key. */
+  /** Returns the last action on a key that each refused call of this user would have taken. */
   const denied = (name: string) =>
     readFileSync(audit, "utf8").split("\n").slice(0, -1).map((line) => JSON.parse(line))
       .filter(({ user, code, keys }) => user === name && code !== "OK" && keys)

@@ -7,7 +7,7 @@ import type { Case } from "../context.ts";
 import { IdentityProvider } from "../identity_provider.ts";
 import { programPath } from "../tools.ts";
 
-/** A rotated key counts a few seconds after the last look at the provider. */
+/** A member accepts a rotated key a few seconds after its last fetch from the provider. */
 const ROTATION_MS_MAX = 20_000;
 const SPIFFE_ID = "spiffe://example.org/billing";
 const DENIED = "permission denied";
@@ -52,7 +52,7 @@ export const identity: Case = {
     await expectAnswer("OK", ...ann, "put", "a", "1");
     await expectAnswer(DENIED, ...ann, "get", "b");
 
-    // The provider signs with another key, and is away soon after.
+    // The provider changes its signing key, and stops soon afterwards.
     await provider.stop();
     await provider.start("second");
     const bob = [...endpoint, "--auth-jwt-token", await provider.tokenFor("bob")];
@@ -67,7 +67,7 @@ export const identity: Case = {
     const billing = [...certified, "--endpoints", `127.0.0.1:${secure}`];
     await expectAnswer("b\nb\n", ...billing, "get", "b");
     await expectAnswer(DENIED, ...billing, "user", "list");
-    // The gateway calls for others: what its own connection shows is nobody's.
+    // The gateway forwards the calls of other clients, so the certificate of its connection identifies no user.
     const { stdout } = await executeOrThrow("curl", [
       ...["--silent", ...certified, `https://127.0.0.1:${secure}/v3/kv/range`, "--data", '{"key":"Yg=="}'],
     ]);

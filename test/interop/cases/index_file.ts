@@ -5,7 +5,7 @@ import { until } from "../../harness/until.ts";
 import { type Case, expectEqual } from "../context.ts";
 import type { Server } from "../process.ts";
 
-/** Together above the size from which a database has an index. */
+/** Together, these values exceed the size from which a database has an index file. */
 const VALUE_COUNT = 70;
 const VALUE_SIZE = 1 << 20;
 const USED = "restored rows from the index file";

@@ -66,7 +66,7 @@ class User {
   constructor(directory: string) {
     this.directory = directory;
     const path = process.env["PATH"]!.split(delimiter).filter((folder) => !folder.includes("node_modules"));
-    // What `npm run` has set describes the checkout.
+    // The variables that `npm run` has set describe the checkout.
     const ofCheckout = Object.keys(process.env).filter((name) =>
       /^npm_(?!config_(?:registry|cache|userconfig))/.test(name)
     );

@@ -5,7 +5,7 @@ import { Cluster, HASTY, type MemberInfo, SETTLING } from "../cluster/cluster.ts
 import type { Kind, Member } from "../cluster/member.ts";
 import { Traffic } from "../cluster/traffic.ts";
 
-/** So that the leader has to send its database. */
+/** With these flags the leader must send a snapshot to a new member. */
 const FLAGS = ["--snapshot-count", "200", "--snapshot-catchup-entries", "20", HASTY];
 
 export const join: Case = {
@@ -58,7 +58,7 @@ async function expectFounderRefused(context: Context, cluster: Cluster): Promise
   match(founder.lastLog(), /belongs to cluster \w+, but --join \S+ is cluster \w+/);
 }
 
-/** Kills the newcomer after each step that others, or its disk, remember, and starts it again with the same flags. */
+/** Kills the new member after each step that its peers or its disk record, and restarts it with the same flags. */
 async function joinInterrupted(cluster: Cluster, member: Member): Promise<void> {
   const isOwn = ({ peerURLs }: MemberInfo) => peerURLs.includes(member.peerUrl);
   const steps: [string, () => boolean | Promise<boolean>][] = [

@@ -33,7 +33,7 @@ export const kubeadm: Case = {
     };
     const writer = new Writer(plane);
     try {
-      // As the CIS benchmark demands.
+      // The CIS benchmark requires that the data directory belongs to a dedicated user.
       await second.run("chown", "-R", "998:998", "/var/lib/etcd");
       for (const node of plane.nodes) await shell(node, block("image import"));
       for (const node of plane.nodes) {

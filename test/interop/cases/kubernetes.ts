@@ -79,14 +79,14 @@ async function useStorage(
     const all = ["--etcd-compaction-interval", compactionInterval, ...flags];
     return ApiServer.start(context, url, client, all, program);
   };
-  // One answers from its own copy of the storage wherever it can, the other asks the storage for everything.
+  // One API server reads from its watch cache wherever it can. The other reads everything from the storage.
   const [cached, direct] = await Promise.all([start("0"), start("0", "--watch-cache=false")]);
   const answers = await Promise.all([tellStory(cached, "cached"), tellStory(direct, "direct")]);
   answers.push(await listLarge(cached, direct));
   const streamCount = await countRangeStreams(storage);
   if (program === API_SERVER_1_37 && streamCount === 0) throw new Error("no list went through RangeStream");
   const goOn = await beginToRead(direct, "direct");
-  // Only now does the past begin to go.
+  // Compactions begin only now.
   const load = storage.kind === "etcd"
     ? await compact(storage)
     : await underLoad(storage, [cached, await start("500ms", "--watch-cache=false")]);

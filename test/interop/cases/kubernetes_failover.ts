@@ -18,7 +18,7 @@ const PATH = "/api/v1/namespaces/default/configmaps";
 const WRITER_COUNT = 8;
 const PAUSE_MS = 20;
 const KILL_COUNT = 3;
-/** So many creations end before and after each fault. */
+/** This many creations end before and after each fault. */
 const CREATIONS_PER_STEP = 100;
 const STALL_MS = 15_000;
 /** Far above a transfer of the leadership, and far below the stall. */

@@ -8,9 +8,12 @@ import { startDatastore } from "../tenants/datastore.ts";
 const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
 const QUOTA = 2_000_000;
 const LARGE_SIZE = 100_000;
-/** How long ago the time is to which the tenant is rolled back. */
+/** How far into the past the tenant is rolled back. */
 const AGE_MS = 5_000, LONG_AGE_MS = 600_000;
-/** Without writes before and after that time: a member knows the time of a revision only approximately. */
+/**
+ * There are no writes for this long before and after the target time, because a member knows a revision's time only
+ * approximately.
+ */
 const CALM_MS = 3_000;
 
 export const kubernetesTenants: Case = {

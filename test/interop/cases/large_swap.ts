@@ -4,10 +4,10 @@ import { executeOrThrow } from "../../processes/execute.ts";
 import { type Case, expectEqual } from "../context.ts";
 import { goProgram, programPath } from "../tools.ts";
 
-/** Above the size from which a file is sealed. */
+/** This exceeds the size from which a database file is sealed. */
 const FIRST_SIZE = 70 * 2 ** 20;
 const LATER_SIZE = 2 * 2 ** 20;
-/** Leaves of several rows, of one page, and of many. */
+/** These sizes produce leaves with several rows, leaves of one page, and leaves of many pages. */
 const VALUE_SIZES = [100, 3000, 9000, 200_000];
 const KEY_COUNT = 300;
 

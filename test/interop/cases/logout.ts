@@ -1,4 +1,4 @@
-/** Tokens of real members: what is stored of them, how they end, and what etcd and the last release make of that. */
+/** Tests how real members store and revoke tokens, and how etcd and the last release handle those tokens. */
 import { hash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Machines that are unlike the one that we build on. */
+/** Runs the executable on machines whose kernel, limits or files differ from those of the build machine. */
 import { match, ok, strictEqual } from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -8,7 +8,7 @@ import { programPath } from "../tools.ts";
 
 const SLOWLY = { ...SETTLING, pollMs: 400 };
 
-/** Clusters of three, etcd's and ours, one after the other at the same addresses, so that their ids are the same. */
+/** Runs a three-member cluster of etcd, and then one of Keelson at the same addresses, so that their IDs are equal. */
 export const members: Case = {
   name: "members",
   about:
@@ -38,14 +38,14 @@ async function tellOf(context: Context, kind: Kind, plans: readonly MemberPlan[]
 class Story {
   readonly members: Member[];
   readonly lines: string[] = [];
-  /** Members whose ids come from the time they were added at, by what they are called here. */
+  /** The IDs that depend on the time at which a member was added, by the member's name in this case. */
   readonly #ids = new Map<string, string>();
 
   constructor(members: Member[]) {
     this.members = members;
   }
 
-  /** The first leads, from now on. */
+  /** Waits until the cluster accepts membership changes, and makes the first member the leader. */
   async settle(): Promise<void> {
     const [first] = this.members;
     for (const member of this.members) {
@@ -99,12 +99,12 @@ class Story {
     for (const member of [leader, follower]) await this.#askPeer(member);
   }
 
-  /** A learner that starts, catches up, and gets a vote; then the leader goes for good. */
+  /** A learner starts, catches up and is promoted. Then the leader is removed. */
   async tellOfLearner(member: Member): Promise<void> {
     const [leader, follower, third] = this.members;
     await this.#do(follower, ["member", "add", member.name, "--learner", "--peer-urls", member.peerUrl]);
     await this.#know(follower, "learner", member.peerUrl);
-    // It answers no linearizable read, so it is not waited for until it votes.
+    // A learner serves no linearizable read, so the case waits for its readiness only after the promotion.
     const started = member.start();
     started.catch(() => {});
     await untilVersioned(member);
@@ -138,7 +138,7 @@ class Story {
     await this.#do(follower, ["member", "remove", "leader"]);
   }
 
-  /** What members ask each other. */
+  /** Sends the requests of the peer protocol. */
   async #askPeer({ peerUrl, name }: Member): Promise<void> {
     const { id } = this.#lookUp("leader");
     for (
@@ -162,11 +162,11 @@ class Story {
     ) this.#note(`${name}: ${method} ${path} ${JSON.stringify(body)}\n${await ask(peerUrl, method, path, body)}`);
   }
 
-  /** Runs etcdctl, in whose words members may be called by what they are here. */
+  /** Runs etcdctl. Its arguments may refer to members by their names in this case. */
   async #do(member: Member, words: string[]): Promise<void> {
     const told = `${member.name}: ${words.join(" ")}`;
     const { code, stdout, stderr } = await etcdctl(member, words.map((word) => this.#lookUp(word).id));
-    // The client's own log lines have addresses of the moment.
+    // The client's own log lines contain addresses that vary between runs.
     const errors = stderr.split("\n").filter((line) => !line.startsWith("{")).join("\n");
     this.#note(`${told} (${code})\n${stdout}${errors}`.replaceAll(/took = [\d.]+m?s/g, "took"));
   }
@@ -216,8 +216,8 @@ async function untilVersioned({ peerUrl, name }: Member): Promise<void> {
 }
 
 /**
- * Ids that come from the time put members in another order, and may be a digit shorter; and the id of a new one is known
- * only after it was added.
+ * IDs that depend on the time may change the order of members, and may be a digit shorter. The ID of a new member is
+ * known only after it was added.
  */
 function withoutChance(text: string): string {
   return text
@@ -245,7 +245,7 @@ function etcdctl({ endpoint }: Member, words: string[]) {
   return execute(programPath("etcdctl"), ["--endpoints", endpoint, ...words], { timeoutMs: 20_000 });
 }
 
-/** The answer as text: status, type, body. */
+/** Returns the response's status, content type and body as text. */
 function ask(peerUrl: string, method: string, path: string, body: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const headers = { "content-length": body.length };

@@ -4,7 +4,7 @@ import type { Case } from "../context.ts";
 import type { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 
-/** All metrics after the same requests, beside those of a live etcd: names, types, labels, buckets and values. */
+/** Compares all metrics with those of a live etcd after the same requests: names, types, labels, buckets and values. */
 export const metrics: Case = {
   name: "metrics",
   about: "every metric of etcd's: names, types, labels, buckets, and values after the same requests",
@@ -28,7 +28,7 @@ export const metrics: Case = {
   },
 };
 
-/** Only Go has these. */
+/** Only a Go program has these metrics. */
 const ONLY_GO = /^(go_|etcd_server_go_version$)/;
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
@@ -74,10 +74,10 @@ async function sendRequests(server: Server): Promise<void> {
 interface Family {
   readonly type: string;
   readonly help: string;
-  /** Names of labels, "le" apart. */
+  /** The names of the labels, except "le". */
   readonly labels: Set<string>;
   readonly buckets: Set<string>;
-  /** By the sample as it is written, labels in the order of their names. */
+  /** The values by series, whose labels are sorted by name. */
   readonly values: Map<string, number>;
 }
 
@@ -129,7 +129,7 @@ function differences(etcd: Page, subject: Page): string[] {
     if (describe(expected) !== describe(actual)) {
       unlike.push(`${name}\n  etcd:    ${describe(expected)}\n  subject: ${describe(actual)}`);
     }
-    // A query that names labels finds here what it finds there.
+    // A query that selects labels must find each series that it finds in etcd.
     for (const series of expected.values.keys()) {
       if (!actual.values.has(series)) unlike.push(`${series} is missing`);
     }
@@ -140,10 +140,10 @@ function differences(etcd: Page, subject: Page): string[] {
   return unlike;
 }
 
-/** Alike in size: the two count different bytes, or moments. At most so many times as much or as little. */
+/** The two servers measure these series slightly differently. The values may differ by at most the given factor. */
 const NEAR: Readonly<Record<string, number>> = {
   "etcd_network_client_grpc_received_bytes_total{}": 1.1,
-  // A database file is among them.
+  // The sent bytes include a database file.
   "etcd_network_client_grpc_sent_bytes_total{}": 3,
   "etcd_server_proposals_committed_total{}": 1.2,
   "etcd_server_proposals_applied_total{}": 1.2,
@@ -172,7 +172,7 @@ function valueOf(page: Page, series: string): number {
   return family?.values.get(series) ?? NaN;
 }
 
-/** Counted alike, by the end of the same requests. */
+/** These series must be equal after the same requests. */
 const EQUAL: readonly string[] = [
   "etcd_mvcc_put_total",
   "etcd_mvcc_delete_total",
@@ -198,7 +198,7 @@ const EQUAL: readonly string[] = [
   "etcd_disk_backend_snapshot_duration_seconds_count",
 ];
 
-/** Families whose series are all counted alike. */
+/** All series of these families must be equal. */
 const EQUAL_FAMILIES: readonly string[] = [
   ...["grpc_server_started_total", "grpc_server_handled_total"],
   ...["etcd_server_client_requests_total", "etcd_server_healthchecks_total", "etcd_server_healthcheck"],

@@ -64,7 +64,7 @@ export const monitoring: Case = {
       }
       return times;
     };
-    // Each cluster has other faults than the other, so an alert for the wrong cluster is noticed.
+    // The two clusters have different faults, so an alert for the wrong cluster is noticed.
     const times = await Promise.all([
       endure(secured, securedFaults(secured, provider)),
       endure(open, openFaults(open, monitor, disks)),
@@ -78,7 +78,10 @@ export const monitoring: Case = {
   },
 };
 
-/** Idle, busy and through a rolling restart, no alert fires and every panel is true. Returns what the load did. */
+/**
+ * Checks that no alert fires and every panel is correct while the clusters are idle, busy and in a rolling restart.
+ * Returns what the load did.
+ */
 async function stayHealthy(context: Context, monitor: Monitor, secured: Site, open: Site): Promise<string> {
   const sites = [secured, open], startMs = Date.now();
   const endPhase = async () => {

@@ -115,7 +115,7 @@ async function expectEnforced(commands: Commands, when: string): Promise<void> {
   await commands.refused("etcdctl", ["put", "/full/more", "1"], OVER_QUOTA);
 }
 
-/** Every way in which keys come, change and go. */
+/** Creates, changes and deletes keys in every possible way. */
 async function churn(member: Member, round: number): Promise<void> {
   using etcd = connect(member.endpoint);
   await Promise.all(["/acme/", "/teams/", "/teams/red/", `/teams/${round}/`].map(async (prefix) => {

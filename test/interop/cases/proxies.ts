@@ -34,7 +34,7 @@ export const proxies: Case = {
   },
 };
 
-/** Each line is one etcdctl, through the gRPC proxy. Ids that differ from run to run are left out of what is compared. */
+/** Each line is one etcdctl command through the gRPC proxy. IDs that differ between runs are not compared. */
 const COMMANDS: readonly (readonly [words: string, input?: string])[] = [
   ["put a 1"],
   ["put dir/1 one"],
@@ -79,7 +79,7 @@ async function useProxies(context: Context, server: Server, kind: Kind): Promise
     "gateway",
     "start",
     `--listen-addr=127.0.0.1:${gatewayPort}`,
-    // Nobody is at the first one.
+    // Nothing listens at the first endpoint.
     `--endpoints=http://127.0.0.1:${context.takePort()},${server.endpoint}`,
   ]);
   seen.set("through the gateway", await etcdctl(gateway, ["put", "through", "the gateway"]));
@@ -98,7 +98,7 @@ async function useProxies(context: Context, server: Server, kind: Kind): Promise
   return seen;
 }
 
-/** Everything its user sees, less the endpoint. A watch ends after a moment, with what it has printed. */
+/** Returns etcdctl's output without the endpoint. A watch is ended after a moment. */
 async function etcdctl(endpoint: string, words: readonly string[], input = ""): Promise<string> {
   const isWatch = words[0] === "watch";
   const { code, stdout, stderr } = await execute(
@@ -119,7 +119,7 @@ async function start(context: Context, kind: Kind, port: number, args: readonly 
   return `127.0.0.1:${port}`;
 }
 
-/** Command lines that neither program starts with. Ours says as much, and may say more. */
+/** Both programs must refuse these command lines. Keelson's error begins with etcd's, and may add to it. */
 const REFUSALS: readonly string[] = [
   "gateway start --nonsense",
   "gateway start --retry-delay=soon",
@@ -140,7 +140,7 @@ async function compareRefusals(): Promise<void> {
   await Promise.all(REFUSALS.map(async (line) => {
     const words = line.split(" ");
     const { code, stdout, stderr } = await execute(programPath("server"), words);
-    // Its log may begin behind the text, in the same line.
+    // etcd's log may follow the error text on the same line.
     const expected = `${stdout}\n${stderr}`.replace(/\{"level".*/g, "").trim().split("\n")[0];
     const { code: ourCode, out, error } = await runTool(words, { program: "keelson" });
     const ours = (out + error).split("\n")[0];

@@ -143,7 +143,7 @@ export const recipes: Case = {
     const [[leaver], pythons] = groups;
     for (const program of pythons) await program.logs("RuntimeError: the lease has expired");
     leaver.signal("SIGINT");
-    // Sooner than its lease could expire.
+    // The key must be deleted before its lease could expire.
     const isDeleted = async () => await cluster.asRoot("get", `app/${leaver}`) === "";
     await until(isDeleted, "a canceled registration is deleted", { timeoutMs: 15_000 });
     await check("cancellation", programs.length - 1);

@@ -35,7 +35,7 @@ function minoritiesOf(size: number): number[][] {
   return sets.filter(({ length }) => length <= (size - 1) / 2);
 }
 
-/** The survivors are away first, so that only the archive knows what the others did then. */
+/** The survivors stop first, so that only the archive has the later writes of the other members. */
 async function loseAllBut(context: Context, size: number, positions: readonly number[]): Promise<string> {
   const store = join(context.directory, `store-${context.takePort()}`);
   mkdirSync(store);
@@ -86,7 +86,7 @@ async function loseAllBut(context: Context, size: number, positions: readonly nu
     `which was ${(lagMs / 1000).toFixed(1)} s behind`;
 }
 
-/** All three directories of an etcd are left, so nothing may be missing; etcd itself goes on with the result. */
+/** All three of etcd's data directories survive, so nothing may be missing. etcd itself then runs on the result. */
 async function recoverEtcd(context: Context): Promise<string> {
   const cluster = await Cluster.start(context, ["etcd", "etcd", "etcd"]);
   const writer = new Writer(cluster);
@@ -116,7 +116,9 @@ async function expectAll(member: Member, promised: readonly string[], revision: 
   return found.size;
 }
 
-/** The one that `recover` says to keep: with the higher term, then the higher entry. */
+/**
+ * Returns the survivor that `recover` advises to keep: the one with the highest term, and then the highest log index.
+ */
 async function newestOf(context: Context, survivors: readonly Member[]): Promise<Member> {
   const found = [];
   for (const member of survivors) {
@@ -142,8 +144,9 @@ async function expectOmissionNamed(context: Context, member: Member, archive: st
 }
 
 /**
- * Kills it again and again, each time a little later, until it is done before that. Then runs it once more, as an operator
- * does who has not seen it end. Few kills fall between two renames, so test/cli/recover builds those states itself.
+ * Kills `recover` after a time that doubles on each run, until a run finishes first. Then runs it once more, as an
+ * operator would who has not seen it end. Few kills fall between two renames, so test/cli/recover builds those states
+ * itself.
  */
 async function recoverInterrupted(context: Context, member: Member, flags: readonly string[]): Promise<void> {
   for (let timeoutMs = 75;; timeoutMs *= 2) {
@@ -181,7 +184,7 @@ async function untilStored(context: Context, store: string, revision: number): P
   return performance.now() - beganMs;
 }
 
-/** Puts one new key after the other, on any member, and knows which were acknowledged. */
+/** Puts new keys one at a time at any member, and records which were acknowledged. */
 class Writer {
   readonly written = new Set<string>();
   revision = 0;
@@ -208,7 +211,7 @@ class Writer {
         this.written.add(key);
         this.revision = Number(header.revision);
       } catch {
-        // Not acknowledged: it may be there or not.
+        // The put was not acknowledged, so its key may or may not exist.
         await delay(20);
       }
     }

@@ -81,7 +81,7 @@ async function renew(context: Context, frontCount: number): Promise<string> {
   const [watch, served] = commands;
   using page = await signIn(served);
   const expectServed = async (value: string) => {
-    // The backup may begin a moment after this, so the time to restore moves on.
+    // The backup may begin a moment after this, so the time to restore advances with the clock.
     const startMs = Date.now(), time = () => `@${Math.ceil(Math.max(startMs, Date.now() - 8000) / 1000)}`;
     const checks = {
       "the watch": async () => (await plain("put", "from/key", value), watch.log().includes(value)),

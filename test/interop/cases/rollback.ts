@@ -11,14 +11,14 @@ import type { Case, Context } from "../context.ts";
 import type { Server, ServerKind } from "../process.ts";
 import { programPath } from "../tools.ts";
 
-/** Far below the defaults, so that the commands have to find them. */
+/** These limits are far below the defaults, so that the commands have to discover them. */
 const OPERATIONS_MAX = 10;
 const REQUEST_SIZE_MAX = 65_536;
 const MANY = 1000;
 
 type Story = (trial: Trial) => Promise<void>;
 
-/** In this order: later ones use the keys and files of earlier ones, and the last enables authentication. */
+/** The order matters: later stories use the keys and files of earlier ones, and the last enables authentication. */
 const STORIES = [fromHistory, nearRequestLimit, killedAndContinued, throughFile, fromBackupAndSnapshot, asUser];
 
 export const rollback: Case = {
@@ -75,7 +75,7 @@ class Trial {
     return checked(code, await execute(program, words));
   }
 
-  /** Gives the command that was printed below `label` to a shell. */
+  /** Runs the command that was printed below `label` in a shell. */
   async runPrinted(code: number, output: string, label: string, more = ""): Promise<string> {
     const [, line] = new RegExp(`^${label}.*\\n  keelson (.*)$`, "m").exec(output)!;
     return checked(

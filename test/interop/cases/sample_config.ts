@@ -16,7 +16,7 @@ export const sampleConfig: Case = {
   },
 };
 
-/** The file as it is, but for where it listens and writes. */
+/** Writes the sample configuration, with only its addresses and directories changed. */
 async function writeConfig({ directory }: Context, clientPort: number, peerPort: number): Promise<string> {
   const { stdout } = await executeOrThrow("go", ["list", "-m", "-f", "{{.Dir}}", "go.etcd.io/etcd/v3"], {
     directory: INTEROP_DIRECTORY,

@@ -112,7 +112,7 @@ async function rotate(context: Context, cluster: Cluster, first: string): Promis
   const change = async (...secrets: string[]) => {
     await cluster.setSecrets(...secrets);
     changeCount++;
-    // Each port of a member reports it, and each front thread.
+    // Each port of a member logs the reload, and so does each front thread.
     const isLoaded = (log: string, reportCount: number) =>
       log.split("loaded the changed secret file").length > changeCount * reportCount;
     await until(

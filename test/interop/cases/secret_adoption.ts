@@ -50,7 +50,7 @@ export const secretFromCertificates: Case = {
       copyFileSync(clientCa, join(path, "ca.crt"));
       for (const name of ["client.crt", "client.key"]) copyFileSync(cluster.path(name), join(path, name));
     });
-    // The secret is root on members that do not have it yet.
+    // The secret must authenticate as root even at members that do not have it yet.
     await cluster.keelson("get", "a", `--endpoints=${cluster.endpoints}`, "--cacert", clientCa, ...secret, ...PATIENT);
     const before = await startTraffic(context, cluster, "client");
     await roll(cluster, ["https"], bundles);

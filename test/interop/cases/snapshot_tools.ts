@@ -11,7 +11,10 @@ import { programPath } from "../tools.ts";
 
 const OPERATIONS = 1000;
 
-/** Random data. test/cli/utl/recorded.test.ts compares the output formats and the refusals on a fixed file. */
+/**
+ * This case uses random data. test/cli/utl/recorded.test.ts compares the output formats and the refusals on a fixed
+ * file.
+ */
 export const snapshotTools: Case = {
   name: "snapshot_tools",
   about: "snapshots saved, checked and restored, hashkv, defrag and migrate: etcd's tools and ours on the same files",
@@ -19,7 +22,7 @@ export const snapshotTools: Case = {
   async run(context) {
     const files = await saveSnapshots(context);
     for (const file of files) await compareReports(context, file);
-    // One of each server, one of each tool: they have just been seen to be alike.
+    // One file per server and per tool is enough, because the files have just been shown to be equivalent.
     const bump = ["--bump-revision", "1000", "--mark-compacted"];
     const bumped = context.settings.seed % 2;
     for (const [i, file] of [files[0], files[3]].entries()) {
@@ -34,7 +37,7 @@ export const snapshotTools: Case = {
 
 // --- the two programs ---
 
-/** Our tools go by the names of etcd's commands below our own. */
+/** Runs one of Keelson's tools, which are subcommands with the names of etcd's. */
 function ours(context: Context, args: string[], directory?: string): Promise<Execution> {
   return context.attempt(args, { directory });
 }
@@ -43,7 +46,7 @@ function theirs(args: string[], directory?: string): Promise<Execution> {
   return execute(programPath(args[1] === "save" ? "etcdctl" : "etcdutl"), args, { directory });
 }
 
-/** What scripts see: the exit code, standard output, and the error. Each program has its own log and usage. */
+/** Returns what scripts see: the exit code, standard output and the error. The log and the usage text may differ. */
 function visible({ code, stdout, stderr }: Execution): string {
   const error = stderr.split("\n").find((line) => line.startsWith("Error: ")) ?? "";
   return `${stdout}${error}\nexit code ${code}`;
@@ -108,7 +111,7 @@ async function populate(server: Server, seed: number): Promise<void> {
 async function compareReports(context: Context, file: string): Promise<void> {
   const name = basename(file);
   const report = async (...args: string[]) => {
-    // Each on its own copy: etcdutl's hashkv finishes compactions in the file that it is given.
+    // Each tool gets its own copy, because etcdutl's hashkv finishes compactions in the file that it is given.
     const directories = { theirs: copyOf(context, file, "report-etcd"), ours: copyOf(context, file, "report-subject") };
     await compare(context, [...args, name], directories);
     if (readFileSync(join(directories.ours, name)).equals(readFileSync(file))) return;
@@ -139,7 +142,7 @@ async function compareRestores(context: Context, file: string, more: readonly st
     await contents(directories.ours),
   );
   expectEqual(`${what}: the logs differ`, await dumpLog(directories.theirs), await dumpLog(directories.ours));
-  // Each of the two starts on what each of the two has restored.
+  // Each server starts on the directory that each tool has restored.
   let expected: string | undefined;
   for (const directory of Object.values(directories)) {
     for (const kind of ["etcd", "subject"] as const) {
@@ -157,8 +160,9 @@ async function compareRestores(context: Context, file: string, more: readonly st
 }
 
 /**
- * All rows, the revision and the number of keys: not the size, as ours has no dead pages. Our tools execute a scheduled
- * compaction, which etcdutl leaves to the server, so its files are given the `compactRevision` of their source.
+ * Returns all rows, the revision and the number of keys. The size is omitted, because Keelson's file has no free pages.
+ * Keelson's tools execute a scheduled compaction, which etcdutl leaves to the server, so etcdutl's files are compacted
+ * here at the `compactRevision` of their source.
  */
 async function contents(directory: string, compactRevision = ""): Promise<string> {
   const database = join(directory, "member", "snap", "db");
@@ -184,7 +188,7 @@ function compacted(dump: string[], compactRevision: string): string[] {
   return dump.toSpliced(start, old.length, ...old.filter((line) => newest.has(line) && !isOldTombstone(line)));
 }
 
-/** In hexadecimal, as in the keys of rows; empty if none is scheduled. */
+/** Returns the scheduled compact revision in hexadecimal, as in the keys of rows. It is empty if none is scheduled. */
 async function compactRevisionOf(database: string): Promise<string> {
   const { stdout } = await executeOrThrow(programPath("dbdump"), [database]);
   return new RegExp(`^${hex("scheduledCompactRev")} (.{16})`, "m").exec(stdout)?.[1] ?? "";
@@ -194,7 +198,7 @@ async function dumpLog(directory: string): Promise<string> {
   return (await executeOrThrow(programPath("waldump"), [directory])).stdout;
 }
 
-/** What a client finds that asks a server on `parent/name`. */
+/** Starts a server on `parent/name`, and returns the state that a client sees. */
 async function recordOf(
   context: Context,
   kind: ServerKind,
@@ -214,7 +218,7 @@ async function record(server: Server): Promise<string> {
   return stdout.split("\n").filter((line) => !line.startsWith("auth")).join("\n");
 }
 
-/** What a raised revision leaves to be looked at: there are no events up to it to wait for. */
+/** After a revision bump only the keys are compared, because there are no events up to the new revision to wait for. */
 async function keysOf({ endpoint }: Server): Promise<string> {
   const { stdout } = await executeOrThrow(programPath("etcdctl"), [
     ...["--endpoints", endpoint, "get", "", "--prefix", "-w", "fields"],
@@ -228,7 +232,7 @@ async function keysOf({ endpoint }: Server): Promise<string> {
   }\n`;
 }
 
-/** Three members of etcd's on directories that we restored: they agree with one another. */
+/** Three etcd members start on directories that Keelson has restored, and must agree. */
 async function compareClusters(context: Context, file: string): Promise<void> {
   const cluster = new Cluster(context, named("a", "b", "c"), { defaults: { kind: "etcd" }, token: "restored" });
   const flags = ["--initial-cluster", cluster.initialCluster, "--initial-cluster-token", "restored"];

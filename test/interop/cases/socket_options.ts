@@ -11,7 +11,7 @@ import { etcdCommand } from "../process.ts";
 import { type SocketOptions, socketsOf } from "../sockets.ts";
 import { programPath } from "../tools.ts";
 
-/** Keelson's values, where they are not etcd's. */
+/** Keelson's values of the options that differ from etcd's. */
 type Differences = Record<string, number>;
 
 /** Watch events must not wait behind megabytes of another response in the kernel. */
@@ -112,7 +112,7 @@ async function survey(
   return roles;
 }
 
-/** Another one may be so new that its options are not set yet. */
+/** Returns the busiest socket, because another one may be so new that its options are not set yet. */
 function busiest(sockets: readonly SocketOptions[]): SocketOptions {
   return sockets.toSorted((a, b) => b.segmentCount - a.segmentCount)[0];
 }

@@ -2,7 +2,10 @@ import { delay, until } from "../../harness/until.ts";
 import { type Case, expectEqual } from "../context.ts";
 import type { Server } from "../process.ts";
 
-/** What happens when space runs out, what makes room again, and what the maintenance calls say meanwhile. */
+/**
+ * Compares what happens when the quota is exceeded, what frees space again, and what the maintenance calls report
+ * meanwhile.
+ */
 export const space: Case = {
   name: "space",
   about: "the quota, its alarm, automatic compaction, maintenance calls, answered as by etcd",
@@ -33,7 +36,7 @@ const PUT = { request_put: { key: base64("small"), value: base64("1") } };
 const DELETE = { request_delete_range: { key: base64("nothing") } };
 const RANGE = { request_range: { key: base64("big/0") } };
 
-/** Differ from server to server: how much fits is counted in bytes here and in pages there. */
+/** These fields differ between the servers, because Keelson counts the quota in bytes and etcd in pages. */
 const NOT_COMPARED = new Set([
   ...["revision", "raft_term", "raftTerm", "raftIndex", "raftAppliedIndex", "create_revision", "mod_revision"],
   ...["count", "deleted", "kvs", "hash", "compact_revision", "hash_revision", "dbSize", "dbSizeInUse"],
@@ -70,7 +73,7 @@ const STORIES: Record<string, Story> = {
       ) await ask(path, request);
       const revision = await revisionOf(server);
       seen.push(await post(server, "/v3/kv/compaction", { revision, physical: true }));
-      // Room alone does not clear the alarm.
+      // Freeing space does not clear the alarm by itself.
       await post(server, "/v3/maintenance/defragment", {});
       await ask("/v3/kv/put", { key: base64("small") });
       const { member_id } = JSON.parse(await raw(server, "/v3/kv/range", ALL)).header;
@@ -130,7 +133,7 @@ const STORIES: Record<string, Story> = {
       for (const revision of [2, head - 1, head]) {
         seen.push(await post(server, "/v3/kv/range", { key: base64("key"), revision }));
       }
-      // How often depends on the moment of the start; which lines and fields there are does not.
+      // The number of lines depends on the time of the start, but their messages and fields do not.
       const lines = logLines(server, "auto periodic compaction").map((line) => line.replace(/"revision":\d+/, ""));
       return [...seen, ...new Set(lines)];
     },
@@ -192,7 +195,7 @@ const STORIES: Record<string, Story> = {
   },
 };
 
-/** Puts until nothing more is taken; returns the answer to that. */
+/** Puts until the server refuses, and returns that response. */
 async function fill(server: Server): Promise<string> {
   const value = base64("v".repeat(100_000));
   let answer = "";
@@ -207,7 +210,7 @@ async function raw(server: Server, path: string, request: unknown): Promise<stri
   return await answer.text();
 }
 
-/** The answer without what is the server's own business, and the spaces that Go strews into texts of messages. */
+/** Returns the response without the fields that may differ, and without the spaces that Go varies in its messages. */
 async function post(server: Server, path: string, request: unknown): Promise<string> {
   const answer = JSON.parse(await raw(server, path, request));
   return JSON.stringify(answer, (key, value) => NOT_COMPARED.has(key) ? undefined : value).replace(/ {2,}/g, " ");

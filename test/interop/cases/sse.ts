@@ -13,7 +13,7 @@ import { PROJECT_DIRECTORY } from "../tools.ts";
 
 const FLAGS = ["--http-keys", "--cors", "localhost"];
 const KEY_COUNT = 3000, KEYS_PER_TXN = 100;
-/** With the characters that some languages take for the end of a line. */
+/** The value contains the characters that some languages treat as a line break. */
 const VALUE = ` é😀\r\n\u0085\u2028data: ${"x".repeat(200)}`;
 const WAITING = { timeoutMs: 60_000, pollMs: 500 };
 

@@ -6,14 +6,17 @@ import { type Case, type Context, expectEqual } from "../context.ts";
 import type { Server } from "../process.ts";
 import { goProgram, programPath } from "../tools.ts";
 
-/** Who works on the directory after the etcd that has created it. */
+/** The programs that use the directory, in order, after etcd has created it. */
 const HANDS = ["subject", "etcd"] as const;
 const HANDS_AFTER_NEWEST = ["subject", "subject", "etcd", "subject", "etcd"] as const;
 const ORIGINS = ["etcd-3.5", "etcd-3.6", "etcd-3.7.1", "server"] as const;
 const OPERATIONS = 300;
-/** Several snapshots, cut segments and purges in each of their turns. */
+/** With these flags, each program takes several snapshots, and cuts and purges WAL segments. */
 const FLAGS = ["--snapshot-count", "150", "--max-wals", "2", "--max-snapshots", "2", "--bcrypt-cost", "4"];
-/** How long etcd is watched waiting for the lock. Ours has to end, however long a busy machine takes to start it. */
+/**
+ * How long the case observes etcd waiting for the lock. Keelson must exit instead, however slowly a busy machine starts
+ * it.
+ */
 const SECOND_PROCESS_MS = { etcd: 3_000, subject: 60_000 };
 
 export const swap: Case = {
@@ -30,7 +33,7 @@ export const swap: Case = {
   },
 };
 
-/** Each of them finds what the one before has left, and adds to it; half of them are killed. */
+/** Each program must find the state that the previous one has left, and then adds to it. Half of them are killed. */
 async function passAround(context: Context, origin: typeof ORIGINS[number]): Promise<string> {
   const directory = join(context.directory, origin);
   mkdirSync(directory);
@@ -60,7 +63,7 @@ async function record(server: Server): Promise<string> {
   return (await executeOrThrow(programPath("state"), ["record", "--endpoint", server.endpoint])).stdout;
 }
 
-/** etcd's own tools on what the subject has left. */
+/** Runs etcd's own tools on the directory that the subject has left. */
 async function checkWithTools(dataDirectory: string): Promise<void> {
   const database = join(dataDirectory, "member", "snap", "db");
   await executeOrThrow(programPath("bbolt"), ["check", database]);
@@ -72,7 +75,7 @@ async function checkWithTools(dataDirectory: string): Promise<void> {
   await executeOrThrow(programPath("waldump"), [dataDirectory]);
 }
 
-/** Neither program opens what the other holds. */
+/** Neither program may open a data directory that the other has locked. */
 async function refuseSecondProcess(context: Context, dataDirectory: string): Promise<void> {
   for (const [holder, intruder] of [["subject", "etcd"], ["etcd", "subject"]] as const) {
     const options = { dataDirectory, advertisedPort: context.settings.port + 90, flags: FLAGS };
@@ -83,8 +86,8 @@ async function refuseSecondProcess(context: Context, dataDirectory: string): Pro
       second.start().then(() => "started", () => "refused"),
       delay(SECOND_PROCESS_MS[intruder]).then(() => "waits"),
     ]);
-    // Keelson says so and ends. etcd waits for the database's lock; if a rewrite replaces that file meanwhile, etcd gets
-    // the lock of the old one, and ends at the WAL's.
+    // Keelson reports the lock and exits. etcd waits for the database's lock. If a rewrite replaces that file
+    // meanwhile, etcd gets the lock of the old file, and exits at the WAL's lock.
     const isWalLocked = /file already locked/.test(second.log());
     if (outcome !== (intruder === "etcd" && !isWalLocked ? "waits" : "refused")) {
       throw new Error(

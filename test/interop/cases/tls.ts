@@ -30,7 +30,7 @@ const PEER_TRUSTED = `${PEER} --peer-trusted-ca-file ca.crt`;
 const SETUPS: readonly Setup[] = [
   { client: SERVER, peer: `${PEER_TRUSTED} --peer-client-cert-auth` },
   { client: `${TRUSTED} --client-cert-auth`, peer: PEER },
-  // By the machine's CAs.
+  // Without a CA file, the server verifies clients with the system's CAs.
   { client: `${SERVER} --client-cert-auth`, peer: `${PEER_TRUSTED} --peer-cert-allowed-cn server,named` },
   { client: TRUSTED, peer: `${PEER_TRUSTED} --peer-crl-file revoked.crl` },
   { client: `${TRUSTED} --client-crl-file revoked.crl`, peer: `${PEER_TRUSTED} --peer-skip-client-san-verification` },
@@ -47,7 +47,7 @@ const SETUPS: readonly Setup[] = [
   },
 ];
 
-/** What clients show; "none" is no certificate. */
+/** The client certificates. "none" means that the client presents no certificate. */
 const CLIENTS = [
   "none",
   "good",
@@ -67,7 +67,7 @@ export const tls: Case = {
   async run(context) {
     const file: Files = (name) => join(context.directory, name);
     await writeCertificates(file);
-    // The authorities of the machine, for servers that are given no others.
+    // These variables replace the system's CAs, which a server uses if it is given no CA file.
     Object.assign(process.env, { SSL_CERT_FILE: file("ca.crt"), SSL_CERT_DIR: file("no-more") });
     let count = 0;
     for (const setup of SETUPS) {

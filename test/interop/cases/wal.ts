@@ -3,7 +3,7 @@ import type { Server } from "../process.ts";
 import { programPath } from "../tools.ts";
 import { type Case, expectEqual } from "../context.ts";
 
-/** What is told to both servers; it leaves every kind of request that writes in the log. */
+/** These commands are sent to both servers. They leave every kind of write request in the WAL. */
 const COMMANDS = [
   ["put", "a", "1"],
   ["put", "b", "2"],
@@ -36,8 +36,8 @@ export const wal: Case = {
 };
 
 /**
- * Leaves the entries that clients caused. etcd's own (its version and name published at every start) come at moments of
- * their own choice, and lease ids are random.
+ * Keeps only the entries that clients have caused. The timing of etcd's own entries (its version and name, published at
+ * every start) varies, and lease IDs are random.
  */
 function comparable(dump: string): string {
   return dump.split("\n")
@@ -48,8 +48,8 @@ function comparable(dump: string): string {
 }
 
 /**
- * etcd-dump-logs 3.7.1 crashes on the entries etcd 3.7.1 itself writes (their type is left out, and it does not expect
- * that), so it can only be held to: what it can read of etcd's, it must read of ours.
+ * etcd-dump-logs 3.7.1 crashes on entries that etcd 3.7.1 itself writes, because they omit their type. So the check is
+ * only that it reads as much of Keelson's WAL as of etcd's.
  */
 async function dumpLogs(servers: readonly Server[]): Promise<string> {
   const [etcd, subject] = await Promise.all(servers.map(async (server) => {

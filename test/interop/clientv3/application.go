@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// The same as in test/interop/clients/application.ts.
+// These values equal those in test/interop/clients/application.ts.
 const (
 	applicationTTL      = 15
 	applicationDeadline = 2 * time.Second
@@ -56,7 +56,7 @@ func application(c *clientv3.Client, name string) {
 	}
 }
 
-// hold takes something with a session, and again with a new one whenever that is lost.
+// hold acquires a resource with a session, and acquires it again with a new session whenever the old one is lost.
 func hold(c *clientv3.Client, state string, take func(*concurrency.Session) error) {
 	for ; ; time.Sleep(applicationPause) {
 		session, err := concurrency.NewSession(c, concurrency.WithTTL(applicationTTL))

@@ -102,7 +102,7 @@ var basicChecks = []check{
 		if err != nil {
 			return err
 		}
-		for range 4 { // Longer than the TTL in all.
+		for range 4 { // The loop lasts longer than the TTL.
 			if r, ok := <-renewals; !ok || r.TTL != 2 {
 				return fmt.Errorf("renewal %v, open %v", r, ok)
 			}

@@ -49,7 +49,7 @@ var concurrencyChecks = []check{
 		if err := wanted.TryLock(ctx); !errors.Is(err, concurrency.ErrLocked) {
 			return fmt.Errorf("try-lock gave %v", err)
 		}
-		holder.Orphan() // It is no longer kept alive: the lock falls to the other within the TTL.
+		holder.Orphan() // The lease is no longer kept alive, so the other session gets the lock within the TTL.
 		if err := wanted.Lock(ctx); err != nil {
 			return err
 		}
@@ -160,7 +160,7 @@ var concurrencyChecks = []check{
 	}},
 }
 
-// countInMutex raises a counter by reading and writing it, which is only right if nobody else is inside.
+// countInMutex increments a counter by reading and writing it, which is correct only under mutual exclusion.
 func countInMutex(ctx context.Context, c *clientv3.Client, inside *int, rounds int) error {
 	session, err := concurrency.NewSession(c, concurrency.WithTTL(30))
 	if err != nil {

@@ -81,7 +81,7 @@ func newClient(endpoint string) (*clientv3.Client, error) {
 
 var input = bufio.NewReader(os.Stdin)
 
-// restartServer asks whoever started this program to restart the server, and returns when that was done.
+// restartServer asks the parent process to restart the server, and returns when it has done so.
 func restartServer() error {
 	fmt.Println("restart")
 	_, err := input.ReadString('\n')

@@ -35,7 +35,7 @@ var watchChecks = []check{
 				first = put.Header.Revision
 			}
 		}
-		// The client puts the pieces together that a server has marked as such.
+		// The client reassembles the fragments of a response.
 		for _, options := range [][]clientv3.OpOption{{}, {clientv3.WithFragment()}} {
 			options = append(options, clientv3.WithPrefix(), clientv3.WithRev(first))
 			response := <-c.Watch(ctx, "large/", options...)

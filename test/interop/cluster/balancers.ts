@@ -29,7 +29,7 @@ function written({ cluster }: Site, name: string, text: string): string {
 }
 
 export const BALANCERS: Record<"haproxy" | "nginx" | "caddy", Balancer> = {
-  /** The manual's, which passes TCP through and checks /readyz. */
+  /** The manual's configuration, which passes TCP through and checks /readyz. */
   haproxy: {
     program: HAPROXY.program,
     configure(site) {
@@ -41,7 +41,7 @@ export const BALANCERS: Record<"haproxy" | "nginx" | "caddy", Balancer> = {
       return ["-db", "-f", written(site, "haproxy.cfg", `global\n  maxconn 400\n${section}\n`)];
     },
   },
-  /** The manual's, which passes TCP through and checks nothing. Each port takes the members in turn by itself. */
+  /** The manual's configuration, which passes TCP through and checks nothing. Each port has its own round robin. */
   nginx: {
     program: NGINX.program,
     configure({ cluster, ports }) {
@@ -94,7 +94,7 @@ export async function startBalancer(
   { cluster, hasTls }: Omit<Site, "ports">,
   count: number,
 ): Promise<string[]> {
-  // Only nginx needs a port for each client. The test for a listener would take the first member's turn at its port.
+  // Only nginx needs a port for each client. The readiness check gets its own port, or it would advance a round robin.
   const ports = Array.from({ length: name === "nginx" ? count + 1 : 1 }, () => context.takePort());
   const { program, configure } = BALANCERS[name];
   await context.launch(name, [program.path, ...configure({ cluster, hasTls, ports })]).listensAt(ports.at(-1)!);

@@ -19,11 +19,11 @@ const WAIT_MS = 90_000;
 /** For a cluster that is changing: its members may fail requests meanwhile. */
 export const SETTLING: Waiting = { timeoutMs: WAIT_MS, pollMs: 50, retriesErrors: true };
 
-/** For a case that relies on who leads, so that a busy machine causes no election. */
+/** A long election timeout, for a case that relies on its leader and must not have an election on a busy machine. */
 export const STEADY: readonly string[] = ["--election-timeout", "3000"];
-/** Without the check that refuses changes of the membership for 5 s after a member was away. */
+/** This flag disables the check that refuses membership changes for 5 s after a member was away. */
 export const HASTY = "--strict-reconfig-check=false";
-/** For commands on a busy machine. */
+/** Longer timeouts for commands on a busy machine. */
 export const PATIENT: readonly string[] = ["--command-timeout=30s", "--dial-timeout=30s"];
 /** The plans of three members of the server under test. */
 export const THREE: readonly MemberPlan[] = named("m0", "m1", "m2");
@@ -129,7 +129,7 @@ export class Cluster {
     return this.members.map((member) => member.secureEndpoint);
   }
 
-  /** What the clients written in Go have to know of its TLS: the directory of ca.crt, client.crt and client.key. */
+  /** The environment for the clients written in Go. It names the directory of ca.crt, client.crt and client.key. */
   get clientEnvironment(): Record<string, string> {
     return this.#options.tls === undefined ? {} : { TRAFFIC_TLS: this.directory };
   }
@@ -178,7 +178,7 @@ export class Cluster {
     member.spawn("--initial-cluster-state", state, ...flags);
   }
 
-  /** Starts it, as whatever kind it now is, and waits until it serves. */
+  /** Starts the member with its current kind of program, and waits until it serves. */
   async restart(member: Member, state: "new" | "existing" = "new"): Promise<void> {
     this.launch(member, state);
     await member.ready();
@@ -193,7 +193,7 @@ export class Cluster {
     return until(() => this.#findLeader(), "a leader", { timeoutMs, pollMs: LEADER_POLL_MS });
   }
 
-  /** Until the member, a learner perhaps, has a leader and has applied all that the leader has. */
+  /** Waits until the member, which may be a learner, has a leader and has applied all that the leader has. */
   async caughtUp(member: Member): Promise<void> {
     const hasCaughtUp = async () => {
       const { raftAppliedIndex: head } = await this.status(await this.leader());
@@ -207,7 +207,7 @@ export class Cluster {
     return (await this.status(member)).header.member_id;
   }
 
-  /** Hands leadership over as `etcdctl move-leader` does, and waits until the member leads. */
+  /** Transfers the leadership as `etcdctl move-leader` does, and waits until the member leads. */
   async moveLeader(to: Member): Promise<void> {
     const transfer = async () => {
       const leader = await this.leader();
@@ -218,7 +218,7 @@ export class Cluster {
     await until(transfer, `${to} leads`, SETTLING);
   }
 
-  /** The list as one of the running members has it, asked linearizably. */
+  /** Returns the member list, by a linearizable read at one of the running members. */
   async list(): Promise<MemberInfo[]> {
     return (await this.ask<{ members: MemberInfo[] }>("cluster/member/list", { linearizable: true })).members;
   }
@@ -247,13 +247,13 @@ export class Cluster {
     return member;
   }
 
-  /** Starts a member of the server under test that adds itself to the cluster, which gets to know it only then. */
+  /** Starts a member of the server under test that adds itself to the cluster. */
   join(member: Member): void {
     const others = this.members.filter((other) => other !== member && other.isRunning);
     member.spawn("--initial-cluster", "", "--join", others.map(({ secureEndpoint }) => secureEndpoint).join());
   }
 
-  /** Takes the member out of the cluster for ever, and waits until its process has ended by itself. */
+  /** Removes the member from the cluster, and waits until its process has exited by itself. */
   async remove(member: Member): Promise<void> {
     const id = (await this.list()).find(({ peerURLs }) => peerURLs.includes(member.peerUrl))!.ID;
     this.members.splice(this.members.indexOf(member), 1);
@@ -263,13 +263,15 @@ export class Cluster {
     if (signal === "SIGKILL") throw new Error(`${member}, which was removed, was killed`);
   }
 
-  /** Until the learner has caught up enough that the cluster lets it vote. */
+  /** Repeats the promotion until the learner has caught up enough to be accepted. */
   async promote(member: Member): Promise<void> {
     const id = await this.idOf(member);
     await this.ask("cluster/member/promote", { ID: id });
   }
 
-  /** Throws unless all have the same hash at one revision and the same members. Returns what they agree upon. */
+  /**
+   * Throws unless all members have the same hash at one revision, and the same member list. Returns what they agree on.
+   */
   async compare(members: readonly Member[] = this.members): Promise<string> {
     const endpoints = members.map((member) => member.secureEndpoint).join(",");
     const { stdout } = await executeOrThrow(programPath("traffic"), ["compare", "--endpoints", endpoints], {

@@ -6,7 +6,7 @@ import { freePorts } from "../../harness/free_ports.ts";
 import type { PodContext } from "../../robustness/pods/pod_network.ts";
 import type { Context, Running } from "../context.ts";
 
-/** Each member takes two or three. */
+/** Each member takes two or three ports. */
 const PORT_COUNT = 48;
 
 /** The context of an interop or robustness case is a host. */

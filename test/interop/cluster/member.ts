@@ -21,7 +21,7 @@ const STOP_TIMEOUT_MS = 20_000;
 const READY_TIMEOUT_MS = 90_000;
 const PAGE_TIMEOUT_MS = 2000;
 
-/** What one member has that the others of its cluster need not have. */
+/** The settings that may differ between the members of a cluster. */
 export interface MemberPlan {
   /** Default: the server under test. */
   readonly kind?: Kind;
@@ -33,7 +33,7 @@ export interface MemberPlan {
   readonly name?: string;
   /** Default: one in the host's directory. */
   readonly dataDirectory?: string;
-  /** For each of its launches. They override the flags of the cluster. */
+  /** The flags of each of its launches. They override the flags of the cluster. */
   readonly flags?: readonly string[];
   /** The host:port for clients, and for peers. Default: a new loopback port. */
   readonly endpoint?: string;
@@ -174,7 +174,7 @@ export class Member extends MemberProcess {
   }
 
   #peerUrls(address: string): string[] {
-    // etcd takes no other form: what looks like host and port is the name of a file where it runs.
+    // etcd accepts only this form. The part that looks like a host and a port is a file name in its working directory.
     if (this.#place.socketDirectory !== undefined) return [`unix://${this.name}:1`];
     const schemes = this.#place.secureEndpoint === undefined ? this.schemes : ["https"];
     return schemes.map((scheme) => `${scheme}://${address}`);

@@ -4,7 +4,7 @@ import { until } from "../../harness/until.ts";
 import type { Cluster, ClusterOptions } from "./cluster.ts";
 import type { Kind, Member } from "./member.ts";
 
-/** Each look takes CPU time from the members. */
+/** Each poll takes CPU time from the members. */
 const SLOWLY = { pollMs: 200 };
 
 /** A member that is launched statically in such a cluster has etcd's default token. */
@@ -24,7 +24,7 @@ export function launchEtcd(member: Member): void {
   member.spawn();
 }
 
-/** Waits until the member does not serve for that reason, and its metrics show it. */
+/** Waits until the member reports this reason for not serving, and its metrics show it. */
 export async function waitsFor(member: Member, reason: RegExp): Promise<void> {
   await until(async () => reason.test(await member.page("/readyz")), `${member}: ${reason}`, SLOWLY);
   await sets(member, "keelson_autopilot_waiting");

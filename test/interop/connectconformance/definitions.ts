@@ -70,7 +70,7 @@ const INLINE_REQUEST = create(DescriptorProtoSchema, {
 });
 
 export class Definitions {
-  /** With only the methods that the test server implements. */
+  /** The service has only the methods that the test server implements. */
   readonly service: ConformanceService;
   readonly isJson: boolean;
   readonly #published: FileRegistry;

@@ -1,4 +1,4 @@
-/** Everything that the help of etcd's tools names, beside what ours take. */
+/** Compares the commands and flags in the help of etcd's tools with those that Keelson accepts. */
 
 import { type Command, flagsOf } from "../../../src/terminal/command_line/mod.ts";
 import { findTool } from "../../../src/cli/tools.ts";
@@ -17,7 +17,8 @@ export async function missingFrom(program: "etcdctl" | "etcdutl"): Promise<{ mis
       count++;
       if (flags.find(name) === undefined) missing.push([...names, `--${name}`].join(" "));
     }
-    // Lists of commands stand between the usage and the flags, each line with a name and what it does. So do examples.
+    // The list of commands is between the usage and the flags, with a name and a description on each line. Examples are
+    // there too.
     const list = /\n\n([\s\S]*?)(?:\n\nFlags:|\n\nUse )/.exec(stdout.slice(stdout.indexOf("Usage:")))?.[1] ?? "";
     for (const [, name] of list.matchAll(/^ {2}([\w-]+) +\S/gm)) {
       count++;

@@ -1,4 +1,4 @@
-/** Command lines for etcdctl: run one after the other, each by both programs. `{lease}` stands for a lease that was granted. */
+/** Command lines for etcdctl, which both programs run in order. `{lease}` stands for a lease that was granted. */
 
 export interface CommandLine {
   readonly args: readonly string[];
@@ -12,12 +12,15 @@ function line(text: string, input?: string, environment?: Record<string, string>
   return { args: words(text), input, environment };
 }
 
-/** Words, some of them in single quotes. */
+/** Splits a command line into words. Single quotes group words. */
 function words(text: string): string[] {
   return (text.match(/'[^']*'|\S+/g) ?? []).map((word) => word.startsWith("'") ? word.slice(1, -1) : word);
 }
 
-/** In every form of output, and with --hex in three of them. Only for what changes nothing. */
+/**
+ * Runs each command in every output format, and with --hex in three of them. Use it only for commands that change
+ * nothing.
+ */
 function everyForm(...texts: string[]): CommandLine[] {
   return texts.flatMap((text) => [
     ...eachForm(text),
@@ -25,7 +28,7 @@ function everyForm(...texts: string[]): CommandLine[] {
   ]);
 }
 
-/** Once in each form of output, for what does the same again and again. */
+/** Runs the command once in each output format. Use it for commands that can be repeated. */
 function eachForm(text: string, input?: string): CommandLine[] {
   return FORMATS.map((format) => line(`${text} -w ${format}`, input));
 }

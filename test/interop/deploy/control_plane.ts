@@ -15,7 +15,7 @@ export const KUBECTL = fromConda(`kubernetes-client=${KUBERNETES}`, "kubectl", S
 export const KUBEADM = fromConda(`kubernetes-node=${KUBERNETES}`, "kubeadm", STATIC);
 export const API_SERVER = fromConda(`kubernetes-server=${KUBERNETES}`, "kube-apiserver", STATIC);
 
-/** Reserved for documentation; kubeadm refuses loopback. */
+/** This network is reserved for documentation. kubeadm refuses loopback addresses. */
 const NETWORK = "192.0.2";
 const MANIFESTS = "/etc/kubernetes/manifests";
 const SHARED_FILES = [
@@ -92,7 +92,7 @@ export class Node {
     );
   }
 
-  /** Where a file of the node is outside of it. */
+  /** Returns the path under which a file of the node is found from outside the node. */
   file(path: string): string {
     return join(this.#home, path);
   }
@@ -101,7 +101,7 @@ export class Node {
     return this.#sandbox.run(...this.#enter, ...command);
   }
 
-  /** As Kubernetes' own parser reads it. */
+  /** Reads a pod's manifest with Kubernetes' own parser. */
   async readPod(name: string): Promise<Pod> {
     return JSON.parse(
       await this.run("kubectl", "label", "--local", "-f", `${MANIFESTS}/${name}.yaml`, "a-", "-o", "json"),
@@ -236,7 +236,7 @@ export class ControlPlane {
   async reset(node: Node): Promise<void> {
     await node.run("kubeadm", "reset", "phase", "remove-etcd-member", "--kubeconfig", this.#kubeconfig);
     await node.withKubelet("rm", `${MANIFESTS}/etcd.yaml`);
-    // As a kubelet does. A pod cannot be changed, and the next join lists the members in a random order.
+    // A kubelet removes the pod too. A pod cannot be changed, and the next join lists the members in a random order.
     const removal = ["delete", "pod", `etcd-${node.name}`, "--namespace=kube-system", "--force", "--ignore-not-found"];
     await until(
       () => this.kubectl(...removal).then(() => true),

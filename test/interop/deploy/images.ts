@@ -57,7 +57,7 @@ export async function startContainerd(sandbox: Sandbox): Promise<string> {
     copyFileSync(join(PROJECT_DIRECTORY, "LICENSE"), join(bin, name));
   }
   await makeImages(bin, PACKAGES, sandbox.directory, VERSION, "amd64", new Date(0));
-  // Not as links: a launcher finds its program by its own path.
+  // Symbolic links would not work, because a launcher finds its program by its own path.
   for (const [name, { path }] of Object.entries(PROGRAMS)) {
     writeFileSync(join(bin, name), `#!/bin/sh\nexec "${path}" "$@"\n`, { mode: 0o755 });
   }

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// Session 0 belongs to keeper, who may do everything and whom nothing else changes. The last one never logs in.
+	// Session 0 belongs to the user keeper, who has all permissions and is never changed. The last session never logs in.
 	userSessions  = 6
 	nobodySession = userSessions + 1
 	keeper        = "keeper"
@@ -32,15 +32,15 @@ var (
 	tokenPattern = regexp.MustCompile(fmt.Sprintf(`^[a-zA-Z]{%d}\.\d+$`, tokenSize))
 )
 
-// wantedRefusals are errors that a run meets; if not, it compares less than it seems to.
+// wantedRefusals are the errors that a run must meet. Otherwise it compares too little.
 var wantedRefusals = []string{
 	"permission denied", "user name is empty", "invalid auth token", "authentication failed", "authentication is not enabled",
 	"user name already exists", "user name not found", "role name already exists", "role name not found",
 	"role is not granted to the user", "permission is not granted to the role", "invalid auth management",
 }
 
-// accessGenerator makes sequences of several users at once, whose rights change, with access control on and off. The
-// requests for keys, leases and watches are those of the generator.
+// accessGenerator makes sequences for several concurrent users whose permissions change, with authentication on and
+// off. It takes the requests for keys, leases and watches from the generator.
 type accessGenerator struct {
 	*generator
 	isEnabled bool
@@ -85,7 +85,7 @@ func (a *accessGenerator) missingRefusals() error {
 	return nil
 }
 
-// ask makes a call, and returns etcd's answer.
+// ask makes a call, and returns etcd's response.
 func (a *accessGenerator) ask(session int, method string, message pbMessage) answer {
 	s := a.unary(method, message)
 	s.Session = session
@@ -106,7 +106,7 @@ func (a *accessGenerator) do(s *step) answer {
 	return reply
 }
 
-// read makes a call that changes nothing, beside others.
+// read makes a read-only call, concurrently with other reads.
 func (a *accessGenerator) read(session int, method string, message pbMessage) {
 	if a.failure == nil {
 		s := a.unary(method, message)
@@ -128,10 +128,10 @@ func (a *accessGenerator) login(session int, name, password string) bool {
 	return a.do(s).message != nil
 }
 
-// begin removes all users and roles, makes others and enables access control.
+// begin removes all users and roles, creates new ones and enables authentication.
 func (a *accessGenerator) begin() {
 	a.disable(0)
-	// One of wantedRefusals, which a run would otherwise meet only by chance.
+	// This causes one of wantedRefusals, which a run would otherwise meet only by chance.
 	a.login(1, keeper, keeper)
 	for _, name := range userNames {
 		a.ask(0, "Auth/UserDelete", &pb.AuthUserDeleteRequest{Name: name})
@@ -164,7 +164,7 @@ func (a *accessGenerator) disable(session int) {
 	}
 }
 
-// enable does it in the steps that etcd asks for, whatever users and roles there are.
+// enable enables authentication in the steps that etcd requires, whatever users and roles exist.
 func (a *accessGenerator) enable() {
 	try := func() { a.ask(nobodySession, "Auth/AuthEnable", &pb.AuthEnableRequest{}) }
 	a.ask(0, "Auth/UserDelete", &pb.AuthUserDeleteRequest{Name: "root"})
@@ -228,7 +228,7 @@ func namesKey(q *pb.TxnRequest) bool {
 	})
 }
 
-// toggle lets a session disable access control; if it may, much is done before it is enabled again.
+// toggle makes a session try to disable authentication. If that succeeds, many steps run before it is enabled again.
 func (a *accessGenerator) toggle(session int) {
 	a.disable(session)
 	if a.isEnabled {
@@ -254,7 +254,7 @@ func (a *accessGenerator) logInAnybody(session int) {
 	}
 }
 
-// administer asks for one change of users or roles, or about them.
+// administer sends one request that changes or reads users or roles.
 func (a *accessGenerator) administer(session int) {
 	user, role, password := pick(a.random, userNames), pick(a.random, roleNames), pick(a.random, passwords)
 	switch a.random.IntN(50) {
@@ -305,7 +305,7 @@ func (a *accessGenerator) administer(session int) {
 	}
 }
 
-// permission is one for a wide range, or for any, which may be none.
+// permission returns a permission for a wide range or for a random one, which may be empty.
 func (a *accessGenerator) permission() *authpb.Permission {
 	permission := &authpb.Permission{PermType: authpb.Permission_Type(a.random.IntN(3)), Key: a.key()}
 	permission.RangeEnd = a.end(permission.Key)
@@ -334,7 +334,7 @@ func (a *accessGenerator) grantPermission(session int, role string, permission *
 	a.ask(session, "Auth/RoleGrantPermission", &pb.AuthRoleGrantPermissionRequest{Name: role, Perm: permission})
 }
 
-// revokePermission takes a permission that the role has, where it has any.
+// revokePermission revokes one of the role's permissions, if it has any.
 func (a *accessGenerator) revokePermission(session int, role string, permission *authpb.Permission) {
 	reply := a.ask(session, "Auth/RoleGet", &pb.AuthRoleGetRequest{Role: role})
 	if r, ok := reply.message.(*pb.AuthRoleGetResponse); ok && len(r.Perm) > 0 && !a.flip(4) {
@@ -344,7 +344,8 @@ func (a *accessGenerator) revokePermission(session int, role string, permission 
 	a.ask(session, "Auth/RoleRevokePermission", request)
 }
 
-// operate asks for what concerns the cluster and the machine: what only an administrator may changes nothing if it is allowed.
+// operate sends a cluster or maintenance request. The requests that need an administrator change nothing if they
+// succeed.
 func (a *accessGenerator) operate(session int) {
 	const unknownMember = 12345
 	request := pick(a.random, []struct {
@@ -370,7 +371,8 @@ func (a *accessGenerator) operate(session int) {
 	a.ask(session, request.method, request.message)
 }
 
-// lock takes a lock that nobody else wants, and gives it back. A lease of the server's choice would be another on each.
+// lock acquires an uncontended lock and releases it. It avoids a server-chosen lease, whose ID would differ between the
+// servers.
 func (a *accessGenerator) lock(session int) {
 	key, lease := a.key(), a.lease()
 	if lease == 0 || len(key) == 0 {
@@ -400,7 +402,7 @@ func (a *accessGenerator) revokeLease(session int) {
 	}
 }
 
-// watch opens a stream for the session, or creates a watcher on one of those there are, whosever it is.
+// watch opens a stream for the session, or creates a watcher on an existing stream of any session.
 func (a *accessGenerator) watch(session int) {
 	if len(a.streams) >= userSessions && a.flip(8) {
 		a.closeStream(a.random.IntN(len(a.streams)))
@@ -429,7 +431,7 @@ func (a *accessGenerator) closeStream(at int) {
 	a.streams = slices.Delete(a.streams, at, at+1)
 }
 
-// restart ends both servers: the sessions lose their simple tokens, and users and roles stay.
+// restart restarts both servers. The sessions lose their simple tokens, and users and roles stay.
 func (a *accessGenerator) restart(kill bool) {
 	a.attempt(func() error { return a.generator.restart(kill) })
 	for session := range nobodySession {
@@ -438,7 +440,7 @@ func (a *accessGenerator) restart(kill bool) {
 	a.login(0, keeper, keeper)
 }
 
-// compareState asks for all that the sequence has led to.
+// compareState reads all state that the sequence has produced.
 func (a *accessGenerator) compareState() {
 	a.attempt(a.drain)
 	a.read(0, "Auth/AuthStatus", &pb.AuthStatusRequest{})

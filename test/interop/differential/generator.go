@@ -22,7 +22,8 @@ const (
 	leaseTTLMin = 3_600
 )
 
-// generator makes the sequence. Its choices depend only on the seed and on what etcd answered, so that a seed is a sequence.
+// generator makes the sequence. Its choices depend only on the seed and on etcd's responses, so a seed determines the
+// sequence.
 type generator struct {
 	random    *rand.Rand
 	executor  *executor
@@ -34,7 +35,7 @@ type generator struct {
 	streams   []*generatorStream
 	nextNew   int
 	cacheable []*pb.RangeRequest // the last serializable reads
-	// Keys that a few ranges of permissions cover.
+	// Whether it uses so few keys that a few permission ranges cover them.
 	hasFewKeys bool
 }
 
@@ -42,8 +43,8 @@ type generator struct {
 type generatorStream struct {
 	number int
 	ids    []int64
-	// Whether some watcher keeps the stream from answering progress requests; from then on only watchers that are
-	// synced at once are added, so that drains still know when all has arrived.
+	// Whether a watcher keeps the stream from responding to progress requests. If so, only watchers that are synced at
+	// once are added, so that a drain can still tell when all events have arrived.
 	blocked bool
 }
 
@@ -72,7 +73,7 @@ func (g *generator) run() error {
 	return g.settle()
 }
 
-// choice is one kind of step and how often it is taken, in parts of their sum.
+// choice is one kind of step and its relative weight.
 type choice[Step any] struct {
 	weight int
 	take   Step
@@ -131,7 +132,7 @@ func (g *generator) next() error {
 	})()
 }
 
-// unary makes a call of one of etcd's services, or by a whole path.
+// unary calls a method of one of etcd's services, or a method given by its full path.
 func (g *generator) unary(method string, message pbMessage) *step {
 	if !strings.HasPrefix(method, "/") {
 		method = "/etcdserverpb." + method
@@ -141,7 +142,7 @@ func (g *generator) unary(method string, message pbMessage) *step {
 	return s
 }
 
-// write makes a call that may change the store, and learns the revision from its answer.
+// write makes a call that may change the store, and learns the revision from its response.
 func (g *generator) write(method string, message pbMessage) error {
 	reply, err := g.executor.do(g.unary(method, message))
 	g.learn(reply)
@@ -154,7 +155,7 @@ func (g *generator) learn(reply answer) {
 	}
 }
 
-// flip is true once in n.
+// flip returns true with a probability of 1/n.
 func (g *generator) flip(n int) bool {
 	return g.random.IntN(n) == 0
 }
@@ -182,7 +183,7 @@ func (g *generator) key() []byte {
 	return fmt.Appendf(nil, "%s%02d", prefixes[g.random.IntN(len(prefixes))], n)
 }
 
-// end is a range end for a key: none, a prefix, from the key on, ahead, equal or before it.
+// end returns a range end for a key: none, a prefix, all keys from it on, or a greater, equal or smaller key.
 func (g *generator) end(key []byte) []byte {
 	switch g.random.IntN(16) {
 	case 0:
@@ -239,7 +240,7 @@ func (g *generator) extreme() int64 {
 	return values[g.random.IntN(len(values))]
 }
 
-// readRevision is a revision to read at: mostly none, otherwise in history, at its edges, or nonsense.
+// readRevision returns a revision to read at: mostly none, otherwise one within the history, at its edges, or invalid.
 func (g *generator) readRevision() int64 {
 	switch g.random.IntN(24) {
 	case 0:
@@ -328,8 +329,8 @@ func (g *generator) streamRequest() *pb.RangeRequest {
 		q.MinModRevision, q.MaxModRevision, q.MinCreateRevision, q.MaxCreateRevision = 0, 0, 0, 0
 	}
 	if q.SortOrder == pb.RangeRequest_NONE {
-		// A target without an order passes etcd's check, and then loses keys: each chunk is sorted and cut by itself
-		// (docs/differences.md). The scenario "sorted-stream" asks for so few that they are one chunk.
+		// etcd accepts a sort target without an order, and then loses keys, because it sorts and cuts each chunk separately
+		// (docs/differences.md). The scenario "sorted-stream" requests so few keys that they fit in one chunk.
 		q.SortTarget = pb.RangeRequest_KEY
 	}
 	return q
@@ -377,7 +378,7 @@ func (g *generator) txn(depth int) *pb.TxnRequest {
 		q.Failure = g.requestOps(depth)
 	}
 	if g.flip(80) {
-		// Around the bound of 128 operations.
+		// The count is near the limit of 128 operations.
 		count := 127 + g.random.IntN(3)
 		for i := range count {
 			q.Success = append(q.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{
@@ -389,8 +390,9 @@ func (g *generator) txn(depth int) *pb.TxnRequest {
 	return q
 }
 
-// survivable gives the transaction without what etcd dies of where such a branch is taken (src/api/services/mod.ts): after a
-// deletion "from a key on", a put that keeps the value or the lease. Keelson refuses it, whichever branch would be taken.
+// survivable removes from a transaction what crashes etcd if its branch is taken (src/api/services/mod.ts): a put that
+// keeps the value or the lease, after a deletion "from a key on". Keelson refuses that, whichever branch would be
+// taken.
 func survivable(q *pb.TxnRequest) *pb.TxnRequest {
 	deleted := false
 	var walk func(ops []*pb.RequestOp)
@@ -476,7 +478,7 @@ func (g *generator) compare() *pb.Compare {
 	return c
 }
 
-// compact compacts mostly somewhere in the older part of history, sometimes where that is refused.
+// compact mostly chooses a revision in the older part of the history, and sometimes one that is refused.
 func (g *generator) compact() error {
 	if err := g.drain(); err != nil {
 		return err
@@ -525,7 +527,7 @@ func (g *generator) hashKV() error {
 	return g.executor.read(g.unary("Maintenance/HashKV", &pb.HashKVRequest{Revision: revision}))
 }
 
-// oversize sends a request beyond one of the two bounds on its size.
+// oversize sends a request that exceeds one of the two size limits.
 func (g *generator) oversize() error {
 	sizes := []int{1_500_000, 1_572_840 + g.random.IntN(40), 1_600_000, 2_097_100 + g.random.IntN(60), 3_000_000}
 	return g.write("KV/Put", &pb.PutRequest{Key: []byte("large"), Value: make([]byte, sizes[g.random.IntN(len(sizes))])})
@@ -623,7 +625,7 @@ func (g *generator) watchCancel(s *generatorStream) error {
 	} else if g.flip(4) {
 		id = g.extreme()
 	}
-	// What is on its way to a watcher when it is cancelled may or may not arrive.
+	// Events that are in flight when a watcher is canceled may or may not arrive.
 	if err := g.drain(); err != nil {
 		return err
 	}
@@ -702,7 +704,7 @@ func (g *generator) drain() error {
 
 // --- the rest ---
 
-// election asks for leaders where nobody campaigns; campaigns and locks are scenarios.
+// election sends requests to an election without candidates. Campaigns and locks are scenarios.
 func (g *generator) election() error {
 	switch g.random.IntN(4) {
 	case 0:
@@ -717,7 +719,8 @@ func (g *generator) election() error {
 		return err
 	}
 	_, err := g.executor.do(call("/v3electionpb.Election/Proclaim", &v3electionpb.ProclaimRequest{
-		// Never without a lease: etcd would make one of its own, and attach it where the key was never written (revision 0).
+		// The key always has a lease. Otherwise etcd would grant one itself, and attach it to a key that was never written
+		// (revision 0).
 		Leader: &v3electionpb.LeaderKey{Name: []byte("none"), Key: []byte("none/1"), Rev: g.readRevision(), Lease: g.lease()},
 		Value:  g.value(),
 	}))
@@ -738,7 +741,7 @@ func (g *generator) scenario() error {
 		return err
 	}
 	g.compacted = g.executor.compacted
-	// A scenario's writes are its own; a put tells the revision they led to.
+	// The generator does not see a scenario's writes, so this put tells it the new revision.
 	return g.write("KV/Put", &pb.PutRequest{Key: []byte("after")})
 }
 

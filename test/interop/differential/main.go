@@ -1,10 +1,11 @@
 // Differential sends one random sequence of requests, made from one seed, to etcd and to the server under test, and
-// compares every answer field by field, every error by code and text, and every watcher's events in order. Both servers
-// are restarted inside the sequence, by SIGTERM and by SIGKILL in turn.
+// compares every response field by field, every error by code and text, and every watcher's events in order. Both
+// servers are restarted inside the sequence, by SIGTERM and by SIGKILL alternately.
 //
-// Files in reading order: main (flags, the loop), server (processes), side (one server's connections), step (what can be
-// done, recorded for replay), generator (what is done next), access and race (the same with users and roles), watch (streams and their logs), scenario (composite steps),
-// normalise (which fields are not compared, and why), proxy (the subject behind a gRPC proxy), shrink.
+// Files in reading order: main (flags, the loop), server (processes), side (one server's connections), step (the kinds
+// of step, recorded for replay), generator (the choice of the next step), access and race (the same with users and
+// roles), watch (streams and their logs), scenario (composite steps), normalise (which fields are not compared, and
+// why), proxy (the subject behind a gRPC proxy), shrink.
 package main
 
 import (

@@ -17,20 +17,20 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// ttlToleranceSeconds is how far two servers' remaining TTLs may be apart: they were granted, and promoted after a
-// restart, at different moments: on a busy machine one server may start seconds after the other.
+// ttlToleranceSeconds is how far the remaining TTLs of the two servers may differ. Each server grants a lease, and
+// refreshes it after a restart, at its own time. On a busy machine one may start seconds after the other.
 const ttlToleranceSeconds = 30
 
-// normalise changes both answers where etcd itself does not determine a value. This is the whole list:
+// normalise changes both responses where etcd itself does not determine a value. This is the whole list:
 //
 //   - Range sorted by anything but the key: etcd sorts with an unstable sort, so keys whose sort values are equal come in any
 //     order, and where a limit cuts through such a group any of its keys may be the ones left out. Groups are put in
 //     key order, and a group that is cut is only compared by its size and its sort value.
 //   - LeaseTimeToLive.keys comes from a Go map: sorted. TTL is a remaining time: equal within a tolerance.
 //   - LeaseLeases is in order of expiry: sorted by id.
-//   - Status: dbSize, dbSizeInUse, raftIndex and raftAppliedIndex are the server's own business. etcd notes storageVersion
+//   - Status: dbSize, dbSizeInUse, raftIndex and raftAppliedIndex may differ between the servers. etcd notes storageVersion
 //     some seconds after its first start.
-//   - Hash covers the whole database, and Snapshot sends it: only who may ask for them is compared.
+//   - Hash covers the whole database, and Snapshot sends it: only their authorization is compared.
 //   - HashKV at the revision of a compaction still running: steps that ask wait for it (executor.settle).
 //   - A watch's grouping of events into responses, and header.revision of responses that carry events.
 //   - An event's prev_kv on a watcher that did not ask for it: etcd fills in one event object that all watchers share.
@@ -138,7 +138,8 @@ func normaliseSorted(request *pb.RangeRequest, response *pb.RangeResponse) {
 		}
 	}
 	if request.SortTarget == pb.RangeRequest_VALUE && request.KeysOnly {
-		// Sorted by values that are not in the answer: only the set of keys can be compared, and of a cut one its size.
+		// The keys are sorted by values that the response omits. So only the set of keys is compared, or its size if a limit
+		// has cut it.
 		slices.SortFunc(response.Kvs, func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Key, b.Key) })
 		if response.More {
 			for i := range response.Kvs {
@@ -174,7 +175,7 @@ func normaliseSorted(request *pb.RangeRequest, response *pb.RangeResponse) {
 	}
 }
 
-// compareAnswers returns what differs, one field to a line, or nothing.
+// compareAnswers returns the differences between two responses, one field per line.
 func compareAnswers(request proto.Message, answers [2]answer) string {
 	a, b := answers[REFERENCE], answers[SUBJECT]
 	if a.message == nil || b.message == nil {
@@ -258,7 +259,7 @@ func presence(present bool) string {
 	return "not set"
 }
 
-// difference is one answer in which the servers do not agree.
+// difference is one response on which the servers disagree.
 type difference struct {
 	operation int
 	step      *step

@@ -39,7 +39,7 @@ func (g *generator) repeatedForProxy(q *pb.RangeRequest) *pb.RangeRequest {
 	return q
 }
 
-// allowForProxy changes the subject's answer where a proxy differs on purpose (docs/differences.md). With
+// allowForProxy changes the subject's response where a proxy differs on purpose (docs/differences.md). With
 // allowCachedAccess, this is the whole list:
 //
 //   - A cached response to a serializable read has the header of its time, and does not reflect a lease revoked since.

@@ -18,12 +18,13 @@ const (
 	raceRounds    = 4
 )
 
-// transitions are the errors that only a request meets which is under way while access control changes.
+// transitions are the errors that a request can get only if it is in progress while permissions or authentication
+// change.
 var transitions = []string{
 	"etcdserver: revision of auth store is old", "etcdserver: invalid auth token", "etcdserver: user name is empty",
 }
 
-// race lets several sessions ask while an administrator changes something and takes it back.
+// race makes several sessions send requests while an administrator makes a change and reverts it.
 func (a *accessGenerator) race() {
 	if !a.isEnabled {
 		return
@@ -62,7 +63,7 @@ func (a *accessGenerator) race() {
 	a.do(race)
 }
 
-// harmless makes a request that never changes anything, half of them in a way that has to go through the log.
+// harmless returns a request that changes nothing. Half of these requests must go through the Raft log.
 func (a *accessGenerator) harmless() *step {
 	key := a.key()
 	end := a.end(key)
@@ -81,9 +82,9 @@ func (a *accessGenerator) harmless() *step {
 	}
 }
 
-// race asks all questions in each of the states that the changes lead to, and compares the answers. Then it asks them again and
-// again while both servers go through these states: whatever the moment, an answer has to be one of those that etcd gave before,
-// or to tell of the change.
+// race sends all requests in each state that the changes produce, and compares the responses. Then it repeats them
+// while both servers go through these states. Every response must be one that etcd gave before, or an error that
+// reports the change.
 func (e *executor) race(s *step) {
 	answers := make([][]string, len(s.Questions))
 	askAll := func() {
@@ -136,7 +137,7 @@ func describe(a answer) string {
 	return prototext.MarshalOptions{}.Format(a.message)
 }
 
-// login keeps each server's token, of which only the form can be compared.
+// login keeps each server's token. Only the format of the tokens can be compared.
 func (e *executor) login(s *step) answer {
 	reply := e.compareBoth(s, e.operations, func(i int) answer {
 		a := e.pair.sides[i].callAs(s.Session, s.Method, s.message)

@@ -16,7 +16,7 @@ import (
 
 type pbMessage = proto.Message
 
-// scenarioNames are the composite steps: what takes several calls, or calls that wait for one another.
+// scenarioNames are the composite steps, which take several calls or calls that wait for one another.
 var scenarioNames = []string{
 	"lease-server-id", "lease-short", "lease-expiry", "lock-queue", "lock-own-lease", "election", "large-events", "sorted-stream",
 	"wipe",
@@ -48,14 +48,14 @@ func (e *executor) scenario(s *step) error {
 	return nil
 }
 
-// ask makes one call of a scenario on both servers and compares the answers.
+// ask makes one call of a scenario on both servers and compares the responses.
 func (e *executor) ask(s *step, method string, message proto.Message) answer {
 	inner := call(method, message)
 	inner.Scenario = s.Scenario
 	return e.compareCall(inner, e.operations)
 }
 
-// askEach is ask with a request of its own for each server; `same` makes the answers comparable.
+// askEach is like ask, with a separate request for each server. `same` makes the responses comparable.
 func (e *executor) askEach(s *step, method string, request func(i int) proto.Message, same func(i int, a *answer)) [2]answer {
 	answers := e.answers(func(i int) answer { return e.pair.sides[i].call(method, request(i)) })
 	kept := answers
@@ -96,16 +96,17 @@ func (e *executor) leaseServerID(s *step) {
 	e.askEach(s, "/etcdserverpb.Lease/LeaseRevoke",
 		func(i int) proto.Message { return &pb.LeaseRevokeRequest{ID: ids[i]} }, func(int, *answer) {})
 	e.ask(s, "/etcdserverpb.KV/Range", &pb.RangeRequest{Key: []byte("server-id")})
-	// The put that named the lease is in history with an id of each server's own: HashKV would differ until it is compacted.
+	// The history now has a put with a different lease ID on each server, so HashKV would differ until a compaction.
 	e.compactAway(s)
 }
 
-// compactAway removes from both histories what is different by design, so that HashKV can be compared again: everywhere but
-// at the first compaction's revision, whose kept hash still covers what it removed. What watchers saw is only counted.
+// compactAway removes the deliberate differences from both histories, so that HashKV can be compared again. The
+// exception is the first compaction's revision, whose stored hash still covers what it removed. The watchers' events
+// are only counted.
 func (e *executor) compactAway(s *step) {
 	e.discarding = true
 	for range 2 {
-		// Compacted at a revision that all watchers have passed.
+		// The compaction uses a revision that all watchers have passed.
 		if err := e.drain(s); err != nil {
 			e.report(s, e.operations, err.Error(), [2]answer{})
 			break
@@ -170,7 +171,7 @@ func (e *executor) lockQueue(s *step) {
 	thirdDone.Go(func() { lock(leases[2]) })
 	e.waitForCount(name, 3)
 	e.ask(s, "/etcdserverpb.KV/Range", &pb.RangeRequest{Key: name, RangeEnd: append(bytes.Clone(name), 0xff)})
-	// The third one's session ends while it waits; it hears of that when it is its turn.
+	// The third contender's lease is revoked while it waits. It learns that only when it is next in the queue.
 	e.ask(s, "/etcdserverpb.Lease/LeaseRevoke", &pb.LeaseRevokeRequest{ID: leases[2]})
 	e.ask(s, "/v3lockpb.Lock/Unlock", &v3lockpb.UnlockRequest{Key: lockKey(first)})
 	secondDone.Wait()
@@ -292,7 +293,7 @@ func (e *executor) largeEvents(s *step) {
 	e.compactAway(s)
 }
 
-// sortedStream asks for RangeStream in the order of another target than the key, which a missing order stands for.
+// sortedStream calls RangeStream with a sort target other than the key, and without a sort order.
 func (e *executor) sortedStream(s *step) {
 	for i, key := range []string{"d", "a", "c", "b", "e"} {
 		for range i + 1 {

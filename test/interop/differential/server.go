@@ -66,7 +66,7 @@ func (s *server) start() error {
 	}, s.shared...)...)
 }
 
-// run runs the command and returns once the server answers a Status.
+// run runs the command and returns once the server responds to a Status.
 func (s *server) run(flags ...string) error {
 	words := strings.Fields(s.command)
 	arguments := append(words[1:], flags...)
@@ -77,7 +77,7 @@ func (s *server) run(flags ...string) error {
 	defer log.Close()
 	s.process = exec.Command(words[0], arguments...)
 	s.process.Stdout, s.process.Stderr = log, log
-	// A group of its own, so that a launcher script and the server it starts die together.
+	// The process gets its own group, so that a launcher script and its server are killed together.
 	s.process.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if err := s.process.Start(); err != nil {
 		return fmt.Errorf("%s does not start: %w", s.label, err)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// shrinkTime bounds the search: every attempt starts both servers anew.
+// shrinkTime limits the search, because every attempt restarts both servers.
 const shrinkTime = 5 * time.Minute
 
 // shrink looks for a shorter sequence that still shows a difference, by leaving out ever smaller parts (delta debugging).
@@ -19,7 +19,7 @@ func shrink(o options, steps []*step, path string) {
 	for parts := 2; len(steps) > 1 && time.Now().Before(deadline); {
 		size := max(1, len(steps)/parts)
 		removed := false
-		// From the end, because what came last is the least likely to be needed, except the last step itself.
+		// The search begins at the end, because late steps are the least likely to be needed. The last step always stays.
 		for to := len(steps) - 1; to > 0 && time.Now().Before(deadline); to -= size {
 			from := max(0, to-size)
 			candidate := append(append([]*step{}, steps[:from]...), steps[to:]...)

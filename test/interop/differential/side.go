@@ -19,14 +19,14 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	// Registered for their descriptors.
+	// These imports register the services' descriptors.
 	_ "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	_ "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 )
 
 const callTimeout = 20 * time.Second
 
-// answer is what a server said to one request: a message, or a status.
+// answer is a server's response to one request: a message, or a status.
 type answer struct {
 	message proto.Message
 	code    uint32
@@ -63,7 +63,7 @@ func newSide(s *server, endpoint string, clients int) (*side, error) {
 	}, nil
 }
 
-// conn is the connection whose turn it is.
+// conn returns the next connection in the rotation.
 func (s *side) conn() *grpc.ClientConn {
 	return s.conns[s.turn.Add(1)%uint64(len(s.conns))]
 }
@@ -75,7 +75,8 @@ func (s *side) close() {
 	}
 }
 
-// as is the context of the calls of a session: half of them show their token as gRPC clients do, half as HTTP clients.
+// as returns the context for a session's calls. Half of the sessions send their token as gRPC clients do, and half as
+// HTTP clients do.
 func (s *side) as(session int) context.Context {
 	token, ok := s.server.tokens.Load(session)
 	if !ok {
@@ -87,7 +88,7 @@ func (s *side) as(session int) context.Context {
 	return metadata.AppendToOutgoingContext(s.context, "authorization", "Bearer "+token.(string))
 }
 
-// call makes a call of the test's own.
+// call makes a call in the test's own session.
 func (s *side) call(path string, request proto.Message) answer {
 	return s.callAs(0, path, request)
 }

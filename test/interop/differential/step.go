@@ -19,7 +19,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// kind says how a step is carried out.
+// kind says how a step is executed.
 type kind string
 
 const (
@@ -47,9 +47,9 @@ type step struct {
 	Revision int64           `json:"revision,omitempty"`
 	Scenario string          `json:"scenario,omitempty"`
 	Argument string          `json:"argument,omitempty"`
-	// On whose behalf: the number of a session (side.login). 0 is the test's own.
+	// The number of the session that makes the call (side.login). 0 is the test's own session.
 	Session int `json:"session,omitempty"`
-	// What is asked in a race, and what changes meanwhile.
+	// The requests of a race, and the changes that happen meanwhile.
 	Questions []*step `json:"questions,omitempty"`
 	Changes   []*step `json:"changes,omitempty"`
 
@@ -174,10 +174,10 @@ func (r *recorder) close() error {
 
 var errStop = errors.New("stopped at a difference")
 
-// parallelReads bounds how many reads between two writes are under way at once.
+// parallelReads limits the number of concurrent reads between two writes.
 const parallelReads = 8
 
-// executor carries out steps on both servers and compares what they say.
+// executor executes steps on both servers and compares their responses.
 type executor struct {
 	pair        *pair
 	recorder    *recorder
@@ -231,7 +231,7 @@ func (e *executor) read(s *step) error {
 	return nil
 }
 
-// do carries out a step after all reads have ended, and returns etcd's answer where it has one.
+// do executes a step after all reads have ended, and returns etcd's response if the step has one.
 func (e *executor) do(s *step) (answer, error) {
 	e.reads.Wait()
 	if e.stopping() {
@@ -281,7 +281,7 @@ func (e *executor) begin(s *step) {
 		fmt.Printf("%d %s\n", e.operations, s)
 	}
 	if s.Unknown && s.message != nil {
-		// A field from some later version: servers must ignore it.
+		// This field stands for one of a later version, which servers must ignore.
 		s.message.ProtoReflect().SetUnknown(protowire.AppendString(protowire.AppendTag(nil, 4000, protowire.BytesType), "later"))
 	}
 	name := string(s.Kind)
@@ -304,7 +304,7 @@ func (e *executor) compareCall(s *step, number int) answer {
 	return reply
 }
 
-// compareBoth makes the same request to both servers at once, reports where the answers differ, and returns etcd's.
+// compareBoth makes the same request to both servers at once, reports where the responses differ, and returns etcd's.
 func (e *executor) compareBoth(s *step, number int, do func(i int) answer) answer {
 	began := time.Now()
 	answers := e.answers(do)
@@ -336,8 +336,8 @@ func (e *executor) stopping() bool {
 	return len(e.differences) > e.options.keepGoing
 }
 
-// settle waits until the last compaction has finished on both servers: until then etcd may answer HashKV at its
-// revision with or without the hash kept from the compaction, which differ in compact_revision.
+// settle waits until the last compaction has finished on both servers. Until then, etcd's HashKV at that revision may
+// or may not use the hash stored by the compaction, and the two responses differ in compact_revision.
 func (e *executor) settle(s *step) {
 	request := &pb.HashKVRequest{Revision: s.Revision}
 	begin := time.Now()
@@ -357,7 +357,7 @@ func (e *executor) settle(s *step) {
 			return // Equal, and neither keeps a hash: the compaction before it was cut short by a kill.
 		}
 		if time.Since(begin) > time.Minute {
-			// Behind a slow disk a compaction of ours waits for the database to be written.
+			// On a slow disk, Keelson's compaction waits until the database is written.
 			e.report(s, e.operations, detail, answers)
 			return
 		}
@@ -375,7 +375,7 @@ func (e *executor) restart(s *step) error {
 	}
 	e.forgetStreams()
 	if e.options.access && s.Kill {
-		// etcd applies again, at its next start, what it has not saved by now, logins included.
+		// At its next start, etcd applies again what it has not saved by now, including logins.
 		time.Sleep(2 * batchInterval)
 	}
 	// A restart ends etcd's simple tokens, but not the subject's. So its sessions get one that was never issued.

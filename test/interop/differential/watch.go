@@ -24,7 +24,7 @@ const (
 	sentinelWatchID = 900_001
 )
 
-// watchStream is one server's end of a stream: the answers to our requests, and per watcher the log of its events.
+// watchStream is one server's end of a stream: the responses to the test's requests, and the events of each watcher.
 type watchStream struct {
 	stream  pb.Watch_WatchClient
 	cancel  context.CancelFunc
@@ -112,7 +112,7 @@ func (w *watchStream) receive() {
 	}
 }
 
-// take files one response. It also checks, on both servers alike, what no watch may do however it groups its events.
+// take records one response. On both servers it also checks the rules that hold however a watch groups its events.
 func (w *watchStream) take(response *pb.WatchResponse) {
 	id := response.WatchId
 	switch {
@@ -231,8 +231,8 @@ func (e *executor) watchSend(s *step) (answer, error) {
 	return e.exchange(s, s.message.(*pb.WatchRequest))
 }
 
-// exchange sends a request on both streams and compares the answers where the request has one: etcd ignores a cancel of
-// an unknown id and an empty request.
+// exchange sends a request on both streams, and compares the responses if it has any. etcd ignores an empty request and
+// the cancellation of an unknown ID.
 func (e *executor) exchange(s *step, request *pb.WatchRequest) (answer, error) {
 	streams, _ := e.streamPair(s.Stream)
 	expects := request.GetCreateRequest() != nil
@@ -275,11 +275,12 @@ func (e *executor) exchange(s *step, request *pb.WatchRequest) (answer, error) {
 	return answers[REFERENCE], nil
 }
 
-// drain waits until every watcher has been sent everything up to now, and compares the logs.
+// drain waits until every watcher has been sent all events up to now, and compares the logs.
 //
-// A put of the sentinel key is sent first. A stream on which all watchers can be synced answers a progress request at or
-// after its revision only when it has sent everything before; on a stream that cannot answer (a watcher's start revision
-// lies in the future, or a compaction cancelled it) all others are synced, and the sentinel's own event is the last.
+// It first puts the sentinel key. If all watchers of a stream can be synced, the stream responds to a progress request
+// at or after that revision only once it has sent all earlier events. A stream cannot respond if a watcher's start
+// revision is in the future, or if a compaction has canceled a watcher. Then all its other watchers are synced, and the
+// sentinel's own event is the last.
 func (e *executor) drain(s *step) error {
 	put := &pb.PutRequest{Key: []byte(sentinelKey)}
 	reply := e.compareBoth(&step{Kind: kindCall, Method: "/etcdserverpb.KV/Put", message: put}, e.operations, func(i int) answer {
@@ -330,7 +331,8 @@ func (e *executor) drainStream(s *step, number int, streams [2]*watchStream, rev
 	}
 }
 
-// compareLogs drops what both watchers have in common, and returns whether both are through, and what differs.
+// compareLogs drops the entries that both watchers have in common, and returns whether both have finished, and what
+// differs.
 func (e *executor) compareLogs(streams [2]*watchStream, revision int64) (done bool, detail string) {
 	a, b := streams[REFERENCE], streams[SUBJECT]
 	a.mutex.Lock()
@@ -402,7 +404,7 @@ func (e *executor) countEntry(entry *logEntry) {
 	}
 }
 
-// blocked reports whether a progress request cannot be answered at this revision.
+// blocked reports whether the stream cannot respond to a progress request at this revision.
 func (w *watchStream) blocked(revision int64) bool {
 	if len(w.stuck) > 0 {
 		return true

@@ -17,7 +17,8 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// calls makes each kind of call one at a time, at the members in turn. What must be undone counts with its undoing.
+// calls makes each kind of call one at a time, rotating through the members. A call that must be undone is measured
+// together with its undoing.
 func calls() {
 	var members []map[string]func()
 	for i := range endpoints {

@@ -68,7 +68,7 @@ func enableAuth() {
 	must(c.AuthEnable(ctx))
 }
 
-// connect makes a client with one connection, which begins at a member and moves on when that fails.
+// connect makes a client with one connection, which begins at one member and fails over to the next.
 func connect(first int, name string) *clientv3.Client {
 	first %= len(endpoints)
 	config := clientv3.Config{

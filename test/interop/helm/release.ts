@@ -19,7 +19,7 @@ export const NAME = "db-keelson";
 export const CORE = `/api/v1/namespaces/${NAMESPACE}`;
 export const STATEFUL_SET = `/apis/apps/v1/namespaces/${NAMESPACE}/statefulsets/${NAME}`;
 export const JOBS = `/apis/batch/v1/namespaces/${NAMESPACE}/jobs`;
-/** Longer than Helm waits. */
+/** This exceeds Helm's own timeout. */
 const COMMAND_MS_MAX = 480_000;
 
 export class Release {

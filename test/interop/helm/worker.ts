@@ -154,7 +154,7 @@ export class Worker {
     await this.#remove(this.members.find(({ pod }) => pod.name === `${NAME}-${ordinal}`)!, "SIGKILL");
   }
 
-  /** The same, and its disk is lost. */
+  /** Like `crash`, but the pod's disk is lost too. */
   async loseVolume(ordinal: number): Promise<void> {
     await this.crash(ordinal);
     rmSync(claimPath(this.node.context, `${NAME}-${ordinal}`), { recursive: true });

@@ -1,4 +1,4 @@
-/** An API server of Kubernetes, and what its clients do: call, and follow what changes. */
+/** A Kubernetes API server, with methods to call it and to watch its objects. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { until, type Waiting } from "../../harness/until.ts";
@@ -7,7 +7,7 @@ import type { InstalledProgram } from "../../runner/mod.ts";
 import type { Context, Running } from "../context.ts";
 import { API_SERVER } from "./install.ts";
 
-/** For a large program on a busy machine. */
+/** A long timeout, because the API server starts slowly on a busy machine. */
 export const SLOW: Waiting = { timeoutMs: 300_000 };
 
 /** An object of the API, a list of them, or a refusal. */
@@ -19,7 +19,7 @@ export interface Resource {
     readonly resourceVersion?: string;
     readonly labels?: Readonly<Record<string, string>>;
     readonly annotations?: Readonly<Record<string, string>>;
-    /** Of a list that goes on: the token for its next page, and how many are left. */
+    /** If the list has more pages: the token of the next page, and the number of remaining items. */
     readonly continue?: string;
     readonly remainingItemCount?: number;
   };
@@ -40,7 +40,7 @@ export interface WatchEvent {
   readonly object: Resource;
 }
 
-/** Files of one certificate, its key, and the authority that it comes from. */
+/** The files of a certificate, its key and its CA. */
 export interface IdentityFiles {
   readonly authority: string;
   readonly certificate: string;
@@ -60,8 +60,9 @@ export class ApiServer implements Running {
   }
 
   /**
-   * Starts one that keeps its objects at the URL `storage`. It shows the same certificate there and to its clients, and
-   * these show it, too. Unless `flags` set an authorization mode, every authenticated client may do everything.
+   * Starts an API server that keeps its objects at the URL `storage`. One certificate identifies it to the storage and
+   * to its clients, and identifies those clients too. Unless `flags` set an authorization mode, every authenticated
+   * client has all permissions.
    */
   static async start(
     context: Context,
@@ -115,7 +116,7 @@ export class ApiServer implements Running {
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
     const text = await response.text();
-    // Paths that are not served yet are answered with a plain text.
+    // A path that is not served yet gets a plain-text response.
     return {
       code: response.status,
       body: text.startsWith("{") ? JSON.parse(text) as Resource : { message: text.trim() },

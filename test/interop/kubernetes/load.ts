@@ -1,4 +1,4 @@
-/** Clients that work while the storage is compacted and killed, and what they must not be told. */
+/** Clients that work while the storage is compacted and killed, and check that no response is wrong. */
 import { delay, until } from "../../harness/until.ts";
 import type { Server } from "../process.ts";
 import { type ApiServer, type Resource, SLOW } from "./api_server.ts";
@@ -12,13 +12,16 @@ const LABELS = Object.fromEntries(Array.from({ length: 16 }, (_, i) => [`label-$
 /** How often the storage is compacted before it is killed, and again after it. */
 const COMPACTIONS = 3;
 const PAGE = 4;
-/** Reading all pages takes longer than the storage keeps what was. */
+/** With this pause, the revision of a list is compacted before all its pages have been read. */
 const BETWEEN_PAGES_MS = 150;
 const BETWEEN_TRIES_MS = 50;
 const CONFLICT = 409;
 const EXPIRED = 410;
 
-/** Clients of each API server write, page and follow. Returns what they did, and throws if one was told what cannot be. */
+/**
+ * Clients of each API server write, page through lists and watch. Returns what they did, and throws if one got an
+ * impossible response.
+ */
 export async function underLoad(storage: Server, servers: readonly ApiServer[]): Promise<string> {
   await define(servers[0]!, GROUP);
   for (const name of NAMES) await servers[0]!.call("POST", PATH, widget(GROUP, name, 0, LABELS));
@@ -28,7 +31,7 @@ export async function underLoad(storage: Server, servers: readonly ApiServer[]):
   const informers = servers.map((server) => new Informer(server));
   const work = Promise.all([...writers, ...pagers].map((client) => client.run(writing.signal)));
   const watches = Promise.all(informers.map((informer) => informer.run(following.signal)));
-  // Whoever finds something wrong ends all.
+  // The first client that finds a fault ends the load.
   const orFailure = <T>(wait: Promise<T>) => Promise.race([wait, Promise.all([work, watches]).then(() => wait)]);
   try {
     await orFailure(compactions(storage));
@@ -71,12 +74,12 @@ function countOf({ spec }: Resource): number {
   return Number(spec?.["count"]);
 }
 
-/** Adds one to each widget in turn, as controllers do: to what it has read, and anew after a conflict. */
+/** Increments each widget in turn as controllers do: it updates what it has read, and retries after a conflict. */
 class Writer {
   readonly #api: ApiServer;
   written = 0;
   conflicts = 0;
-  /** Nobody knows whether these were written. */
+  /** The number of writes whose outcome is unknown. */
   uncertain = 0;
 
   constructor(api: ApiServer) {
@@ -99,7 +102,7 @@ class Writer {
   }
 }
 
-/** Reads page by page. When the storage has forgotten the moment that the pages show, it goes on with what is there now. */
+/** Reads a list page by page. If the list's revision has been compacted, it continues at the current revision. */
 class Pager {
   readonly #api: ApiServer;
   expired = 0;
@@ -129,7 +132,7 @@ class Pager {
   }
 }
 
-/** Keeps a copy of all widgets: by a list, and by watching from there on. */
+/** Keeps a copy of all widgets, by listing them and then watching from the list's revision. */
 class Informer {
   readonly #api: ApiServer;
   readonly #counts = new Map<string, number>();
@@ -153,14 +156,14 @@ class Informer {
     }
   }
 
-  /** Watches, again after each end, until the API server says that it cannot go on from there. */
+  /** Watches, and resumes after each end, until the API server reports that the revision is too old. */
   async #follow(resourceVersion: string, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const query = { resourceVersion, allowWatchBookmarks: "true" };
       for await (const { type, object } of this.#api.watch(PATH, query, signal)) {
         if (type === "ERROR") return;
         resourceVersion = object.metadata!.resourceVersion!;
-        // Each update adds one, so that a watch which misses one is found out.
+        // Each update adds one, so a missed event shows as a gap.
         if (type !== "BOOKMARK") this.#take(object, (count, before) => count === before + 1);
       }
     }

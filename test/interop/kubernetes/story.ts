@@ -1,4 +1,4 @@
-/** What one client asks of an API server in a row, and the answers without what differs each time. */
+/** A sequence of requests to an API server, and its responses without the parts that vary between runs. */
 import { until } from "../../harness/until.ts";
 import { type Answer, type ApiServer, type Resource, SLOW } from "./api_server.ts";
 
@@ -9,7 +9,7 @@ const LARGE_COUNT = 40;
 const LARGE_SIZE = 200_000;
 const WATCH_TIMEOUT_MS = 60_000;
 
-/** Where the widgets of a group are. */
+/** The API path of a group's widgets. */
 export function widgetsPath(group: string): string {
   return `/apis/${group}.example.com/v1/namespaces/default/widgets`;
 }
@@ -58,7 +58,7 @@ export async function tellStory(api: ApiServer, group: string): Promise<string[]
   await ask("POST", "", widget(group, "w00", 0));
   await ask("POST", "", widget(group, "x", "many"));
 
-  // What changes between two pages is not in the later ones.
+  // Changes between two pages must not appear in the later pages.
   let page = await ask("GET", `?limit=${PAGE}`);
   await ask("POST", "", widget(group, "w20-late", 0));
   await ask("DELETE", "/w21");
@@ -86,7 +86,7 @@ export async function tellStory(api: ApiServer, group: string): Promise<string[]
     return Number(cached.metadata!.resourceVersion) >= Number(elsewhere.metadata!.resourceVersion);
   }, "the cache is at the storage's revision");
 
-  // All that has happened since the first, and all that is there. This widget marks the end.
+  // The watches below read all changes since the first revision, and the current state. This widget is the last change.
   await ask("POST", "", widget(group, "z", 0));
   const since = { resourceVersion: first.metadata!.resourceVersion! };
   const initial = { sendInitialEvents: "true", resourceVersionMatch: "NotOlderThan", allowWatchBookmarks: "true" };
@@ -126,15 +126,15 @@ export async function listLarge(...servers: ApiServer[]): Promise<string[]> {
   return told;
 }
 
-/** Begins to read what will have been compacted when the function that it returns goes on. */
+/** Begins to read at a revision. The returned function continues after that revision has been compacted. */
 export async function beginToRead(api: ApiServer, group: string): Promise<() => Promise<string[]>> {
   const path = widgetsPath(group);
   const { body: { metadata } } = await api.call("GET", `${path}?limit=3`);
-  // So that there is something newer than the page.
+  // This creates a revision that is newer than the page.
   await api.call("PATCH", `${path}/w02`, { spec: { count: 22 } });
   const version = metadata!.resourceVersion!;
   return async () => {
-    // The storage has been away meanwhile.
+    // The storage has been down meanwhile.
     await until(
       async () => (await api.call("GET", `${path}?limit=1`)).code === 200,
       "the API server reads again",
@@ -160,7 +160,7 @@ function describe({ code, body }: Answer): string {
     .filter((part) => part !== undefined && part !== "").join(" ");
 }
 
-/** Revisions, tokens and identities are others each time. */
+/** Removes revisions, tokens and IDs, which differ between runs. */
 function withoutNumbers(text: string): string {
   return text.replace(/continue=[\w-]+/, "continue").replace(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, "U")
     .replace(/\b\d+\b/g, "N");

@@ -1,11 +1,11 @@
-/** What the twins hold, and who may see it. */
+/** The data of the twins, and the permissions to read it. */
 import { create } from "@bufbuild/protobuf";
 import { Permission_Type } from "../../../src/gen/authpb/auth_pb.ts";
 import { type RequestOp, RequestOpSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { bytes } from "../../processes/client.ts";
 import type { Draw } from "./draw.ts";
 
-/** Part of every private value and of some private names, and of no generated request. */
+/** This word is part of every private value and of some private names, and of no generated request. */
 export const MARKER = "classified";
 
 /** Below the defaults, so that a request near a limit is cheap. */

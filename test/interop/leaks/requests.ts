@@ -10,7 +10,7 @@ import * as data from "./data.ts";
 import type { Draw } from "./draw.ts";
 
 const DEPTH_MAX = 4;
-/** Per request. More would cost time, and soon only exceed the size limit. */
+/** The limit per request. More items would cost time, and would soon only exceed the size limit. */
 const ITEMS_MAX = 1024;
 const LEASES = [...data.OPEN_LEASES, ...data.OPEN_LEASES, ...data.PRIVATE_LEASES, 1n, 2n, 3n];
 const NAMES = ["root", "tenants", "b", ...Object.keys(data.USERS), ...data.PRIVATE_NAMES];
@@ -32,7 +32,7 @@ const LENGTHS = [Number(data.TENANT_LIMITS.keys), data.LIMITS.txnOperations, dat
 const NUMBERS = [0, ...LENGTHS, 1000, data.LIMITS.requestSize, Number(data.TENANT_LIMITS.bytes), 2 ** 32, 2 ** 53];
 
 export class Requests {
-  /** Of the last write by root. */
+  /** The header of root's last write. */
   header = { clusterId: 0n, revision: 1n };
   readonly #draw: Draw;
   #area: readonly string[] = ALL_KEYS;
@@ -158,7 +158,7 @@ export class Requests {
     return BigInt(draw.chance(0.6) ? draw.below(4) : draw.near(draw.pick(NUMBERS)));
   }
 
-  /** Never one that the twins reach while the call is open. */
+  /** Never returns a revision that the twins reach while the call is open. */
   #revision(): bigint {
     const draw = this.#draw, { revision } = this.header;
     return draw.chance(0.2) ? draw.pick([-1n, 1n, revision + 1000n]) : revision - BigInt(draw.below(30));
@@ -234,7 +234,10 @@ function byFieldCount(fields: readonly DescField[]): DescField[] {
   return fields.flatMap((field) => Array<DescField>(1 + (field.message ? fieldCountOf(field.message) : 0)).fill(field));
 }
 
-/** Every way down to a list of scalars, or to a message without further messages. A message contains itself once at most. */
+/**
+ * Returns every path to a list of scalars, or to a message without nested messages. A message contains itself once at
+ * most.
+ */
 function pathsOf(schema: DescMessage, above: readonly DescMessage[] = []): DescField[][] {
   if (above.filter((outer) => outer === schema).length > 1) return [];
   return schema.fields.flatMap((field) => {
@@ -245,7 +248,7 @@ function pathsOf(schema: DescMessage, above: readonly DescMessage[] = []): DescF
   });
 }
 
-/** Every way down to a boolean field on which no message contains itself. */
+/** Returns every path to a boolean field on which no message contains itself. */
 function optionPathsOf(schema: DescMessage, above: readonly DescMessage[] = []): DescField[][] {
   if (above.includes(schema)) return [];
   return schema.fields.flatMap((field) => {
@@ -269,7 +272,7 @@ function partsOf(message: ReflectMessage): ReflectMessage[] {
   return [message, ...(inner as ReflectMessage[]).flatMap(partsOf)];
 }
 
-/** Those that are not empty, at any depth. */
+/** Returns the lists that are not empty, at any depth. */
 function listsOf(message: ReflectMessage): ReflectList[] {
   return partsOf(message).flatMap((part) =>
     part.fields.flatMap((field) => field.fieldKind === "list" && part.isSet(field) ? [part.get(field)] : [])

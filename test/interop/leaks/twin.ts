@@ -171,7 +171,7 @@ export class Twin {
     const { create, updateChild } = Namespaces.method, name = bytes("tenants");
     const keys = BigInt(50 + this.#draw.below(100));
     await this.asRoot(create, { name: bytes(privateName), prefix: bytes(`${privateName}/`), limits: { keys } });
-    // This tenant is at its limit, which only root may hear of.
+    // This tenant is at its limit, which only root may learn.
     const full = `full/${data.MARKER}/`;
     await this.asRoot(create, { name: bytes(data.MARKER), prefix: bytes(full), limits: { keys: 1n } });
     await this.write([data.put(full, data.MARKER)]);

@@ -51,7 +51,7 @@ func parseCallFlags(name string, arguments []string) callFlags {
 	return f
 }
 
-// putCommand puts, as etcd's benchmark does, but also at a fixed rate, and below a prefix.
+// putCommand puts keys as etcd's benchmark does, and also supports a fixed rate and a prefix.
 func putCommand(arguments []string) (result, error) {
 	f := parseCallFlags("put", arguments)
 	value := string(make([]byte, f.valueSize))
@@ -82,7 +82,7 @@ func listCommand(arguments []string) (result, error) {
 	})
 }
 
-// txnCommand writes a key if its version is not what it never is: a compare and a put in one transaction.
+// txnCommand sends transactions of one compare and one put. The compare always succeeds.
 func txnCommand(arguments []string) (result, error) {
 	f := parseCallFlags("txn", arguments)
 	value := string(make([]byte, f.valueSize))
@@ -155,7 +155,8 @@ func (f callFlags) run(do func(ctx context.Context, client *clientv3.Client, i i
 				}
 				start := time.Now()
 				if f.rate > 0 {
-					// From when it was due: a server that stalls also delays the calls that nobody was free to make.
+					// The latency counts from the planned time, because a stalled server also delays the calls that no worker was free
+					// to make.
 					start = began.Add(time.Duration(i) * time.Second / time.Duration(f.rate))
 					time.Sleep(time.Until(start))
 				}

@@ -8,15 +8,15 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Between two questions, and how long a member that is busy with a snapshot may leave one unanswered.
+// The pause between two requests, and the timeout of each, since a member that installs a snapshot may not respond.
 const (
 	caughtUpInterval = 10 * time.Millisecond
 	caughtUpPatience = 250 * time.Millisecond
 )
 
-// caughtUpCommand waits until the server reads from its own state what another one had reached just before, and tells when
-// that was. A linearizable read would not do: one that begins before the server knows of a leader may wait for its
-// timeout, however soon the server has caught up.
+// caughtUpCommand waits until the server's own state has the revision that another member had just before, and reports
+// the time. A linearizable read would not do: if it begins before the server knows a leader, it may wait for its
+// timeout, however soon the server catches up.
 func caughtUpCommand(arguments []string) (result, error) {
 	flags, endpoint := newFlags("caught-up")
 	other := flags.String("with", "", "host:port of the server to catch up with")

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/net/http2"
 )
 
-// connectionsCommand opens connections with client certificates, one after the other on each of several threads. A connection
-// counts once the server has sent its settings: only then has it looked at the certificate.
+// connectionsCommand opens connections with client certificates, one after the other on each of several threads. A
+// connection counts once the server has sent its settings, because only then has it verified the certificate.
 func connectionsCommand(arguments []string) (result, error) {
 	flags, endpoint := newFlags("connections")
 	total := flags.Int("total", 1000, "connections")

@@ -24,7 +24,7 @@ const (
 	tenantRate    = 5
 	tenantObjects = 20
 	tenantTimeout = 10 * time.Second
-	// As kube-apiserver's, for events.
+	// kube-apiserver reuses a lease for events for this long.
 	leaseReuse = time.Minute
 )
 

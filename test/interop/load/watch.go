@@ -90,7 +90,7 @@ func watchCommand(arguments []string) (result, error) {
 			return result{}, r.err
 		}
 	}
-	fmt.Println("watching") // Whoever measures the server's CPU begins here.
+	fmt.Println("watching") // The benchmark begins to measure the server's CPU time at this line.
 
 	conn, err := dial(*endpoint)
 	if err != nil {

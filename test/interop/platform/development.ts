@@ -55,7 +55,7 @@ export async function useNpm(context: Context): Promise<void> {
     entrypoints: [join(PROJECT_DIRECTORY, "src/package/testing/mod.ts")],
     target: "node",
   });
-  // As the package has it: two levels below the project.
+  // The module is two levels below the project, as in the package.
   const module = join(PROJECT_DIRECTORY, ".cache/testing/mod.js");
   await Bun.write(module, await bundle.text());
   const script = `
@@ -88,7 +88,7 @@ function npmCommand(): [node: string, npm: string] {
   return [node, npm];
 }
 
-/** By listening: under Wine, Bun does not notice that a connection is refused. */
+/** It tests the port by listening, because under Wine, Bun does not notice that a connection is refused. */
 async function portIsFreed(port: number): Promise<void> {
   const listen = () => Bun.listen({ hostname: "127.0.0.1", port, exclusive: true, socket: { data() {} } });
   (await until(listen, `port ${port} is free`, { retriesErrors: true, pollMs: 200 })).stop();

@@ -8,7 +8,7 @@ import { memberFlags, Program } from "../forms.ts";
 
 const SLOW_MS = 300_000;
 const KILL_COUNT = 5, WRITER_COUNT = 3, WRITES_PER_LIFE = 60;
-/** Those of all lives together fill more than one WAL segment. */
+/** The large values of all lives together fill more than one WAL segment. */
 const LARGE_VALUE = btoa("v".repeat(1_000_000)), LARGE_WRITES_PER_LIFE = 14;
 const DATA = "new földer/data", ACKNOWLEDGED = "acknowledged.json";
 

@@ -42,7 +42,7 @@ func listedEntries() (entries []keyValue) {
 	return entries
 }
 
-// newEntry has a value like a configuration file. One repeated byte would make the compression of a list too cheap.
+// newEntry's value resembles a configuration file. One repeated byte would make the compression of a list too cheap.
 func newEntry(prefix string, number int) keyValue {
 	random := rand.New(rand.NewPCG(uint64(number), 0))
 	var value []byte

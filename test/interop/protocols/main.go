@@ -51,10 +51,10 @@ var (
 // measurement has its CPU times in microseconds per call.
 type measurement struct {
 	Throughput float64 `json:"throughput"`
-	// All threads of the servers, and their main threads.
+	// The CPU time of all threads of the servers, and of their main threads.
 	CPU  float64 `json:"cpu,omitempty"`
 	Main float64 `json:"main,omitempty"`
-	// This program.
+	// The CPU time of this program.
 	Generator float64 `json:"generator"`
 }
 

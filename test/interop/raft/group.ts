@@ -6,11 +6,11 @@ import { entriesText, messageText, readyText, type StorageMessage } from "../../
 export interface Delivery {
   readonly to: bigint;
   readonly isDropped: boolean;
-  /** Undefined: any. */
+  /** If this is undefined, messages of any type match. */
   readonly type?: MessageType;
 }
 
-/** A script's members and the messages between them; says what it does on `output`. */
+/** A script's members and the messages between them. It writes a trace to `output`. */
 export class Group {
   readonly output = new Output();
   readonly members: GroupMember[] = [];
@@ -83,7 +83,7 @@ export class Group {
     member.raft.replicate();
   }
 
-  /** Lets the members do all there is to do, in rounds, until there is nothing left. */
+  /** Processes the members' pending work in rounds, until none is left. */
   stabilize(members: readonly GroupMember[]): void {
     while (this.#round(members));
   }
@@ -94,7 +94,7 @@ export class Group {
     else this.output.write(`log is empty: first index=${offset + 1}, last index=${lastIndex}`);
   }
 
-  /** One round of everything: true if something was done. */
+  /** Processes one round of all pending work, and returns whether there was any. */
   #round(members: readonly GroupMember[]): boolean {
     const phases: [what: string, hasWork: (member: GroupMember) => boolean, work: (member: GroupMember) => void][] = [
       ["handling Ready", ({ raft }) => raft.hasReady, (member) => this.processReady(member)],
@@ -145,13 +145,13 @@ export class Group {
   }
 }
 
-/** A script can drop what is on its way between members, not what a member tells itself. */
+/** A script can drop messages between members, but not a member's messages to itself. */
 function isMeant(message: Message, { to, isDropped, type }: Delivery): boolean {
   if (message.to !== to || (type !== undefined && message.type !== type)) return false;
   return !isDropped || (message.from !== to && message.from < APPEND_THREAD - 1n);
 }
 
-/** etcd's raft's words. */
+/** Returns the text that etcd's Raft library prints for this outcome. */
 export function outcomeText(outcome: Exclude<StepOutcome, "accepted">): string {
   switch (outcome) {
     case "proposal dropped":

@@ -18,7 +18,7 @@ import { type StorageMessage } from "../../cluster/raft/text/messages.ts";
 
 export interface GroupMemberOptions {
   readonly raft: Omit<RaftOptions, "log" | "hardState" | "applied" | "random" | "electionTicks">;
-  /** What its log begins behind; index 0: nothing. */
+  /** The snapshot that precedes the member's log. Index 0 means that there is none. */
   readonly snapshot: Snapshot;
   /** Appending and applying are steps of their own, instead of being done with each Ready. */
   readonly isAsync: boolean;
@@ -57,12 +57,12 @@ export class GroupMember {
     this.raft.offerSnapshot(snapshot);
   }
 
-  /** The state machine's newest state: all that a snapshot of it shows is how far it is. */
+  /** A snapshot of the state machine's newest state. Only its position in the log matters. */
   get snapshot(): Snapshot {
     return this.#snapshot;
   }
 
-  /** What leaves with a Ready, local messages included. */
+  /** The messages that a Ready sends, including local ones. */
   outgoing(ready: Ready): Message[] {
     if (!this.isAsync) return [...ready.messages, ...ready.appendResponses.filter(({ to }) => to !== this.id)];
     return [...ready.messages, ...this.#appendMessages(ready), ...this.#applyMessages(ready)];
@@ -74,7 +74,7 @@ export class GroupMember {
     this.apply(ready.committedEntries);
   }
 
-  /** After `carryOut`, once the messages are sent: everything is durable and applied. */
+  /** Call it after `carryOut`, once the messages are sent. It reports that everything is durable and applied. */
   advance(ready: Ready): void {
     for (const message of ready.appendResponses) if (message.to === this.id) this.raft.step(message);
     const last = ready.committedEntries.at(-1);

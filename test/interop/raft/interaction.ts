@@ -48,7 +48,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   "propose-conf-change": proposeConfChange,
   "raft-log": (group, directive) => group.printLog(firstMember(group, directive)),
   "raft-state": printStates,
-  // Not among etcd's commands: our own stories use it.
+  // etcd has no such command. Only Keelson's own scripts use it.
   "read-index": readIndex,
   "report-unreachable": reportUnreachable,
   "send-snapshot": sendSnapshot,
@@ -210,7 +210,7 @@ function transferLeadership(group: Group, directive: Directive): void {
   group.member(BigInt(values.get("from")![0])).raft.transferLeader(BigInt(values.get("to")![0]));
 }
 
-/** Does it for every member named; for several, each under a line of its own. */
+/** Runs the action for every named member. If there are several, each member's output gets its own heading. */
 function forEach(group: Group, directive: Directive, what: string, action: (member: GroupMember) => void): void {
   const members = positional(directive).map((id) => group.member(BigInt(id)));
   if (members.length === 1) return action(members[0]);

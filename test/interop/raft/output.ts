@@ -1,4 +1,4 @@
-/** What a directive prints; nothing while the level of the log is "none", except errors. */
+/** Collects the output of a directive. At the log level "none", it keeps only errors. */
 export class Output {
   isQuiet = false;
   #text = "";
@@ -11,7 +11,7 @@ export class Output {
     if (!this.isQuiet) this.#text += text;
   }
 
-  /** Returns what was written, and begins anew. */
+  /** Returns what was written, and clears it. */
   take(): string {
     const text = this.#text;
     this.#text = "";

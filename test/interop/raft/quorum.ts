@@ -20,7 +20,7 @@ interface Case {
   readonly words: string[];
 }
 
-/** Answers one directive; they do not depend on each other. */
+/** Runs one directive. The directives do not depend on each other. */
 export function runQuorumDirective(directive: Directive): string {
   const given = readCase(directive);
   if (given.words.length !== given.ids.length) {
@@ -63,7 +63,7 @@ function committed({ ids, quorum, isJoint, words }: Case): string {
   else {
     expectSame(jointCommittedIndex({ incoming, outgoing: [] }, indexes), "via zero-joint quorum");
     expectSame(jointCommittedIndex({ incoming, outgoing: incoming }, indexes), "via self-joint quorum");
-    // What lies below the committed index may fall further without changing it.
+    // Lowering a voter's index that is already below the committed index must not change the result.
     for (const slot of incoming) {
       if (indexes[slot] === 0 || indexes[slot] >= index) continue;
       for (const lowered of [indexes[slot] - 1, 0]) {

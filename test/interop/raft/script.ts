@@ -15,14 +15,14 @@ export interface Argument {
 }
 
 export interface Directive {
-  /** File and line, for people. */
+  /** The file and line, for error messages. */
   readonly place: string;
   readonly command: string;
   readonly args: readonly Argument[];
   /** The lines between the directive and `----`. */
   readonly input: string;
   readonly expected: string;
-  /** Where that is: from this line on, up to another. Both counted from 0. */
+  /** The expected output is in the lines [expectedFrom, expectedTo), counted from 0. */
   readonly expectedFrom: number;
   readonly expectedTo: number;
 }
@@ -37,7 +37,9 @@ export async function raftModuleDirectory(): Promise<string> {
   return await find();
 }
 
-/** The scripts of one folder of the module, of which there must be `count`: a folder that lost some proves nothing. */
+/**
+ * Returns the scripts of one folder of the module. There must be `count` of them, so that missing scripts are noticed.
+ */
 export function scriptPaths(moduleDirectory: string, folder: string, count: number): string[] {
   const directory = join(moduleDirectory, folder);
   const names = readdirSync(directory).filter((name) => name.endsWith(".txt")).sort();
@@ -58,12 +60,12 @@ export function runScript(path: string, run: (directive: Directive) => string): 
   return directives.length;
 }
 
-/** Thrown for what a runner does not know: never passed over. */
+/** The error for anything that a runner does not know, so that nothing is skipped silently. */
 export function unknown(what: string, directive: Directive): Error {
   return new Error(`${directive.place}: unknown ${what} in "${directive.command}"`);
 }
 
-/** What counts of an output: not the log lines, which are worded as each implementation likes. */
+/** Removes the log lines from an output, because each implementation words them differently. */
 function comparable(output: string): string {
   const kept = output.split("\n").filter((line) => !/^\s*(?:DEBUG|INFO|WARN|ERROR)\b/.test(line));
   if (kept.at(-1) === "") kept.pop();
@@ -106,7 +108,7 @@ export function parseScript(text: string, name: string): Directive[] {
   return directives;
 }
 
-/** Up to an empty line; between two doubled separators, output that contains empty lines itself. */
+/** The expected output ends at an empty line. Between two doubled separators, it may contain empty lines. */
 function readExpected(lines: readonly string[], start: number): { expected: string; end: number; next: number } {
   if (lines[start] !== "----") {
     let end = start;

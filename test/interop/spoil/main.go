@@ -1,4 +1,4 @@
-// Spoil changes the newest value in the database of a member that is not running, as a disk would that lies.
+// Spoil changes the newest value in the database of a stopped member, as silent disk corruption would.
 //
 //	spoil DATABASE
 package main

@@ -26,7 +26,7 @@ import (
 
 const timeout = 30 * time.Second
 
-// root is the name of the administrator, of its role, and its password.
+// root is the administrator's name, role and password.
 const root = "root"
 
 func main() {
@@ -61,14 +61,14 @@ func main() {
 	}
 }
 
-// newClient logs in where the server has access control enabled.
+// newClient logs in if the server has authentication enabled.
 func newClient(ctx context.Context, endpoint string) (*clientv3.Client, error) {
 	config := clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: 10 * time.Second, Logger: zap.NewNop()}
 	client, err := clientv3.New(config)
 	if err != nil {
 		return nil, err
 	}
-	// etcd 3.5 does not even tell this to somebody who has not logged in.
+	// etcd 3.5 refuses even this request from an unauthenticated client.
 	status, err := client.AuthStatus(ctx)
 	if !errors.Is(err, rpctypes.ErrUserEmpty) && (err != nil || !status.Enabled) {
 		return client, err
@@ -108,7 +108,7 @@ func (p *populator) key() string {
 }
 
 func (p *populator) value() string {
-	// Some cross the size of a page.
+	// Some values exceed the size of a page.
 	if p.random.IntN(25) == 0 {
 		return strings.Repeat("v", p.random.IntN(20_000))
 	}
@@ -146,7 +146,7 @@ func (p *populator) step(ctx context.Context) error {
 	default:
 		var head *clientv3.GetResponse
 		if head, err = p.client.Get(ctx, "none"); err == nil {
-			// After a compaction at 0, etcd 3.5 answers every HashKV of the newest revision with the hash of nothing.
+			// After a compaction at 0, etcd 3.5 responds to every HashKV of the newest revision with the hash of an empty store.
 			_, err = p.client.Compact(ctx, max(1, head.Header.Revision-int64(p.random.IntN(30))))
 			if err == rpctypes.ErrCompacted {
 				err = nil
@@ -156,7 +156,7 @@ func (p *populator) step(ctx context.Context) error {
 	return err
 }
 
-// users leaves access control on.
+// users leaves authentication enabled.
 func (p *populator) users(ctx context.Context) error {
 	for i := range 5 {
 		role := fmt.Sprintf("role-%d-%d", p.seed, i)
@@ -180,7 +180,7 @@ func (p *populator) users(ctx context.Context) error {
 	if _, err := p.client.RoleDelete(ctx, fmt.Sprintf("role-%d-0", p.seed)); err != nil {
 		return err
 	}
-	// Those who come later find them there.
+	// The user already exists if an earlier run has added it.
 	_, _ = p.client.UserAdd(ctx, root, root)
 	if _, err := p.client.UserGrantRole(ctx, root, root); err != nil {
 		return err
@@ -309,7 +309,7 @@ func recordEvents(ctx context.Context, client *clientv3.Client, head int64) erro
 	}
 }
 
-// recordEventsFrom returns the revision to begin at when what it was asked for is compacted.
+// recordEventsFrom returns the revision to begin at if the requested one is compacted.
 func recordEventsFrom(ctx context.Context, client *clientv3.Client, from, head int64) (int64, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

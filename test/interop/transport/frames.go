@@ -79,7 +79,7 @@ func zipped(data []byte) []byte {
 }
 
 func frameCases() []testCase {
-	// A range of a key that does not exist is answered the same whatever the store holds.
+	// A range of a missing key gets the same response whatever the store holds.
 	request := []byte{0x0a, 0x06, 'a', 'b', 's', 'e', 'n', 't'}
 	proper := message(0, request)
 	list := []struct {
@@ -192,7 +192,7 @@ func frameCases() []testCase {
 	return cases
 }
 
-// run carries out the exchange and tells all that a client could tell apart.
+// run executes the exchange, and returns everything that a client could observe.
 func (x exchange) run(endpoint string) (string, error) {
 	conn, err := net.Dial("tcp", endpoint)
 	if err != nil {
@@ -208,7 +208,7 @@ func (x exchange) run(endpoint string) (string, error) {
 	if err := framer.WriteSettings(); err != nil {
 		return "", err
 	}
-	// The server's answers are read while the request is written, as it may give up half-way.
+	// The responses are read while the request is written, because the server may refuse it halfway.
 	result := make(chan string, 1)
 	go func() { result <- listen(conn) }()
 	_ = x.write(framer)
@@ -270,7 +270,8 @@ func encode(headers []header) []byte {
 
 // listen reads until stream 1 ends, the connection goes away or nothing more comes.
 func listen(conn net.Conn) string {
-	framer := http2.NewFramer(conn, conn) // Not the writer's, whose buffer is in use meanwhile.
+	// The reader needs its own framer, because the writer's buffer is in use meanwhile.
+	framer := http2.NewFramer(conn, conn)
 	framer.AllowIllegalReads = true
 	framer.SetMaxReadFrameSize(1 << 20)
 	var parts []string

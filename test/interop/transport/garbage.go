@@ -127,8 +127,7 @@ func prefixed(tag byte, data []byte) []byte {
 	return append(out, data...)
 }
 
-// rawCall makes a call with the given bytes as its request and tells its status; of an answer, only that there was one,
-// except that RPCs without state answer the same bytes.
+// rawCall sends the given bytes as a request, and returns the call's status and its number of response messages.
 func rawCall(endpoint, path string, data []byte, streaming bool) string {
 	conn, err := grpc.NewClient(endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.ForceCodecV2(rawCodec{})))
 	if err != nil {

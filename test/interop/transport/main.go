@@ -70,7 +70,7 @@ func main() {
 	}
 }
 
-// testCase describes one exchange; run returns everything about the answer that must be the same, as text.
+// testCase describes one exchange; run returns everything about the response that must be the same, as text.
 type testCase struct {
 	name string
 	run  func(endpoint string) string

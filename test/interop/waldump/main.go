@@ -1,6 +1,6 @@
-// Waldump reads a data directory's log with etcd's own WAL package, which checks every record's CRC, and prints each entry
-// as a line of text, without what differs between two servers that were told the same: request ids, member ids, times.
-// With -unique it prints no entries, and fails if two committed entries hold the same request.
+// Waldump reads a data directory's log with etcd's own WAL package, which checks every record's CRC, and prints each
+// entry as a line of text, without what differs between two servers after the same requests: request ids, member ids,
+// times. With -unique it prints no entries, and fails if two committed entries hold the same request.
 package main
 
 import (

@@ -81,7 +81,7 @@ const UNARY: Record<string, Check> = {
   },
 };
 
-/** Only where a client can stream to the server: gRPC over HTTP/2. */
+/** These checks need client streaming, so they run only with gRPC over HTTP/2. */
 const BIDIRECTIONAL: Record<string, Check> = {
   "a watch": async (transport, prefix) => {
     const kv = createClient(KV, transport);
@@ -112,7 +112,7 @@ const BIDIRECTIONAL: Record<string, Check> = {
   },
 };
 
-/** keelson.v1, for clients that cannot. */
+/** These checks use keelson.v1, which serves clients that cannot stream requests. */
 const KEELSON: Record<string, Check> = {
   "keelson.v1: a watch": async (transport, prefix) => {
     const kv = createClient(KV, transport);

@@ -21,7 +21,7 @@ async function rateDuring(durationMs) {
 }
 
 await (Etcd3 ? client.put(KEY).value(VALUE) : client.put(KEY, VALUE));
-// For the compilers of both processes.
+// A warm-up for the JIT compilers of both processes.
 await rateDuring(2000 * seconds);
 console.log(`${await rateDuring(1000 * seconds)}`);
 await client.close();
