@@ -34,7 +34,7 @@ export interface RunOptions {
   readonly listSeconds?: number;
   /** The revision of the first compaction. Default: the one at the start. */
   readonly compactTo?: number;
-  /** Updates pods in a closed loop with so many writers, instead of at the profile's rate. */
+  /** This many writers update pods in a closed loop, instead of at the profile's rate. */
   readonly writers?: number;
   /** Each has a client and a watch per resource type. Default: 3. */
   readonly apiServers?: number;
@@ -61,9 +61,9 @@ export interface RunResult {
   readonly compactions: Latencies;
   readonly relists: number;
   readonly retries: number;
-  /** Of all servers together, while the load ran. */
+  /** The CPU time of all servers together, while the load ran. */
   readonly cpuSeconds: number;
-  /** The most that one server had. */
+  /** The highest anonymous memory of any one server. */
   readonly anonymousMegabytes: number;
 }
 
@@ -90,12 +90,12 @@ export async function fill(store: Store, profile: Profile): Promise<void> {
   await write("fill", store, profile, profile.pods * profile.podSize, []);
 }
 
-/** Writes the history that so many seconds of the profile leave, as fast as possible. Returns the last revision. */
+/** Writes the history that this many seconds of the profile leave, as fast as possible. Returns the last revision. */
 export function age(store: Store, profile: Profile, seconds: number): Promise<number> {
   return write("age", store, profile, seconds * profile.podRate * profile.podSize, [`--duration=${seconds}s`]);
 }
 
-/** Throws unless the disk has space for the profile's pods and so many seconds of their history. */
+/** Throws unless the disk has space for the profile's pods and this many seconds of their history. */
 export function requireSpace({ servers }: Store, { pods, podRate, podSize }: Profile, historySeconds: number): void {
   const needed = (pods + podRate * historySeconds) * podSize * servers.length * DISK_FACTOR;
   const { bavail, bsize } = statfsSync(servers[0]!.dataDirectory);

@@ -7,9 +7,12 @@ import type { Member, MemberPlan } from "../interop/cluster/member.ts";
 import { etcdCommand } from "../interop/process.ts";
 import type { ClusterGroup } from "./definitions.ts";
 
-/** A member that joins is ready when it has received the whole state; a slow machine takes its time with a million keys. */
+/**
+ * A joining member is ready when it has received the whole state. With a million keys, that takes long on a slow
+ * machine.
+ */
 const READY_TIMEOUT_MS = 300_000;
-/** etcd waits for the open streams of each client port in turn before it exits. */
+/** etcd waits for the open streams of each client port one after the other before it exits. */
 const STOP_TIMEOUT_MS = 60_000;
 
 interface Placement extends Partial<ClusterGroup>, Pick<ClusterOptions, "filePrefix"> {

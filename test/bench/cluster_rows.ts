@@ -74,7 +74,7 @@ const ONE_CLIENT = ["--clients", "1", "--conns", "1"];
 const KEY_SIZE = 8;
 const VALUE_SIZE = 256;
 const KEY_SPACE = 100_000;
-/** Long enough for what a load has left behind to be collected or flushed. */
+/** This is long enough for the garbage collection and the flushes that follow a load. */
 const SETTLE_MS = 3_000;
 const PUT_SHAPE = [
   ...["put", "--key-size", String(KEY_SIZE)],
@@ -158,7 +158,9 @@ async function rangeOfOneKey(leader: Member): Promise<string[]> {
   return [...CLIENTS, "range", "0".repeat(KEY_SIZE), "--consistency", "l"];
 }
 
-/** As a server counts them, where it does: what its messages hold, without what HTTP adds. */
+/**
+ * The bytes of peer messages as the servers count them, without HTTP's overhead. Undefined if they do not count them.
+ */
 async function sentBytes(cluster: Cluster): Promise<number | undefined> {
   let sum: number | undefined;
   for (const member of cluster.members) {

@@ -17,7 +17,7 @@ import { benchmark } from "./measure.ts";
 
 const RECORDER = join(import.meta.dirname, "../../.cache/recorder/keelson");
 const ORIGIN = "https://app.example";
-/** So many puts cause a checkpoint. */
+/** This many puts cause a checkpoint. */
 const CALL_COUNT = 20_000;
 
 mkdirSync(join(RECORDER, ".."), { recursive: true });

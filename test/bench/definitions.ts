@@ -1,4 +1,4 @@
-/** What a row of the table is, how much of everything is measured, and the bars that several rows share. */
+/** The types of the benchmark's rows, the sizes of its loads, and the goals that several rows share. */
 import type { Cluster } from "../interop/cluster/cluster.ts";
 import type { Host } from "../interop/cluster/host.ts";
 import type { Machines } from "../interop/cluster/machines.ts";
@@ -7,10 +7,12 @@ import type { Program } from "../interop/tools.ts";
 import type { Requirement } from "../runner/mod.ts";
 import type { Figures } from "./measure.ts";
 
-/** How much of everything. */
+/** The sizes and durations of all loads. */
 export interface Scale {
   readonly rounds: number;
-  /** Puts before the first measured one: neither a garbage collector nor a JIT has settled in a server just started. */
+  /**
+   * The puts before the first measured one. They let the garbage collector and the JIT compiler of a new server settle.
+   */
   readonly warmUpTotal: number;
   readonly putTotal: number;
   readonly singleTotal: number;
@@ -41,7 +43,7 @@ export interface Scale {
   readonly threadSeconds: number;
   /** Seconds of each measurement in the rows protocols-* and client-gets. Their warm-ups are proportional to it. */
   readonly protocolSeconds: number;
-  /** Tenants of the row fleet-tenants, which adds more for so many seconds. */
+  /** Tenants of the row fleet-tenants, and the seconds for which it adds more. */
   readonly tenants: number;
   readonly addingSeconds: number;
   /** Logins of the rows tokens-*. */
@@ -50,7 +52,7 @@ export interface Scale {
   readonly observers: number;
   /** Connections of the rows browsers-*. */
   readonly browsers: number;
-  /** Those of the rows pages-*. */
+  /** Pages of the rows pages-*. */
   readonly pages: number;
   /** The size of the file that etcd leaves for a first start. */
   readonly takeoverMegabytes: number;
@@ -126,7 +128,7 @@ export const SMOKE: Scale = {
   bulkPauseMs: 0,
 };
 
-/** A figure is compared as subject / etcd ("ratio"), or held to a bound of its own ("value"). */
+/** A measurement is compared as subject / etcd ("ratio"), or with a fixed limit ("value"). */
 export interface Bar {
   readonly kind: "ratio" | "value";
   readonly least?: number;
@@ -140,7 +142,7 @@ export interface FigureDefinition {
   readonly unit: string;
   readonly digits: number;
   readonly bar?: Bar;
-  /** The worst of what was measured stands for all of it, not the median. */
+  /** The worst round counts, instead of the median. */
   readonly isWorst?: boolean;
 }
 
@@ -175,15 +177,15 @@ export const cpu = (bar?: Bar): FigureDefinition => ({
   ...(bar && { bar }),
 });
 
-/** The inverse is what one member can serve, however many processors there are. */
+/** The inverse of this time is the most that one member can serve, however many cores it has. */
 export const mainThread: FigureDefinition = { title: "its main thread per request", unit: "us", digits: 1 };
 
-/** Rows that share a server: each round of a group starts one afresh, runs its rows in order and stops it. */
+/** Rows that share a server. Each round of a group starts a new server, runs its rows in order and stops it. */
 export interface Group {
   readonly rows: string[];
   /** Groups that fill a large store run once, unless `--rounds` is given. */
   readonly once: boolean;
-  /** etcd has nothing to compare with. */
+  /** etcd has no equivalent of these rows. */
   readonly isOursAlone?: true;
   /** Go programs besides those that all groups have. */
   readonly needs?: readonly Program[];
@@ -204,7 +206,7 @@ export interface Group {
   ): Promise<Record<string, Figures>>;
 }
 
-/** Rows that share a cluster of three: as above. */
+/** Like `Group`, for rows that share a cluster of three members. */
 export interface ClusterGroup {
   readonly rows: string[];
   /** Peers use mTLS, and so do clients: with gRPC at `secureUrl`, and with HTTP at `secureHttpEndpoint`. */

@@ -1,9 +1,9 @@
 /**
- * The core thread's own processor time with two front threads: its inverse is what a member can serve on a large machine.
+ * The core thread's own CPU time with two front threads. Its inverse is what a member can serve on a large machine.
  * etcd has no such thread, so these rows have Keelson alone, with and without fronts.
  *
- * With values of 256 bytes and 512 calls in flight, or 1,000 watchers, on two shared AMD EPYC cores. The ceiling is the
- * ratio of the two times. These few, busy connections gain least; thread_rows.ts has many.
+ * The table was measured with values of 256 bytes and 512 calls in flight, or 1,000 watchers, on two shared AMD EPYC
+ * cores. The ceiling is the ratio of the two times. These few, busy connections gain least; thread_rows.ts has many.
  *
  *     request        light-*    fronts-*   share of the process   ceiling
  *     get            2.5 µs     1.8 µs     52%                    1.4
@@ -30,7 +30,7 @@ import { callLightly, type LightTarget, watchLightly } from "./light_client.ts";
 import { benchmark, type Figures, withCpu } from "./measure.ts";
 
 const WATCHERS = 1000;
-/** The most of the core thread for one of each, in microseconds. */
+/** The goal for the core thread's CPU time per operation, in microseconds. */
 const WORKS = { "get": 2.5, "get-tls": 2.5, "put": 6.5, "put-tls": 6.5, "event": 0.3 };
 
 const percent = (title: string): FigureDefinition => ({ title, unit: "%", digits: 0 });
@@ -87,7 +87,7 @@ function group(prefix: string, frontCount: number): Group {
         ]] as const
       ) {
         const calls = (target: LightTarget) => measured(server, total, () => callLightly(target, method, total));
-        // Until the compilers have done their work.
+        // A warm-up for the JIT compilers.
         await calls(plain);
         await add(work, () => calls(plain));
         await add(`${work}-tls`, () => calls(secure));
@@ -116,8 +116,8 @@ async function measured(server: Server, count: number, load: () => Promise<void>
 }
 
 /**
- * Runs a load twice. The first time predicts what two processors serve if one has the core thread and one all the rest: the
- * busier of them is the limit. The second time the threads are pinned so.
+ * Runs a load twice. The first run predicts the throughput of two cores, if one runs the core thread and the other
+ * everything else: the busier core is the limit. The second run pins the threads in that way.
  */
 async function pinned({ pid }: Server, load: () => Promise<Figures>): Promise<Figures> {
   const free = await load();

@@ -13,7 +13,7 @@ export const HTTP_KEYS_ROWS: Row[] = [{
 }];
 
 const CLIENTS = 20;
-/** Of measurements, in alternating order, after one that is not counted. */
+/** The number of pairs of measurements. Their order alternates, and they follow one pair that is not counted. */
 const PAIRS = 4;
 const VALUE = "v".repeat(256);
 

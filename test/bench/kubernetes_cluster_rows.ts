@@ -92,7 +92,7 @@ function writesOf({ writes }: RunResult): Figures {
 }
 
 const WRITE_P99_MS_MAX = 100;
-/** The search doubles or halves the rate at most so often, and then bisects to within a tenth. */
+/** The search doubles or halves the rate at most this many times, and then bisects to within a tenth. */
 const RATE_DOUBLINGS_MAX = 6;
 const RATE_BISECTIONS = 3;
 /** An attempt far above what the machine can serve takes minutes to drain, so the search begins low. */
@@ -197,7 +197,7 @@ function snapshotsSent(leader: Member): Promise<number> {
 
 const METRICS_TIMEOUT_MS = 60_000;
 
-/** Over all labels of the metrics whose names match a regular expression. */
+/** Sums the series, with all labels, of the metrics whose names match a regular expression. */
 async function metricSum(server: Member, name: string): Promise<number> {
   const response = await fetch(`${server.url}/metrics`, { signal: AbortSignal.timeout(METRICS_TIMEOUT_MS) });
   const samples = (await response.text()).matchAll(new RegExp(`^${name}(?:\\{[^}]*\\})? (\\S+)$`, "gm"));

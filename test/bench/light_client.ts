@@ -1,6 +1,6 @@
 /**
- * A client that costs far less than the server: it sends frames that were made once, and counts the messages that come back.
- * Go's clients take five times the server's processor time, so on a small machine they never get it to its limit.
+ * A client that costs far less than the server: it sends prepared frames, and counts the messages that come back. Go's
+ * clients take five times the server's CPU time, so on a small machine they never saturate it.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../src/base/bytes.ts";
@@ -26,7 +26,7 @@ const CALLS = 64;
 const WATCHED_PUTS = 4;
 const KEYS = 10_000;
 const VALUE = new Uint8Array(256);
-/** No run gets so many bytes on one connection, so the windows are opened once. */
+/** No run receives this many bytes on one connection, so the windows are opened only once. */
 const WINDOW_MAX = 0x7fff_ffff;
 /** HPACK: a field that enters the table, and the newest entry of the table. */
 const INDEXING = 0x40, NEWEST_ENTRY = 0x80 | 62;
@@ -91,7 +91,7 @@ export async function callLightly(
   }));
 }
 
-/** Creates so many watchers of one key. The result puts that key so often. */
+/** Creates watchers of one key. The returned function puts that key a given number of times. */
 export async function watchLightly(
   target: LightTarget,
   watcherCount: number,
@@ -133,7 +133,7 @@ class LightConnection implements ByteStreamListener {
   readonly #block: Uint8Array;
   #nextId = 1;
   #rest = EMPTY_BYTES;
-  /** Of the message that is coming: bytes of its prefix that were read, and bytes of it that are left. */
+  /** The number of prefix bytes of the current message that were read, and the number of its bytes that remain. */
   #prefixSize = 0;
   #leftSize = 0;
   #messageCount = 0;
@@ -187,7 +187,7 @@ class LightConnection implements ByteStreamListener {
     });
   }
 
-  /** Opens one stream, and sends a request so often. */
+  /** Opens one stream, and sends the request `count` times. */
   stream(request: Uint8Array, count: number): void {
     const headers = frame(FrameType.HEADERS, Flag.END_HEADERS, 1, this.#firstBlock);
     this.#write(concatBytes([headers, ...new Array(count).fill(dataFrame(request, 0))]));

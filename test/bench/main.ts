@@ -132,7 +132,7 @@ function finish(subject: string): void {
   if (flags.smoke) console.log("a smoke run is too short to be quoted, and its store too small for the bars on pages");
 }
 
-/** Results mean nothing without it. */
+/** Describes the machine, without which the results cannot be interpreted. */
 function machine() {
   const processors = cpus();
   return { processor: processors[0]?.model, count: processors.length, memory: totalmem(), kernel: release() };
@@ -162,7 +162,7 @@ async function runGroup(group: Group | ClusterGroup, assignment: Assignment): Pr
   if (failures.length > 0) throw new Error(failures.join("\n"));
 }
 
-/** On a server, or a cluster, that has just been started with an empty directory. */
+/** Runs the group on a new server or cluster with empty directories. */
 async function runAfresh(
   kind: ServerKind,
   group: Group | ClusterGroup,

@@ -1,4 +1,4 @@
-/** What is read of a server process and of the load generators' output. */
+/** Reads measurements from a server process and from the output of the load generators. */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { delay } from "../harness/until.ts";
@@ -7,12 +7,12 @@ import type { Server } from "../interop/process.ts";
 import { programPath } from "../interop/tools.ts";
 import { execute, executeOrThrow } from "../processes/execute.ts";
 
-/** A measured figure has a name within its row: "throughput", "p99", ... Units are in the row's definition. */
+/** Measurements by their names within a row, such as "throughput" or "p99". The row's definition has their units. */
 export type Figures = Record<string, number>;
 
 const TICKS_PER_SECOND = Number(execFileSync("getconf", ["CLK_TCK"], { encoding: "utf8" }));
 
-/** The processor time a process has used so far, in microseconds, all its threads together. */
+/** The CPU time that all threads of a process have used so far, in microseconds. */
 export function cpuMicroseconds(pid: number): number {
   const text = readFileSync(`/proc/${pid}/stat`, "utf8");
   // The name, in parentheses, may itself hold spaces; utime and stime are the 14th and 15th fields of the line.
@@ -20,12 +20,12 @@ export function cpuMicroseconds(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND * 1e6;
 }
 
-/** The same of the first thread alone, for a program that does its work there: what it takes bounds how many requests it serves. */
+/** The CPU time of the first thread. If a program does its work there, this time limits its throughput. */
 export function mainThreadMicroseconds(pid: number): number {
   return Number(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8").split(" ", 1)[0]) / 1000;
 }
 
-/** Of the threads that still run, and whose names begin with `prefix`. It is far more exact than clock ticks. */
+/** The CPU time of the running threads whose names begin with `prefix`. It is far more exact than clock ticks. */
 export function threadMicroseconds(pid: number, prefix = ""): number {
   const of = (thread: string) => {
     const read = (file: string) => readFileSync(`/proc/${pid}/task/${thread}/${file}`, "utf8");
@@ -48,7 +48,7 @@ export async function perSecond(read: () => number | Promise<number>, work: () =
 
 export interface Memory {
   readonly rssMegabytes: number;
-  /** Without mapped files, which the kernel can take back. */
+  /** The resident memory without mapped files, which the kernel can reclaim. */
   readonly anonymousMegabytes: number;
   /** The most that was ever resident. */
   readonly peakMegabytes: number;
@@ -60,7 +60,7 @@ export function memory(pid: number): Memory {
   return { rssMegabytes: field("VmRSS"), anonymousMegabytes: field("RssAnon"), peakMegabytes: field("VmHWM") };
 }
 
-/** Long enough for what a load has left behind to be collected or flushed. */
+/** This is long enough for the garbage collection and the flushes that follow a load. */
 const SETTLE_MS = 3_000;
 
 /** What is resident when a load is over. */
@@ -71,8 +71,7 @@ export async function settledMemory(server: Server): Promise<Figures> {
 }
 
 /**
- * Runs a load with the processor time of all servers measured around it, divided by the number of requests; `main` is that
- * of our main threads.
+ * Runs a load, and measures the CPU time of all servers per request. `main` is the CPU time of Keelson's main threads.
  */
 export async function withCpu(
   servers: Server | readonly (Server | Member)[],
@@ -90,7 +89,7 @@ export async function withCpu(
 
 /** What a load is sent to. */
 export interface Target {
-  /** host:port, or several, parted by commas. */
+  /** One host:port, or several separated by commas. */
   readonly endpoint: string;
 }
 

@@ -68,7 +68,7 @@ export const MEMBER_ROWS: Row[] = [
 
 const CLIENTS = ["--clients", "100", "--conns", "10"];
 const VALUE_SIZE = 256;
-/** As many keys as the store may hold, not the tool's default of one. */
+/** The number of distinct keys. The tool's default is a single key. */
 const KEY_SPACE = 100_000;
 
 export const MEMBER_GROUPS: Group[] = [
@@ -95,7 +95,7 @@ export const MEMBER_GROUPS: Group[] = [
         figures["put-one"] = await withCpu(server, scale.singleTotal, () => benchmark(server, single));
       }
       if (wanted("range")) {
-        // The tool's keys are random bytes; a key of our own certainly exists.
+        // The tool's keys are random bytes, so this writes a key with a known name.
         await load(server, "put", [
           "--clients",
           "1",

@@ -14,7 +14,7 @@ import { programOptions } from "../runner/mod.ts";
 const READY = "notifying init daemon";
 /** Starts of each program in a round, of which the mean counts. */
 const START_COUNT = 2;
-/** The data: so many transactions of 100 puts, with values of 1,000 bytes. */
+/** The data is this many transactions of 100 puts, with values of 1,000 bytes. */
 const TRANSACTION_COUNT = 30;
 
 const TITLES = {

@@ -26,9 +26,9 @@ export const TAKEOVER_ROWS: Row[] = [
 
 const VALUE_SIZES = [300, 500, 1500, 3000, 4000, 6000, 9000];
 const PUTS_PER_TXN = 50;
-/** Bytes of the aged file for each key, about. */
+/** The approximate size of the aged file per key, in bytes. */
 const FILE_SIZE_PER_KEY = 7700;
-/** After the load, the keys get twice as many updates as they are, with this many compactions. */
+/** After the load there are twice as many updates as keys, with this many compactions. */
 const COMPACTION_COUNT = 6;
 const MEMORY_LIMIT_MIN = 256 << 20;
 const FLAGS = ["--quota-backend-bytes", String(8 * 2 ** 30)];

@@ -12,7 +12,7 @@ import { check, type Context } from "./context.ts";
 export interface Lap {
   /** The latency of each put and read. */
   readonly callsMs: number[];
-  /** The first one. */
+  /** The first failure. */
   failure?: string;
 }
 

@@ -1,4 +1,4 @@
-/** What such clients send to the doors that are not native gRPC: HTTP/1.1, the JSON gateway, Connect, WebSockets. */
+/** What hostile clients send in the protocols other than gRPC: HTTP/1.1, the JSON gateway, Connect and WebSockets. */
 import type { Socket } from "node:net";
 import { concatBytes } from "../../src/base/bytes.ts";
 import { delay } from "../harness/until.ts";
@@ -18,14 +18,14 @@ function webSocketFrame(opcode: number, payload: string): Uint8Array {
   return concatBytes([Uint8Array.of(0x80 | opcode, 0x80 | payload.length, 0, 0, 0, 0), bytes(payload)]);
 }
 
-/** Sends the same again and again, as fast as the server takes it. */
+/** Repeats the chunk as fast as the server accepts it. */
 async function pour(socket: Socket, chunk: Uint8Array): Promise<void> {
   const untilMs = performance.now() + ATTACK_MS;
   while (performance.now() < untilMs && !socket.destroyed) {
     if (socket.write(chunk)) await delay(0);
     else await delay(5);
   }
-  // Else the server would first read what is still on its way.
+  // Without a reset, the server would first read the data in flight.
   socket.resetAndDestroy();
 }
 
@@ -43,7 +43,7 @@ const CONVERSATIONS: readonly Uint8Array[] = [
   concatBytes([bytes(UPGRADE), webSocketFrame(1, CREATE), webSocketFrame(9, "a"), webSocketFrame(8, "")]),
 ];
 
-/** With a few bytes changed, added, left out or cut off. */
+/** Returns the conversation with a few bytes changed, added or removed, or truncated. */
 function spoiled(conversation: Uint8Array, random: Random): Uint8Array {
   let result = conversation;
   for (let count = random.below(4); count > 0; count--) {

@@ -21,7 +21,7 @@ export interface Plan {
   readonly txnOperationsMax: number;
   readonly valueSize: number;
   readonly keyCount: number;
-  /** The most that is retained at any time, about. */
+  /** The approximate maximum of retained data. */
   readonly peakSize: number;
 }
 
@@ -35,7 +35,10 @@ export function choosePlan(random: Random): Plan {
   return { quotaSize, requestSizeMax, txnOperationsMax, valueSize, keyCount, peakSize };
 }
 
-/** One server under the workload. Each step rejects if a request is not served, and else tells what its clients saw. */
+/**
+ * One server under the workload. Each step rejects if a request is not served, and otherwise returns what its clients
+ * saw.
+ */
 export class Workload {
   readonly #plan: Plan;
   readonly #server: Server;
@@ -117,7 +120,9 @@ export class Workload {
     await this.#transactions(this.#count);
   }
 
-  /** All on the connection that writes. One watches every key, and the others none that changes. */
+  /**
+   * The watchers use the connection that writes. One watches every key, and the others watch keys that do not change.
+   */
   async #watchers(count: number): Promise<number> {
     const method = Watch.method.watch, stream = this.#client.connection.open(pathOf(method));
     let createdCount = 0, eventCount = 0, reason = "";

@@ -1,6 +1,6 @@
 /**
- * An audit log on a disk that is full for a while: clients are served meanwhile, and nothing is missing afterwards; or, where
- * nothing may be missing, they are refused.
+ * The audit log's disk is full for a while. Clients are served meanwhile, and no line is missing afterwards. With
+ * --audit-strict they are refused instead.
  */
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
@@ -51,7 +51,7 @@ async function withFullDisk(context: Context, name: string, flags: readonly stri
   await putAll();
   check(refused === 0, `${refused} puts were refused before the disk was full`);
   await disk.fillUp(0);
-  // These find room in the last page of the file, and then none.
+  // The first records fit in the last page of the file, and the later ones find no space.
   await putAll();
   await isFailing(1);
   await putAll();
@@ -68,7 +68,7 @@ async function withFullDisk(context: Context, name: string, flags: readonly stri
   return { served, refused };
 }
 
-/** False: refused because of the audit log. */
+/** Returns false if the put was refused because of the audit log. */
 async function put(client: Client): Promise<boolean> {
   try {
     await client.call(KV.method.put, { key: bytes("key") });

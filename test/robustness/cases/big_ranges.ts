@@ -1,6 +1,6 @@
 /**
- * Clients that each want the whole store in one answer: some read fast, some slowly, some not at all until the
- * end. The limit on buffered bytes holds, and every client is served completely.
+ * Clients each request the whole store in one response. Some read fast, some slowly, and some not at all until the end.
+ * The limit on buffered bytes must hold, and every client must be served completely.
  */
 import { crc32 } from "node:zlib";
 import { delay, within } from "../../harness/until.ts";
@@ -15,14 +15,14 @@ const KEYS = 15_000;
 const KEYS_LONG = 75_000;
 const KEYS_PER_TXN = 100;
 const FAST = 6, SLOW = 8, STALLED = 16;
-/** How long those who do not read hold out, and the window that is open to them before. */
+/** How long the stalled readers wait, and the flow-control window that they open first. */
 const STALL_MS = 3000;
 const STALLED_WINDOW = 200_000;
-/** A slow reader takes so much every so often. */
+/** A slow reader accepts this many bytes at each step. */
 const SLOW_STEP = 256 << 10;
 const SLOW_PAUSE_MS = 20;
 const SERVED_MS_MAX = 10 * 60_000;
-/** Beyond the store itself and the bound: the sockets' own buffers, garbage not yet collected. */
+/** The memory allowed beyond the store and the limit, for socket buffers and uncollected garbage. */
 const MEMORY_SLACK = 200 << 20;
 
 export const bigRanges: Case = {
@@ -85,7 +85,7 @@ async function load(port: number, keys: number): Promise<number> {
   return keys * VALUE_SIZE;
 }
 
-/** What every answer must be. The header's revision may differ, so the bytes before the first key are left out. */
+/** Returns the expected response. The header's revision may differ, so the bytes before the first key are left out. */
 async function reference(port: number, revision: bigint, sizeMin: number): Promise<{ size: number; crc: number }> {
   const reader = await FastReader.open(port, revision);
   const { code, size, crc } = await reader.done();
@@ -97,12 +97,12 @@ async function reference(port: number, revision: bigint, sizeMin: number): Promi
 interface Outcome {
   readonly code: number;
   readonly message: string;
-  /** Of the keys and values. */
+  /** The size of the keys and values. */
   readonly size: number;
   readonly crc: number;
 }
 
-/** Counts and sums up what it is sent, and keeps nothing. */
+/** Counts and checksums the bytes that it receives, and keeps none. */
 abstract class Reader {
   readonly connection: Connection;
   readonly stream: ClientStream;
@@ -167,7 +167,7 @@ class SlowReader extends Reader {
   }
 }
 
-/** Leaves its window shut, or does not even read its socket, and then reads on as if nothing had been. */
+/** Keeps its flow-control window closed, or does not even read its socket. Later it reads normally. */
 class StalledReader extends Reader {
   static #count = 0;
 

@@ -1,9 +1,9 @@
 /**
- * Damage to files at rest: a bit flipped, a sector zeroed, the end cut off, in any file of a stopped member or in a saved
- * snapshot. Whoever opens it afterwards either names the file and refuses it, or has exactly the right state.
+ * Damages files at rest: it flips a bit, zeroes a sector or truncates any file of a stopped member or a saved snapshot.
+ * The program that opens the file afterwards must either refuse it by name, or have exactly the right state.
  *
- * One thing cannot be told from a write that a power loss interrupted: zeros, or nothing at all, at the very end of the
- * log. What the log says before that must then be the state, as it was when only that had been written.
+ * Zeros or missing bytes at the very end of the WAL look the same as a write that a power loss has interrupted. The
+ * member must then have the state that the intact part of the WAL produces.
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -19,12 +19,12 @@ import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 
 const DAMAGES = 30;
 const DAMAGES_LONG = 400;
-/** One in so many is done to the saved snapshot. */
+/** One damage in this many hits the saved snapshot. */
 const SNAPSHOT_ONE_IN = 6;
-/** One in so many goes anywhere in the file, most of which may be zeros; the others, where there is data. */
+/** One damage in this many hits any position of the file, which may be mostly zeros. The others hit its data. */
 const ANYWHERE_ONE_IN = 10;
 const SECTOR_SIZE = 512;
-/** Members started at once. */
+/** The number of members that run concurrently. */
 const LANES = 2;
 const START_MS_MAX = 60_000;
 const TAIL_WRITES = 60;
@@ -59,7 +59,7 @@ export const bitFlips: Case = {
 
 /** A file as it was: its bytes up to the last one that is not zero, and its size. */
 interface Image {
-  /** In the data directory. */
+  /** The path is relative to the data directory. */
   readonly path: string;
   readonly data: Uint8Array;
   readonly size: number;
@@ -79,7 +79,7 @@ interface Damage {
   readonly shown: string;
   readonly data: Uint8Array;
   readonly size: number;
-  /** It may look as if a write had not reached the disk. */
+  /** Whether the damage may look like a write that has not reached the disk. */
   readonly isLoss: boolean;
 }
 
@@ -88,7 +88,10 @@ interface Plan {
   readonly damage: Damage;
 }
 
-/** A database that was written anew and appended to twice, a compaction that it has yet to carry out, and a log behind it. */
+/**
+ * Creates a database that was rewritten and then appended to twice, with a pending compaction and later entries in the
+ * WAL.
+ */
 async function makeTemplate(context: Context): Promise<Template> {
   const { random } = context;
   const server = context.server({ name: "template" });
@@ -142,7 +145,7 @@ function filler(random: Random, size: number): string {
   return value.slice(0, size);
 }
 
-/** All that clients can ask for. */
+/** Returns all state that clients can read. */
 async function stateOf(client: Client): Promise<string> {
   const { hash, compactRevision, header } = await client.call(Maintenance.method.hashKV, {});
   const { kvs } = await client.call(KV.method.range, { key: bytes("leased-"), rangeEnd: prefixEnd("leased-") });
@@ -166,7 +169,7 @@ function filesBelow(root: string, path: string): Image[] {
 }
 
 function readImage(root: string, path: string): Image {
-  // No Buffer, whose slice() is no copy.
+  // The bytes are copied out of the Buffer, whose slice() would not copy.
   const all = new Uint8Array(readFileSync(join(root, path)));
   let end = all.length;
   while (end > 0 && all[end - 1] === 0) end--;
@@ -175,7 +178,7 @@ function readImage(root: string, path: string): Image {
 
 function plan(random: Random, { files, saved }: Template): Plan {
   if (random.below(SNAPSHOT_ONE_IN) === 0) return { image: saved, damage: makeDamage(random, saved) };
-  // The database and the log get most of it.
+  // The database and the WAL get most of the damage.
   const important = files.filter(({ path }) => /(\/db|\.wal)$/.test(path));
   const from = random.below(8) === 0 ? files.filter(({ size }) => size > 0) : important;
   const image = from[random.below(from.length)]!;
@@ -190,7 +193,7 @@ function makeDamage(random: Random, { data, size }: Image): Damage {
     return { shown: `cut off at byte ${at} of ${size}`, data: data.subarray(0, at), size: at, isLoss: true };
   }
   const start = at - at % SECTOR_SIZE;
-  // What lies between the parts of a page is zeros already.
+  // The gaps between the parts of a page are zeros already, so zeroing them would change nothing.
   if (choice === 1 && data.subarray(start, start + SECTOR_SIZE).some((byte) => byte !== 0)) {
     const zeroed = data.slice();
     zeroed.fill(0, start, start + SECTOR_SIZE);
@@ -233,7 +236,7 @@ async function startOn(
   return "shorter";
 }
 
-/** Undefined: it has ended. */
+/** Returns undefined if the member has exited. */
 async function stateWhenReady(server: Server): Promise<string | undefined> {
   const deadlineMs = performance.now() + START_MS_MAX;
   while (server.isRunning) {
@@ -252,7 +255,7 @@ async function stateWhenReady(server: Server): Promise<string | undefined> {
   return undefined;
 }
 
-/** Exit code 1, a last line that names the file, and no trace of a stack. */
+/** Expects exit code 1, a last line that names the file, and no stack trace. */
 function checkReason(server: Server, code: number | string | null, path: string): void {
   const line = server.lastLogLine();
   check(code === 1, `the process ended with ${code}, not with 1: ${line}`);
@@ -262,7 +265,7 @@ function checkReason(server: Server, code: number | string | null, path: string)
   } catch {
     error = undefined;
   }
-  // Of a log that ends too early it is the log that is named.
+  // If the WAL ends too early, the message names the WAL instead of one file.
   const names = path.endsWith(".wal") ? [basename(path), "the WAL in "] : [basename(path)];
   check(names.some((name) => String(error).includes(name)), `the last line does not name the file: ${line}`);
   check(!/\n\s+at /.test(server.logLines().join("\n")), `an exception in the log: ${line}`);
@@ -272,7 +275,7 @@ function inspectSnapshot(context: Context, template: Template, { damage }: Plan,
   write(context.directory, "damaged.db", damage.data, damage.size);
   const path = join(context.directory, "damaged.db");
   const status = new Tool(context, ["snapshot", "status", path, "-w", "json"]);
-  // Cut off right behind the database, it is one without a digest, and nothing in it has changed.
+  // A snapshot that is cut right after the database only lacks its digest, so its status must be unchanged.
   if (status.code === 0) check(statusOf(status) === template.savedStatus, `its status is ${status.output}`);
   else checkToolReason(status);
   rmSync(directory, { recursive: true, force: true });
@@ -283,14 +286,14 @@ function inspectSnapshot(context: Context, template: Template, { damage }: Plan,
 }
 
 function checkToolReason(tool: Tool): void {
-  // What etcdutl says in its own words is said in them; the file is the one that was given.
+  // Where Keelson uses etcdutl's error text, that text need not name the file, since only one file was given.
   const isNamed = tool.code === 1 &&
     /^Error: [^]*(damaged\.db|expected sha256|missing hash|integrity check failed)/m.test(tool.errors);
   check(isNamed, `${tool.shown} ended with ${tool.code}, and does not name the file: ${tool.reason}`);
   check(!/\n\s+at /.test(tool.errors), `an exception: ${tool.errors}`);
 }
 
-/** Without the size, to which the digest counts. */
+/** Returns the status without the size, which includes the digest. */
 function statusOf(tool: Tool): string {
   const { hash, revision, totalKey } = JSON.parse(tool.succeeds().output) as Record<string, unknown>;
   return JSON.stringify({ hash, revision, totalKey });

@@ -11,11 +11,11 @@ import { requireNamespaces, SmallDisk } from "../small_disk.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 
-/** Two segments of the log are allocated from the start; the rest is for the database. */
+/** Two WAL segments are allocated from the start. The rest is for the database. */
 const DISK_SIZE = 170 << 20;
 const KEYS = 1000;
 const VALUE_SIZE = 8000;
-/** Less than the reserve, and than a rewrite needs. */
+/** This is less than the reserve, and less than a rewrite needs. */
 const ROOM_LEFT = 1 << 20;
 const RESPONSE_MS_MAX = 20_000;
 
@@ -51,7 +51,7 @@ export const checkpointDiskFull: Case = {
     const before = await client.call(Maintenance.method.hashKV, {});
     client.close();
 
-    // Killed and started with a disk as full as it is.
+    // The member is killed, and restarts while the disk is still full.
     await server.stop("SIGKILL");
     await startOrRefuse(server);
     await server.stop("SIGKILL");
@@ -152,7 +152,7 @@ async function refusal(call: () => Promise<unknown>): Promise<string> {
   throw new Error("it succeeded on a full disk");
 }
 
-/** With so little room it may refuse to start, and says why then. */
+/** With so little free space the member may refuse to start, and must then say why. */
 async function startOrRefuse(server: Server): Promise<void> {
   server.spawn();
   const end = await Promise.race([server.end, server.ready().then(() => undefined, () => undefined)]);
@@ -161,7 +161,7 @@ async function startOrRefuse(server: Server): Promise<void> {
   check(end.code === 1 && /no space left/.test(line), `it ended with ${end.code ?? end.signal}: ${line}`);
 }
 
-/** Once what a member does in the background has been done. */
+/** Fills the disk once the member's background work has finished. */
 async function fillUp(disk: SmallDisk): Promise<void> {
   await delay(500);
   await disk.fillUp(ROOM_LEFT);

@@ -20,13 +20,15 @@ const ROUNDS_LONG = 100;
 const EXTRA_ROUNDS_MAX = 12;
 const START_KILL_ONE_IN = 6;
 const START_MS_MAX = 800;
-/** Rounds from one look at the files to the next. */
+/** The number of rounds between two inspections of the files. */
 const INSPECTION_ROUNDS = 5;
 const WALS_MAX = 2;
 const SNAPSHOTS_MAX = 3;
-/** Beside the segments kept: the one that holds the newest snapshot, the one before, and the preallocated one. */
+/**
+ * The segments beyond the retained ones: the one with the newest snapshot, its predecessor, and the preallocated one.
+ */
 const WALS_SLACK = 3;
-/** What is put and not deleted is a few hundred KiB; the history kept, some thousand revisions. */
+/** The live data is a few hundred KiB, and the retained history is a few thousand revisions. */
 const DATABASE_SIZE_MAX = 256 << 20;
 const LOAD_MS_MAX = 1000;
 const PAUSE_MS_MAX = 100;
@@ -77,7 +79,10 @@ export const checkpointKill: Case = {
   },
 };
 
-/** Starts, stops orderly and starts again; in between our own tools find the database consistent. */
+/**
+ * Starts the member, stops it cleanly and starts it again. In between, Keelson's tools must find the database
+ * consistent.
+ */
 async function restartsAlike(context: Context, server: Server): Promise<void> {
   await server.start();
   const before = await hashKv(server);
@@ -114,7 +119,7 @@ async function hashKv(server: Server): Promise<string> {
   }
 }
 
-/** Throws if a file is left that nobody needs; returns how many bytes there are. */
+/** Throws if an unneeded file is left. Returns the total size of the files. */
 async function checkFiles(dataDirectory: string): Promise<number> {
   const list = (folder: string) => readdirSync(join(dataDirectory, "member", folder));
   const count = (folder: string) => list(folder).filter((name) => name.endsWith(`.${folder}`)).length;
@@ -137,7 +142,7 @@ class SnapshotSaver implements Writer {
   readonly name = "snapshot";
   readonly #random: Random;
   count = 0;
-  /** Of the largest. */
+  /** The size of the largest snapshot. */
   size = 0;
 
   constructor(random: Random) {

@@ -1,6 +1,7 @@
 /**
- * Three processes under load while they are killed, paused, cut off and slowed down; what the clients saw is recorded, and
- * judged by porcupine and other judges afterwards. The faults act through a proxy, so it needs no root.
+ * Three processes run under load while they are killed, paused, cut off and slowed down. The clients' history is
+ * recorded, and checked afterwards by Porcupine and other checkers. The faults act through a proxy, so the case needs
+ * no root.
  */
 import { goProgram } from "../../interop/tools.ts";
 import { type Case, type Context } from "../context.ts";
@@ -11,7 +12,7 @@ import { History, type Verdict } from "../cluster/history.ts";
 import type { FaultyNetwork } from "../cluster/network.ts";
 import { ProxiedNetwork } from "../cluster/proxied_network.ts";
 
-/** Each time with a fresh cluster, and every fault once. */
+/** Each round uses a new cluster, and applies every fault once. */
 const ROUNDS = 1;
 const ROUNDS_LONG = 60;
 

@@ -1,6 +1,7 @@
 /**
- * Strangers and impostors at the peer port of a leader and of a follower: garbage, lies, floods, messages from the future.
- * After each, every process is there, every member takes writes, what was written is there, and memory is within bounds.
+ * Unknown and impersonating senders attack the peer port of a leader and of a follower, with garbage, forged messages,
+ * floods and future terms. After each attack, every member must still run, accept writes, have its data, and stay
+ * within a memory limit.
  */
 import { delay } from "../../harness/until.ts";
 import { bytes, text } from "../../processes/client.ts";
@@ -50,7 +51,7 @@ const ATTACKS: readonly Attack[] = [
       for (let i = 0; i < 150; i++) {
         const changed = whole.slice();
         changed[random.below(changed.length)] = random.below(256);
-        // Of a term that is long gone, unless it was the term that changed.
+        // The message has a long outdated term, unless the mutation has hit the term.
         await intruder.ask("POST", "/raft", changed);
       }
     },
@@ -171,7 +172,7 @@ async function attackOnce(
 ): Promise<number> {
   const leader = await leaderNumberOf(cluster);
   const target = isLeader ? leader : (leader + 1) % CLUSTER_SIZE;
-  // In the name of another follower, or of the leader.
+  // The intruder impersonates another follower, or the leader.
   const mask = isLeader ? (leader + 1) % CLUSTER_SIZE : leader;
   const intruder = new Intruder(cluster, await learn(cluster), target, mask);
   try {
@@ -186,7 +187,7 @@ async function attackOnce(
   return growth;
 }
 
-/** What must not be lost or changed by anybody. */
+/** Keys that no attack may lose or change. */
 class Proofs {
   readonly #cluster: Cluster;
 

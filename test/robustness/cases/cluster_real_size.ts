@@ -30,7 +30,10 @@ const AWAITED_MS_MAX = 300_000;
 const SNAPSHOTS_MAX = 2;
 const LOG_LINES_MAX = 200;
 
-/** The defaults, instead of the small log of other cluster cases, and a quota with room for the history. */
+/**
+ * These flags restore the defaults instead of the short log of other cluster cases, and set a quota with space for the
+ * history.
+ */
 const FLAGS = ["--snapshot-count=10000", "--snapshot-catchup-entries=5000", `--quota-backend-bytes=${8 * 2 ** 30}`];
 
 export const clusterRealSize: Case = {
@@ -41,7 +44,7 @@ export const clusterRealSize: Case = {
   async run(context) {
     const cluster = placeThree(context, { flags: FLAGS });
     const directories = cluster.members.map(({ dataDirectory }) => dataDirectory);
-    // Also after a failure: the logs are what explains one.
+    // The data directories are removed even after a failure, because the logs are enough to explain one.
     context.onEnd(() => directories.forEach((path) => rmSync(path, { recursive: true, force: true })));
     await cluster.start();
     const loadMs = await timed(async () => await load(cluster.members[await leaderNumberOf(cluster)]!, KEY_COUNT));
@@ -71,7 +74,9 @@ export const clusterRealSize: Case = {
   },
 };
 
-/** More than a segment was written while the follower was down, so the entries that it needs next go with these. */
+/**
+ * More than a segment was written while the follower was down, so these segments hold the entries that it needs next.
+ */
 function removeOldSegments(leader: Server): void {
   const directory = join(leader.dataDirectory, "member", "wal");
   const segments = readdirSync(directory).filter((name) => name.endsWith(".wal")).sort();
@@ -79,7 +84,7 @@ function removeOldSegments(leader: Server): void {
 }
 
 interface Return {
-  /** Of the member or of the leader, whichever logged more meanwhile. */
+  /** The number of lines that the member or the leader has logged meanwhile, whichever is larger. */
   readonly lineCount: number;
   readonly summary: string;
 }

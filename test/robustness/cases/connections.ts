@@ -1,6 +1,6 @@
 /**
- * More connections than the process may have files: those beyond the bound are closed, and those within it go on, through a
- * change of the log's segment, which needs files of its own.
+ * Clients open more connections than the process may have files. Connections beyond the limit are closed. The others
+ * keep working, even while the member cuts a WAL segment, which needs descriptors too.
  */
 import { until } from "../../harness/until.ts";
 import { bytes, Client } from "../../processes/client.ts";

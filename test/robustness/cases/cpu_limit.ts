@@ -41,7 +41,8 @@ export const cpuLimit: Case = {
       if (ms > slowest.ms) slowest = { command, ms };
       return stdout;
     };
-    // The manual says to raise the dial timeout, which covers the login: its 2 s allow only 200 ms of CPU time.
+    // The manual says to raise the dial timeout, which covers the login: the default of 2 s allows only 200 ms of CPU
+    // time.
     const anonymous = etcdctlWith(), root = etcdctlWith("--user", "root:password", "--dial-timeout", "5s");
 
     await server.start();

@@ -1,4 +1,4 @@
-/** A bit flips in a live value under a running member, which holds that value on its disk only. */
+/** A bit flips in a live value that a running member holds only on its disk. */
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";

@@ -1,8 +1,8 @@
 /**
  * A WAL on a file system that fills up.
  *
- * The log's segments are preallocated, 64 MB each: the file system has room for one and a bit. So the second cannot be
- * allocated, the first grows beyond its size, and then a write finds no room.
+ * WAL segments are preallocated, 64 MB each, and the file system has space for a little more than one. So the second
+ * cannot be allocated, the first grows beyond its size, and then a write fails.
  */
 import { createHash } from "node:crypto";
 import { bytes, CallError, Client } from "../../processes/client.ts";
@@ -13,7 +13,7 @@ import { requireNamespaces, SmallDisk } from "../small_disk.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 
-/** Bytes: one segment, and a little. */
+/** This is a little more than one segment. */
 const SMALL_SIZE = 72 << 20;
 const LARGE_SIZE = 400 << 20;
 const TINY_SIZE = 8 << 20;
@@ -48,7 +48,7 @@ async function stopsAndStartsAgain(context: Context): Promise<string> {
   check(!/\.tmp/.test(server.lastLogLine()), `a name that the file no longer has: ${server.lastLogLine()}`);
   const reason = reasonOf(server);
 
-  // Without room it may not come up, and must not lose anything by trying.
+  // Without free space the member may fail to start, but it must not lose data by trying.
   server.spawn();
   const early = await Promise.race([server.end, server.ready().then(() => undefined, () => undefined)]);
   await server.stop("SIGKILL");
@@ -80,7 +80,7 @@ async function stopsAndStartsAgain(context: Context): Promise<string> {
     `${early === undefined ? "started" : "refused to start"} without room; said "${reason}"`;
 }
 
-/** Puts values until the server is gone. Returns what was not acknowledged. */
+/** Puts values until the server has exited. Returns what was not acknowledged. */
 async function fill(server: Server, acknowledged: Map<string, string>): Promise<Map<string, string>> {
   const underWay = new Map<string, string>();
   await Promise.all(Array.from({ length: WRITERS }, async (_, writer) => {
@@ -108,7 +108,7 @@ function digestOf(value: Uint8Array): string {
   return createHash("sha1").update(value).digest("hex");
 }
 
-/** Exit code 1, and a last line of the log that says all of this. */
+/** Expects exit code 1, and a last log line that matches all patterns. */
 function checkReason(server: Server, end: End, ...patterns: RegExp[]): void {
   const line = server.lastLogLine();
   check(end.code === 1, `the process ended with ${end.code ?? end.signal}, not with 1: ${line}`);

@@ -1,4 +1,7 @@
-/** SIGTERM under load: what was taken is answered, the end is that of the signal, the next start finds all of it. */
+/**
+ * SIGTERM under load. Accepted calls get a response, the process ends by the signal, and the next start has every
+ * write.
+ */
 import { until, within } from "../../harness/until.ts";
 import { bytes, Client, encode, pathOf, text } from "../../processes/client.ts";
 import { Connection, LOST, type Status } from "../../processes/connection.ts";
@@ -8,9 +11,9 @@ import { KV, PutRequestSchema } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Watch, WatchRequestSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 
 const WRITERS = 8;
-/** Calls under way at once on each connection. */
+/** The number of concurrent calls on each connection. */
 const PIPELINE = 20;
-/** Before the signal. */
+/** The number of puts before the signal. */
 const PUT_COUNT = 1000;
 const ROUNDS = 3;
 /** The manual says 1.5 s. A server that waits for its open watch never ends. */

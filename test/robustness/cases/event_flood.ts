@@ -1,4 +1,4 @@
-/** After an election everybody writes at once, and whoever watches is sent all of it. */
+/** After an election all clients write at once, and every watcher must receive every event. */
 import { connect } from "../../../src/client/grpc/mod.ts";
 import type { Client, Watch } from "../../../src/client/mod.ts";
 import { within } from "../../harness/until.ts";
@@ -44,7 +44,7 @@ async function write(client: Client, writer: number): Promise<number[]> {
   return revisions;
 }
 
-/** Until the last event. */
+/** Reads the watch until the last event. */
 async function readAll(watch: Watch): Promise<void> {
   const next = Array.from({ length: WRITERS }, () => 0);
   let left = WRITERS * PUTS_PER_WRITER, lastRevision = 0;

@@ -1,6 +1,6 @@
 /**
- * Numbers at the ends of int64, and bytes that are no protobuf, to every call there is, on every door: each is answered with
- * a status that is meant, and the process goes on. (That the answers are etcd's is for `npm run test:interop` to say.)
+ * Sends extreme int64 values and malformed protobuf to every RPC, over every protocol. Each call must get a deliberate
+ * status, and the process must keep running. `npm run test:interop` checks that the responses equal etcd's.
  */
 import { type DescField, type DescMessage, type DescMethod, ScalarType, toBinary } from "@bufbuild/protobuf";
 import { reflect, type ReflectMessage } from "@bufbuild/protobuf/reflect";
@@ -29,7 +29,7 @@ const SERVICES = [
 ];
 const REQUESTS_PER_METHOD = 24;
 const REQUESTS_PER_METHOD_LONG = 1000;
-/** Some calls wait for something that never happens; most of the others are answered at once. */
+/** Some calls wait for something that never happens. Most others get a response at once. */
 const TIMEOUT = "150m";
 const PARALLEL = 16;
 
@@ -39,7 +39,7 @@ const INT64: bigint[] = [
 ];
 const INT32 = [0, 1, -1, 2 ** 31 - 1, -(2 ** 31), 99];
 
-/** Texts of errors that no one wrote for a client. */
+/** Error texts that come from the runtime or a library, and were not written for a client. */
 const ACCIDENT =
   /\bundefined\b|TypeError|RangeError|is not a function|annot read prop|[Aa]ssertion|out of bounds|\n\s+at /;
 
@@ -61,7 +61,7 @@ export const extremes: Case = {
       check(server.isRunning, `${pathOf(method)}: the process has ended`);
     }
     const otherDoors = await sendElsewhere(context, server, methods);
-    // Whatever was done to it, what it holds can be read, and read again after a restart.
+    // After all these requests, the data must be readable, and unchanged by a restart.
     const { revision, hash } = await hashAt(server, 0n);
     await server.stop("SIGKILL");
     await server.start();
@@ -76,7 +76,7 @@ export const extremes: Case = {
   },
 };
 
-/** The hash of all up to a revision, 0 for the newest; that one is asked for by number. */
+/** Returns the hash up to a revision. 0 stands for the newest revision, which is then requested by its number. */
 async function hashAt(server: Server, revision: bigint): Promise<{ revision: bigint; hash: number }> {
   const client = await Client.open(server.port);
   try {
@@ -88,7 +88,7 @@ async function hashAt(server: Server, revision: bigint): Promise<{ revision: big
   }
 }
 
-/** Half of them well-formed with extreme values, half of them not well-formed. */
+/** Half of the requests are well-formed with extreme values, and half are malformed. */
 function makeRequests(random: Random, method: DescMethod, count: number): Uint8Array[] {
   const requests: Uint8Array[] = [];
   for (let i = 0; i < count; i++) {
@@ -155,7 +155,7 @@ function scalar(random: Random, type: ScalarType): boolean | number | bigint | s
   }
 }
 
-/** Cut, changed, with something before or behind it, or nothing of the kind at all. */
+/** Returns the message truncated, changed, or with bytes before or after it, or returns unrelated bytes. */
 function malform(random: Random, valid: Uint8Array): Uint8Array {
   const changed = valid.slice();
   switch (random.below(9)) {
@@ -173,7 +173,7 @@ function malform(random: Random, valid: Uint8Array): Uint8Array {
       // A number of eleven bytes.
       return concatBytes([valid, Uint8Array.of(0x18), new Uint8Array(10).fill(0xff), Uint8Array.of(1)]);
     case 5:
-      // Groups: one without end, one without beginning, and a thousand inside one another.
+      // Protobuf groups: one without an end, one without a start, or 20,000 nested ones.
       return concatBytes([
         valid,
         [Uint8Array.of(0x0b), Uint8Array.of(0x0c), new Uint8Array(20_000).fill(0x0b)][random.below(3)]!,
@@ -189,7 +189,7 @@ function malform(random: Random, valid: Uint8Array): Uint8Array {
   }
 }
 
-/** A message in field `number` of a message in field `number` of... */
+/** Returns a message that is nested `depth` times in field `number`. */
 function nested(number: number, depth: number): Uint8Array {
   let inner: Uint8Array = new Uint8Array(0);
   for (let i = 0; i < depth; i++) {
@@ -218,7 +218,7 @@ async function send(
     while (next < requests.length) {
       const request = requests[next++]!;
       const stream = connection.open(path, [["grpc-timeout", TIMEOUT]]);
-      // A stream gets a second request after the first, in case that one was taken.
+      // A stream gets a second request, in case the first was accepted.
       stream.sendMessage(request, !isStream);
       if (isStream) stream.sendMessage(requests[next % requests.length]!, true);
       const status = await stream.done;
@@ -239,7 +239,7 @@ function judge(path: string, request: Uint8Array, status: Status, connection: Co
   check(!ACCIDENT.test(status.message), `${what}: code ${status.code}: ${status.message}`);
 }
 
-/** The same through Connect and gRPC-Web, and numbers that are none through the JSON gateway. */
+/** Sends such requests over Connect and gRPC-Web too, and invalid numbers over the JSON gateway. */
 async function sendElsewhere(context: Context, server: Server, methods: readonly DescMethod[]): Promise<number> {
   let count = 0;
   const post = async (path: string, type: string, body: Uint8Array | string) => {

@@ -1,4 +1,7 @@
-/** What only a member with front threads can get wrong. All other cases run with them, too, where ETCD_FRONT_THREADS is set. */
+/**
+ * Faults that only a member with front threads can have. The other cases use front threads too if ETCD_FRONT_THREADS is
+ * set.
+ */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { encodeEnvelope } from "@connectrpc/connect/protocol";
@@ -10,7 +13,7 @@ import { buildVariant } from "../../runner/mod.ts";
 import { type Case, check, type Context } from "../context.ts";
 
 const WITH_FRONTS = ["env", "ETCD_FRONT_THREADS=2"];
-/** So many connections all land on one of two fronts once in a billion times. */
+/** The chance that all these connections reach the same one of two front threads is one in a billion. */
 const CONNECTIONS = 31;
 const END_MS_MAX = 20_000;
 /** Longer than a thread may be silent. */
@@ -86,7 +89,7 @@ async function chooseCount(context: Context): Promise<void> {
 
 /** Together they exceed the share of their address, so some have to wait. */
 async function putInParallel(context: Context): Promise<void> {
-  // On a slow machine they would time out. That limit grows with the election timeout.
+  // On a slow machine the puts would time out. The request timeout grows with the election timeout.
   const flags = ["--unsafe-no-fsync", "--election-timeout=10000"];
   const port = context.takePort(), server = context.server({ port, wrapper: WITH_FRONTS, flags });
   // All calls share one copy. Encoding 300 would block this process for seconds, and a member refuses a burst that stalls.

@@ -1,6 +1,7 @@
 /**
- * Hostile, broken and stalled clients, one kind after the other, while a well-behaved client measures that its puts go
- * on. After each: the process is there, its memory within bounds, and nothing is held for clients that are gone.
+ * Runs hostile, broken and stalled clients, one kind at a time, while a well-behaved client checks that its puts
+ * continue. After each kind, the process must still run, stay within a memory limit, and hold nothing for closed
+ * connections.
  */
 import { until, within } from "../../harness/until.ts";
 import { ATTACKS } from "../attacks.ts";
@@ -20,7 +21,7 @@ import { Watch, WatchRequestSchema, WatchResponseSchema } from "../../../src/gen
  * grow by doubling), and sockets.
  */
 const MEMORY_GROWTH_MAX = 2 * RPC_BUFFERED_BYTES_MAX + (256 << 20);
-/** Held for clients when nobody but the well-behaved one is there. */
+/** The most that may be buffered while only the well-behaved client is connected. */
 const BUFFERED_IDLE_MAX = 64 << 10;
 
 export const hostile: Case = {
@@ -70,13 +71,16 @@ async function settled(server: Server): Promise<void> {
 const EVENTS = 100_000;
 const EVENTS_PER_TXN = 100;
 const CATCH_UP_MS_MAX = 60_000;
-/** They never read again. */
+/** These watchers never read again. */
 const OTHER_WATCHERS = 100;
 const WATCH_REQUEST = encode(WatchRequestSchema, {
   requestUnion: { case: "createRequest", value: { key: bytes("watched/"), rangeEnd: prefixEnd("watched/") } },
 });
 
-/** Its window stays shut while events happen by the hundred thousand; opened, it gets every one, in order. */
+/**
+ * A watcher keeps its flow-control window closed during hundreds of thousands of events. Once it opens the window, it
+ * must get every event in order.
+ */
 async function stalledWatcher(context: Context, port: number): Promise<void> {
   const watcher = await Connection.open(port, { streamWindow: 65_535, connectionWindow: 65_535 });
   context.onEnd(() => watcher.close());

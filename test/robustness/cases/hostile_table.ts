@@ -1,11 +1,10 @@
 /**
- * Clients that flood, never read, trickle or stay silent, over every protocol of the client port. Each row is one try on a
- * fresh member, and measures the growth of the process and the latency of a well-behaved client. `--long` gives every
- * request rows of its own, which takes an hour, and KEELSON_ROWS selects rows by a regular expression.
- *
- * A member has 20,000 keys. The hostile connections share one address. The well-behaved client has another; it sends a put
- * and a linearizable read, and pauses for 5 ms. It and the member run at a higher priority than the hostile client. The
- * case fails if one of its calls does, or if a figure is far from that of the same members before the attack.
+ * Clients that flood, never read, trickle or stay silent, over every protocol of the client port. Each row is one try
+ * on a fresh member, and measures the growth of the process and the latency of a well-behaved client. `--long` gives
+ * every request rows of its own, which takes an hour, and KEELSON_ROWS selects rows by a regular expression.  A member
+ * has 20,000 keys. The hostile connections share one address. The well-behaved client has another; it sends a put and a
+ * linearizable read, and pauses for 5 ms. It and the member run at a higher priority than the hostile client. The case
+ * fails if one of its calls does, or if a measurement is far from that of the same members before the attack.
  */
 import process from "node:process";
 import { delay } from "../../harness/until.ts";

@@ -16,7 +16,10 @@ import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 
 const ROUNDS = 30;
 const ROUNDS_LONG = 300;
-/** A kill comes so long after the writers have begun, or, one time in START_KILL_ONE_IN, after the process has. */
+/**
+ * The longest time from the start of the writers to a kill. One kill in START_KILL_ONE_IN counts from the start of the
+ * process.
+ */
 const LOAD_MS_MAX = 400;
 const START_MS_MAX = 400;
 const START_KILL_ONE_IN = 6;
@@ -56,9 +59,9 @@ export const kill: Case = {
   },
 };
 
-/** What is known beyond single keys. */
+/** The acknowledged state that does not belong to a single key. */
 export class Ledger {
-  /** The highest that any answer carried. */
+  /** The highest revision in any response. */
   revision = 0n;
   compacted = 0n;
   compactionUnderWay = 0n;
@@ -78,7 +81,7 @@ export class Ledger {
   }
 }
 
-/** What was asked for and not answered, and what it would leave behind. */
+/** A writer remembers its request that got no response, and the state that this request would produce. */
 export interface Writer {
   readonly name: string;
   /** Sends one request and notes what was acknowledged. Throws when the connection is lost. */
@@ -114,7 +117,7 @@ export async function killUnderLoad(
     try {
       while (!client.connection.isClosed) await writer.step(client, ledger);
     } catch (error) {
-      // With the process gone every call is lost; any other answer is a fault of its own.
+      // After the kill every call is lost. Any other error is a fault.
       if (!(error instanceof CallError && error.isLost)) failures.push(error as Error);
     } finally {
       client.close();
@@ -289,7 +292,7 @@ class LeaseWriter implements Writer {
     this.#leases.set(id, true);
     ledger.acknowledge(header!.revision);
 
-    // About as many are revoked as are granted once there are some.
+    // Once there are more than ten leases, about as many are revoked as are granted.
     if (this.#leases.size > 10) {
       const revoked = [...this.#leases.keys()][this.#random.below(this.#leases.size)]!;
       this.#underWay = { kind: "revoke", id: revoked };
@@ -330,7 +333,7 @@ class LeaseWriter implements Writer {
     await this.#verifyAttachment(client);
   }
 
-  /** The lease itself knows its keys again. */
+  /** Checks the attached keys and the TTL of one lease after the restart. */
   async #verifyAttachment(client: Client): Promise<void> {
     const [first] = this.#leases;
     if (first === undefined) return;
@@ -392,13 +395,13 @@ class DeleteWriter implements Writer {
   }
 }
 
-/** Takes hashes of old revisions and gives up old history now and then. */
+/** Records hashes of old revisions, and compacts at times. */
 export class Historian implements Writer {
   readonly name = "history";
   readonly #distance: bigint;
   #compactions = 0;
 
-  /** Keeps between once and twice so many revisions. */
+  /** It keeps between `distance` and twice as many revisions. */
   constructor(distance: bigint) {
     this.#distance = distance;
   }
@@ -410,7 +413,7 @@ export class Historian implements Writer {
     const target = revision - this.#distance;
     if (target > ledger.compacted + this.#distance) {
       ledger.compactionUnderWay = target;
-      // Every other one is answered before what it removes is gone.
+      // Every second compaction responds before it has physically removed the revisions.
       await client.call(KV.method.compact, { revision: target, physical: this.#compactions++ % 2 === 0 });
       ledger.compacted = target;
       ledger.compactionUnderWay = 0n;

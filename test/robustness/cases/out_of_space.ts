@@ -11,10 +11,10 @@ import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 const QUOTA = 20_000_000;
 const VALUE = "v".repeat(4000);
 const WRITERS = 16;
-/** How long writers go on asking once everything is refused. */
+/** How long the writers continue once all their puts are refused. */
 const STORM_MS = 1000;
 const RESOURCE_EXHAUSTED = 8;
-/** Looked at every second, cleared after ten with room. */
+/** The member checks the alarm every second, and clears it after ten seconds with free space. */
 const ALARM_TIMEOUT_MS = 30_000;
 
 export const outOfSpace: Case = {
@@ -62,7 +62,7 @@ async function fill(server: Server, writer: number, acknowledged: Set<string>): 
   }
 }
 
-/** Goes on asking for a while; returns by how many entries the log has grown. */
+/** Keeps sending puts for a while, and returns by how many entries the Raft log has grown. */
 async function storm(server: Server): Promise<number> {
   const committed = async () => (await server.metrics())["etcd_server_proposals_committed_total"]!;
   const before = await committed();

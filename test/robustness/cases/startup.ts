@@ -7,10 +7,10 @@ import { type Case, check, type Context } from "../context.ts";
 import { type Server, withDescriptors } from "../server.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 
-/** A usage error has 2, as Go's flag package has it; all else 1. */
+/** A usage error has exit code 2, as with Go's flag package. Every other failure has 1. */
 const FAILURE = 1;
 const USAGE = 2;
-/** No start-up error may take longer to be told. */
+/** The time within which a start-up error must be reported. */
 const TOLD_MS_MAX = 15_000;
 const RECORDS = 200;
 const VALUE_SIZE = 2000;
@@ -39,7 +39,7 @@ interface StartTest {
   run(context: Context): Promise<void>;
 }
 
-/** Starts a server that must end by itself, and looks at its last words. */
+/** Starts a server that must exit by itself, and checks its exit code and its last message. */
 async function refuses(server: Server, code: number, ...patterns: RegExp[]): Promise<void> {
   const beganMs = performance.now();
   server.spawn();
@@ -52,7 +52,7 @@ async function refuses(server: Server, code: number, ...patterns: RegExp[]): Pro
     end.code === code,
     `ended with ${end.code ?? end.signal} after ${tookMs.toFixed(0)} ms, not ${code}: ${lines.at(-1)}`,
   );
-  // After a usage error the last line says where to read on, as Go's does.
+  // After a usage error, the last line points to the help, as in Go.
   const line = lines.at(code === USAGE ? -2 : -1) ?? "";
   for (const pattern of patterns) check(pattern.test(line), `the line does not say ${pattern}: ${line}`);
   const isTrace = lines.some((each) => /^\s+at .*\.ts:\d+/.test(each) || /"stack"/.test(each));
@@ -181,7 +181,7 @@ const PLACE_TESTS: StartTest[] = [
   {
     name: "a directory that nobody can write to",
     refusals: 1,
-    // Not even root can make anything there.
+    // Not even root can create a directory there.
     run: (context) =>
       refuses(context.server({ name: "unwritable", dataDirectory: "/proc/keelson" }), FAILURE, /\/proc\/keelson/),
   },
@@ -197,7 +197,7 @@ const PLACE_TESTS: StartTest[] = [
   },
 ];
 
-/** A log with some records, and where each begins. */
+/** A WAL with some records, and the offset of each. */
 interface WrittenLog {
   readonly server: Server;
   readonly segment: string;
@@ -286,11 +286,11 @@ const LOG_TESTS: StartTest[] = [
   },
 ];
 
-/** The last record in part, as a power failure leaves it: cut off and started. */
+/** A power loss has torn the last record. The member must truncate the WAL and start. */
 async function tornTail({ server, segment, whole, offsets }: WrittenLog, end: number): Promise<void> {
   const last = offsets.findLast((offset, i) => (offsets[i + 1] ?? end) - offset > VALUE_SIZE);
   check(last !== undefined, "no record holds a value");
-  // What the server that has just run appended goes too.
+  // This also removes what the previous run has appended.
   overwrite(segment, 0, whole);
   // Disks write whole sectors: the record's first one is there, and perhaps the next, the others are lost.
   const cut = Math.ceil((last + 64) / SECTOR_SIZE) * SECTOR_SIZE;

@@ -1,6 +1,7 @@
 /**
- * What strangers may do to a port with TLS: fall silent by the thousand, trickle, damage their records at any moment, leave
- * half-way, shake hands without a certificate as fast as they can. Others are served meanwhile, over TLS and in cleartext.
+ * Unauthenticated clients attack a TLS port: thousands stay silent, and others trickle, damage their records,
+ * disconnect halfway, or repeat handshakes without a certificate. Other clients must be served meanwhile, over TLS and
+ * in cleartext.
  */
 import { writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
@@ -14,7 +15,7 @@ import { type Case, check, type Context, megabytes } from "../context.ts";
 import type { Server } from "../server.ts";
 
 const SILENT = 10_000;
-/** They take 15 to 40 MiB. */
+/** The silent connections take 15 to 40 MiB. */
 const SILENT_SIZE_MAX = 128 * 2 ** 20;
 const TRICKLING = 100;
 const DAMAGED = 500;
@@ -68,7 +69,7 @@ async function start(context: Context): Promise<Target> {
   return { server, port, ca: authority.certificate, client: await authority.issue("client"), bystander };
 }
 
-/** What a client with a good certificate is answered. */
+/** Returns the response to a client with a valid certificate. */
 function greet({ port, ca, client }: Target): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = nodeTls.connect({ port, host: "127.0.0.1", ca, cert: client.certificate, key: client.key });
@@ -136,7 +137,10 @@ async function trickle(context: Context, target: Target): Promise<string> {
   return `${TRICKLING} that trickle are closed`;
 }
 
-/** Handshakes with one byte changed, cut off anywhere, or with an alert in between; and records that are none after a good one. */
+/**
+ * Sends handshakes that have one byte changed, are truncated or contain an alert, and invalid records after a valid
+ * handshake.
+ */
 async function damage(context: Context, target: Target): Promise<string> {
   const hello = await clientHello(target);
   const { random } = context;

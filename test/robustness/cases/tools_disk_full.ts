@@ -1,4 +1,4 @@
-/** The tools on a file system without room: each says so, and leaves what was there before, nothing more. */
+/** The tools on a full file system. Each must report the error, and leave the files as they were. */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { bytes, Client } from "../../processes/client.ts";
@@ -8,9 +8,9 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 
 const VALUE_SIZE = 1 << 20;
 const KEYS = 8;
-/** Less than the database. */
+/** This is smaller than the database. */
 const TOO_SMALL = 4 << 20;
-/** Room for the database, and not for a second one. */
+/** This is enough space for the database, but not for a second copy. */
 const TIGHT = (KEYS + KEYS / 2) * VALUE_SIZE;
 
 export const toolsDiskFull: Case = {
@@ -96,7 +96,7 @@ class Run {
   }
 }
 
-/** What is on the disk, which this process does not see. */
+/** Lists the files on the disk, which is not mounted for this process. */
 function list(disk: SmallDisk): string {
   return inside(disk, ["find", disk.path, "-mindepth", "1"]).split("\n").sort().join(" ").trim();
 }

@@ -113,7 +113,7 @@ async function overGrpc(client: Client): Promise<void> {
   checkWhole("a delete with prev_kv", deletes.map(({ prevKvs }) => prevKvs[0]?.value));
 }
 
-/** Responses of this size are copied at once while there is room. */
+/** Responses of this size are copied at once while the budget allows it. */
 async function manyMediumRequests(client: Client): Promise<void> {
   const key = bytes("medium"), value = LARGE.subarray(0, 40_000);
   await client.call(KV.method.put, { key, value });

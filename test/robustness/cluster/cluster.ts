@@ -14,7 +14,10 @@ const GUEST = 0;
 const POLL_MS = 20;
 const PROBE_MS_MAX = 1000;
 const CALL_MS_MAX = 30_000;
-/** For a cluster with a majority to have a leader and take writes: a few elections, on a machine with little time for them. */
+/**
+ * The time for a cluster with a quorum to elect a leader and accept writes. It allows a few elections on a busy
+ * machine.
+ */
 const WORKS_WITHIN_MS = 20_000;
 /** Small enough for members that were away to need a snapshot. */
 const LOG_FLAGS = ["--snapshot-count=400", "--snapshot-catchup-entries=100"];

@@ -1,4 +1,4 @@
-/** What happens to a cluster, one thing after the other; after each it must work again. */
+/** The faults of a cluster, which are applied one at a time. After each, the cluster must work again. */
 import { delay } from "../../harness/until.ts";
 import { check, type Random } from "../context.ts";
 import type { Cluster } from "../../interop/cluster/cluster.ts";
@@ -6,7 +6,7 @@ import { CLUSTER_SIZE, kill, leaderNumberOf, works } from "./cluster.ts";
 import type { History } from "./history.ts";
 import type { FaultyNetwork } from "./network.ts";
 
-/** Longer than two election timeouts, so that whoever lost the leader has another one. */
+/** This exceeds two election timeouts, so members that have lost their leader can elect another. */
 const LASTS_MS = 2500;
 const DOWN_MS_MAX = 1200;
 /** Between the end of a fault and the next. */
@@ -14,11 +14,11 @@ const CALM_MS = 300;
 
 export interface Fault {
   readonly name: string;
-  /** Leaves the cluster with every process running and the network as it is; healing the network is the caller's. */
+  /** Ends with every process running. The caller heals the network. */
   run(scene: Scene): Promise<void>;
 }
 
-/** Where faults happen. */
+/** The cluster and the network on which faults act. */
 export class Scene {
   readonly cluster: Cluster;
   readonly network: FaultyNetwork;
@@ -32,7 +32,7 @@ export class Scene {
     this.#history = history;
   }
 
-  /** One after the other, each followed by proof that every member takes writes. */
+  /** Applies the faults in order, and checks after each that every member accepts writes. */
   async play(faults: readonly Fault[]): Promise<void> {
     for (const fault of faults) {
       this.#history.fault(fault.name);
@@ -126,7 +126,7 @@ export const FAULTS: readonly Fault[] = [
     async run(scene) {
       const leader = await scene.leader();
       await scene.cutFor([...from(leader), ...towards(leader)]);
-      // Or the network is not cut at all.
+      // If the leader has not changed, the network was not really cut.
       check(await scene.leader() !== leader, "it is the leader all the time");
     },
   },

@@ -1,4 +1,4 @@
-/** Somebody at a peer port who knows the ids of a cluster, and says of itself what it likes. */
+/** An attacker at a peer port who knows the cluster's IDs, and can claim any identity. */
 import { createConnection, type Socket } from "node:net";
 import { WireWriter } from "../../../src/base/varint.ts";
 import { ETCD_VERSION } from "../../../src/base/version.ts";
@@ -54,7 +54,7 @@ export class Intruder {
     return this.knowledge.memberIds[this.mask]!;
   }
 
-  /** A message of the mask's for the target. */
+  /** Returns a message to the target, in the name of the impersonated member. */
   message(type: MessageType, fields: Partial<Draft>): Draft {
     return { ...newMessage(type, this.targetId), from: this.maskId, term: this.knowledge.term, ...fields };
   }
@@ -69,7 +69,7 @@ export class Intruder {
     };
   }
 
-  /** Returns the status; 0 if there is no answer. */
+  /** Returns the HTTP status, or 0 if there is no response. */
   async ask(method: string, path: string, body?: Uint8Array): Promise<number> {
     const request = fetch(new URL(path, this.#url), {
       method,
@@ -89,7 +89,7 @@ export class Intruder {
     return await this.ask("POST", "/raft", bytesOf((writer) => writeMessage(writer, message)));
   }
 
-  /** A connection with these bytes on it, and nothing read from it. */
+  /** Opens a connection, sends these bytes, and reads nothing. */
   async open(...bytes: Uint8Array[]): Promise<Socket> {
     const socket = createConnection({ host: this.#url.hostname, port: Number(this.#url.port) });
     this.#sockets.push(socket);
@@ -125,7 +125,10 @@ export function chunk(data: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.from(`${data.length.toString(16)}\r\n`), data, Buffer.from("\r\n")]);
 }
 
-/** Sends until so many bytes were taken, the connection is gone, or nothing is taken for a while. Returns the bytes. */
+/**
+ * Sends until `size` bytes were accepted, the connection closes, or the peer stops reading. Returns the number of bytes
+ * sent.
+ */
 export async function flood(socket: Socket, piece: Uint8Array, size: number): Promise<number> {
   let sent = 0;
   const closed = new Promise((resolve) => socket.once("close", resolve));

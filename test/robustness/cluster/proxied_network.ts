@@ -1,9 +1,10 @@
 /**
- * Members on the loopback, each behind a proxy of this process whose address it advertises. Whose connection it is, the
- * proxy learns from the kernel: the process that holds the other end.
+ * Members on loopback, each behind a proxy in this process whose address the member advertises. The proxy asks the
+ * kernel which process holds the other end of a connection, to identify the dialing member.
  *
- * Cutting a direction holds its bytes back, on connections that either side opened, as a network does that loses packets
- * and a TCP that sends them again: they arrive once it is healed, unless somebody has given up. So does the end of a connection.
+ * Cutting a direction holds its bytes back, on connections that either side has opened. That imitates packet loss with
+ * TCP retransmission: the bytes arrive after healing, unless one side has closed the connection. The end of a
+ * connection is held back too.
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { createConnection, createServer, type Server as Listener, type Socket } from "node:net";
@@ -12,10 +13,10 @@ import type { Context, Random } from "../context.ts";
 import type { FaultyNetwork } from "./network.ts";
 
 const LOOPBACK = "127.0.0.1";
-/** Bytes that one direction of a connection holds, above which no more is taken from its sender. */
+/** Once one direction of a connection holds this many bytes, the proxy stops reading from its sender. */
 const HELD_SIZE_MAX = 1 << 20;
 const SLOW_DELAY_MS = 60;
-/** What is lost comes again after a retransmission timeout, and everything behind it waits. */
+/** A lost segment arrives after a retransmission timeout, and delays all later ones. */
 const LOST_ONE_IN = 12;
 const RETRANSMISSION_MS = 200;
 
@@ -82,7 +83,7 @@ export class ProxiedNetwork implements FaultyNetwork {
     return this.#cut.has(`${from} ${to}`);
   }
 
-  /** Milliseconds from the arrival of a piece here to its sending on. */
+  /** The delay in milliseconds before the proxy forwards a piece. */
   delayMs(): number {
     if (!this.#isSlow) return 0;
     return SLOW_DELAY_MS + (this.#random.below(LOST_ONE_IN) === 0 ? RETRANSMISSION_MS : 0);

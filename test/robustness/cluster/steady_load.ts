@@ -12,7 +12,7 @@ export const PREFIX = "/registry/";
 const PUTS_PER_TXN = 100;
 const LOADERS = 4;
 const WRITES_PER_SECOND = 400;
-/** Writes that are due beyond this many unanswered ones are skipped, so that a stalled cluster costs limited memory. */
+/** Writes are skipped while this many are pending, so that a stalled cluster costs limited memory. */
 const WRITES_PENDING_MAX = 4000;
 /** For a step that only prepares or verifies. */
 export const STEP_MS_MAX = 120_000;

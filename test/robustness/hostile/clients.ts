@@ -1,4 +1,4 @@
-/** Clients that hurt: connections, plain or TLS, that send a conversation in a way no decent client would. */
+/** Hostile clients, which send a conversation over cleartext or TLS connections in abusive ways. */
 import { createConnection, type Socket } from "node:net";
 import { connect } from "node:tls";
 import { concatBytes } from "../../../src/base/bytes.ts";
@@ -11,7 +11,10 @@ export interface Target {
   readonly isTls: boolean;
 }
 
-/** Ends once `isOver` says so, with its connections reset: else the server would first read what is still on its way. */
+/**
+ * An attack ends once `isOver` returns true. It resets its connections, or the server would first read the data in
+ * flight.
+ */
 export type Attack = (target: Target, conversations: readonly Conversation[], isOver: () => boolean) => Promise<void>;
 
 /** A member tells clients without a user apart by their address. */
@@ -33,7 +36,7 @@ export const sendUnread: Attack = (target, conversations, isOver) =>
     await pour(socket, conversation, isOver);
   });
 
-/** As fast, but reads the responses. */
+/** Sends requests as fast as the server accepts them, and reads the responses. */
 export const sendMuch: Attack = (target, conversations, isOver) =>
   onConnections(conversations, async (conversation) => {
     const socket = await openSocket(target, conversation.isHttp2);
@@ -44,7 +47,7 @@ export const sendMuch: Attack = (target, conversations, isOver) =>
 /** Sends byte by byte, and reads the responses as slowly. */
 export const trickle: Attack = (target, conversations, isOver) =>
   onConnections(conversations, async (conversation, i) => {
-    // One after the other: hundreds of TLS handshakes at once would be another attack.
+    // The clients connect one at a time, because hundreds of TLS handshakes at once would be a different attack.
     await delay(i * CONNECT_PAUSE_MS);
     if (isOver()) return;
     const socket = await openSocket(target, conversation.isHttp2);

@@ -1,4 +1,4 @@
-/** How a request travels through each door of the client port, as the bytes that a client sends. */
+/** The bytes that a client sends for a request, in each protocol of the client port. */
 import { toBinary, toJson } from "@bufbuild/protobuf";
 import { concatBytes } from "../../../src/base/bytes.ts";
 import { GATEWAY_ROUTES } from "../../../src/http/mod.ts";
@@ -9,10 +9,10 @@ import type { CostlyRequest } from "./requests.ts";
 
 /** What one connection sends: the same request again and again. */
 export interface Conversation {
-  /** The method, or what else is asked for. */
+  /** The name of the method, or of another kind of request. */
   readonly name: string;
   readonly isHttp2: boolean;
-  /** Before the first request. `isReading`: the windows of HTTP/2 are open as wide as can be, else shut. */
+  /** The bytes before the first request. With `isReading`, the HTTP/2 windows are fully open, and otherwise closed. */
   greeting(isReading: boolean): Uint8Array;
   /** The request number `i`, from 0. */
   request(i: number): Uint8Array;
@@ -51,7 +51,7 @@ export const DOORS: readonly Door[] = [
   {
     name: "gRPC-Web",
     conversations: (requests) =>
-      // Both ways need HTTP/2.
+      // Bidirectional streams need HTTP/2.
       requests.filter(({ method }) => method.methodKind !== "bidi_streaming").map((request) =>
         http1(request.name, pathOf(request.method), "application/grpc-web+proto", prefixed(binaryOf(request)))
       ),

@@ -1,7 +1,7 @@
 /**
- * Valid requests of great cost for every method there is: the whole keyspace where a range may be named, lists that are
- * full, no limit. They are made from the descriptors, so a new method is attacked without a line here; `REQUESTS` has those
- * for which that would be refused or cheap, or would change what later measurements stand on (members, alarms, users).
+ * Valid but expensive requests for every method: the whole keyspace for each range, full lists, and no limit. They are
+ * generated from the descriptors, so a new method is covered without a change. `REQUESTS` overrides those that would be
+ * refused or cheap, or would change the members, alarms or users that later measurements depend on.
  */
 import { create, type DescField, type DescMessage, type DescMethod, ScalarType } from "@bufbuild/protobuf";
 import { reflect } from "@bufbuild/protobuf/reflect";
@@ -21,7 +21,7 @@ const LIST_LENGTH = 16;
 const OPERATIONS = 128;
 const DEPTH_MAX = 4;
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
-/** One key comes back, for which all of them are put in order. */
+/** The server must sort all keys to return one. */
 const SORTED = {
   ...ALL,
   limit: 1n,
@@ -86,7 +86,7 @@ export function costlyRequests(): CostlyRequest[] {
   );
 }
 
-/** Every field set, the first choice of each `oneof`; numbers stay 0, which is "all", "newest" or "of no one". */
+/** Sets every field, and the first choice of each `oneof`. Numbers stay 0, which means "all", "newest" or "none". */
 function largeMessage(schema: DescMessage, depth: number) {
   const message = reflect(schema);
   for (const member of schema.members) {

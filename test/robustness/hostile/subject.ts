@@ -1,4 +1,7 @@
-/** The member that is attacked, and the client whose waiting is measured. Each measurement gets a fresh member with the same keys. */
+/**
+ * The member that is attacked, and the client whose latency is measured. Each measurement gets a new member with the
+ * same keys.
+ */
 import { cpSync, rmSync } from "node:fs";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Bystander } from "../bystander_process.ts";
@@ -11,8 +14,8 @@ const KEYS_PER_TXN = 100;
 const VALUE_SIZE = 100;
 
 /**
- * Both run before everything else on the machine, where the system allows that. Else the case would measure how many
- * processors the attacker, and whatever else runs there, leave them.
+ * Both get a higher scheduling priority, if the system allows it. Otherwise the case would measure how much CPU time
+ * the attacker and other processes leave them.
  */
 const FIRST = [
   ...["setsid", "sh", "-c"],
@@ -57,7 +60,7 @@ export class Subjects {
     this.#tlsPort = context.takePort();
   }
 
-  /** The last one has to be stopped. */
+  /** The previous member must have been stopped. */
   async start(): Promise<Subject> {
     const port = this.#port, tlsPort = this.#tlsPort;
     const dataDirectory = `${this.#filled}-copy`;

@@ -22,7 +22,7 @@ export function nameOf({ protocol, client, request }: Pick<Row, "protocol" | "cl
   return `${protocol}, ${client}, ${request}`;
 }
 
-/** The figures of a row that are far off. */
+/** Returns the measurements of a row that are far from their targets. */
 export function faultsOf(row: Row, quietMs: number): string[] {
   const faults: string[] = [];
   if (row.growthSize > GROWTH_MAX) faults.push(`grew by ${megabytes(row.growthSize)}, limit ${megabytes(GROWTH_MAX)}`);

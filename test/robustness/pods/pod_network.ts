@@ -21,7 +21,7 @@ const GATEWAY = 254;
 export class PodNetwork {
   /** A records by lower-case name. A change counts from the next query on. */
   readonly hosts: Record<string, string | readonly string[]> = {};
-  /** SRV records, likewise. */
+  /** SRV records by lower-case name. */
   readonly services: Record<string, readonly Service[]> = {};
   readonly #context: PodContext;
   readonly #pods = new Set<Pod>();
