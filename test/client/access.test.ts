@@ -1,4 +1,4 @@
-/** A client with a password against a member with access control, while somebody changes users and roles. */
+/** A client with a password calls a member with authentication, while an administrator changes users and roles. */
 
 import { afterAll, expect, test } from "bun:test";
 import { connect as connectGrpc } from "../../src/client/grpc/mod.ts";
@@ -28,7 +28,7 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
     for (let i = 0; i < 3; i++) {
       await alice.put("app/a", String(i));
       expect((await watch.next()).value).toMatchObject({ type: "put" });
-      // Tokens from before are refused.
+      // After this change, earlier tokens are refused.
       await root.call(Auth.roleAdd, { name: `${name} ${i}` });
       await root.call(Auth.userChangePassword, { name: "alice", password: "wonder" });
     }

@@ -1,6 +1,6 @@
 /**
- * What the client promises, as checks that need nothing of a runtime but the client itself: the same ones run in Bun, Node,
- * Deno and Chromium, over Connect and over gRPC, against Keelson and against etcd.
+ * The client's promises, as checks that use no runtime API except the client itself. The same checks run in Bun, Node,
+ * Deno and Chromium, over Connect and gRPC, against Keelson and etcd.
  */
 
 import type { Client, EtcdError } from "../../src/client/mod.ts";
@@ -12,7 +12,7 @@ export interface Setup {
   readonly messages: typeof import("../../src/client/messages/mod.ts");
   open(endpoints: string | readonly string[], options?: { readonly connectTimeoutMs?: number }): Client;
   readonly url: string;
-  /** Leads to the same server; `cut` breaks all its connections. */
+  /** A proxy in front of the same server. `cut` breaks all its connections. */
   readonly proxyUrl: string;
   cut(): Promise<void>;
   /** How often connections are cut in each check that does so. */
@@ -96,7 +96,7 @@ const obeysSignals: Check = async (etcd, setup) => {
   abort.abort();
   equal("watch", await refusal(setup, next), "CANCELED");
   await held.release();
-  // Those who have given up are not in the way.
+  // Contenders that have given up must not block the lock.
   await (await etcd.lock(`${setup.prefix}signal`)).release();
 };
 
@@ -127,7 +127,7 @@ const losesNoEvent: Check = async (etcd, setup) => {
   let isCutting = true;
   const write = async () => {
     for (let i = 0; isCutting; i++) {
-      // Two keys of one revision must not be torn apart.
+      // Two events of one revision must be delivered together.
       const [one, two] = [names[i % 3], names[(i + 1) % 3]];
       await etcd.txn().do((t) => t.put(key(one), String(i)).put(key(two), String(i))).commit();
       written.push(`${key(one)}=${i}`, `${key(two)}=${i}`);
@@ -164,7 +164,7 @@ const writesNothingTwice: Check = async (etcd, setup) => {
         await writer.put(key, "x");
         confirmed.add(key);
       } catch (error) {
-        // Nobody knows whether it has happened.
+        // The write's outcome is unknown.
         if ((error as EtcdError).status !== "UNAVAILABLE") throw error;
       }
     }
@@ -180,7 +180,7 @@ const writesNothingTwice: Check = async (etcd, setup) => {
   await etcd.deleteAll(`${setup.prefix}twice/`);
 };
 
-/** Whoever has the lock must find nobody's name, while the connections over which it is asked for are cut. */
+/** Each holder of the lock must find no other holder's name, while the contenders' connections are cut. */
 const locksForOne: Check = async (etcd, setup) => {
   const { library: { version }, prefix, open, proxyUrl } = setup;
   const holder = `${prefix}holder`;
@@ -246,7 +246,7 @@ const catchesUp: Check = async (etcd, { prefix }) => {
   await Promise.all([slow.begun, quick.begun]);
   const value = new Uint8Array(1_000_000);
   const count = 6;
-  // The slow one reads nothing meanwhile, and does not hold up the other one on the same stream.
+  // The slow watcher reads nothing meanwhile, and must not delay the other one on the same stream.
   for (let i = 0; i < count; i++) {
     await etcd.put(`${prefix}slow/${i}`, value);
     equal("quick", (await quick.next()).value!.type, "put");
@@ -424,7 +424,7 @@ const updates: Check = async (etcd, { library: { DELETE, SKIP }, messages, prefi
   let calls = 0;
   const count = () => etcd.update(key, (entry) => (calls++, String(Number(entry?.text() ?? 0) + 1)));
   await Promise.all(Array.from({ length: 50 }, count));
-  // Without the queue there are hundreds. A stalled machine may end a turn early.
+  // Without the queue there would be hundreds of attempts. A stalled machine may end a turn early.
   equal("the count, and few attempts", [(await etcd.get(key))?.text(), calls < 100], ["50", true]);
   equal("skipped", (await etcd.update(key, () => SKIP))?.version, 50);
   const nested = await etcd.update(key, async (entry) => entry!.version === 50 ? (await count()).text() : "outer");
@@ -474,7 +474,7 @@ const asksOthers: Check = async (_, setup) => {
   equal("a watch", await refusal(setup, none.watch("x").next()), "UNAVAILABLE");
 };
 
-/** By what they show. */
+/** The checks, by a description of what each shows. */
 export const CHECKS: Readonly<Record<string, Check>> = {
   "puts, reads, lists and deletes": putsAndReads,
   "moves values larger than any window": movesLargeValues,
@@ -501,7 +501,7 @@ export const CHECKS: Readonly<Record<string, Check>> = {
   "asks the next endpoint where one is gone, and says so where all are": asksOthers,
 };
 
-/** Rejects with what is wrong. */
+/** Rejects if the check fails. */
 export async function runCheck(name: string, setup: Setup): Promise<void> {
   const clients: Client[] = [];
   const open: Setup["open"] = (...args) => {

@@ -17,7 +17,7 @@ const examples = ["docs/client.md", "docs/start.md", "README.md"]
   .filter((example) => !example.includes("keelson/descriptors"));
 const server = await startServer();
 const directory = mkdtempSync(join(tmpdir(), "keelson-docs-"));
-// docs/start.md puts it from the command line.
+// docs/start.md puts this key from the command line.
 const client = connect(`http://127.0.0.1:${server.port}`);
 await client.put("greeting", "good morning");
 client.close();
@@ -26,7 +26,7 @@ afterAll(async () => {
   await server.stop();
 });
 
-/** The example as a module that can be run here; one that does not connect goes on with a client. */
+/** Turns the example into a runnable module. An example that does not connect is given a client. */
 function moduleOf(example: string): string {
   const connects = example.includes("connect(");
   return `${

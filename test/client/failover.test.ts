@@ -1,4 +1,4 @@
-/** A client of several endpoints, of which one after the other goes away and comes back. */
+/** A client with several endpoints, which fail and return one after the other. */
 
 import { afterAll, expect, test } from "bun:test";
 import { connect as connectGrpc } from "../../src/client/grpc/mod.ts";
@@ -22,7 +22,7 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
       const { port } = proxies[gone];
       proxies[gone].close();
       await writer.put(`${name}/writer`, String(round));
-      // Finds the other endpoint. (A put on a connection that is just being lost is an error.)
+      // This read finds the other endpoint. A put on a connection that is just being lost would fail.
       expect((await etcd.get(`${name}/writer`))?.text()).toBe(String(round));
       await etcd.put(`${name}/own`, String(round));
       for (const key of ["writer", "own"]) {

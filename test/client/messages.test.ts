@@ -84,7 +84,7 @@ test("nested messages read back at every size of their length", () => {
 test("fractions read back, alone and packed", () => {
   const { response } = Inspect.series;
   const lines = [{ name: "puts", values: [0.5, NaN, -3] }];
-  // Ours writes one by one; protobuf packs them: 12 bytes behind field 3.
+  // Our encoder writes repeated numbers one by one. Other encoders pack them, here as 12 bytes in field 3.
   expect(response.decode(response.encode({ lines })).lines[0].values).toEqual([0.5, NaN, -3]);
   const packed = new Uint8Array([0x1a, 14, 0x1a, 12, ...new Uint8Array(new Float32Array([0.5, NaN, -3]).buffer)]);
   expect(response.decode(packed).lines[0].values).toEqual([0.5, NaN, -3]);

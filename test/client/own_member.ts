@@ -5,7 +5,7 @@ import { startServer, type TestServer } from "../http/support.ts";
 import { CHECKS, runCheck, type Setup } from "./checks.ts";
 import { CuttingProxy } from "./cutting_proxy.ts";
 
-/** KEELSON_CUTS looks longer for what a few cuts do not find. */
+/** A higher KEELSON_CUTS searches longer, for faults that a few cuts do not find. */
 const CUTS = Number(process.env["KEELSON_CUTS"] ?? 3);
 
 /** Makes a test of each check, against a member of its own. */

@@ -1,4 +1,7 @@
-/** Which calls are made again, where, and with which token: the rules of Go's client, on endpoints that answer by script. */
+/**
+ * Tests which calls are retried, at which endpoint and with which token. The rules are those of Go's client, and the
+ * endpoints are scripted.
+ */
 
 import { expect, spyOn, test } from "bun:test";
 import { Caller, type CallerOptions, EtcdError, type Transport } from "../../src/client/mod.ts";
@@ -70,7 +73,7 @@ const noLeader = new EtcdError("UNAVAILABLE", "etcdserver: no leader");
 const learner = new EtcdError("FAILED_PRECONDITION", "etcdserver: rpc not supported for learner");
 const compacted = new EtcdError("OUT_OF_RANGE", "etcdserver: mvcc: required revision has been compacted");
 
-/** By error and method: whether the call is made again. */
+/** Whether a call is retried, by error and method. */
 const RULES: readonly (readonly [error: EtcdError, method: Method<object, object>, isRepeated: boolean])[] = [
   [unavailable, KV.range, true],
   [unavailable, KV.put, false],
@@ -197,7 +200,7 @@ test.concurrent.each([["keeps its connection through an election", 1200, 0], [
   20_000,
 );
 
-/** An endpoint with access control that knows one token at a time. */
+/** An endpoint with authentication that accepts one token at a time. */
 class Guarded extends ScriptedEndpoint {
   valid = 0;
 

@@ -6,7 +6,7 @@ import { type ClusterMember, peerUrl, SimulatedCluster } from "../harness/cluste
 import { MEMBER_DEFAULTS } from "../harness/member.ts";
 import { beginPut, beginRead, put, read, untilEqual, valueAt } from "./cluster_support.ts";
 
-/** Entries behind which a member needs a snapshot, small; and checkpoints that are made often. */
+/** With these options a member needs a snapshot after missing a few entries, and checkpoints are frequent. */
 const SHORT_LOG = { snapshotCatchUpEntries: 10, snapshotCount: 20, checkpointLogSize: 1024 };
 
 async function putMany(
@@ -80,7 +80,7 @@ describe("three members", () => {
     await cluster.untilLeader((machine) => machine !== leader);
     await cluster.until(() => lost.answer !== undefined);
     expect(lost.answer).toBe("timeout");
-    // This one no leader was ever given; and what a lease has left only a leader knows.
+    // Without a known leader, a put is refused as not taken. A renewal fails too, because only a leader tracks TTLs.
     await cluster.until(() => leader.running.raftStatus.leader === 0n);
     expect(await put(cluster, leader, "key", "refused")).toBe("not_taken");
     let reason: string | undefined;
@@ -181,7 +181,7 @@ describe("linearizable reads", () => {
   });
 });
 
-/** Three members, led by one whose disk stops and goes on when it is told to. */
+/** Starts three members. The test can stall and resume the leader's disk. */
 async function slowLeader() {
   const cluster = await SimulatedCluster.start(3);
   const { promise: end, resolve: endStall } = Promise.withResolvers<void>();
@@ -205,7 +205,7 @@ describe("a leader whose disk stalls", () => {
     const { running } = slow;
     const term = running.raftTerm;
     stall();
-    // The two others are a quorum: what they have is committed, and is applied here too.
+    // The two followers are a quorum, so an entry that they have stored is committed, and the leader applies it too.
     const waiting = beginPut(slow, "key", "value");
     await cluster.clock.advance(400);
     expect([running.isLeader, running.disk.stalledMs, waiting.answer]).toEqual([true, 0, "done"]);
@@ -263,7 +263,7 @@ describe("a member that has lost its log", () => {
     const [witness, behind] = cluster.others(leader);
     cluster.isolate(behind);
     expect(await put(cluster, leader, "key", "value")).toBe("done");
-    // The witness comes back with an empty disk, as a member of a new cluster: nobody has asked whether there is one.
+    // The witness returns with an empty disk, as a member of a new cluster, without a check for an existing cluster.
     await cluster.stop(witness);
     cluster.wipe(witness);
     cluster.network.heal();
@@ -317,7 +317,7 @@ describe("a member that was away", () => {
       }
       expect([valueAt(away, "before2"), valueAt(away, "key199")]).toEqual(["value2", "value199"]);
       expect(away.running.keyspace.store.revision).toBe(leader.running.keyspace.store.revision);
-      // It takes part like any other.
+      // The quorum now needs the returned member.
       cluster.isolate(cluster.others(leader)[1]);
       expect(await put(cluster, leader, "after", "value")).toBe("done");
       expect(await put(cluster, away, "after", "again")).toBe("done");
@@ -367,7 +367,7 @@ describe("the membership", () => {
     expect(readsAtOnce(first)).toBe(false);
     await untilEqual(cluster);
     expect(learner.running.membership.get(id)!.isLearner).toBe(false);
-    // Two voters: none of them can do without the other.
+    // With two voters, the quorum needs both.
     cluster.isolate(learner);
     expect(await put(cluster, first, "alone", "value")).not.toBe("done");
     cluster.network.heal();
@@ -401,7 +401,7 @@ describe("the membership", () => {
     const cluster = await SimulatedCluster.start(1);
     const [first] = cluster.machines;
     await cluster.untilLeader();
-    // More than a member that is alone keeps of its log.
+    // This is more than a single member keeps in its Raft log.
     await putMany(cluster, first, 200);
     const second = await cluster.add("m2", false, first);
     await cluster.wait(second.running.whenReady);
@@ -425,7 +425,7 @@ describe("the membership", () => {
     await cluster.clock.advance(5000);
     expect(first.running.membership.get(id)!.clientUrls).toEqual([]);
     cluster.crash(added);
-    // The log has nothing but its head, so the start asks once more who belongs to the cluster.
+    // The WAL has only its header, so the start requests the membership again.
     await cluster.join(added, id, first);
     await cluster.wait(added.running.whenReady);
     expect(first.running.membership.get(id)!.name).toBe("m2");
@@ -445,7 +445,7 @@ describe("the membership", () => {
     await cluster.stop(leader);
     expect(await put(cluster, next, "key", "value")).toBe("done");
     expect(next.running.membership.list()).toHaveLength(2);
-    // It does not come back under its old id.
+    // A removed member cannot return with its old ID.
     await cluster.restart(leader);
     await cluster.until(() => leader.fatal.length > 1);
     expect(leader.fatal[1]).toBeInstanceOf(MemberRemovedError);
@@ -537,7 +537,7 @@ describe("leadership", () => {
     const leader = await cluster.untilLeader();
     const [target, other] = cluster.others(leader);
     const puts = [beginPut(target, "a", "1"), beginPut(other, "b", "1")];
-    // On their way; a millisecond later they meet a leader that is about to go.
+    // The puts are in flight, and reach the leader a millisecond later, after its leadership transfer has begun.
     await cluster.clock.advance(0);
     leader.running.moveLeader(target.running.id, () => {});
     puts.push(beginPut(target, "a", "2"), beginPut(other, "b", "2"), beginPut(leader, "c", "2"));
@@ -593,7 +593,7 @@ function reconfigure(
   return cluster.clockUntilSettled((settle) => start((_, error) => settle(error)));
 }
 
-/** The machine's member leads alone, so that a linearizable read need not ask anybody. */
+/** Whether a linearizable read completes synchronously, which it can only if the member leads alone. */
 function readsAtOnce({ running }: ClusterMember): boolean {
   let hasRead = false;
   running.linearizableRead(() => hasRead = true);

@@ -3,14 +3,14 @@ import { type ClusterMember, SimulatedCluster } from "../harness/cluster.ts";
 import { type Operation, SimulatedRandom } from "../harness/simulated_disk.ts";
 import { beginPut, type Put, read, untilEqual, valueAt } from "./cluster_support.ts";
 
-/** Checkpoints, segments and snapshots are made all the while. */
+/** With these options, checkpoints, segment cuts and snapshots happen constantly. */
 const SHORT_LOG = { snapshotCatchUpEntries: 5, snapshotCount: 15, checkpointLogSize: 512 };
 const LIVES = 3;
 const CLIENTS = 4;
-/** In one life, before the power goes whatever the disks do. */
+/** The longest life of the cluster. The power then fails even if no disk has reached its fault. */
 const LIFE_MS = 20_000;
 
-/** Puts without pause: each key once, so that what was acknowledged must be there for ever. */
+/** Writers that put without a pause. Each key is written once, so every acknowledged put must remain visible. */
 class Writers {
   readonly puts: Put[] = [];
   #open: Put[] = [];
@@ -26,7 +26,7 @@ class Writers {
     }
   }
 
-  /** The processes are gone, and the calls with them. */
+  /** Forgets the pending calls, because their processes have ended. */
   forget(): void {
     this.#open = [];
   }
@@ -40,7 +40,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     const writers = new Writers();
     for (let life = 0; life < LIVES; life++) {
       let hasPower = true;
-      // One of the disks goes first, at one of its operations; of the others, whatever they are at is lost.
+      // One disk loses power at a chosen operation. The others then lose whatever they have in progress.
       const victim = random.below(3);
       let operationsLeft = 20 + random.below(200);
       const fault = (_: Operation) => {

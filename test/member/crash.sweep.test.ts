@@ -3,7 +3,7 @@ import { seeds } from "../harness/seeds.ts";
 import type { Operation } from "../harness/simulated_disk.ts";
 import { type End, type LifetimesResult, type Phase, runLifetimes } from "./lifetimes.ts";
 
-/** Only for what never ends: all time in here is simulated. */
+/** This timeout only catches a hang, because all time in these tests is simulated. */
 const TIMEOUT_MS = 600_000;
 
 const AFTER_ALL: End = { operation: Infinity, fault: "crash-after", kind: "power loss" };
@@ -33,7 +33,7 @@ const isDirectorySync = ({ kind, path }: Operation, of: string) => kind === "syn
 
 const SEGMENT = /wal\/[0-9a-f-]+\.wal$/;
 
-/** Every sync that something acknowledged depends on. */
+/** Every sync that an acknowledged write depends on. */
 const SYNCS: [name: string, skipSync: SkipSync][] = [
   ["of the directory that holds the data directory", (operation) => isDirectorySync(operation, ".")],
   ["of the data directory", (operation) => isDirectorySync(operation, "data")],
@@ -79,7 +79,7 @@ describe("without one sync something acknowledged is lost", () => {
         isFailoverUnnamed = false;
         return false;
       }
-      // What a repair sets aside was never acknowledged; the tests of the log itself look after it.
+      // The data that a repair sets aside was never acknowledged. The WAL's own tests cover it.
       if (operation.path.endsWith(".broken")) return false;
       // Nothing is ever read from a snapshot file.
       if (operation.path.endsWith(".snap")) return false;
@@ -97,7 +97,7 @@ describe("without one sync something acknowledged is lost", () => {
   }, TIMEOUT_MS);
 });
 
-/** The first violation that some lifetimes of some seeds end in. */
+/** Runs lifetimes with several seeds, and returns the first violation. */
 async function searchLoss(skipSync: SkipSync, seedMax = 8): Promise<string | undefined> {
   for (let seed = 1; seed <= seedMax; seed++) {
     // A power loss right after the first lifetime, or after a kill and a restart that believes what it has read.

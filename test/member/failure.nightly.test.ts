@@ -1,18 +1,21 @@
 import { expect, test } from "bun:test";
 import { runLifetimes } from "./lifetimes.ts";
 
-/** Only for what never ends: all time in here is simulated. */
+/** This timeout only catches a hang, because all time in these tests is simulated. */
 const TIMEOUT_MS = 600_000;
 
-/** Preallocating the next segment may fail, since the WAL continues in the one it has. So may the times of revisions. */
+/**
+ * The preallocation of the next segment may fail, since the WAL continues in its current one. Storing the times of
+ * revisions may fail too.
+ */
 const DISPENSABLE = /^(create|allocate) data\/member\/wal\/\d+\.tmp|data\/member\/times/;
-/** So may the failover log, which is derived from the WAL. */
+/** Writing the failover log may fail, because it is derived from the WAL. */
 const FAILOVER = /data\/member\/(tmp-)?failover/;
-/** So may a refresh of the database, which can begin before the start has ended. */
+/** A refresh of the database may fail. It can begin before the start has ended. */
 const REFRESH = /^(write|sync) data\/member\/snap\/db\b/;
-/** So may freeing the blocks beyond a database's end, which changes no byte of it. */
+/** Freeing the blocks beyond a database's end may fail, because that changes none of its bytes. */
 const TRIM = /^truncate data\/member\/snap\/(tmp-)?db\b/;
-/** So may everything about checkpoints once the member serves: they are made later, and files purged later. */
+/** Once the member serves, any step of a checkpoint may fail, because checkpoints and purges are repeated later. */
 const DISPENSABLE_LATER = /^([a-z-]+ data\/member\/snap($|\/|:)|remove data\/member\/wal\/.*\.wal)/;
 
 test.each([1, 2])(

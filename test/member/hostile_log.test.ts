@@ -1,4 +1,4 @@
-/** What a log may hold without keeping a member from starting: that of an etcd that has ended at it, too. */
+/** WAL entries that must not keep a member from starting, including those that crash etcd. */
 import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
@@ -8,7 +8,7 @@ import { Wal } from "../../src/storage/wal/mod.ts";
 import { MEMBER_DEFAULTS, TestMember } from "../harness/member.ts";
 import { POISON } from "./poison.ts";
 
-/** Brings entries into the log of a member that is stopped, and commits them. */
+/** Appends committed entries to the WAL of a stopped member. */
 async function append({ disk, clock }: TestMember, entries: readonly Entry[]): Promise<void> {
   const { walSegmentSize: segmentSize } = MEMBER_DEFAULTS;
   const from = { index: 0, term: 0, confState: undefined };

@@ -1,4 +1,4 @@
-/** What a program may say in a member's name without ending the others. */
+/** Messages that a program sends in a member's name must not crash the other members. */
 import { expect, test } from "bun:test";
 import { MessageType, newMessage } from "../../src/cluster/raft/mod.ts";
 import { SimulatedCluster } from "../harness/cluster.ts";

@@ -1,9 +1,9 @@
 /**
- * One member over several lifetimes of its process, each ended by a kill or a power loss at a chosen operation of its
- * disk, under a random load. What clients were told must be true of the state that the next lifetime recovers: the state
- * after some number of the operations submitted, in their order, and no fewer than were acknowledged.
+ * Runs one member through several lifetimes of its process, under a random load. Each ends by a kill or a power loss at
+ * a chosen disk operation. The next lifetime must recover the state after a prefix of the submitted operations, and
+ * that prefix must include every acknowledged one.
  *
- * Everything follows from the seed.
+ * The seed determines everything.
  */
 import {
   create,
@@ -43,7 +43,7 @@ export type Phase = "first start" | "restart" | "run";
 
 /** Where a lifetime ends. */
 export interface End {
-  /** Number of the disk's operation; Infinity: after all of the load. */
+  /** The number of the disk operation. Infinity means after the whole load. */
   readonly operation: number;
   /** A failed operation ends the lifetime only if the member gives up. */
   readonly fault: "crash-before" | "crash-after" | { readonly fail: string };
@@ -57,12 +57,12 @@ export interface LifetimesOptions {
   readonly skipSync?: (operation: Operation, phase: Phase) => boolean;
   /** How many lifetimes before the last recovery. Default: 3. */
   readonly lifetimeCount?: number;
-  /** Bytes that the disk has room for in the first lifetime. Default: no end. */
+  /** The disk's capacity in the first lifetime, in bytes. Default: unlimited. */
   readonly capacity?: number;
 }
 
 export interface LifetimesResult {
-  /** What was found wrong; undefined: nothing. */
+  /** The violation that was found, if any. */
   readonly violation: string | undefined;
   /** Disk operations of the first lifetime. */
   readonly operationCount: number;
@@ -74,11 +74,11 @@ export interface LifetimesResult {
   readonly startOperationCount: number;
 }
 
-/** An operation of a client that goes through the log. */
+/** A client's operation that goes through the Raft log. */
 interface Submitted {
   readonly operation: number;
   readonly body: Uint8Array;
-  /** What the reference says about it: the header's revision and the error. */
+  /** The reference's result for it: the header's revision and the error. */
   readonly expected: string;
   /** The state after it. */
   readonly state: string;
@@ -90,7 +90,7 @@ function require(condition: boolean, message: () => string): void {
   if (!condition) throw new Violation(message());
 }
 
-/** A state machine without disk or log, given the same operations: what the member's state has to be. */
+/** A state machine without a disk or a log. It gets the same operations, and defines the member's expected state. */
 class Reference {
   readonly keyspace = new Keyspace({ electionTimeoutMs: 1000, revokeRetryMs: 7000, hashSeed: 0 });
   readonly #applier = new Applier(this.keyspace, new Membership());
@@ -145,17 +145,17 @@ function hashKv(store: Keyspace["store"]): number {
   return job.result.hash;
 }
 
-/** What clients were told, over all lifetimes. */
+/** The responses that clients have received, over all lifetimes. */
 class Model {
   reference = new Reference();
   submitted: Submitted[] = [];
   initialState = describeState(this.reference.keyspace);
-  /** How many of the operations submitted are known to have been carried out: the acknowledged ones, in order. */
+  /** How many of the submitted operations are known to have been executed, because they were acknowledged. */
   acknowledgedCount = 0;
-  /** The newest revision that any response or event told of. */
+  /** The newest revision in any response or event. */
   seenRevision = 1n;
   seenTerm = 0n;
-  /** Set once a member has answered anything: from then on there is a cluster that must not be forgotten. */
+  /** Set once the member has sent any response. From then on, the cluster's identity must never change. */
   identity: string | undefined;
 
   submit(operation: number, body: Uint8Array): number {
@@ -179,7 +179,7 @@ class Model {
     this.seenTerm = raftTerm;
   }
 
-  /** After how many operations a state was found, at least `least`; or says that it is none of them. */
+  /** Returns the lowest count of operations, at least `least`, that gives this state. Throws if there is none. */
   positionOf(state: string, least: number): number {
     const stateAfter = (count: number) => count === 0 ? this.initialState : this.submitted[count - 1].state;
     let count = least;
@@ -191,7 +191,7 @@ class Model {
     return count;
   }
 
-  /** Takes a recovered state for what it is, or says what is wrong with it. */
+  /** Checks a recovered state, and continues the model from it. */
   recover({ member }: TestMember): void {
     const count = this.positionOf(describeState(member.keyspace), this.acknowledgedCount);
     const revision = member.keyspace.store.revision;
@@ -255,7 +255,7 @@ export async function runLifetimes(options: LifetimesOptions): Promise<Lifetimes
       if (mayFail && !(error instanceof Violation)) failure = error as Error;
       else violation = String(error);
     }
-    // A checkpoint in the background may fail after the last request has been answered.
+    // A checkpoint in the background may fail after the last response.
     if (disk === first) failure ??= firstServer?.fatal[0];
     if (violation !== undefined || isLast) {
       const { operationCount, trace } = first;
@@ -268,7 +268,7 @@ export async function runLifetimes(options: LifetimesOptions): Promise<Lifetimes
       fault: random.chance(0.5) ? "crash-before" : "crash-after",
       kind: random.chance(0.4) ? "kill" : "power loss",
     };
-    // The last recovery is from what is durable, and nothing else, and it is not disturbed.
+    // The last recovery uses only durable data, and has no faults.
     if (lifetime === lifetimeCount - 1) {
       end = { ...end, operation: Infinity };
       disk = disk.crash(diskOptions(), 0);
@@ -307,7 +307,7 @@ async function live(
   const state = describeState(server.member.keyspace);
   const expected = model.submitted.at(-1)?.state ?? model.initialState;
   require(withoutHash(state) === withoutHash(expected), () => `holds\n${state}\nnot\n${expected}`);
-  // Some lifetimes end in order, as far as the disk lets them.
+  // Some lifetimes end with a clean stop, unless the disk fails first.
   if (random.chance(0.5)) await server.member.stop();
 }
 
@@ -322,7 +322,10 @@ async function giveUp(server: TestMember, calls: Promise<unknown>, clock: Simula
   throw server.fatal[0];
 }
 
-/** A running member answers HashKV at a compacted revision from what it computed then; a restarted one forgot. */
+/**
+ * A running member serves HashKV at a compacted revision from the hash that it computed then. A restart loses that
+ * hash.
+ */
 function withoutHash(state: string): string {
   return state.slice(0, state.lastIndexOf("\n"));
 }
@@ -336,10 +339,10 @@ async function watchAll(server: TestMember, model: Model): Promise<void> {
   }
 }
 
-/** So small that a few operations are worth a checkpoint, and every other one fills a segment. */
+/** With these sizes, a few operations cause a checkpoint, and every second one fills a segment. */
 const SMALL = { snapshotCount: 5, checkpointLogSize: 1, walSegmentSize: 4096, walsMax: 1, snapshotsMax: 1 };
 
-/** A database that cannot be written is told to who asked for it; the member goes on. */
+/** If the database cannot be written, only the caller gets the error, and the member continues. */
 async function tolerant(action: Promise<void>): Promise<void> {
   try {
     await action;
@@ -348,7 +351,7 @@ async function tolerant(action: Promise<void>): Promise<void> {
   }
 }
 
-/** A snapshot holds all that was acknowledged before it was asked for, and is a database without fault. */
+/** A snapshot must have every write that was acknowledged before the request, and must be a valid database. */
 async function readSnapshot(server: TestMember, model: Model): Promise<void> {
   const least = model.acknowledgedCount;
   const snapshot = await server.member.openSnapshot();
@@ -409,7 +412,7 @@ function request<Input extends DescMessage>(
   return { method, operation, message: create(method.input, message) };
 }
 
-/** None is refused before it reaches the log; some fail when applied. */
+/** No request is refused before it reaches the Raft log, but some fail when they are applied. */
 function randomRequest(random: SimulatedRandom, { store, lessor }: Keyspace): Request {
   const choice = random.below(100);
   if (choice < 45) return request(KV.method.put, RaftOperation.PUT, randomPut(random, randomKey(random)));
@@ -427,7 +430,7 @@ function randomRequest(random: SimulatedRandom, { store, lessor }: Keyspace): Re
   return request(KV.method.compact, RaftOperation.COMPACTION, { revision: revision < 1n ? 1n : revision });
 }
 
-/** Several writes that must come together or not at all. */
+/** Returns several writes that must be applied atomically. */
 function randomTxn(random: SimulatedRandom): Request {
   const first = random.below(KEY_COUNT);
   const put = (offset: number) => ({ case: "requestPut", value: randomPut(random, keyOf(first + offset)) }) as const;
@@ -441,7 +444,7 @@ function randomTxn(random: SimulatedRandom): Request {
 
 function randomPut(random: SimulatedRandom, key: Uint8Array): { key: Uint8Array; value: Uint8Array; lease: bigint } {
   const value = new Uint8Array(random.chance(0.15) ? 2500 : random.below(200));
-  // Without zero bytes: a sector of zeros inside a value is the one thing that looks like a torn write.
+  // The value has no zero bytes, because a sector of zeros inside a value would look like a torn write.
   for (let i = 0; i < value.length; i++) value[i] = 1 + random.below(255);
   return { key, value, lease: random.chance(0.2) ? BigInt(1 + random.below(4)) : 0n };
 }

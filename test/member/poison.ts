@@ -1,4 +1,4 @@
-/** What a program may bring into the log that speaks in a member's name, or a client of etcd. */
+/** Entries that a client of etcd, or a program that impersonates a member, can get into the Raft log. */
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { utf8 } from "../../src/base/bytes.ts";
 import { AuthRoleGrantPermissionRequestSchema, AuthUserAddRequestSchema } from "../../src/gen/etcdserverpb/auth_pb.ts";
@@ -60,7 +60,7 @@ const {
   DOWNGRADE_INFO_SET,
 } = RaftOperation;
 
-/** Each of them ends a member that is etcd, and ends it again at every start. */
+/** Each of these entries crashes an etcd member, and crashes it again at every start. */
 export const POISON: readonly (readonly [what: string, entry: Entry])[] = [
   ["no request", entry(EntryType.NORMAL, GARBAGE)],
   ["an operation that nobody knows", operation(77, new Uint8Array(3))],
@@ -121,7 +121,10 @@ export const POISON: readonly (readonly [what: string, entry: Entry])[] = [
   ["a change of a form that is not used", entry(EntryType.CONF_CHANGE_V2, new Uint8Array(0))],
 ];
 
-/** Members that nobody could reach: etcd ends when it tries, and a cluster of one would never have a quorum again. */
+/**
+ * Entries that add unreachable members. etcd crashes when it dials them, and a cluster of one would lose its quorum for
+ * good.
+ */
 export const UNREACHABLE: readonly (readonly [what: string, entry: Entry])[] = [
   ["a member that is nowhere", change(77n, '{"id":77,"peerURLs":null}')],
   ["a member at what is no address", change(77n, '{"id":77,"peerURLs":["nowhere:1"]}')],

@@ -1,7 +1,7 @@
 /**
- * A member applies entries while its WAL, which has a disk of its own, is stalled. The power of the whole cluster goes
- * before each operation on that member's files, during the stall and while the backlog is written. The member must then
- * start, and reach the state of the others with every acknowledged write.
+ * A member applies entries while its WAL, which has a disk of its own, is stalled. The whole cluster loses power before
+ * each operation on that member's files, during the stall and while the backlog is written. The member must then start,
+ * and reach the state of the others with every acknowledged write.
  */
 
 import { create, toBinary } from "@bufbuild/protobuf";
@@ -15,7 +15,7 @@ import { beginPut, put, read, untilEqual, valueAt } from "./cluster_support.ts";
 
 const OPTIONS = { walDirectory: "wal", snapshotCatchUpEntries: 5, snapshotCount: 8, checkpointLogSize: 512 };
 const STALL_MS = 1500;
-/** So many entries that the leader has dropped the first ones from its memory. */
+/** After this many puts, the leader has dropped the first entries from its memory. */
 const SNAPSHOT_PUTS = 120;
 
 /** What a power loss would leave of each disk, and how many puts were acknowledged by then. */

@@ -75,7 +75,7 @@ async function* afterCrashes(
   }
 }
 
-// bbolt's two orders, and a snapshot's.
+// The first two are the orders that bbolt writes, and the third is that of a snapshot.
 test.each([[8, 7], [8, 9], [9, 8]])(
   "a power loss while sealing (ids %i, %i) leaves the state, sealed or sealable",
   async (txid0, txid1) => {

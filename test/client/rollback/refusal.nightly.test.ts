@@ -17,7 +17,7 @@ import { applyPlan, type Cluster, planRest, planUndo, SKIP_LEASED } from "../../
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { keys, RED, type State, Tenancy } from "./tenancy.ts";
 
-/** So few that a small plan takes many transactions. */
+/** With this limit, even a small plan takes many transactions. */
 const OPERATIONS_MAX = 4;
 
 const WANTED = { ...keys("good", 10, 30), ...keys("grows", 2, 40), ...keys("shrinks", 2, 10), same: "" };

@@ -1,4 +1,4 @@
-/** A real member for the tests of a file, and a way to come between the engine and it. */
+/** A real member for the tests of a file, and a way to intercept the rollback engine's calls to it. */
 
 import { afterAll, beforeAll } from "bun:test";
 import { latin1, utf8 } from "../../../src/base/bytes.ts";

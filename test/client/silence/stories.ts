@@ -92,7 +92,7 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
       const request = first.takeHeld();
       givenUp.abort();
       expect(await lock).toBe("CANCELED");
-      // Its turn comes after the first one has looked for its key.
+      // This read waits behind the canceled lock's search for its key.
       await etcd.get(key);
       await (await etcd.lock(key, { lease })).release();
       request();
@@ -183,7 +183,7 @@ story("over Connect, calls leave an etcd member, and fail if there is no other k
   const options = {
     async fetch(url: string, init: RequestInit) {
       if (url.startsWith(other)) return new Response("404 page not found", { status: 404 });
-      // So that etcd wins the race of the probes.
+      // The delay lets etcd win the race of the probes.
       if (url.endsWith("/Check")) await delay(300);
       return await fetch(url, init);
     },

@@ -247,6 +247,6 @@ test("a higher priority takes leadership only after a learner has caught up, unl
   };
   expect(decide(false)).toBe("transfer");
   expect(decide(true)).toBe("wait");
-  // A leader with a slow disk hands over by its own rules, which are more patient.
+  // A leader with a slow disk transfers the leadership by its own rules, which wait longer.
   expect(decide(false, { hasStalled: true, priority: 0 })).not.toBe("transfer");
 });

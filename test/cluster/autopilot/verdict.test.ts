@@ -61,7 +61,7 @@ function listed(ids: string): ListedMember[] {
   return Array.from(ids, (id) => ({ id, name: id, peerUrls: [`http://${id}`], isLearner: false }));
 }
 
-/** A member of a, b and c that has opened its data, and takes no part yet. */
+/** A member of the cluster of a, b and c that has opened its data, but has not started Raft yet. */
 function idle(name: string, ...data: Partial<DataReport>[]): Report {
   const standing = { history: OLD, memberId: name, members: listed("abc"), starts: [], isChanging: false, ...BASE };
   return {

@@ -23,7 +23,7 @@ function logOf(text: string): FailoverLog {
     index: i + 1,
     ...word.endsWith("!") ? FORCED : { type: 0, data: utf8(word.replace(/^\d+/, "")) },
   }));
-  // In two portions, as a member derives it.
+  // The ranges are derived in two portions, as in a member.
   const ranges = extendRanges(extendRanges([], entries.slice(0, 2)), entries.slice(2));
   return { ranges, commit: words.includes("|") ? words.indexOf("|") : entries.length };
 }

@@ -118,7 +118,7 @@ describe("the strict check", () => {
   });
 });
 
-/** Applies one change; promotion is adding once more. */
+/** Applies one change. A promotion is a second addition of the same member. */
 function change(membership: Membership, kind: keyof typeof ChangeType | "PROMOTE", about: ClusterMember) {
   const type = ChangeType[kind === "PROMOTE" ? "ADD_NODE" : kind];
   const context = kind === "PROMOTE" ? promotionJson(about.id) : memberJson(about);

@@ -1,4 +1,7 @@
-/** Whatever the network does: what arrives is what was sent, once, and when the network is well again all of it arrives. */
+/**
+ * Under any network faults, each message arrives unchanged and at most once. After the network heals, all new messages
+ * arrive.
+ */
 import { expect, test } from "bun:test";
 import { type Message, MessageType } from "../../../src/cluster/raft/mod.ts";
 import { seeds } from "../../harness/seeds.ts";
@@ -13,7 +16,7 @@ class Chaos {
   readonly world: World;
   readonly random: Random;
   readonly machines: Machine[] = [];
-  /** All that ever ran. */
+  /** Every machine that has ever run. */
   readonly lives: Machine[] = [];
   readonly sent = new Map<number, Message>();
   #number = 0;
@@ -36,7 +39,7 @@ class Chaos {
     machine.know(...this.machines.filter((other) => other !== machine));
   }
 
-  /** Messages that say in their entry which they are. */
+  /** Sends messages whose entries identify them. */
   sendSome(): void {
     const { random } = this;
     const from = random.pick(this.machines);

@@ -30,7 +30,7 @@ test("while a stream stands, nothing is posted, and it stays open without messag
   await world.clock.advance(50);
   expect(b.received.sort()).toEqual([`${APPEND}:0`, `${HEARTBEAT}:0`]);
   expect(a.log.with("lost TCP streaming connection")).toEqual([]);
-  // But for the connections that probes use again and again.
+  // The only new connections are those that the probes reuse.
   expect(world.counts.get("connections opened")! - before!).toBeLessThanOrEqual(2);
 });
 
@@ -149,14 +149,14 @@ test("messages for a slow reader wait up to a bound, then they are dropped and r
   const filling = "x".repeat(1024 * 1024);
   const sentCount = PEER_STREAM_PENDING_SIZE_MAX / filling.length + 10;
   for (let i = 1; i <= sentCount; i++) a.transport.send([append(a.id, b.id, i, filling)]);
-  // The message that passes the bound is still taken.
+  // The message that crosses the limit is still accepted.
   expect(a.handler.unreachable.length).toBeWithin(9, 11);
   expect(a.log.with("dropped internal Raft message")).toHaveLength(1);
   expect(a.transport.statistics.of(b.id).sentFailures).toBe(a.handler.unreachable.length);
   world.network.link("a", "b").isCut = false;
   await world.clock.advance(3000);
   expect(b.handler.messages).toHaveLength(sentCount - a.handler.unreachable.length);
-  // The first of those that were dropped leaves a gap, which is raft's to close.
+  // The dropped messages leave a gap, which Raft must close.
   a.transport.send([append(a.id, b.id, sentCount + 1)]);
   await world.clock.advance(50);
   expect(b.handler.messages.at(-1)).toEqual(append(a.id, b.id, sentCount + 1));
@@ -168,7 +168,7 @@ test("nothing is dropped for a peer that keeps up, however long the stream is ne
   const filling = "x".repeat(1000);
   let sentCount = 0;
   while (sentCount < 10_000) {
-    // The stream always has more to send than it can hand over at once, and never much more.
+    // The stream always has more to send than one write can take, and never much more.
     while (sentCount - b.handler.messages.length < 400) a.transport.send([append(a.id, b.id, ++sentCount, filling)]);
     await world.clock.advance(1);
   }
@@ -228,7 +228,7 @@ test("a proposal that a stream or a post has lost is not sent again", async () =
   world.network.link("b", "a").isCut = true;
   a.transport.send([proposal]);
   await world.clock.advance(100);
-  // It was taken in, and only the answer is lost.
+  // The message was accepted, and only the response is lost.
   expect(b.handler.messages).toHaveLength(1);
   world.network.reset("a", "b");
   world.network.heal();

@@ -1,4 +1,4 @@
-/** Questions between members, and their answers. */
+/** Requests between members, and their responses. */
 import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { type PeerRequest, urlAsker } from "../../../src/cluster/peer/mod.ts";
@@ -22,7 +22,7 @@ test("a question reaches the peer as it is, and its answer comes back", async ()
   expect(b.handler.questions).toEqual([post("/leases?x=1", '{"a":1}')]);
   await world.wait(a.transport.ask(b.id, get("/members"), 1000));
   expect(b.handler.questions[1]).toEqual(get("/members"));
-  // So etcd asks for hashes.
+  // etcd requests hashes in this form.
   const withBody: PeerRequest = { ...post("/members/hashkv", '{"revision":3}'), method: "GET" };
   await world.wait(a.transport.ask(b.id, withBody, 1000));
   expect(b.handler.questions[2]).toEqual(withBody);

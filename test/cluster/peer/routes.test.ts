@@ -1,4 +1,4 @@
-/** Who may ask what at the peer port: etcd's codes and texts. */
+/** Which requests the peer port accepts from which senders, with etcd's status codes and texts. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { PEER_REMOTES_MAX } from "../../../src/cluster/peer/remotes.ts";
@@ -155,7 +155,7 @@ test.each<[string, Uint8Array, number, string]>([
   expect(a.handler.messages).toEqual([]);
 });
 
-/** The codec does not write it. */
+/** The codec refuses to encode this message, so it is built by hand. */
 function storageMessage(): Uint8Array {
   return post(Uint8Array.of(8, STORAGE_APPEND_RESPONSE, 16, 0xa, 24, 0xb));
 }
@@ -211,7 +211,7 @@ test("messages that are posted and never completed hold a bounded amount of memo
   const answers: string[] = [];
   const piece = new Uint8Array(1024 * 1024);
   const connections = [];
-  // Three of these are more than there is room for.
+  // Three of these exceed the memory limit.
   for (let i = 0; i < 3; i++) {
     const stream = await world.connect(host, a);
     let left = 100;

@@ -224,7 +224,7 @@ test("stopping ends a snapshot that is coming in", async () => {
   expect(await world.wait(sent)).toBe(false);
 });
 
-/** A request's head and the head of its body, all of it ASCII, for a database of so many bytes. */
+/** The head of a request and the head of its body, all in ASCII, for a database of the given size. */
 function snapshotHead(message: Message, databaseSize: number, from = message.from): string {
   const writer = new WireWriter();
   writeSnapshotHead(writer, message);

@@ -1,4 +1,4 @@
-/** What a member makes of what a peer sends when it is asked for a stream. */
+/** How a member handles a peer's response to its request for a stream. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { WireWriter } from "../../../src/base/varint.ts";
@@ -12,7 +12,7 @@ const A = 0xan;
 const B = 0xbn;
 const OURS: readonly HttpField[] = [["x-etcd-cluster-id", "c1"], ["x-server-version", "3.7.1"]];
 
-/** A member whose peer answers for streams of messages as the test says, and has none of appends. */
+/** A member whose peer responds to requests for message streams with `handle`, and serves no append streams. */
 async function facing(handle: (exchange: HttpExchange) => void, ms = 450) {
   const world = new World();
   const asked: HttpExchange[] = [];

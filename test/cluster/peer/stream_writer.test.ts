@@ -1,4 +1,4 @@
-/** A stream leaves out what its reader knows from the messages before. The next stream has another reader. */
+/** A stream omits what its reader knows from earlier messages. A new stream has a new reader, which knows nothing. */
 import { expect, test } from "bun:test";
 import { concatBytes, EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { WireWriter } from "../../../src/base/varint.ts";
@@ -15,7 +15,7 @@ import { EntryType, type Message, MessageType, newMessage } from "../../../src/c
 const LOCAL = 1n;
 const REMOTE = 2n;
 
-/** The entry at `index`, behind the one before it. */
+/** An append of the entry at `index`, which follows the previous entry. */
 function append(index: number): Message {
   const message = newMessage(MessageType.APPEND, REMOTE);
   message.from = LOCAL;

@@ -1,4 +1,4 @@
-/** Transports on simulated machines, and what their members would hear. */
+/** Peer transports on simulated machines, with handlers that record what a member would receive. */
 
 import { EMPTY_BYTES, utf8Text } from "../../../src/base/bytes.ts";
 import type { ByteStream, HttpExchange } from "../../../src/io/net.ts";
@@ -20,7 +20,7 @@ import { Random } from "../../simulation/world/random.ts";
 export const CLUSTER_ID = 0xc1n;
 const PEER_PORT = 2380;
 
-/** Remembers what it is told; a test may decide what it says. */
+/** Records what it receives. A test may set its responses. */
 export class RecordingHandler implements TransportHandler {
   readonly messages: Message[] = [];
   readonly snapshots: { readonly message: Message; readonly size: number; readonly hash: number }[] = [];
@@ -30,7 +30,7 @@ export class RecordingHandler implements TransportHandler {
   readonly gone: bigint[] = [];
   readonly removed = new Set<bigint>();
   removedReports = 0;
-  /** What becomes of each piece of a snapshot. */
+  /** Handles each piece of a snapshot. */
   takePiece: (piece: Uint8Array) => Promise<void> = () => Promise.resolve();
   answerTo: (question: PeerRequest) => Promise<PeerResponse> = ({ path }) =>
     Promise.resolve({ status: 200, contentType: "text/plain", body: new TextEncoder().encode(`this is ${path}`) });
@@ -125,7 +125,7 @@ export class Machine {
 
 export class World {
   readonly clock = new SimulatedClock();
-  /** How often what happened on the network. */
+  /** The number of each kind of event on the network. */
   readonly counts = new Map<string, number>();
   readonly network: SimulatedNetwork;
 
@@ -154,7 +154,7 @@ export class World {
     return { a, b };
   }
 
-  /** Somebody who answers at the peer port of a machine as a test says. */
+  /** Serves a machine's peer port with a handler that the test provides. */
   impostor(
     name: string,
     handle: (exchange: HttpExchange) => void,
@@ -227,7 +227,7 @@ export function snapshotMessage(from: bigint, to: bigint): Message {
   });
 }
 
-/** A database of so many bytes, and their hash as RecordingHandler makes it. */
+/** A database of the given size, and its hash as `RecordingHandler` computes it. */
 export function databaseOf(size: number): { readonly view: SnapshotView; readonly hash: number } {
   const bytes = new Uint8Array(size).map((_, i) => (i * 7) ^ (i >> 8));
   let hash = 0;

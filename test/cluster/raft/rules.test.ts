@@ -18,7 +18,7 @@ import {
 const FIRST = 10;
 const THREE: ConfState = { ...EMPTY_CONF_STATE, voters: [1n, 2n, 3n] };
 
-/** Member 1, whose log goes on behind index 10 with entries of these terms. */
+/** Member 1, whose log continues after index 10 with entries of these terms. */
 function member(
   terms: readonly number[],
   options: Partial<RaftOptions> = {},
@@ -51,7 +51,7 @@ function append(from: bigint, term: number, logTerm: number, index: number, entr
   return message(MessageType.APPEND, from, term, { logTerm, index, entries, commit });
 }
 
-/** Makes durable what the Readys ask for, and lets the member hear of it. */
+/** Completes the appends of these Readys, and reports them to the member as durable. */
 function finishAppends(raft: Raft, ...readys: Ready[]): void {
   for (const { appendResponses } of readys) {
     for (const response of appendResponses) if (response.to === raft.id) raft.step(response);
@@ -214,7 +214,7 @@ describe("a follower", () => {
     const raft = leaderIsGone(2n);
     for (let i = 0; i < 2; i++) raft.tick();
     expect(asked(raft)).toEqual([]);
-    // Said again, it changes nothing.
+    // A repeated report changes nothing.
     raft.reportGone(2n);
     raft.tick();
     expect(asked(raft)).toEqual(campaign);
@@ -385,7 +385,7 @@ describe("a leader", () => {
     expect(snapshotsFor(THREE, 11)).toEqual([]);
     expect(snapshotsFor({ ...THREE, voters: [1n, 2n] }, 13)).toEqual([]);
     expect(snapshotsFor(THREE, 13)).toEqual([13]);
-    // Nothing else is sent until it has arrived, or has not.
+    // No further snapshot is sent until the outcome of this one is reported.
     expect(snapshotsFor(THREE, 13)).toEqual([]);
     raft.reportSnapshot(3n, false);
     expect(snapshotsFor(THREE, 13)).toEqual([13]);

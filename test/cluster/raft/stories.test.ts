@@ -1,7 +1,6 @@
 /**
- * Stories of whole groups, in the language of etcd's own scripts (test/interop/raft): each file of stories/ is a test.
- * With KEELSON_REWRITE=1 in the environment the files are written anew with the output as it is, to be reviewed as a
- * difference.
+ * Scripts for whole Raft groups, in the language of etcd's own scripts (test/interop/raft). Each file of stories/ is a
+ * test. With KEELSON_REWRITE=1, the files are rewritten with the actual output, so that you can review the diff.
  */
 import { test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -17,7 +17,7 @@ import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import recorded from "./peer_answers.json" with { type: "json" };
 
-/** A question that etcd 3.7.1 was asked on its peer port, and its answer; protobuf as hexadecimal. Or what came before it. */
+/** A request to etcd 3.7.1's peer port and its response (protobuf in hexadecimal), or a step between such requests. */
 interface Recorded {
   readonly step?: string;
   readonly method: PeerRequest["method"];

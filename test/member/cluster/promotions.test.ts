@@ -7,7 +7,7 @@ import { NO_MEMBER } from "../../../src/cluster/raft/mod.ts";
 import { TaskGroup } from "../../../src/io/tasks.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
-/** Member 1, which does not lead unless it is told to, and a leader that answers as it is told. */
+/** Member 1, which leads only if the test says so, and a leader whose responses the test sets. */
 class World {
   readonly clock = new SimulatedClock();
   readonly tasks = new TaskGroup(this.clock);

@@ -38,7 +38,7 @@ test("a transaction of many operations that another member passes on is looked a
   check("long, twice the same key", proposal([...keys, "key 7"]));
   expect([taken, jobs.length]).toEqual([["short"], 1]);
 
-  // One of any size is accepted. What comes behind it is lost, until the others are done.
+  // A proposal of any size is accepted. Later ones are dropped until the earlier checks have finished.
   check("large", proposal(keys, new Uint8Array(Math.ceil(LONG_PROPOSALS_SIZE_MAX / keys.length))));
   check("too much", proposal(keys));
   for (const job of jobs) {

@@ -1,4 +1,4 @@
-/** Several changes of the membership at once: whoever is asked for them, what is left has a quorum. */
+/** Concurrent membership changes must leave a quorum, whichever members receive them. */
 import { expect, test } from "bun:test";
 import type { Member } from "../../../src/member/mod.ts";
 import { EntryType, MessageType } from "../../../src/cluster/raft/mod.ts";
@@ -7,7 +7,7 @@ import { put } from "../cluster_support.ts";
 
 type Change = (settle: (members: unknown, error: string | undefined) => void) => void;
 
-/** Asks for all of them in the same moment. */
+/** Requests all changes at the same moment. */
 async function atOnce(cluster: SimulatedCluster, changes: readonly Change[]): Promise<(string | undefined)[]> {
   return await cluster.wait(
     Promise.all(
@@ -53,7 +53,7 @@ test("of three members that are added through three others at once, none costs t
   const { cluster, leader, others: [one, other] } = await start(3);
   const asked = [leader, one, other].map(({ running }) => running);
   const errors = await atOnce(cluster, asked.map((member, i) => adds(member, `x${i}`)));
-  // The leader judges what it is passed on. It cannot say no to a follower, whose client is told as by etcd.
+  // The leader checks forwarded changes. It cannot send a refusal to a follower, so that client times out, as in etcd.
   expect(errors.filter((error) => error === undefined)).toHaveLength(2);
   expect(errors).toContain("timeout");
   expect(await put(cluster, leader, "key", "value")).toBe("done");

@@ -51,7 +51,7 @@ class World {
     return this.membership.clusterVersion;
   }
 
-  /** A version that was agreed on, whoever proposed it. */
+  /** Applies a committed cluster version, whichever member has proposed it. */
   apply(version: string): void {
     this.membership.setClusterVersion(version);
     this.versions.onApplied();

@@ -8,9 +8,9 @@ const A = 1n;
 const B = 2n;
 
 class World {
-  /** Contexts of the questions sent. */
+  /** The contexts of the ReadIndex requests that were sent. */
   readonly asked: Uint8Array[] = [];
-  /** What became of each read, in the order of the answers. */
+  /** The outcome of each read, in the order of the responses. */
   readonly answers: string[] = [];
   readonly log = new RecordingLog();
   readonly reads: PendingReads;

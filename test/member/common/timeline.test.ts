@@ -22,7 +22,7 @@ test("a slow answer is explained by the time that its entry was written, committ
   expect(timeline.phases(4)).toBeUndefined();
   timeline.servedIndex = 5;
   expect(timeline.phases(4)).toEqual({ queue: 6, disk: 20, raft: 30, apply: 40 });
-  // Committed before this member's own disk had it.
+  // The entry was committed before this member's own disk had it.
   timeline.servedIndex = 7;
   expect(timeline.phases(30)).toEqual({ queue: 1, disk: 29, raft: 0, apply: 40 });
 });

@@ -15,18 +15,18 @@ import { type Fault, type Operation, SimulatedDisk } from "../../harness/simulat
 import { recordsOf } from "../../state/lease/support.ts";
 
 const DB = "data/member/snap/db";
-/** One byte of so many is damaged, each in its turn. */
+/** One byte in this many is damaged, one at a time. */
 const STEP = 211;
 /** A checkpoint after every few entries. */
 const OFTEN = { snapshotCount: 4, checkpointLogSize: 1 };
-/** None by itself. */
+/** With these options the member makes no checkpoint by itself. */
 const NEVER = { snapshotCount: 1_000_000 };
 
 async function put(server: TestMember, key: string, value: string, lease = 0n): Promise<void> {
   await server.call(KV.method.put, { key: utf8(key), value: utf8(value), lease });
 }
 
-/** Waits until the disk has nothing to do any more. */
+/** Waits until the disk is idle. */
 async function quiet({ clock, disk }: TestMember): Promise<void> {
   for (let rounds = 0, count = -1; rounds < 5; rounds++) {
     if (disk.operationCount !== count) rounds = 0;
@@ -35,7 +35,7 @@ async function quiet({ clock, disk }: TestMember): Promise<void> {
   }
 }
 
-/** All that a client could ask for. */
+/** Returns all state that a client can read. */
 function contents({ member }: TestMember): string[] {
   const { store, lessor, alarms, auth } = member.keyspace;
   const lines = [`revision ${store.revision}, compacted ${store.compactRevision}`];
@@ -75,7 +75,7 @@ function hashOf({ store }: Keyspace): number {
   return job.result.hash;
 }
 
-/** How often the database was written anew. */
+/** How often the database was rewritten. */
 function newFiles(disk: SimulatedDisk): number {
   return disk.trace.filter((line) => line.startsWith("rename data/member/snap/tmp-db")).length;
 }
@@ -136,7 +136,7 @@ describe("a restart", () => {
   });
 
   test.each(["killed", "stopped"])("goes on with a compaction in which the member was %s, and says so", async (how) => {
-    // So slow that it would take a minute.
+    // With these options the compaction would take a minute.
     const slow = { ...NEVER, compactionBatchLimit: 1, compactionSleepMs: 1000 };
     const server = await TestMember.start({ member: slow });
     for (let i = 0; i < 60; i++) await put(server, "key", `value${i}`);
@@ -177,7 +177,7 @@ describe("a restart", () => {
         expect((error as Error).message).toMatch(/restore the data directory from a snapshot/);
       }
     }
-    // What is left are bytes that belong to nothing.
+    // The damage that goes undetected is in unused bytes.
     expect(found).toBeGreaterThan(whole.length / STEP / 2);
   }, 120_000);
 
@@ -244,7 +244,7 @@ describe("a restart", () => {
 });
 
 describe("a stop", () => {
-  /** What somebody finds who opens the file. */
+  /** Returns the state that an offline tool finds in the file. */
   async function openedOffline(disk: SimulatedDisk): Promise<{ index: number; keyspace: Keyspace; names: string[] }> {
     const database = await BoltDatabase.open(await disk.open(DB));
     expect(await database.check()).toEqual([]);

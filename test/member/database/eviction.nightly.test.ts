@@ -13,7 +13,7 @@ import { open } from "../../state/mvcc/support.ts";
 
 const ALL = { key: utf8("k"), rangeEnd: utf8("l") };
 const BY_VALUE = { sortTarget: RangeRequest_SortTarget.VALUE, sortOrder: RangeRequest_SortOrder.DESCEND };
-/** Around the smallest that is evicted, two pages, a leaf, and the writer's buffer. */
+/** These sizes are near the smallest evictable value, two pages, a leaf, and the writer's buffer. */
 const SIZES = [40, 41, 900, 3000, 8175, 8192, 70_000, 1_200_000];
 const ROUNDS = 4;
 const LAST_REVISION = 1 + ROUNDS * SIZES.length;

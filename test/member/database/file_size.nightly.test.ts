@@ -44,7 +44,7 @@ class Load {
     await this.server.call(KV.method.compact, { revision, physical: true });
   }
 
-  /** Lets the database's files take so many bytes, beside the WAL as it is. */
+  /** Limits the database's files to `capacity` bytes, in addition to the WAL's current size. */
   limitDisk(capacity: number): void {
     const { disk } = this.server;
     disk.capacity = 1e9;

@@ -15,7 +15,10 @@ import {
 } from "./index_support.ts";
 
 const TIMEOUT_MS = 300_000;
-/** test/storage/index_file.test.ts damages every byte; here a whole member starts for one in so many. */
+/**
+ * test/storage/index_file.test.ts damages every byte. This test starts a whole member, so it damages one byte in this
+ * many.
+ */
 const STEP = 97;
 
 test("a flipped bit, a zeroed sector or a missing end costs only the rows from there on", async () => {

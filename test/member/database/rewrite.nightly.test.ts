@@ -26,7 +26,7 @@ const OPTIONS = {
   walsMax: 1,
 };
 
-/** A member, and what its clients were told. */
+/** A member, and the responses that its clients have received. */
 class Story {
   readonly clock = new SimulatedClock();
   readonly log = new RecordingLog();

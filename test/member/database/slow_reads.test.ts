@@ -31,7 +31,7 @@ const ALL = { key: utf8("k"), rangeEnd: utf8("l") };
 const BY_VALUE = { sortTarget: RangeRequest_SortTarget.VALUE, sortOrder: RangeRequest_SortOrder.DESCEND };
 
 const keyOf = (i: number) => utf8(`k${String(i).padStart(3, "0")}`);
-/** Values are in another order than their keys. */
+/** The values sort in a different order than their keys. */
 const valueOf = (i: number) => utf8(`value ${String(i * 37 % 101).padStart(3, "0")} of ${i}`.padEnd(VALUE_SIZE, "."));
 const nameOf = (value: Uint8Array) => `${utf8Text(value).replace(/\.+$/, "")}, ${value.length}`;
 const namesOf = (kvs: readonly { value: Uint8Array }[]) => kvs.map(({ value }) => nameOf(value));
@@ -208,7 +208,7 @@ test("the reads of a batch of entries overlap", async () => {
     response.case === "responseRange" ? response.value.kvs : []
   );
   expect(namesOf(kvs)).toEqual(expected(16, 18, 20));
-  // One for the values that the entries need, then one for those in their responses.
+  // One read fetches the values that the entries need, and a second one fetches the values for their responses.
   expect(reads).toBe(2);
   cold.expectNothingBlockedOrHeld();
 });

@@ -45,7 +45,7 @@ test("a snapshot replaces the state while an entry is half applied and a checkpo
   const replaced = running.keyspace.store;
   await carryOut(cluster, leader, KEYS);
   await untilEqual(cluster);
-  // The follower is sent the long transaction, and then nothing more: not even that it is committed.
+  // The follower receives the long transaction and nothing after it, not even its commit index.
   let isSent = false;
   cluster.network.filter = ({ from, to, type, entries }) => {
     if (from === running.id) return type === MessageType.APPEND_RESPONSE;
@@ -64,7 +64,7 @@ test("a snapshot replaces the state while an entry is half applied and a checkpo
   const checkpoint = running.openSnapshot();
   await cluster.until(() => running.headRevision === 0);
   cluster.clock.readingMs = 0;
-  // Whoever asked for the checkpoint gets one of the state that came.
+  // The caller that requested the checkpoint gets one of the installed snapshot's state.
   const snapshot = await cluster.wait(checkpoint);
   expect(cluster.network.snapshotCount).toBe(1);
   expect(snapshot.index).toBeGreaterThan(150);

@@ -43,7 +43,7 @@ test("each change has the second in which it was made, after a restart too", asy
   expect([2, 3, 4, 21, 61].map((revision) => secondsOf(times, revision))).toEqual([1, 1, 2, 10, 30]);
   expect(times.timeOf(1)).toBe(0);
   await here.clock.run(times.stop());
-  // Something happens while nobody takes notes.
+  // Revisions are written while no times are recorded.
   here.revision += 10;
   await here.clock.advance(5000);
   const again = await startTimes(here);
@@ -65,7 +65,7 @@ test("notes are bounded, and reach back to the beginning more and more roughly",
   for (const revision of [2, 100, 1500, 2999]) {
     const offMs = times.timeOf(revision) - beganMs - (revision - 1) * 1000;
     expect(offMs).toBeGreaterThanOrEqual(0);
-    // 1000 notes tell a time to a part in 62 of its age.
+    // With 1,000 samples, the error of a revision's time is at most 1/62 of its age.
     expect(offMs).toBeLessThanOrEqual(1000 + (3000 - revision) * 1000 / 62);
   }
   await here.clock.run(times.stop());

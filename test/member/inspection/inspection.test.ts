@@ -1,4 +1,4 @@
-/** Folders against a naive model, within rights that are as random, and what a page costs. */
+/** Compares folder listings with a naive model, under random permissions, and checks the cost of a page. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { KeySpan } from "../../../src/state/auth/mod.ts";
@@ -44,7 +44,7 @@ function put({ keyspace: { store } }: Replica, keys: Iterable<string>): void {
   }
 }
 
-/** The page, and in how many steps it came. */
+/** Returns the page, and the number of steps that it took. */
 function pageOf(reader: Reader, query: Partial<FolderQuery>): FolderPage & { readonly steps: number } {
   const nothing = new Uint8Array(0);
   const whole = {
@@ -76,7 +76,7 @@ function naive(keys: readonly string[], spans: readonly (readonly [string, strin
 }
 
 const texts = fc.string({ unit: fc.constantFrom("a", "b", "/", "\xff"), minLength: 1, maxLength: 6 });
-/** Ascending borders, two of which make a span. */
+/** Ascending keys. Each pair of them bounds one range. */
 const borders = fc.uniqueArray(texts, { maxLength: 6 }).map((list) => list.sort());
 
 test("whatever the keys and the rights, pages together show each folder once, with the keys in it that may be read", () => {
@@ -146,7 +146,7 @@ test("a page costs its items, not the keys that they stand for", () => {
   const large = pageOf(reader, {});
   expect(small.items.map(shown)).toEqual(["few/ 10", "some/ 10", "z 0"]);
   expect(large.items.map(shown)).toEqual(["few/ 50000", "some/ 50000", "z 0"]);
-  // A step looks at some thousand keys at most: had any been walked over, there would be more.
+  // A step visits a few thousand keys at most, so a scan over the keys would need more steps.
   expect([small.steps, large.steps]).toEqual([1, 1]);
   const last = pageOf(reader, { prefix: bytesFromLatin1("some/"), after: bytesFromLatin1("049989"), limit: 100 });
   expect([last.items.length, last.more, last.steps]).toEqual([10, false, 1]);

@@ -13,7 +13,7 @@ import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import type { StatePosition } from "../../../src/member/integrity/position.ts";
 
-/** Member 1 is the one whose checks run; what it and the others answer is set by each test. */
+/** The checks run on member 1. Each test sets its hashes and the responses of its peers. */
 let own: KvHash[];
 let peers: Map<bigint, (revision: number) => KvHash | PeerHashError>;
 const OWN_POSITION: StatePosition = { index: 30, revision: 20, compactRevision: 10 };
@@ -22,7 +22,7 @@ let compactionHashes: KeyValueHash[];
 let isLeader: boolean;
 let isReadable: boolean;
 let alarms: bigint[];
-/** What a member says when it is told that its data differs, and who was told. */
+/** The response of a member that is told that its data differs, and the members that were told. */
 let repairAnswer: RepairResponse;
 let told: bigint[];
 let clock: SimulatedClock;

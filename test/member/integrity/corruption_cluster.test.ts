@@ -64,7 +64,7 @@ test("a start that fails while others are asked for their hashes leaves nothing 
   await cluster.clock.advance(60_000);
   const before = cluster.clock.timerCount;
   const transport: Transport = {
-    // Told that it was removed, it ends after a second; its questions are open for longer.
+    // The member exits a second after it learns of its removal, while its requests to its peers are still pending.
     start: (_id, _clusterId, handler) => handler.reportRemoved(),
     ask: () => new Promise((resolve) => cluster.clock.after(3000, () => resolve(undefined))),
     stop: () => Promise.resolve(),

@@ -40,7 +40,7 @@ async function restore(
   }, { initial, keyCount, hasRun }));
 }
 
-/** Three members that start with so many keys each, ten seconds later. */
+/** Starts three members with these numbers of keys, and lets ten seconds pass. */
 async function startWith(keyCounts: readonly number[], hasRun = false) {
   const log = new RecordingLog();
   const cluster = await SimulatedCluster.start(3, { corruptionChecks: CHECKS, log });

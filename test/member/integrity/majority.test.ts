@@ -6,7 +6,7 @@ import type { Store } from "../../../src/state/mvcc/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import type { StatePosition } from "../../../src/member/integrity/position.ts";
 
-/** A member that has applied so many entries, ends at revision 7, and has this hash there. */
+/** A member with the given number of applied entries, whose history ends at revision 7 with the given hash. */
 interface Shorter {
   readonly index: number;
   readonly hashAt7: number;
@@ -20,7 +20,7 @@ const isShorter = (answer: PeerResponse): answer is Shorter => typeof answer ===
 
 const at = (hash: number, compactRevision = 3): KvHash => ({ hash, hashRevision: 10, compactRevision, revision: 12 });
 
-/** What member 1, whose own hash is 5, makes of the answers of the others. */
+/** Returns the verdict of member 1, whose own hash is 5, on the responses of the others. */
 async function judge(...answers: PeerResponse[]): Promise<string> {
   const clock = new SimulatedClock();
   const majority = new Majority({

@@ -13,12 +13,12 @@ import { servicesOf } from "../../harness/services.ts";
 
 const CHECKS: CorruptionOptions = { checksAtStart: false, intervalMs: 0, compactionIntervalMs: 1000 };
 
-/** Three members who compare what compactions hash. */
+/** Starts three members that compare the hashes of their compactions. */
 function startCluster(checks: Partial<CorruptionOptions> = {}): Promise<SimulatedCluster> {
   return startWithKeys({ ...CHECKS, ...checks }, 3);
 }
 
-/** Everybody hashes what they have. */
+/** Compacts, which makes every member hash its data. */
 async function compact(cluster: SimulatedCluster): Promise<void> {
   const leader = await cluster.untilLeader();
   await put(cluster, leader, "compacted", "yes");
@@ -90,7 +90,7 @@ test("with a check at the start a sound member still starts, and the one that di
   await cluster.ready();
   await compact(cluster);
   await cluster.until(() => bad.running.statistics.rebuildCount === 1 && isSound(bad));
-  // The same where the one that differs is started before anybody has noticed.
+  // The same holds if the damaged member restarts before the damage is detected.
   damage(good);
   await cluster.wait(good.running.defragment());
   await cluster.stop(good);
@@ -273,7 +273,7 @@ test("each repair keeps its own copy of the database, and none begins without a 
   await cluster.stopAll();
 });
 
-/** A repair has about 40 operations of the disk. Every fifth is tried. */
+/** A repair takes about 40 disk operations. The test tries every fifth. */
 test.each([0, 5, 10, 15, 20, 25, 30, 35])(
   "a loss of power before operation %d of its disk leaves a member that begins again, and ends with the right data",
   async (count) => {
@@ -284,7 +284,7 @@ test.each([0, 5, 10, 15, 20, 25, 30, 35])(
     const fault = (): Fault | undefined => left-- > 0 ? undefined : "crash-before";
     cluster.crash(bad, { seed: count, fault });
     await cluster.restart(bad);
-    // The database is written anew from what is wrong, so that a restart alone does not mend it.
+    // The database is rewritten from the damaged state, so that a restart alone does not fix it.
     damage(bad);
     await cluster.wait(bad.running.defragment());
     await compact(cluster);
@@ -292,9 +292,9 @@ test.each([0, 5, 10, 15, 20, 25, 30, 35])(
     await cluster.until(() => left < 0);
     cluster.crash(bad, { seed: count });
     await cluster.restart(bad);
-    // It may not have come to writing down that it was in quarantine.
+    // The member may have crashed before it recorded its quarantine.
     if (!bad.running.impairments.has("QUARANTINED") && !isSound(bad)) await compact(cluster);
-    // A question to the process that is gone is waited for.
+    // A request to the ended process must first time out.
     await cluster.until(() => isSound(bad), 200_000);
     await cluster.stop(bad);
     await cluster.restart(bad);

@@ -9,7 +9,7 @@ function renew(cluster: SimulatedCluster, { running }: ClusterMember, id: bigint
   return cluster.clockUntilSettled<number>((settle) => running.facade.leases.renew(ANONYMOUS, id, settle));
 }
 
-/** Another member leads from now on. */
+/** Makes another member the leader. */
 async function changeLeader(cluster: SimulatedCluster): Promise<ClusterMember> {
   const leader = await cluster.untilLeader();
   const [next] = cluster.others(leader);
@@ -24,7 +24,7 @@ test("a new leader goes on with what was left of a lease, about, and does not be
   await cluster.clock.advance(50_000);
   const next = await changeLeader(cluster);
   const left = await cluster.remainingTtl(next, 7n);
-  // The last checkpoint is up to twenty seconds old, and taking over gives an election timeout on top.
+  // The last checkpoint is up to twenty seconds old, and a new leader adds an election timeout.
   expect(left).toBeGreaterThanOrEqual(50);
   expect(left).toBeLessThanOrEqual(72);
   await cluster.stopAll();
@@ -74,7 +74,7 @@ test(
     }
     expect(before).toBe(0);
     expect(fastest).toBeGreaterThan(1000);
-    // They had forty seconds left.
+    // The leases had forty seconds left.
     expect(cluster.clock.nowMs - startMs).toBeLessThan(60_000);
     await cluster.stopAll();
   },

@@ -49,7 +49,7 @@ test("applied entries are let go of, also while the queue is never empty", async
   queue.add(entries.page());
   for (let round = 0; round < 200; round++) {
     queue.add(entries.page());
-    // The time is up after as many entries as have come.
+    // The time slice is already used up, so the queue applies only as many entries as have just arrived.
     queue.run(() => true);
     expect(queue.hasWork).toBe(true);
     await undefined;

@@ -11,8 +11,8 @@ import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 const KEY_COUNT = 200_000;
 /**
- * What a turn may take beyond its time: the step during which it ran out, one of a job, and what a tick, an answer, its
- * metric and an append that has ended read.
+ * The steps by which a turn may exceed its time: the step in which the time runs out, one step of a job, and the clock
+ * readings of a tick, a response, its metric and a completed append.
  */
 const STEPS_OVER_MAX = 6;
 const ALL = { key: utf8("key"), rangeEnd: utf8("kez") };
@@ -28,13 +28,13 @@ async function putKeys(server: TestMember, count: number): Promise<void> {
       request: { case: "requestPut", value: { key: keyOf(first + i), value: utf8("v") } },
     } as const));
     calls.push(server.startCall(KV.method.txn, { success }).response);
-    // What waits to be applied is bounded.
+    // This limits the number of entries that wait to be applied.
     if (calls.length === 500) await server.clock.run(Promise.all(calls.splice(0)));
   }
   await server.clock.run(Promise.all(calls));
 }
 
-/** Notes when a call is answered. */
+/** Records whether a call has got its response. */
 function watched<T>(promise: Promise<T>): { readonly hasResponded: () => boolean; readonly promise: Promise<T> } {
   let hasResponded = false;
   promise.then(() => hasResponded = true, () => hasResponded = true);
@@ -42,7 +42,7 @@ function watched<T>(promise: Promise<T>): { readonly hasResponded: () => boolean
 }
 
 test("while 200,000 keys are deleted in one request, time, appends and reads go on", async () => {
-  // Between two readings of the clock lies a step of work, and each takes a millisecond.
+  // The member reads the clock after each step of work, so each step takes a millisecond.
   const clock = new SimulatedClock({ readingMs: 1 });
   const server = await TestMember.start({ clock, member: { tickMs: 10 } });
   const { member, disk } = server;
@@ -62,7 +62,7 @@ test("while 200,000 keys are deleted in one request, time, appends and reads go 
 
   const put = watched(server.startCall(KV.method.put, { key: utf8("other") }).response);
   const reads = [
-    // The newest complete revision, and an older one; small ones and one that takes many steps itself.
+    // These read the newest complete revision and an older one. Most are small, and one takes many steps itself.
     server.startCall(KV.method.range, { ...ALL, countOnly: true }),
     server.startCall(KV.method.range, { ...ALL, limit: 3n, serializable: true }),
     server.startCall(KV.method.range, { ...ALL, limit: 1n, revision: revision - 1n }),
@@ -99,7 +99,7 @@ test("while 200,000 keys are deleted in one request, time, appends and reads go 
   expect(await txn.promise).toMatchObject({ responses: [{ response: { value: { count: BigInt(KEY_COUNT) } } }] });
   expect(((await large.promise) as { kvs: unknown[] }).kvs.length).toBe(30_000);
 
-  // What has no revisions to go by waits for the deletion, and what was proposed after it comes after it.
+  // Reads of unversioned state wait for the deletion, and later proposals are applied after it.
   expect(await clock.run(deletion.promise)).toMatchObject({
     deleted: BigInt(KEY_COUNT),
     header: { revision: revision + 1n },

@@ -12,7 +12,7 @@ export function usagesOf(namespaces: readonly Namespace[]): Usages {
   );
 }
 
-/** The same from a pass over the history, which no compaction may be working on. */
+/** Computes the usages by a pass over the history. No compaction may be running. */
 export function recount(store: Store, namespaces: readonly Namespace[]): Usages {
   const usages: Usages = {};
   const record = new RecordView();

@@ -20,7 +20,7 @@ class World {
   readonly #tasks = new TaskGroup(this.clock);
   revision = 1;
   isLeader = true;
-  /** What comes of the next proposals. */
+  /** The outcome of the next proposals. */
   outcome: () => Outcome = () => succeeded(1);
   /** "revision at minute". */
   readonly compactions: string[] = [];
@@ -102,7 +102,7 @@ describe("periodic", () => {
     const world = new World({ mode: "periodic", periodMs: 10 * MINUTE_MS });
     world.revision = 7;
     await world.clock.advance(HOUR_MS);
-    // What was noted at the start is older than the revisions written since.
+    // The sample from the start is older than the revisions written since.
     expect(world.compactions).toEqual(["1 at 10", "7 at 20"]);
   });
 

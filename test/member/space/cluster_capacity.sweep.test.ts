@@ -220,7 +220,10 @@ test("a member without space for a snapshot says that it is behind, and catches 
   await cluster.stopAll();
 });
 
-/** An isolated follower needs a snapshot, and has space for so many of them. Its released WAL takes a further 2 MB. */
+/**
+ * An isolated follower needs a snapshot, and has space for `snapshotCount` of them. Its released WAL takes a further 2
+ * MB.
+ */
 async function startBehind(snapshotCount: number, totalSize = 40e6) {
   const { cluster, leader, followers: [follower] } = await start(SHORT_LOG);
   const client = new ClusterClient(cluster, leader);

@@ -10,7 +10,7 @@ import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 
 const LIMIT = 6_000_000;
-/** For so long a put waits for a remedy. */
+/** A put waits this long for memory to be freed. */
 const WAIT_MS = 5000;
 const REFUSAL = "keys and history have filled this member's memory";
 const ALL = { key: utf8("k"), rangeEnd: utf8("l") };

@@ -43,7 +43,7 @@ describe("a member whose quota is used up", () => {
     expect(await put("a", 90_000)).toBe("no error");
     expect(await put("b", 20_000)).toBe(NO_SPACE);
     expect(await alarms()).toEqual(["true NOSPACE"]);
-    // Also what would be refused for another reason, and what is small enough.
+    // The member now also refuses requests that are invalid for another reason, and those that are small enough to fit.
     expect(await server.errorOf(KV.method.put, { value: new Uint8Array(20_000) })).toBe(NO_SPACE);
     expect(await put("b", 1)).toBe(NO_SPACE);
     expect(await server.errorOf(Lease.method.leaseGrant, { TTL: 60n })).toBe(NO_SPACE);
@@ -59,7 +59,7 @@ describe("a member whose quota is used up", () => {
     const [root, ann] = [await logIn(server, "root"), await logIn(server, "ann")];
     const alarms = async () => (await server.call(Maintenance.method.alarm, {}, root)).alarms.length;
     expect(await put("a", 110_000)).toBe(NO_SPACE);
-    // 7 bytes each, which are refused for their number, and would cost 256 if they were not.
+    // Each put takes 7 bytes in the request, but would be charged 256 bytes if it were applied.
     const success = Array.from({ length: 1000 }, () => ({
       request: { case: "requestPut" as const, value: { key: utf8("a") } },
     }));

@@ -20,7 +20,7 @@ const JOINED: ClusterOrigin = {
   },
 };
 
-/** Brings a member to the end of what the disk holds; forever, where the disk's power goes. */
+/** Starts a member and replays its disk. The promise never settles if the disk loses power. */
 async function start(
   disk: SimulatedDisk,
   origin: () => Promise<ClusterOrigin>,
@@ -89,7 +89,7 @@ describe.each([["begins", BEGUN], ["joins", JOINED]] as const)("a member that %s
 
   test("is not started as another one in a log that it has begun", async () => {
     const disk = new SimulatedDisk({ seed: 1 });
-    // The power goes with the log's head alone written.
+    // The process is killed when only the WAL's header has been written.
     await close(await start(disk, () => Promise.resolve(JOINED)));
     const other: ClusterOrigin = { initial: [{ name: "m2", peerUrls: ["http://m2:9999"] }] };
     await expect(start(disk.kill({ seed: 1 }), () => Promise.resolve(other))).rejects.toThrow(

@@ -10,7 +10,7 @@ import { beginPut, put, read, valueAt } from "../cluster_support.ts";
 
 const FORCED = { forcesNewCluster: true };
 
-/** Three members with some keys, all without power. */
+/** Three members with some keys, all of which have lost power. */
 async function lostCluster(): Promise<{ cluster: SimulatedCluster; survivor: ClusterMember }> {
   const cluster = await SimulatedCluster.start(3);
   const leader = await cluster.untilLeader();
@@ -20,7 +20,7 @@ async function lostCluster(): Promise<{ cluster: SimulatedCluster; survivor: Clu
   return { cluster, survivor: cluster.machines[1] };
 }
 
-/** It serves, is alone, and holds what was acknowledged. */
+/** Expects that the survivor serves, is the only member, and has every acknowledged write. */
 async function expectAlone(cluster: SimulatedCluster, survivor: ClusterMember): Promise<void> {
   await cluster.wait(survivor.running.whenReady);
   const { membership, id, isLeader } = survivor.running;

@@ -21,7 +21,7 @@ function member(id: bigint, peerUrl: string, name: string): ClusterMember {
   return { id, name, peerUrls: [peerUrl], clientUrls: name === "" ? [] : [`http://${name}:2379`], isLearner: false };
 }
 
-/** Member "c" of three, and those that it finds running. */
+/** The parts of member "c" in a cluster of three. `running` has the members that respond to it. */
 function partsWith(running: Readonly<Record<string, RunningMember>>, rest: Partial<JoiningParts> = {}): JoiningParts {
   return {
     clock: new SimulatedClock(),
@@ -44,7 +44,7 @@ const JOINED: RunningMember = {
   members: [member(1n, A, "a"), member(2n, B, "b"), member(OWN_ID, C, "")],
 };
 
-/** What is known of the identity that "c" has in a new cluster. */
+/** The response of a peer in whose cluster "c" has its bootstrap ID and this name. */
 function asBegun(name: string): RunningMember {
   const id = bootstrapMemberId([C], "token", (data) => systemCrypto.sha1(data));
   return { clusterId: CLUSTER_ID, members: [member(1n, A, "a"), member(2n, B, "b"), member(id, C, name)] };
@@ -70,7 +70,7 @@ test("a member that has run before, and comes without its log, is refused, whoev
   await expect(joinExistingCluster(partsWith({ [A]: started }))).rejects.toThrow("has already been bootstrapped");
 });
 
-/** What becomes of a member whose disk was wiped, where another one starts a while after it. */
+/** Returns the outcome for a member with a wiped disk, if another member starts some time after it. */
 async function outcomeWhere(startsAfterMs: number, before: PeerResponse | undefined): Promise<string> {
   const clock = new SimulatedClock();
   const startMs = clock.nowMs + startsAfterMs;
@@ -135,7 +135,7 @@ test("a member joins a cluster only of a version that it can take part in", asyn
     ["2.3.0", false, false],
     ["3.8.0", false, false],
     ["not_decided", false, false],
-    // On the way from 3.8 to 3.7.
+    // The cluster is being downgraded from 3.8 to 3.7.
     ["3.8.0", true, true],
     ["3.7.0", true, false],
   ];

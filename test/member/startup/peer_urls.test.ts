@@ -3,7 +3,7 @@ import { silentLogger } from "../../../src/io/log.ts";
 import { PeerUrlComparison } from "../../../src/member/mod.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
-/** Names that are known, and those that will be after so many tries. */
+/** The names resolve to the given addresses, but only from attempt number `triesUntilKnown` on. */
 function comparisonWith(names: Readonly<Record<string, string>>, triesUntilKnown = 1) {
   const clock = new SimulatedClock();
   const asked: string[] = [];

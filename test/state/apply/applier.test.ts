@@ -115,7 +115,7 @@ describe("a lease", () => {
     world.grant(5n, 60n);
     expect(world.checkpoint(5n, 42n).error).toBeUndefined();
     expect(world.checkpoint(6n, 42n).error).toBeUndefined();
-    // Members of 3.5 would not save it: nobody does as long as there may be one.
+    // Members of 3.5 would not save the checkpoint, so no member does while the cluster may have one.
     expect(recordsOf(world.keyspace.lessor.records())).toMatchObject([{ id: 5n, ttl: 60, remainingTtl: 0 }]);
     world.membership.setClusterVersion("3.6.0");
     world.checkpoint(5n, 41n);

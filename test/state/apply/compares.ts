@@ -1,6 +1,6 @@
 /**
- * Comparisons and whether they hold in the state that `COMPARED_STATE` makes. Every line was also put to etcd 3.7.1, which
- * answered the same.
+ * Comparisons, and whether they hold in the state that `COMPARED_STATE` creates. etcd 3.7.1 gave the same result for
+ * each.
  */
 
 /** Puts, in order; the first one has revision 2. */
@@ -35,7 +35,7 @@ const NEVER = [false, false, false, false] as const;
 const MIXED = NEVER;
 
 export const COMPARED_CASES: readonly ComparedCase[] = [
-  // A key that exists, against what it has: the key's own number stands on the left.
+  // These compare an existing key. The key's own value is the left operand.
   one("the version it has", "a", VERSION, { case: "version", value: 2n }, EQUAL),
   one("a smaller version", "a", VERSION, { case: "version", value: 1n }, GREATER),
   one("a larger version", "a", VERSION, { case: "version", value: 3n }, LESS),
@@ -53,7 +53,7 @@ export const COMPARED_CASES: readonly ComparedCase[] = [
   one("a larger lease", "a", LEASE, { case: "lease", value: 2n ** 63n - 1n }, LESS),
   one("lease 0 where there is none", "b", LEASE, { case: "lease", value: 0n }, EQUAL),
   one("an empty value", "c", VALUE, { case: "value", value: "" }, EQUAL),
-  // One that does not exist counts as 0, and has no value to compare.
+  // A missing key counts as 0, and has no value to compare.
   one("version 0 of a missing key", "m", VERSION, { case: "version", value: 0n }, EQUAL),
   one("version 1 of a missing key", "m", VERSION, { case: "version", value: 1n }, LESS),
   one("create revision 0 of a missing key", "m", CREATE, { case: "createRevision", value: 0n }, EQUAL),
@@ -61,14 +61,14 @@ export const COMPARED_CASES: readonly ComparedCase[] = [
   one("lease 0 of a missing key", "m", LEASE, { case: "lease", value: 0n }, EQUAL),
   one("an empty value of a missing key", "m", VALUE, { case: "value", value: "" }, NEVER),
   one("a value of a missing key", "m", VALUE, { case: "value", value: "x" }, NEVER),
-  // The union names another member than the target: it reads as 0 or empty.
+  // If the union's field does not match the target, the operand reads as 0 or empty.
   one("a version given as a mod revision", "a", VERSION, { case: "modRevision", value: 2n }, GREATER),
   one("a value given as a version", "c", VALUE, { case: "version", value: 9n }, EQUAL),
   one("a lease given as a value", "b", LEASE, { case: "value", value: "x" }, EQUAL),
   one("nothing", "a", CREATE, { case: undefined }, GREATER),
   one("nothing, of a missing key", "m", MOD, { case: undefined }, EQUAL),
   one("a target that nobody defined", "a", 77, { case: "version", value: 5n }, EQUAL),
-  // Ranges: it has to hold for every key.
+  // A comparison of a range must hold for every key.
   range("the version all have", "b", "d", VERSION, { case: "version", value: 1n }, EQUAL),
   range("a version that one has", "a", "d", VERSION, { case: "version", value: 2n }, MIXED),
   range("a version below all", "a", "d", VERSION, { case: "version", value: 0n }, GREATER),

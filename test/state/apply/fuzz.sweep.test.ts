@@ -50,7 +50,7 @@ test.each(SEEDS)("whatever the log holds, members come to the same state (seed %
     const [raft, members] = one.votes;
     expect(raft).toEqual(members);
   }
-  // A source that most is refused of finds nothing.
+  // A generator whose entries are mostly refused would find no bugs.
   const total = [...met.values()].reduce((sum, count) => sum + count, 0);
   expect(met.get(undefined)! / total).toBeGreaterThan(0.2);
   if (process.env.KEELSON_FUZZ !== undefined) console.log(`seed ${seed}:`, Object.fromEntries(met));

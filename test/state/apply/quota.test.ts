@@ -21,7 +21,7 @@ test("what fails for another reason says so, and is not carried out", () => {
 
 test("a transaction costs as much as the dearer of its branches, nested ones included", () => {
   const nested = { request: { case: "requestTxn" as const, value: { failure: [putOf("c", "3"), putOf("d", "4")] } } };
-  // Neither branch of nothing is dearer than 256 and two bytes a put.
+  // Each put costs 256 bytes plus its key and value, so the nested branch costs 516.
   expect(new World(517).txn({ success: [putOf("a", "1")], failure: [nested] }).error).toBeUndefined();
   const world = new World(516);
   expect(world.txn({ success: [putOf("a", "1")], failure: [nested] })).toMatchObject({

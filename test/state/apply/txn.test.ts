@@ -127,7 +127,7 @@ test("all branches of the tree are chosen before anything is written", () => {
       txn([exists("a")], [put("seen", "")], [put("unseen", ""), txn([exists("a")], [], [get("a")])]),
     ],
   });
-  // The innermost comparison, too, was made before "a" was there; its range comes after.
+  // The innermost comparison is also evaluated before "a" exists. Its range is executed afterwards.
   expect(response.responses.map(line)).toEqual(["put@2", "txn@0 false [put@2; txn@0 false [range@2 a=1 of 1]]"]);
   expect(world.content).toBe("a=1 unseen=");
 });
@@ -273,7 +273,7 @@ describe("a long transaction", () => {
     const { error, response, stepCount } = world.txn({ success });
     expect([error, response.responses.length]).toEqual([undefined, 5000]);
     expect(world.content.split("=v").length).toBe(5001);
-    // Each of them takes nine steps, and the choice of the branches as many.
+    // Each of them takes nine steps, and choosing the branches takes nine more.
     expect(stepCount).toBeGreaterThan(4 * 9);
   });
 

@@ -55,11 +55,11 @@ export class World {
   readonly keyspace: Keyspace;
   readonly membership = new Membership();
   readonly applier: Applier;
-  /** What answers may hold. */
+  /** The budget for responses. */
   budget = new Budget();
-  /** Whether somebody waits for the responses. */
+  /** Whether a client waits for the responses. */
   isWaitedFor = true;
-  /** On whose behalf they are. */
+  /** The user that sends the requests. */
   requester: Requester = { username: "", authRevision: 0 };
 
   constructor(quotaBackendBytes = 0) {

@@ -156,8 +156,8 @@ const FROM_GO: [size: number, shape: string, distinctKeys: number, crc: string][
 ];
 
 /**
- * The same, and the number of comparisons, against an adversary that makes pivots bad ones (McIlroy 1999): some of these
- * lists end in a heap sort.
+ * The same CRC, and the number of comparisons, against an adversary that forces bad pivots (McIlroy 1999). Some of
+ * these lists end in a heap sort.
  */
 const AGAINST_ADVERSARY: [size: number, crc: string, comparisons: number][] = [
   [20, "698c41f4", 68],

@@ -15,7 +15,10 @@ interface Grant {
   type: number;
 }
 
-/** Plain maps; permissions are lists in the order they were granted, and all keys there are can be asked one by one. */
+/**
+ * A model of plain maps. Permissions are lists in the order of their grants, and every possible key can be checked
+ * separately.
+ */
 class Model {
   isEnabled = false;
   revision = 1;
@@ -36,7 +39,7 @@ class Model {
 }
 
 const LETTERS = ["a", "b", "c", "d"];
-/** Between two letters lie more keys than the letters: one right behind each, and one further away. */
+/** Other keys lie between two letters, so each letter is followed by its direct successor and by a more distant key. */
 const POINTS = LETTERS.flatMap((letter) => [letter, `${letter}\0`, `${letter}m`]);
 
 function isWithin(point: string, key: string, rangeEnd: string): boolean {
@@ -118,7 +121,7 @@ test("what a user may do is the union of what its roles permit", () => {
       const { rangeEnd } = question;
       const isBackward = rangeEnd !== "" && rangeEnd !== "\0" && rangeEnd <= question.key;
       const isAllowed = model.may("ann", question.kind, question.key, isBackward ? "" : rangeEnd);
-      // Of the ranges that end before they begin some more are refused: see backward_ranges.txt.
+      // Some more ranges are refused if they end before they begin: see backward_ranges.txt.
       if (!isBackward || !isAllowed) expect(error === undefined).toBe(isAllowed);
       expect(store[check]({ ...requester, username: "root" }, utf8("z"), utf8("\0"))).toBeUndefined();
     }),
@@ -275,7 +278,10 @@ function change(model: Model, step: Action): void {
   model.revision += raises;
 }
 
-/** Grants beyond this many are sorted by more than insertion, so that those of one key may stand in any order. */
+/**
+ * Beyond this many grants, Go's sort is no longer a stable insertion sort, so the grants of one key may be in any
+ * order.
+ */
 const ORDERED_GRANTS_MAX = 12;
 
 function expectEqualState(store: AuthStore, { isEnabled, revision, users, roles }: Model): void {

@@ -89,7 +89,7 @@ test("any sequence of operations agrees with a model of plain maps", () => {
             now += step.ms;
             break;
           case "expire": {
-            // Until then the leases that are left live on.
+            // The remaining leases stay alive until the promotion has finished.
             while (!lessor.stepPromotion(1));
             const due = [...leases].filter(([, lease]) => lease.noticeMs <= now);
             expect(lessor.expired(now).sort()).toEqual(due.map(([id]) => id).sort());
@@ -124,7 +124,7 @@ test("any sequence of operations agrees with a model of plain maps", () => {
           if (isPrimary) expect(status.ttl).toBe(Math.trunc((lease.expiryMs - now) / 1000) + 0);
         }
       }
-      // What was captured stays as it was, whatever has become of the leases.
+      // A snapshot must not change, whatever has happened to the leases since.
       for (const { snapshot, records } of snapshots) expect(recordsOf(snapshot)).toEqual(records);
     }),
     { numRuns: 150 },

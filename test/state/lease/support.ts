@@ -10,7 +10,7 @@ export function recordsOf(snapshot: LeaseSnapshot): LeaseRecord[] {
   return records;
 }
 
-/** The answer to LeaseLeases, made in steps of `budget`. */
+/** Returns the response to LeaseLeases, built in steps of `budget`. */
 export function listOf(lessor: Lessor, budget = 1000): bigint[] {
   const listing = lessor.list();
   while (!listing.step(budget));

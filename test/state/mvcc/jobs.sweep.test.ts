@@ -432,7 +432,7 @@ describe("rows that are gone", () => {
     expect(store.previousRow(last)).toBe(rows[35007]);
     expect(store.getRow(utf8("first"), 0)).toBe(first);
     for (let i = 0; i < 5000; i++) if (i !== 7) expect(store.previousRow(rows[35000 + i])).toBe(NO_ROW);
-    // The chunks before go after one behind them has gone.
+    // The earlier chunks are freed after a later one.
     for (let i = 16500; i < 34000; i += 1000) put(store, utf8(`once/${i}`), utf8("w"));
     compact(store, store.revision);
     for (let i = 500; i < 34000; i += 1000) put(store, utf8(`once/${i}`), utf8("w"));

@@ -1,6 +1,6 @@
 /**
- * A store as plain as can be, to compare the real one with: a list of revisions, every answer by looking at all of them.
- * KeyValues are encoded with the generated code and hashed byte by byte, from the text of the algorithm.
+ * A naive model of the MVCC store: a list of revisions, which every query scans in full. KeyValues are encoded with the
+ * generated code, and hashed byte by byte as the algorithm's description says.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { compareBytes, concatBytes, hex, utf8 } from "../../../src/base/bytes.ts";
@@ -104,7 +104,10 @@ export class ModelStore {
     return { kvs, count, more };
   }
 
-  /** Compacts and physically removes in one go; stores the hash as a compaction whose predecessor has finished. */
+  /**
+   * Compacts and removes the revisions in one step. It stores the hash as a compaction does whose predecessor has
+   * finished.
+   */
   compact(revision: number): "compacted" | "future" | undefined {
     if (revision <= this.compactRevision) return "compacted";
     if (revision > this.revision) return "future";

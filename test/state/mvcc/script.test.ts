@@ -3,7 +3,7 @@ import { NO_ROW, RECORD_FULL, type RecordForm, RecordView, Store } from "../../.
 import { type Command, runScript } from "../../harness/datadriven.ts";
 import { ALL, finishHash, query } from "./support.ts";
 
-/** Stores and what is said to them, as text: see generations.txt for the commands. */
+/** Runs text commands against MVCC stores. generations.txt describes the commands. */
 class Script {
   #store = new Store();
   readonly #view = new RecordView();

@@ -138,7 +138,7 @@ function writeRandomly(
       expect(store.lease(row)).toBe(lease);
       expect(store.rowMain(row)).toBe(transaction.main);
     }
-    // The transaction reads its own writes; the store's revision does not.
+    // The transaction sees its own writes, but a read at the store's revision does not.
     const inside = transaction.openRange(query({ revision: 0 })) as RangeJob;
     expect<unknown>(finish(inside, budget).bytes).toEqual(frameKvs(model.live(ALL, ALL, model.revision + 1)));
     const outside = store.openRange(query({ limit: 3 })) as RangeJob;

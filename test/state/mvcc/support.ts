@@ -34,7 +34,7 @@ export function open(store: Store, fields: Partial<RangeQuery>): RangeJob {
   return job;
 }
 
-/** Steps a job to its end with a budget that may change, and gives its answer as bytes. */
+/** Runs a job to its end with a budget that may change, and returns its response as bytes. */
 export function finish(job: RangeJob, budget: () => number = () => 1000) {
   let state = job.step(budget());
   for (let steps = 0; state === "running"; steps++) {

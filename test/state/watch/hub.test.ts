@@ -339,7 +339,7 @@ test("a large response is split for a watcher that asked for fragments, and only
   client.take();
   const value = "x".repeat(150_000);
   world.write(...Array.from({ length: 10 }, (_, i) => ({ put: `k${i}`, value })));
-  // One response fills the outbox, so the other watcher waits for room.
+  // One response fills the outbox, so the other watcher waits for space.
   world.settle();
   const of = (id: bigint) => client.responses.filter((response) => response.watchId === id);
   expect(of(0n).map((response) => [response.fragment, response.events.length])).toEqual([

@@ -1,7 +1,7 @@
 /**
- * Random writes, compactions, watchers and slow clients against a naive model: every watcher must have seen exactly the
- * events that a list of all events gives it, in order, each once, revisions undivided; or been told of a compaction
- * that took the next one.
+ * Compares the hub with a naive model, under random writes, compactions, watchers and slow clients. Every watcher must
+ * receive exactly its events, in order, once each and in whole revisions. The only exception is a watcher that is told
+ * that its next event was compacted.
  */
 
 import { expect, test } from "bun:test";
@@ -18,7 +18,7 @@ const ENDS = [EMPTY_BYTES, EMPTY_BYTES, Uint8Array.of(0), utf8("bb"), utf8("c"),
 interface Happened {
   readonly revision: number;
   readonly key: string;
-  /** undefined: deleted. */
+  /** It is undefined for a deletion. */
   readonly value: string | undefined;
   readonly previous: string | undefined;
 }
@@ -142,7 +142,7 @@ function run(seed: number): void {
 
   for (let action = 0; action < ACTIONS; action++) {
     const dice = random.below(100);
-    // Rows that nobody watches: who has to pass them is far behind.
+    // These rows are not watched. They put a watcher that must scan past them far behind.
     if (random.below(200) === 0) world.write(...noise);
     else if (random.below(150) === 0) world.restore();
     else if (dice < 45) write();
@@ -219,8 +219,8 @@ function check(world: World, history: readonly Happened[], watcher: Watched): vo
   }
   const isWhole = position === wanted.length || wanted[position].revision >= revisionEnd;
   if (compactRevision > 0) {
-    // What is missing was lost to the compaction, or comes after it. A compaction at its first revision itself takes a
-    // large response with it that has previous values.
+    // A missing event was either compacted, or follows a compacted one. A large response with previous values is also
+    // lost to a compaction at exactly its first revision.
     expect(from).toBeLessThanOrEqual(compactRevision);
     expect(revisionEnd).toBeLessThanOrEqual(compactRevision);
   } else if (!watcher.cancelled) {

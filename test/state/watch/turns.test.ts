@@ -1,4 +1,4 @@
-/** Nothing that clients do makes one turn long, or makes those wait who have little to do. */
+/** No client behavior makes one turn long, or delays the watchers that have little work. */
 
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
@@ -69,7 +69,7 @@ test("an event for very many watchers is queued in steps, in the order of revisi
   publish(world, { put: "a" });
   const queuedSize = world.hub.queuedSize;
   publish(world, { put: "a" });
-  // While the first one is given out, watchers come and go.
+  // Watchers are created and canceled while the first revision is being delivered.
   clients[0].watch("a");
   clients[0].cancel(499);
   clients[9].cancel(0);

@@ -1,4 +1,4 @@
-/** A store with its watch hub, and clients that write down what they get. */
+/** An MVCC store with its watch hub, and clients that record what they receive. */
 
 import { Buffer } from "node:buffer";
 import { fromBinary } from "@bufbuild/protobuf";
@@ -38,7 +38,7 @@ type ClientOptions = { responseSizeMax?: number; progressIntervalMs?: number; no
 export class World {
   store = new Store();
   readonly hub = new WatchHub(this.store);
-  /** What may be done for a revision in the turn in which it is committed. */
+  /** The work that may be done for a revision in the turn in which it is committed. */
   publishBudget: () => number = () => 4096;
 
   #compaction: CompactionJob | undefined;
@@ -76,7 +76,7 @@ export class World {
     while (this.#compaction?.step(1e6) === "running");
   }
 
-  /** Puts a store with the same revisions in the place of this one, as a snapshot does. */
+  /** Replaces the store by one with the same revisions, as a snapshot does. */
   restore(): void {
     const { store } = this;
     const copy = new Store();
@@ -94,14 +94,14 @@ export class World {
     this.hub.restore(copy);
   }
 
-  /** Lets everyone catch up who can. */
+  /** Lets every watcher catch up as far as it can. */
   settle(budget = 1e6): void {
     this.removeCompacted();
     this.flush();
     for (let count = 0; this.hub.hasWork; count++) {
       if (count === STEPS_MAX) throw new Error("the hub's work never ends");
       this.hub.step(budget);
-      // What the clients take makes room for more.
+      // When the clients read, the outboxes get space for more.
       this.flush();
     }
   }
@@ -120,7 +120,7 @@ export class Client {
   readonly stream: WatchStream;
   readonly responses: WatchResponse[] = [];
   readonly messageSizes: number[] = [];
-  /** Messages the transport takes before it asks to wait. */
+  /** The number of messages that the transport accepts before it signals backpressure. */
   room = Infinity;
 
   constructor(world: World, options: ClientOptions) {
@@ -170,7 +170,7 @@ export class Client {
     this.drain();
   }
 
-  /** What came since the last call, one line a response: `id@revision what`. */
+  /** Returns the responses since the last call, one per line: `id@revision what`. */
   take(): string[] {
     return this.responses.splice(0).map(responseText);
   }

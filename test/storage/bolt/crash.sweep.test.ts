@@ -44,7 +44,7 @@ describe("a power loss while appending", () => {
           const outcome = database.txid === 2 ? "old" : "new";
           outcomes.add(outcome);
           await expectState(database, states[outcome]);
-          // What an append that came to nothing has left behind is in nobody's way.
+          // The leftovers of an interrupted append must not disturb the next one.
           const more = successiveRows(random, 500, 50);
           const writer = await BoltWriter.append(database, sourceOf(GROWING, more), sourcesOf(others));
           await expectState(await write(writer), appended(states[outcome], others, more));

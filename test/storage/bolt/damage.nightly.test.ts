@@ -25,7 +25,7 @@ import {
 
 const PAGE = 4096;
 
-/** What a full read of the file says against it; undefined if it finds nothing. */
+/** Returns the error that a full read of the file finds, if any. */
 async function findDamage(bytes: Uint8Array): Promise<BoltError | undefined> {
   try {
     await (await opened(bytes)).verifyAll();
@@ -55,7 +55,7 @@ async function grownFile(seed: number, rounds: number): Promise<{ bytes: Uint8Ar
   return { bytes: bytesOf(disk), contents };
 }
 
-/** The meta in page 0 or 1 of a file, which is in order. */
+/** Returns the meta in page 0 or 1 of a file. It must be valid. */
 function metaOf(bytes: Uint8Array, page: number): Meta {
   const meta = decodeMeta(bytes.subarray(page * PAGE, (page + 1) * PAGE));
   if (typeof meta === "string") throw new Error(meta);
@@ -108,7 +108,7 @@ describe("reading a damaged file of ours", () => {
       }
       try {
         const database = await opened(damaged);
-        // Without checksums there is no saying, and it is told.
+        // Without usable checksums the content cannot be verified, and `damage` reports that.
         if (database.damage === undefined) expect(difference(contents, await readAll(database))).toBeUndefined();
         else errors++;
       } catch (error) {

@@ -130,7 +130,7 @@ describe("reading a file without checksums finds", () => {
     test(what, async () => {
       const file = await plainFile();
       damage(file);
-      // There are bytes behind the last page, which are not to be read either.
+      // The file has bytes after its last page, which must not be read either.
       const longer = new Uint8Array(file.bytes.length + 3 * PAGE);
       longer.set(file.bytes);
       const database = await opened(longer);
@@ -181,8 +181,8 @@ function withList({ bytes, root, highWater }: PlainFile, free: readonly number[]
   return longer;
 }
 
-// In the words of bbolt's own check, which was asked about the same files. (It goes on below a page it has come to twice, and
-// says nothing of free pages that are not there.)
+// The texts are those that bbolt's own check gave for the same files. Unlike ours, it descends into a page that it has
+// already visited, and does not report free pages that do not exist.
 describe("the check finds", () => {
   test("a page that belongs to two branches' elements", async () => {
     const file = await plainFile();

@@ -9,7 +9,7 @@ import { appended, create, newDisk, opened, openForWriting, randomSmall, readAll
 const PAGE = 4096;
 const FILES = 150;
 
-/** What a field of a damaged page may hold, to be as misleading as possible. */
+/** The most misleading values for a field of a damaged page. */
 const NUMBERS = [0, 1, 2, 3, 4, 7, 15, 16, 17, 255, 4095, 4096, 4097, 65535, 65536, 0x7fffffff, 0x80000000, 0xffffffff];
 
 /** Bytes of a database without checksums, small enough to be read a thousand times. */
@@ -21,7 +21,7 @@ async function plainFile(random: SimulatedRandom): Promise<Uint8Array> {
   return bytes;
 }
 
-/** Reads all there is in every way. Nothing but BoltError may come of it, and it has to end. */
+/** Reads the whole file in every way. It must terminate, and may throw only a BoltError. */
 async function readEveryWay(bytes: Uint8Array): Promise<void> {
   const ways = [
     readAll,
@@ -124,7 +124,8 @@ describe("reading", () => {
       view.setUint16(page * PAGE + 10, 100, true);
       for (let i = 0; i < 100; i++) {
         const element = page * PAGE + 16 + 16 * i;
-        // Each of 100 children is the next page, so there are 100 to the power of 78 ways; then back to the first.
+        // All 100 children of a page are the next page, which gives 100 to the power of 78 paths. The last page points
+        // to the first.
         const child = page + 1 < pages ? page + 1 : 2;
         bytes[page * PAGE + 3000 + i] = i;
         view.setUint32(element, page * PAGE + 3000 + i - element, true);
@@ -135,7 +136,7 @@ describe("reading", () => {
     const meta = { pageSize: PAGE, root: 2, sequence: 0n, freelist: undefined, highWater: pages, txid: 3 };
     bytes.set(encodeMeta(1, meta, undefined), PAGE);
     await readEveryWay(bytes);
-    // The last of them is a leaf with one row: it cannot be come to twice.
+    // The last of these pages is a leaf with one row, which must not be visited twice.
     view.setUint16((pages - 20) * PAGE + 8, 2, true);
     view.setUint16((pages - 20) * PAGE + 10, 1, true);
     bytes.copyWithin((pages - 20) * PAGE + 16, (pages - 20) * PAGE + 2000, (pages - 20) * PAGE + 2016);

@@ -106,7 +106,8 @@ describe("a file written whole", () => {
       const bytes = bytesOf(disk);
       const snapshot = database.snapshot();
       const target = new Uint8Array(50_000);
-      // Several places that are read on from in turn, so that what was read ahead for one is wanted much later, or never.
+      // The test alternates between several sequential readers, so data that was read ahead for one is needed much
+      // later, or never.
       const positions = Array.from({ length: 5 }, () => 8192 + random.below(database.size - 8192));
       for (let i = 0; i < 1500; i++) {
         const place = random.below(positions.length);
@@ -114,7 +115,7 @@ describe("a file written whole", () => {
         const part = target.subarray(0, 1 + random.below(target.length));
         const count = await snapshot.read(part, position);
         expect(equalBytes(part.subarray(0, count), bytes.subarray(position, position + count))).toBe(true);
-        // Some go on from where they were before.
+        // Some reads continue where the previous one ended.
         if (random.chance(0.5)) positions[place] = position + count < database.size ? position + count : 8192;
       }
     });
@@ -132,7 +133,8 @@ describe("a file written whole", () => {
     const snapshot = database.snapshot();
     const last = Math.floor(database.size / 65536) - (database.size % 65536 === 0 ? 1 : 0);
     const elsewhere = Array.from({ length: 20 }, (_, i) => 60 + 3 * i);
-    // 1 is behind 0, so 17 is read ahead; in the end its buffer is used for the last blocks, and then it is read again.
+    // Block 1 follows block 0, so block 17 is read ahead. Its buffer is later reused for the last blocks, so it must be
+    // read again.
     for (const block of [0, 1, ...elsewhere, 17, last - 1, last, 17]) {
       const position = Math.max(8192, block * 65536);
       const part = new Uint8Array(1000);
@@ -206,7 +208,7 @@ describe("a file written whole", () => {
       });
       const writer = BoltWriter.create(await openForWriting(newDisk(1)), [sourceOf("key", rows)]);
       while (!writer.plan());
-      // A leaf is filled to three quarters at the least; then there are the branches.
+      // A leaf is at least three quarters full, and the branch pages add a little.
       expect(writer.fileSize / (10_000 * (16 + 17 + valueSize))).toBeLessThan(1 / 0.75 + 0.02);
     }
   });

@@ -110,7 +110,7 @@ export async function readAll(database: BoltDatabase): Promise<Contents> {
   return contents;
 }
 
-/** What differs first, in words; undefined if nothing does. (Comparing with `expect` takes minutes for large values.) */
+/** Describes the first difference, if there is one. Comparing with `expect` would take minutes for large values. */
 export function difference(expected: Contents, actual: Contents): string | undefined {
   const names = (contents: Contents) => [...contents.keys()].sort().join(" ");
   if (names(expected) !== names(actual)) return `buckets "${names(actual)}" instead of "${names(expected)}"`;

@@ -5,7 +5,7 @@ import { type End, FAULTS, type Phase, runLifetimes } from "./lifetimes.ts";
 
 type SkipSync = (operation: Operation, phase: Phase, lastTrace: string) => boolean;
 
-/** Ends the first lifetime at every operation in turn, in all ways. Returns the first violation found. */
+/** Ends the first lifetime at each operation, with each kind of fault. Returns the first violation found. */
 async function searchViolation(seed: number, skipSync?: SkipSync): Promise<string | undefined> {
   const never: End = { operation: Infinity, fault: "crash-after", kind: "power loss" };
   const whole = await runLifetimes({ seed, firstEnd: never, skipSync });
@@ -29,7 +29,10 @@ test.each(SEEDS)("whatever was acknowledged is there after an end at any operati
   expect(await searchViolation(seed)).toBeUndefined();
 }, 120_000);
 
-/** Every sync of the log and of its directory: a seed that is known to find it, to begin with; the phase, the operation, and how the operation before it begins. */
+/**
+ * Every sync of the WAL and of its directory. Each row has a seed that is known to detect a missing sync, the phase,
+ * the operation, and the beginning of the previous operation.
+ */
 const SYNCS: [name: string, firstSeed: number, phase: Phase, operation: RegExp, before: RegExp][] = [
   ["of the name of a new directory", 1, "open", /^sync-directory (\.|data)$/, /^make-directory/],
   [

@@ -21,11 +21,11 @@ const CONF_STATE = { voters: [7n], learners: [], votersOutgoing: [], learnersNex
  */
 class NaiveMember {
   readonly committed: Entry[] = [];
-  /** What a snapshot has brought, and no append. */
+  /** The indexes that a snapshot has covered, and that were never appended. */
   readonly skipped = new Set<number>();
   readonly #random: SimulatedRandom;
   readonly #wal: Wal;
-  /** The log behind the last position that a snapshot covers. */
+  /** The entries after the last position that a snapshot covers. */
   #log: Entry[] = [];
   #term = 1;
   #known = 0;
@@ -44,7 +44,7 @@ class NaiveMember {
     const random = this.#random;
     if (random.chance(0.1)) this.#term++;
     if (random.chance(0.04)) return await this.#receiveSnapshot();
-    // What this member has beyond the committed entries may be what the group never agrees on.
+    // The member's uncommitted entries may never be committed.
     const isLost = random.chance(0.3);
     const entries: Entry[] = [];
     const last = this.#log.findLast(({ index, term }) => this.committed[index - 1]?.term === term)?.index ??
@@ -104,12 +104,12 @@ test.each(seeds([1, 2, 3, 4, 5, 6, 7, 8]))(
     let last: { index: number; term: number } | undefined;
     let jumpCount = 0;
     for (let round = 0; round <= 250; round++) {
-      // Reads go on while the member writes.
+      // The follower keeps reading while the member writes.
       const written = round < 250 ? member.step() : member.settle();
       if (round === 250 || random.chance(0.5)) await written;
       if (round === 250 || random.chance(0.8)) { while (await follower.read(1 + random.below(3000))); }
       await written;
-      // The member may be asked long before or after its log is read.
+      // The member's status may be read long before or after its WAL.
       if (random.chance(0.5)) follower.confirm(member.status);
       for (let run = follower.take(); run !== undefined; run = follower.take()) {
         const [first] = run.entries;
@@ -131,7 +131,7 @@ test.each(seeds([1, 2, 3, 4, 5, 6, 7, 8]))(
     expect(follower.lastIndex).toBeGreaterThanOrEqual(member.status.index);
     expect(jumpCount).toBeGreaterThan(0);
 
-    // Somebody else begins anywhere, and finds the same from there on.
+    // A new reader starts at a random position, and must find the same entries from there on.
     for (let count = 0; count < 10; count++) {
       const from = 1 + random.below(member.committed.length);
       const other = await LogFollower.open(disk, ["wal"], from);
@@ -146,7 +146,7 @@ test.each(seeds([1, 2, 3, 4, 5, 6, 7, 8]))(
         }
       }
       const missing = member.committed.filter(({ index }) => index >= from && !found.has(index));
-      // Only a snapshot passes over entries.
+      // Only a snapshot may skip entries.
       for (const { index } of missing) expect(member.skipped.has(index)).toBe(true);
     }
   },

@@ -1,6 +1,6 @@
 /**
- * One member's log over several lifetimes of its process, each ended by a kill or a power loss at a chosen operation,
- * and what must be true of the log that the next lifetime finds. Everything follows from the seed.
+ * Runs one member's WAL through several lifetimes of its process, each ended by a kill or a power loss at a chosen
+ * operation, and checks the WAL that the next lifetime finds. The seed determines everything.
  */
 
 import { EMPTY_BYTES, equalBytes, hex } from "../../../src/base/bytes.ts";
@@ -26,7 +26,7 @@ export const stoppedClock: Clock = {
   defer: (callback) => queueMicrotask(callback),
 };
 
-/** A few appends fill a segment, so that cuts are as frequent as in years of operation. */
+/** A few appends fill a segment, so that a short test has many cuts. */
 const SEGMENT_SIZE = 4096;
 const METADATA = { memberId: 0x8e9e05c52164694dn, clusterId: 0xcdf818194e3a8c32n };
 const CONF_STATE = {
@@ -41,9 +41,9 @@ export type Phase = "open" | "create" | "run";
 
 /** Where a lifetime ends. */
 export interface End {
-  /** Number of the operation; beyond the last one: after all steps. */
+  /** The number of the operation. A number beyond the last one means after all steps. */
   readonly operation: number;
-  /** Or the operation fails, and the process with it. */
+  /** The fault at that operation. A failed operation ends the process too. */
   readonly fault: Fault;
   readonly kind: "kill" | "power loss";
 }
@@ -58,7 +58,7 @@ export interface LifetimesOptions {
   readonly skipSync?: (operation: Operation, phase: Phase, lastTrace: string) => boolean;
 }
 
-/** What was acknowledged, and what was under way when the lifetime ended. */
+/** What was acknowledged, and what was in progress when the lifetime ended. */
 class Model {
   isCreated = false;
   log: Entry[] = [];
@@ -76,7 +76,7 @@ class Model {
     return Math.max(1, this.state.term, this.log.at(-1)?.term ?? 0);
   }
 
-  /** Checks what recovery found and takes it for acknowledged: it was shown. */
+  /** Checks what recovery has found. It then counts as acknowledged, because clients may have seen it. */
   recover(opened: OpenedWal, delivered: readonly Entry[]): void {
     const { hardState, tail, metadata } = opened;
     require(metadata.memberId === METADATA.memberId && metadata.clusterId === METADATA.clusterId, "other metadata");
@@ -112,7 +112,7 @@ function require(condition: boolean, message: string): void {
   if (!condition) throw new Violation(message);
 }
 
-/** Runs three lifetimes and a last recovery. Returns what was violated, or undefined; and the first one's operations. */
+/** Runs three lifetimes and a last recovery. Returns the violation, if any, and the first lifetime's operations. */
 export async function runLifetimes(
   options: LifetimesOptions,
 ): Promise<{ violation: string | undefined; operationCount: number }> {
@@ -147,7 +147,7 @@ export async function runLifetimes(
       fault: FAULTS[random.below(FAULTS.length)],
       kind: random.chance(0.3) ? "kill" : "power loss",
     };
-    // The last recovery is of what is durable, and nothing else.
+    // The last recovery uses only durable data.
     if (lifetime === 2) end = { operation: Infinity, fault: "crash-after", kind: "power loss" };
     phase = "open";
     if (kind === "kill") current = disk.kill(diskOptions());
@@ -207,7 +207,7 @@ async function live(
   for (let step = 0; step < 14; step++) await act(wal, model, random);
 }
 
-/** One step of a member: what raft might hand to its log. */
+/** Performs one random write of the kinds that Raft hands to the WAL. */
 async function act(wal: Wal, model: Model, random: SimulatedRandom): Promise<void> {
   const { log, state, term } = model;
   const choice = random.below(10);
@@ -259,7 +259,7 @@ function makeEntries(index: number, term: number, random: SimulatedRandom): Entr
   for (let i = 0; i < count; i++) {
     const size = random.chance(0.2) ? 0 : random.chance(0.2) ? 1500 : random.below(300);
     const data = size === 0 ? EMPTY_BYTES : new Uint8Array(size);
-    // Without zero bytes: a sector of zeros inside a value is the one thing that looks like a torn write.
+    // The value has no zero bytes, because a sector of zeros inside a value would look like a torn write.
     for (let byte = 0; byte < size; byte++) data[byte] = 1 + random.below(255);
     entries.push({ term, index: index + i, type: 0, data });
   }

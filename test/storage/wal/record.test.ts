@@ -34,7 +34,7 @@ test("what is written is what etcd up to 3.6 writes, byte for byte", async () =>
 test("etcd 3.7 differs in the type of normal entries only, which it leaves out", async () => {
   const records = await readRecords("etcd_3.7.1_first_start");
   expect(rewrite(records)).toBe(hex(concatBytes(await readRecords("first_start"))));
-  // Until the first normal entry, the checksums included, there is no difference at all.
+  // Up to the first normal entry the bytes are identical, including the checksums.
   const same = records.slice(0, 6);
   expect(rewrite(same)).toBe(hex(concatBytes(same)));
 });
@@ -62,7 +62,7 @@ test("every record ends at a multiple of eight, with zeros behind its payload", 
   const writer = new RecordWriter(0, 16);
   for (let size = 0; size < 40; size++) {
     writer.length = 0;
-    // A used buffer: padding must be written, not assumed.
+    // The buffer is dirty, so the writer must write the padding itself.
     writer.bytes.fill(0xff);
     writer.entry({ term: 1, index: 1, type: 0, data: new Uint8Array(size).fill(0xff) });
     const payloadSize = writer.bytes[0];

@@ -38,7 +38,7 @@ async function found(disk: SimulatedDisk, from: WalPosition): Promise<{ committe
 test("entries that a received snapshot has replaced do not come back behind it", async () => {
   const disk = await written(async (wal) => {
     await wal.append({ term: 1, vote: 0n, commit: 5 }, entries(1, 5, 1), true);
-    // From a leader that was deposed; the snapshot is of what the next one committed instead.
+    // These entries come from a deposed leader. The snapshot has what the next leader committed instead.
     await wal.append(undefined, entries(6, 20, 2), true);
     await wal.saveSnapshot({ index: 10, term: 3, confState });
     await wal.append({ term: 3, vote: 0n, commit: 10 }, [], true);
@@ -96,7 +96,7 @@ test("a write that replaces entries of its own commits none of them", async () =
   const disk = new SimulatedDisk({ seed: 1 });
   const wal = await Wal.create(disk, { ...options, metadata: { memberId: 7n, clusterId: 9n } });
   await wal.append({ term: 1, vote: 0n, commit: 0 }, entries(1, 5, 1), true);
-  // Two Readys as one: the second leader replaces what the first one sent, and something before.
+  // Two Readys are written together. The second leader replaces the first one's entries, and some earlier ones.
   await wal.append({ term: 3, vote: 0n, commit: 5 }, [...entries(6, 10, 2), ...entries(4, 6, 3)], true);
   const crashed = disk.crash({ seed: 1 });
   const visitor = { metadata() {}, entry() {} };

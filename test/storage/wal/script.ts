@@ -32,7 +32,7 @@ export class WalScript {
     this.#log = { ...silentLogger, info: say("info"), warn: say("warn"), error: say("error") };
   }
 
-  /** Runs a command; the output is the operations on the disk, the log's messages, and what became of it. */
+  /** Runs a command. The output lists the disk operations, the log messages and the result. */
   async run(command: Command): Promise<string> {
     const from = this.#disk.trace.length;
     this.#messages = [];
@@ -44,7 +44,7 @@ export class WalScript {
     } catch (error) {
       outcome = String(error);
     }
-    // What goes on in the background, the preallocation of the next segment, comes to its end.
+    // This lets the preallocation of the next segment finish in the background.
     for (let turn = 0; turn < 200; turn++) await undefined;
     const trace = disk === this.#disk ? this.#disk.trace.slice(from) : [];
     return [...trace, ...this.#messages, ...(outcome === "" ? [] : [outcome])].join("\n");
@@ -163,7 +163,7 @@ export class WalScript {
     return "";
   }
 
-  /** Writes over bytes of a segment behind the disk's back. */
+  /** Overwrites bytes of a segment directly, without a disk operation. */
   #damage(kind: string, name: string, at: number, size: number): string {
     const path = `data/member/wal/${name}`;
     const content = this.#disk.contents().get(path)!.slice();

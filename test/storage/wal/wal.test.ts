@@ -54,7 +54,7 @@ test("an append larger than one write is split, each part durable before the nex
   const disk = new SimulatedDisk({ seed: 1 });
   const wal = await Wal.create(disk, { ...options, metadata });
   const from = disk.trace.length;
-  // Larger than what is read at a time, too.
+  // The second entry is also larger than the reader's buffer.
   await wal.append(state(0), [entry(1, 10), entry(2, 2 * WAL_WRITE_SIZE_MAX), entry(3, 10)], true);
   const operations = disk.trace.slice(from).filter((line) => !/0\.tmp( \d+)?$/.test(line));
   const first = "wal/0000000000000000-0000000000000000.wal";

@@ -116,7 +116,7 @@ export async function readGolden(version: string): Promise<Map<string, Uint8Arra
   }));
 }
 
-/** Equal texts are equal messages, whatever buffers their bytes are in. */
+/** Returns a text that is equal for equal messages, whatever buffers their bytes are in. */
 export function text(message: Message): string {
   return JSON.stringify(message, (_, value) => {
     if (typeof value === "bigint") return `0x${value.toString(16)}`;

@@ -31,7 +31,7 @@ interface Decoder {
   push(chunk: Uint8Array): void;
 }
 
-/** One kind of stream: its golden name, what that holds, how to write it and how to read it. */
+/** One kind of stream: its name in the golden files, its messages, and its writer and reader. */
 interface Stream {
   readonly name: string;
   readonly messages: readonly Message[];
@@ -77,7 +77,7 @@ function decode(stream: Stream, bytes: Uint8Array, size: number): { messages: Me
   const messages: Message[] = [];
   const decoder = stream.decoder((message) => messages.push(message));
   for (let at = 0; at < bytes.length; at += size) {
-    // A Buffer, as sockets give them: its slice() is no copy.
+    // Sockets deliver a Buffer, whose slice() does not copy.
     const chunk = Buffer.from(bytes.slice(at, at + size));
     decoder.push(chunk);
     chunk.fill(0xee);
@@ -252,7 +252,7 @@ test("random logs in random messages come out as they went in", () => {
   }
 });
 
-/** A leader's appends: mostly each one follows on the last, now and then it goes back or its term changes. */
+/** A leader's appends. Most follow the previous one, but sometimes the index goes back or the term changes. */
 function randomAppends(random: (below: number) => number): Message[] {
   const appends: Message[] = [];
   let term = 1 + random(300);

@@ -32,7 +32,7 @@ function post(body: HttpBody | undefined, patience = PATIENCE): HttpRequest {
 const GET_TEXT = "GET / HTTP/1.1\r\nHost: server:2380\r\n\r\n";
 const OK = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
 
-/** A client of ours, and servers that speak by hand. */
+/** Our client, with raw servers that the test scripts. */
 class ClientWorld extends HttpWorld {
   readonly ours: HttpClient = this.client();
   readonly servers: RawPeer[] = this.rawServers();
@@ -42,7 +42,7 @@ class ClientWorld extends HttpWorld {
     return { call: this.ours.request(SERVER_URL, request, heard), heard };
   }
 
-  /** Begins a call, lets the newest server answer it, and returns what is heard of it. */
+  /** Begins a call, sends the response from the newest server, and returns what the client's listener has recorded. */
   exchange(request: HttpRequest, answer: string, pieceSize = Infinity): CallRecorder {
     const { heard } = this.begin(request);
     this.run();
@@ -323,7 +323,7 @@ describe("a connection", () => {
       for (const request of [get(), post(bytes("proposal"))]) {
         const world = new ClientWorld();
         world.exchange(get(), OK);
-        // The close and the request meet on the way.
+        // The server's close crosses the client's request.
         world.servers[0].stream[leave]();
         const { heard } = world.begin(request);
         world.run();

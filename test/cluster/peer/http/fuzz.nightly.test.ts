@@ -1,4 +1,4 @@
-/** Input that nobody thought of. Cases come from seeds, so that a failure names one that can be run again. */
+/** Random inputs. The cases come from seeds, so that a failure can be repeated. */
 
 import { expect, test } from "bun:test";
 import { latin1 } from "../../../../src/base/bytes.ts";
@@ -50,7 +50,7 @@ function requestsOf(random: Random): Talk {
   return { text, bodies };
 }
 
-/** What could have become of it on the way, or in a hostile head. */
+/** Damages a message as a network or an attacker might. */
 function mutate(random: Random, text: string): string {
   for (let left = 1 + random.below(3); left > 0; left--) {
     const at = random.below(text.length);
@@ -88,7 +88,7 @@ function piecesOf(random: Random, text: string): string[] {
   return pieces;
 }
 
-/** The bodies that a handler was given, in order, and what the client was answered. */
+/** Returns the bodies that the handler has received, in order, and the responses that the client has received. */
 function serve(pieces: readonly string[]): { bodies: string[]; answer: string; isOver: boolean } {
   const world = new HttpWorld();
   const bodies: string[] = [];
@@ -107,7 +107,7 @@ function serve(pieces: readonly string[]): { bodies: string[]; answer: string; i
   return { bodies, answer: client.received, isOver: client.hasEnded || client.isClosed };
 }
 
-/** What our client makes of an answer. */
+/** Returns how our client parses a response. */
 function call(pieces: readonly string[]): unknown[] {
   const world = new HttpWorld();
   const servers = world.rawServers();

@@ -1,4 +1,4 @@
-/** A server or a client of ours on a simulated network, and what speaks to it byte by byte. */
+/** Our HTTP server or client on a simulated network, and raw peers that exchange bytes with it. */
 
 import { latin1 } from "../../../../src/base/bytes.ts";
 import type { ByteStream, ByteStreamListener, HttpExchange, HttpField } from "../../../../src/io/net.ts";
@@ -17,7 +17,7 @@ import { Scheduler } from "../../../simulation/world/scheduler.ts";
 
 export const SERVER_URL: PeerUrl = parsePeerUrl("http://server:2380")!;
 
-/** The other side of a connection, by hand. */
+/** The other end of a connection, which the test scripts byte by byte. */
 export class RawPeer implements ByteStreamListener {
   readonly stream: ByteStream;
   readonly #unsent: Uint8Array[] = [];
@@ -50,14 +50,14 @@ export class RawPeer implements ByteStreamListener {
     this.error = error?.code;
   }
 
-  /** As many writes as there are pieces of that size. */
+  /** Sends the text in writes of `pieceSize` bytes. */
   send(text: string, pieceSize = Infinity): void {
     const bytes = Uint8Array.from(text, (character) => character.charCodeAt(0));
     for (let at = 0; at < bytes.length; at += pieceSize) this.#unsent.push(bytes.slice(at, at + pieceSize));
     if (!this.#isWaiting) this.onDrain();
   }
 
-  /** What came since the last time. */
+  /** Returns what has arrived since the last call. */
   take(): string {
     const { received } = this;
     this.received = "";
@@ -98,7 +98,7 @@ export class HttpWorld {
     return new HttpClient({ network: this.clientHost, clock: this.clientTime });
   }
 
-  /** A client that speaks by hand. */
+  /** A raw client that the test scripts. */
   rawClient(): RawPeer {
     let peer: RawPeer | undefined;
     void this.clientHost.connect({ host: "server", port: 2380 }, 1000).then((stream) => peer = new RawPeer(stream));
@@ -106,7 +106,7 @@ export class HttpWorld {
     return peer!;
   }
 
-  /** Servers that speak by hand, one for each connection. */
+  /** Raw servers that the test scripts, one for each connection. */
   rawServers(): RawPeer[] {
     const peers: RawPeer[] = [];
     void this.serverHost.listen({ host: "server", port: 2380 }, {
@@ -117,7 +117,7 @@ export class HttpWorld {
   }
 }
 
-/** What became of a call. */
+/** Records the events of a call. */
 export class CallRecorder implements HttpCallListener {
   status = 0;
   headers: readonly HttpField[] = [];

@@ -26,7 +26,7 @@ function post(path: string, body: Uint8Array): HttpRequest {
   return { method: "POST", path, headers: [["X-Test", "1"]], body, patience: PATIENCE };
 }
 
-/** Answers with what was asked. */
+/** Responds with the contents of the request. */
 function echo(exchange: HttpExchange): void {
   exchange.respond(200, [["x-path", exchange.path], ["x-method", exchange.method]]);
   exchange.onData((chunk) => void exchange.write(chunk));

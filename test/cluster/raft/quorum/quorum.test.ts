@@ -18,7 +18,7 @@ const votes = fc.array(fc.constantFrom<Vote>(Vote.MISSING, Vote.GRANTED, Vote.RE
   maxLength: SLOTS,
 });
 
-/** The entry in the middle of the sorted indexes: at least as many voters have it as do not, and one more. */
+/** Returns the median of the sorted indexes, which is the highest index that a quorum has. */
 function committedBySorting(slots: number[], acknowledged: number[]): number {
   if (slots.length === 0) return Infinity;
   const sorted = slots.map((slot) => acknowledged[slot]).sort((a, b) => b - a);

@@ -20,7 +20,7 @@ import {
 } from "../../../../src/cluster/raft/types.ts";
 import { ROLE_NAMES } from "../../../../src/member/stats/raft_details.ts";
 
-/** What a driver and its storage tell each other, written as messages: a Ready's append or apply, and what comes of it. */
+/** The messages between a driver and its storage: a Ready's append or apply, and the response to it. */
 export interface StorageMessage extends Message {
   readonly vote: bigint;
   readonly responses: readonly Message[];
@@ -136,7 +136,7 @@ function targetText(id: bigint): string {
   return id === APPLY_THREAD ? "ApplyThread" : id.toString(16);
 }
 
-/** Bytes as a string in quotes; what is not printable ASCII, byte by byte. */
+/** Quotes bytes as a string, and escapes each byte that is not printable ASCII. */
 function quote(data: Uint8Array): string {
   let text = '"';
   for (const byte of data) {

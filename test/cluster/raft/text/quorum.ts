@@ -17,8 +17,8 @@ export function indexText(index: number): string {
 }
 
 /**
- * A line per voter with its index behind a bar, the longer the more voters are behind it. `ids` ascend; an undefined
- * index is that of a voter that has not been heard of.
+ * Prints a line per voter with a bar and its index. The bar is longer the more voters have a lower index. `ids` are
+ * ascending. An undefined index means that the voter has not responded.
  */
 export function acknowledgementsText(ids: readonly bigint[], indexes: readonly (number | undefined)[]): string {
   const count = ids.length;

@@ -21,7 +21,7 @@ import type { FuzzedEntry } from "./requests.ts";
 import { changeConfState } from "../../../cluster/raft/conf_change/change_conf_state.ts";
 
 export interface MachineOptions {
-  /** Somebody waits for the responses: they are made and read. */
+  /** Whether a client waits for the responses, so that they are built and read. */
   readonly isWaitedFor: boolean;
   readonly isPrimary: boolean;
   readonly hashSeed: number;
@@ -41,7 +41,7 @@ export class Machine {
   #membership = new Membership();
   #applier: Applier;
   #confState: ConfState;
-  /** What answers hold. */
+  /** The budget that responses are charged to. */
   readonly #client = new Budget().share("client");
   #index = 0;
   #nowMs = 0;
@@ -82,18 +82,18 @@ export class Machine {
     reservation?.end();
     if (this.#client.used > 0) throw new Error("a reservation that is over still holds something");
     if (compaction !== undefined) finishCompaction(compaction);
-    // Members may differ in their quotas: one without room carries the request out, too.
+    // Members may have different quotas. A member that exceeds its quota executes the request too.
     return { error: error === "no_space" ? undefined : error, revision };
   }
 
   #change(data: Uint8Array): Result {
     const { type, memberId, error } = applyConfChange(this.#membership, data);
-    // As raft does: it refuses a change that is impossible for it.
+    // Like Raft, this refuses an impossible configuration change.
     this.#confState = changeConfState(this.#confState, { type: type as never, memberId });
     return { error, revision: 0 };
   }
 
-  /** Over every bucket of the database. */
+  /** A hash over every bucket of the database. */
   hash(): number {
     const state = { keyspace: this.#keyspace, membership: this.#membership, confState: confStateOf(this.#membership) };
     return runThrough(hashState(state))!;
@@ -105,12 +105,12 @@ export class Machine {
     return recordsOf(lessor.records()).map(({ id }) => `${id}: ${lessor.timeToLive(id, 0)!.keyCount}`).sort().join();
   }
 
-  /** Whether raft and the members are of one mind about who votes. */
+  /** The voters according to Raft and according to the membership, which must agree. */
   get votes(): readonly [raft: ConfState, members: ConfState] {
     return [this.#confState, confStateOf(this.#membership)];
   }
 
-  /** Writes the state as a checkpoint does, and goes on from what can be read of it. */
+  /** Writes the state as a checkpoint does, and continues with the state that is read back. */
   async restart(): Promise<void> {
     const database = await this.#write();
     const keyspace = newKeyspace(this.#options);
@@ -153,7 +153,7 @@ function newKeyspace({ hashSeed, slabSize, quotaBackendBytes, isPrimary }: Machi
   return keyspace;
 }
 
-/** Nothing is being read, so that nothing may hold it up. */
+/** No read is open, so nothing may delay the compaction. */
 function finishCompaction(job: CompactionJob): void {
   for (let state = job.step(1000); state !== "done"; state = job.step(1000)) {
     if (state === "waiting") throw new Error("a response that was read to its end still pins revisions");

@@ -1,6 +1,6 @@
 /**
- * Random entries: requests of every operation that the format allows, most of them about the same few keys, leases, users and
- * members, so that they meet; many that no client could make; and some bytes that are no request.
+ * Random entries with requests of every operation. Most concern the same few keys, leases, users and members, so that
+ * they interact. Many are requests that no client could make, and some are not requests at all.
  */
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { bytesFromLatin1, utf8 } from "../../../../src/base/bytes.ts";
@@ -90,7 +90,7 @@ export class RequestSource {
     return this.#spoiled(entry);
   }
 
-  /** One in `count`. */
+  /** Returns true with a probability of 1/`count`. */
   #one(count: number): boolean {
     return this.#random.below(count) === 0;
   }
@@ -99,7 +99,9 @@ export class RequestSource {
     return values[this.#random.below(values.length)];
   }
 
-  /** Some lose their end or have a few bytes changed: most of these are malformed, and some say something else. */
+  /**
+   * Truncates some entries or changes a few of their bytes. Most become malformed, and some become different requests.
+   */
   #spoiled(entry: FuzzedEntry): FuzzedEntry {
     if (!this.#one(12)) return entry;
     let data = entry.data.slice();
@@ -145,7 +147,7 @@ export class RequestSource {
           checkpoints: this.#list(3, () => ({ ID: this.#pick(LEASES), remainingTTL: this.#pick(INTEGERS) })),
         });
       case RaftOperation.ALARM:
-        // Cleared more often than raised, or nothing else would happen.
+        // Alarms are cleared more often than raised, or they would block most requests.
         return encode(AlarmRequestSchema, {
           action: this.#one(4) ? this.#random.below(5) - 1 : 2,
           memberID: this.#pick(MEMBERS.slice(0, 3)),
@@ -266,7 +268,7 @@ export class RequestSource {
       case RaftOperation.V2:
         return this.#v2();
       default:
-        // All that is left has one name, as field 1, or nothing.
+        // The remaining requests have either one name, as field 1, or no field.
         return encode(auth.AuthRoleAddRequestSchema, { name });
     }
   }
@@ -304,7 +306,10 @@ export class RequestSource {
   }
 }
 
-/** The usual ones more often; compactions, so that the history stays short; some that nobody knows. */
+/**
+ * Common operations are repeated, and so are compactions, to keep the history short. Some numbers are unknown
+ * operations.
+ */
 const OPERATIONS: readonly number[] = [
   ...repeat(RaftOperation.PUT, 40),
   ...repeat(RaftOperation.TXN, 60),
