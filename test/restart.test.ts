@@ -45,7 +45,7 @@ testWith(
     expect(await run([])).toEqual({ ...RUNTIME_OPTIONS });
     expect(await run(["/usr/local/bin/etcd", "--name=a"])).toEqual({ ...RUNTIME_OPTIONS });
 
-    // What the operator has chosen counts, and tools gain nothing by it.
+    // A value that the operator has set is kept, and tools do not restart because they gain nothing by it.
     const [name] = Object.keys(RUNTIME_OPTIONS) as [string];
     expect(await run(["--name=a"], { [name]: "77777" })).toEqual({ ...RUNTIME_OPTIONS, [name]: "77777" });
     expect(await run(["snapshot", "status"])).toEqual({});

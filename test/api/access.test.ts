@@ -1,4 +1,4 @@
-/** Access control, asked of a member's services as clients ask: who may do what, and what they are told. */
+/** Tests RBAC through a member's services: which requests are permitted, and which errors clients get. */
 import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
@@ -186,7 +186,7 @@ describe("a token", () => {
     for (const token of ["", "abc", "abc.1", "a.b.c"]) {
       expect(await server.errorOf(KV.method.range, { key: utf8("a") }, withToken(token))).toBe(INVALID_TOKEN);
     }
-    // It names an entry that is still to come, for all that this member knows.
+    // The token names a log index that this member has not reached yet.
     const later = withToken("abc.99999999999999999999");
     const range = server.startCall(KV.method.range, { key: utf8("a") }, later);
     const watch = server.stream(Watch.method.watch, undefined, later);

@@ -1,6 +1,7 @@
 /**
- * Who may do what, asked of a member and of an oracle that shares no code with it. KEELSON_ACCESS_CASES=1000000 asks that
- * often; KEELSON_SEED=N begins elsewhere. `bun test/api/access_oracle/main.ts` shows that a check left out is found.
+ * Compares a member's permission checks with an oracle that shares no code with it. KEELSON_ACCESS_CASES sets the
+ * number of cases, and KEELSON_SEED the first seed. `bun test/api/access_oracle/main.ts` shows that a missing check is
+ * found.
  */
 import { expect, test } from "bun:test";
 import { TestMember } from "../harness/member.ts";
@@ -16,7 +17,7 @@ const TRIALS = SEEDS.flatMap((seed) => [{ seed, who: "users" }, { seed, who: "gu
 test.each(TRIALS)("$who get what the oracle allows, and nothing else (seed $seed)", async ({ seed, guestRole }) => {
   const { difference, allowedCount, refusedCount } = await tryCases(seed, CASE_COUNT, guestRole);
   expect(difference).toBeUndefined();
-  // Else the cases say little.
+  // Both outcomes must be frequent, or the cases would show little.
   expect(Math.min(allowedCount, refusedCount)).toBeGreaterThan(CASE_COUNT / 5);
 }, 3_600_000);
 

@@ -14,7 +14,7 @@ import { SimulatedRandom } from "../harness/simulated_disk.ts";
 
 const CANCELED = new RpcError(Code.CANCELED, "context canceled");
 
-/** Numbers at the edges of what fits anywhere, and a few that mean something. */
+/** The boundary values of every integer type, and a few ordinary numbers. */
 const INTEGERS = [
   ...[-2n, -1n, 0n, 1n, 2n, 3n, 5n, 10n, 100n],
   ...[31n, 32n, 53n, 62n, 63n].flatMap((bits) => [2n ** bits - 1n, 2n ** bits, -(2n ** bits), -(2n ** bits) - 1n]),
@@ -27,7 +27,7 @@ function randomMessage(random: SimulatedRandom, desc: DescMessage, depth = 0): U
   const oneofs = new Set<string>();
   for (const field of desc.fields) {
     if (random.chance(0.4)) continue;
-    // Of a union mostly one member, sometimes several.
+    // A oneof mostly gets one field, and sometimes several.
     if (field.oneof !== undefined && oneofs.has(field.oneof.name) && random.chance(0.9)) continue;
     if (field.oneof !== undefined) oneofs.add(field.oneof.name);
     for (let count = field.fieldKind === "list" ? random.below(4) : 1; count > 0; count--) {
@@ -45,7 +45,7 @@ function randomMessage(random: SimulatedRandom, desc: DescMessage, depth = 0): U
   return writer.finish();
 }
 
-/** As a client with a fault, or malice, might send it. */
+/** Damages a message as a faulty or malicious client might. */
 function corrupted(random: SimulatedRandom, message: Uint8Array): Uint8Array {
   const bytes = message.slice(0, random.chance(0.3) ? random.below(message.length + 1) : message.length);
   for (let count = random.below(4); count > 0 && bytes.length > 0; count--) {
@@ -54,7 +54,7 @@ function corrupted(random: SimulatedRandom, message: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Every unary method but the one that forbids all others. */
+/** Every unary method except the one that would make the member refuse all others. */
 function unaryMethods(): DescMethod[] {
   const methods = serviceDescriptors.flatMap((service) => service.methods);
   return methods.filter((method) => method.methodKind === "unary" && method !== Maintenance.method.alarm);
@@ -80,7 +80,7 @@ test.each([1, 2, 3])("no request trips the member, and what it logged can be rep
     const call = startUnary(found, bytes);
     bytes.fill(0xff);
     call.response.then(() => codes.add(Code.OK), (error: RpcError) => codes.add(error.code));
-    // Some wait for a lock that nobody lets go.
+    // Some calls wait for a lock that is never released.
     if (random.chance(0.3)) call.cancel(CANCELED);
     if (random.chance(0.3)) await server.clock.settle();
     if (random.chance(0.02)) await server.clock.advance(random.below(5000));
@@ -88,7 +88,7 @@ test.each([1, 2, 3])("no request trips the member, and what it logged can be rep
   }
   await server.clock.settle();
   expect(server.fatal).toEqual([]);
-  // Many ways to fail were met, and success as well.
+  // The calls must include successes and many kinds of error.
   expect(codes.has(Code.OK)).toBe(true);
   expect(codes.size).toBeGreaterThan(5);
 

@@ -1,6 +1,7 @@
 /**
- * Answers whose records stay in the store until their client takes them: each lets go of them whatever its client does, and
- * none holds more than its connection's share. That nothing is held after a test is checked for every test (harness/held).
+ * Tests responses whose records stay pinned in the MVCC store until their client reads them. Each must release them
+ * whatever its client does, and none may hold more than its connection's share. harness/held.ts checks after every test
+ * that nothing is still held.
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { describe, expect, test } from "bun:test";
@@ -41,7 +42,7 @@ async function compact(server: TestMember): Promise<void> {
 test("a deletion that times out while it is applied lets go of what it was to answer", async () => {
   const first = await withKeys(10_000);
   await first.stop();
-  // Every look at the clock takes so long that the request's time is over long before its entry is applied.
+  // Each clock reading takes so long that the request times out long before its entry is applied.
   const clock = new SimulatedClock({ readingMs: 300 });
   const server = await TestMember.start({ disk: first.disk.kill({ seed: 1 }), clock });
   const error = await server.errorOf(KV.method.deleteRange, { ...ALL, prevKv: true });
@@ -90,7 +91,7 @@ test("a deletion's answer is whole, though its revision is compacted while it is
   const deleted = responses[1].response;
   expect(deleted.case === "responseDeleteRange" && deleted.value.prevKvs.length).toBe(10_000);
   await server.clock.advance(1000);
-  // Of deleted keys the tombstones are left, as the compaction is at their revision.
+  // The tombstones of the deleted keys remain, because the compaction is at their revision.
   expect(server.member.keyspace.store.sizes().rowCount).toBe(10_001);
 });
 
@@ -105,7 +106,7 @@ describe("what a transaction's answer holds is counted", () => {
     const error = await server.errorOf(KV.method.txn, { success: Array(100).fill(range) });
     expect(error).toStartWith("8 keelson: the response would need more memory");
     const compare = { ...ALL, target: 0, result: 0, targetUnion: { case: "version" as const, value: 1n } };
-    // Comparisons hold their keys only as long as they are made.
+    // Comparisons hold their keys only while they are evaluated.
     expect(await server.errorOf(KV.method.txn, { compare: Array(20).fill(compare), success: [range] })).toBe(
       "no error",
     );

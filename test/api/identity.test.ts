@@ -1,4 +1,4 @@
-/** Who callers are whose proof comes from elsewhere: an identity provider's token, a certificate. */
+/** Tests callers that are identified by an OIDC token or a client certificate. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
@@ -26,7 +26,7 @@ const INVALID_TOKEN = "16 etcdserver: invalid auth token";
 let server: TestMember;
 afterEach(() => server.stop());
 
-/** Users: a person of their own, and one for a group. */
+/** Starts a member with one user for a person, and one for a group. */
 async function start(member: Partial<MemberOptions>): Promise<void> {
   server = await TestMember.start({ clock, member });
   await enableAccess(server, { "oidc:ann": ["rw a"], "oidc-group:readers": ["r a-c"] });
@@ -61,7 +61,7 @@ test("a person of the provider has the rights of the user of that name, else of 
   expect(await server.errorOf(KV.method.range, B, bob)).toBe("no error");
   expect(await server.errorOf(KV.method.put, B, bob)).toBe(DENIED);
   expect(await server.errorOf(KV.method.range, B, withToken("y.bob.readers"))).toBe(INVALID_TOKEN);
-  // Simple tokens count beside them.
+  // Simple tokens are still accepted too.
   expect(await server.errorOf(KV.method.put, A, await logIn(server, "oidc:ann"))).toBe("no error");
   await clock.advance(60_000);
   expect(await server.errorOf(KV.method.range, B, bob)).toBe(INVALID_TOKEN);
@@ -77,7 +77,7 @@ test("whoever is no user here may do nothing, and the log says which user is mis
   const told = log.with("no matching user exists");
   expect(told.map(({ fields }) => fields)).toEqual([{ users: ["oidc:eve", "oidc-group:others"] }]);
 
-  // Rights begin and end with the user, also for tokens that are known already.
+  // Permissions follow changes of the user, even for tokens that are already verified.
   const root = await logIn(server, "root");
   await server.call(Auth.method.userAdd, { name: "oidc:eve", options: { noPassword: true } }, root);
   await server.call(Auth.method.userGrantRole, { user: "oidc:eve", role: "oidc-group:readers" }, root);
@@ -99,7 +99,7 @@ test("a certificate is a user's, a token comes before it", async () => {
   expect(await server.errorOf(KV.method.put, B, { certificate })).toBe(DENIED);
   expect(await server.errorOf(KV.method.range, B, { ...withToken("x.ann."), certificate })).toBe(DENIED);
   expect(await server.errorOf(KV.method.range, B, { certificate: utf8("nobody") })).toBe(DENIED);
-  // One without such a name is as good as none.
+  // A certificate without a common name identifies no user.
   const nameless = { certificate: new Uint8Array(0) };
   expect(await server.errorOf(Maintenance.method.status, {}, nameless)).toBe("3 etcdserver: user name is empty");
 });
@@ -140,7 +140,7 @@ test("somebody of several groups may do what any of them may, one request on beh
   expect(await server.errorOf(KV.method.range, { key: utf8("a"), rangeEnd: utf8("c") }, bob)).toBe(DENIED);
   expect(await server.errorOf(KV.method.put, { key: utf8("x") }, bob)).toBe(DENIED);
 
-  // The root role counts by a group, too.
+  // A group can grant the root role too.
   const root = await logIn(server, "root");
   await server.call(Auth.method.userGrantRole, { user: "oidc-group:root", role: "root" }, root);
   const eve = withToken("x.eve.a root");

@@ -12,7 +12,7 @@ import { runTool } from "../cli/tool.ts";
 import { TestMember, type TestStream } from "../harness/member.ts";
 
 const VALUE_SIZE = 256 * 1024;
-/** Much more than a stream that nobody reads may queue and read ahead. */
+/** This is much more than an unread stream may queue and read ahead. */
 const KEYS = 2 * (LOCAL_STREAM_HIGH_WATER + 2 * SNAPSHOT_BLOCK_SIZE) / VALUE_SIZE;
 
 async function fill(member: TestMember, value: number): Promise<void> {
@@ -26,7 +26,7 @@ type SnapshotStream = TestStream<
   typeof Maintenance.method.snapshot.output
 >;
 
-/** All that the stream sends: the file, and the digest behind it. */
+/** Returns all that the stream sends: the file, and then its digest. */
 async function receive(stream: SnapshotStream): Promise<Uint8Array> {
   const blobs: Uint8Array[] = [];
   for (let message = await stream.next(); message !== undefined; message = await stream.next()) {
@@ -56,7 +56,7 @@ test("a snapshot is the state at one revision, whatever is written, compacted an
 
   await fill(member, 2);
   await member.call(KV.method.compact, { revision: header!.revision + 1n, physical: true });
-  // Another checkpoint, and a file in the place of the one that is being sent.
+  // Another checkpoint replaces the file that is being sent.
   const later = await receive(member.stream(Maintenance.method.snapshot, {}));
   await member.call(Maintenance.method.defragment, {});
 

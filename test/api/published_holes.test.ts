@@ -1,6 +1,7 @@
 /**
- * The holes that were published of etcd's access control, each under its number, and what else must not open it. Those of
- * its ports are in test/http/server/certificates.test.ts and test/robustness/cases/tls.ts; of signed tokens, in test/transport/tokens.
+ * etcd's published access control vulnerabilities, each under its ID, and related attacks. Those that concern ports are
+ * in test/http/server/certificates.test.ts and test/robustness/cases/tls.ts, and those of JWTs in
+ * test/transport/tokens.
  */
 import { describe, expect, test } from "bun:test";
 import { latin1, utf8 } from "../../src/base/bytes.ts";
@@ -107,7 +108,7 @@ test("a nested transaction is no way past the quota, nor past the number of oper
 
 test("CVE-2021-28235: what users log in with is in no log, no error, and not in clear on the disk", async () => {
   const log = new RecordingLog();
-  // Each look at the clock takes so long that everything is logged as slow.
+  // Each clock reading takes so long that every call is logged as slow.
   const clock = new SimulatedClock({ readingMs: 2 });
   const { server, root } = await withUsers({ clock, warningUnaryMs: 1, member: { log, warningApplyMs: () => 1 } });
   const errors: string[] = [];

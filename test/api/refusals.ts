@@ -1,6 +1,6 @@
 /**
- * Transactions and what is wrong with them before any state is looked at: undefined, or the error's code and text. Every
- * line was also put to etcd 3.7.1, which answered the same.
+ * Transactions, and the error of their validation before any state is read: its code and text, or undefined. etcd 3.7.1
+ * gave the same result for each.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { utf8 } from "../../src/base/bytes.ts";
@@ -78,7 +78,7 @@ export const REFUSALS: readonly (readonly [text: string, txn: Txn, error: string
   ["a put and a deletion in the two inner branches", { success: [nested([put("a")], [remove("a")])] }, undefined],
   ["a pair three levels down", { success: [put("a"), nested([nested([nested([put("a")])])])] }, DUPLICATE],
   ["a pair inside the branch not looked at first", { failure: [nested([], [put("a"), put("a")])] }, DUPLICATE],
-  // Sizes: a level has what the largest list of its parent left.
+  // A nested transaction's limit is its parent's limit, less the length of the parent's largest list.
   ["as many puts as allowed", { success: puts(128) }, undefined],
   ["one more", { success: puts(129) }, TOO_MANY],
   ["too many comparisons", { compare: compares(129) }, TOO_MANY],

@@ -1,4 +1,4 @@
-/** Callers who are no user have the same rules, whatever they show. */
+/** The same rules apply to all callers without a user, whatever credentials they present. */
 import type { DescMethod, DescMethodStreaming, DescMethodUnary } from "@bufbuild/protobuf";
 import { afterEach, describe, expect, test } from "bun:test";
 import { declaredMethods } from "../../src/api/mod.ts";

@@ -1,4 +1,7 @@
-/** Clients that go on asking and never read an answer, through the real engine: what the member holds for them is bounded. */
+/**
+ * The memory that a member holds for clients that keep sending and never read is limited. These tests use the real
+ * engine.
+ */
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "bun:test";
 import { concatBytes, utf8 } from "../../src/base/bytes.ts";

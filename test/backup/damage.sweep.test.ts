@@ -6,7 +6,7 @@ import { SealedObjects } from "../../src/io/stores/mod.ts";
 import { manifestName } from "../../src/backup/names.ts";
 import { BackupWorld, TOOLS } from "./support.ts";
 
-/** Two bases, and several chunks behind each. */
+/** A backup with two bases, and several chunks after each. */
 async function backedUp(seed: number): Promise<BackupWorld> {
   const world = await BackupWorld.start(seed, { baseIntervalMs: 20_000 });
   for (let round = 0; round < 14; round++) {

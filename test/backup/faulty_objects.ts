@@ -1,13 +1,13 @@
-/** A store of objects in memory that does what stores do on bad days. */
+/** An object store in memory with the faults of real ones. */
 import { type Objects, ObjectsError, type ObjectsFault, type StoredObject } from "../../src/io/objects.ts";
 import type { SimulatedRandom } from "../harness/simulated_disk.ts";
 
 export class FaultyObjects implements Objects {
   readonly address = "memory://";
   readonly contents = new Map<string, Uint8Array>();
-  /** The chance of each request to fail, half of them after it was carried out. */
+  /** The chance that a request fails. Half of the failures happen after the request was executed. */
   failureRate = 0;
-  /** Every request fails so. */
+  /** If this is set, every request fails with this fault. */
   fault: ObjectsFault | undefined;
   /** What each request waits for first. */
   delay: (() => Promise<void>) | undefined;
@@ -22,7 +22,7 @@ export class FaultyObjects implements Objects {
   requestCount = 0;
   /** Names that all listings together have returned. */
   listedCount = 0;
-  /** Whoever makes this request is killed: it is never answered. */
+  /** The request with this number never gets a response, as if its sender had been killed. */
   lastRequest = Infinity;
   readonly #random: SimulatedRandom;
 

@@ -40,7 +40,7 @@ interface Row {
   readonly lease: string;
 }
 
-/** What a client would have written down. */
+/** A state that clients have seen. */
 export interface Moment {
   readonly revision: number;
   readonly ms: number;
@@ -52,7 +52,7 @@ export interface Moment {
   readonly periods: { readonly fromMs: number; toMs: number }[];
 }
 
-/** Plain maps: nothing of the product is in them. */
+/** A model of plain maps, which uses no code of the product. */
 export class NaiveStore {
   readonly rows = new Map<string, Row>();
   readonly leases = new Set<string>();
@@ -121,7 +121,7 @@ export class BackupWorld {
     return world;
   }
 
-  /** What was in the memory of the last one is gone, as after kill -9. */
+  /** Starts a new archiver without the memory of the last one, as after kill -9. */
   startArchiver(): void {
     this.archiver = this.makeArchiver({});
   }
@@ -221,7 +221,7 @@ export class BackupWorld {
     });
   }
 
-  /** One round of the archiver. Its failures are what the store deserves. */
+  /** Runs one round of the archiver. Failures are expected while the object store has faults. */
   async archive(isLast = false): Promise<void> {
     try {
       await this.server.clock.run<unknown>(isLast ? this.archiver.finish() : this.archiver.round());
@@ -230,7 +230,7 @@ export class BackupWorld {
     }
   }
 
-  /** Time passes, with a round in each second, and this many writes before it. */
+  /** Advances the clock. Each second has `writes` writes, and then a round of the archiver. */
   async pass(seconds: number, writes = 0): Promise<void> {
     for (let second = 0; second < seconds; second++) {
       await this.writeMany(writes);
@@ -266,7 +266,7 @@ export class BackupWorld {
       if ((deleted > 0n) !== (row !== undefined)) throw new Error("the model and the member differ");
       if (model.rows.delete(key)) this.#revision++;
     } else if (kind === 3 && this.#revision > 20) {
-      // Only history goes.
+      // A compaction removes only history, so the model does not change.
       const revision = BigInt(this.#revision - random.below(5));
       await server.call(KV.method.compact, { revision }).catch(() => {});
     } else {

@@ -15,7 +15,7 @@ import { BackupWorld, describeState } from "./support.ts";
 let world: BackupWorld;
 let bases: readonly Manifest[];
 let timeline: Timeline;
-/** All entries behind the first base. */
+/** All entries after the first base. */
 const recording: Entry[] = [];
 let end: number;
 
@@ -33,7 +33,7 @@ beforeAll(async () => {
   end = recording.at(-1)!.index;
 });
 
-/** A survivor with the first base and the log up to `last`, of which nothing says that it is committed. */
+/** A survivor with the first base and the WAL up to `last`, without a commit index for those entries. */
 async function survivor(last: number, ...more: Entry[]): Promise<StoppedLog> {
   const state = await world.server.clock.run(loadBase(timeline, bases[0], world.loadParts));
   const entries = [...recording.filter(({ index }) => index <= last), ...more];
@@ -53,7 +53,7 @@ async function complete(log: StoppedLog, archive = true, of = world, appliedMs: 
   return { index: state.index, archivedCount, text: describeState(state) };
 }
 
-/** Empty: such as a leader begins its term with. */
+/** The empty entry with which a leader begins its term. */
 const noop = (index: number, term: number): Entry => ({ index, term, type: 0, data: new Uint8Array() });
 
 test("without an archive everything in the log counts", async () => {

@@ -10,7 +10,7 @@ function stab(tree: IntervalTree<string>, key: Uint8Array): string[] {
   return found;
 }
 
-/** Finds the same two at a time, each time behind the last one found. */
+/** Finds the same intervals in portions of two, each portion after the last interval found. */
 function stabInPortions(
   tree: IntervalTree<string>,
   key: Uint8Array,
@@ -100,7 +100,7 @@ test("intervals that are added in order are found with a logarithmic number of c
     const key = utf8(`${nameOf(i)}x`), accesses = new AccessCounter(), found: number[] = [];
     tree.stab(accesses.wrap(key), 0, key.length, found);
     expect(found).toEqual([i]);
-    // At each level the key is compared with three bounds of a node, and with one of the child that is passed over.
+    // At each level the key is compared with three bounds of a node, and with one bound of the skipped child.
     expect(accesses.count).toBeLessThan(4 * key.length * (depth + 1));
   }
 });

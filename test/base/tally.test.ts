@@ -11,7 +11,7 @@ function threads(limits: ClientLimits = {}): Budget[] {
   return [0, 1, 2].map(() => new Budget(256 * MB, limits, tally));
 }
 
-/** Takes megabytes in turn until none of the shares gets more. */
+/** The shares take a megabyte each in rotation, until none gets more. */
 function takeAll(shares: readonly BudgetShare[]): number {
   while (shares.filter((share) => share.tryReserve(MB)).length > 0);
   return shares.reduce((sum, { used }) => sum + used / MB, 0);

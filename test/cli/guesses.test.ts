@@ -1,4 +1,4 @@
-/** Arguments that etcdctl refuses, and that `keelson` takes for what they mean. */
+/** Arguments that etcdctl refuses, and whose intent `keelson` infers. */
 
 import { afterAll, expect, test } from "bun:test";
 import { startServer } from "../http/support.ts";

@@ -1,4 +1,4 @@
-/** What a member writes where somebody sits in front of it. */
+/** What a member prints on an interactive terminal. */
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

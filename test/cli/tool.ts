@@ -1,4 +1,4 @@
-/** Runs a tool inside the test's process, with what it prints in hand. */
+/** Runs a tool inside the test's process, and captures its output. */
 
 import type { Console } from "../../src/terminal/command_line/mod.ts";
 import { execute } from "../../src/terminal/command_line/mod.ts";
@@ -24,11 +24,11 @@ export interface ToolOptions {
   readonly isTerminal?: boolean;
   readonly isOutputTerminal?: boolean;
   readonly isInputTerminal?: boolean;
-  /** What stands on standard input. */
+  /** The contents of standard input. */
   readonly input?: string;
   /** Gets each piece of its standard output. */
   readonly onOutput?: (text: string) => unknown;
-  /** Asks the tool to end after so many milliseconds, as SIGINT does. */
+  /** Interrupts the tool after this many milliseconds, as SIGINT does. */
   readonly interruptAfterMs?: number;
   /** Asks it to end when the promise resolves. `output` returns what it has printed so far. */
   readonly interruptWhen?: (output: () => string) => Promise<unknown>;

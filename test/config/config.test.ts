@@ -258,7 +258,7 @@ test("what concerns the other members is read, with etcd's defaults", () => {
     forceNewCluster: true,
     initialElectionTickAdvance: false,
     raftReadTimeoutMs: 6000,
-    // Less than etcd's least is raised to it.
+    // A value below etcd's minimum is raised to that minimum.
     raftWriteTimeoutMs: 5000,
     initialCluster: "default=http://a:1,b=http://b:1",
     initialClusterState: "existing",

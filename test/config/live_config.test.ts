@@ -13,7 +13,7 @@ function configuredBy(yaml: string): Configured {
   return { settings, config: makeConfig(settings) };
 }
 
-/** A log that keeps what it is told. */
+/** A logger that records its messages. */
 function recorder(): { log: ProcessLogger; told: unknown[] } {
   const told: unknown[] = [];
   const keep = (what: string) => (...values: unknown[]) => void told.push([what, ...values]);

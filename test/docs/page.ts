@@ -31,7 +31,7 @@ const ROOT = join(import.meta.dirname, "../..");
 const CLUSTER_LINK = "[start three members](clustering.md#three-members-with-etcds-flags)";
 
 export interface PageOptions {
-  /** What stands for port 2379, and what for 2380. */
+  /** The ports that replace 2379 and 2380. */
   readonly clientPort: number;
   readonly peerPort: number;
   /** What `keelson` runs. Default: the built executable. */
@@ -48,7 +48,7 @@ export interface PageOptions {
   readonly blockCount?: number;
   /** The title of a section of which nothing is run or expected, if the page has it. */
   readonly skippedSection?: string;
-  /** The page ends by then, with all that it has started. */
+  /** The time limit for the page and all processes that it starts. */
   readonly timeoutMs: number;
 }
 
@@ -117,7 +117,7 @@ function readPage(text: string, blockCount = Infinity): { commands: string[]; ou
   return { commands, output };
 }
 
-/** The first of `lines` that does not come in `printed`, behind the lines before it. */
+/** Returns the first of `lines` that does not occur in `printed` after the earlier ones. */
 function firstAbsent(lines: readonly string[], printed: string): string | undefined {
   const text = withoutChance(printed);
   let position = 0;
@@ -162,7 +162,7 @@ async function runScript(script: string, work: string, programs: string, options
   const { clientPort, timeoutMs, shell: [program = "bash", ...args] = [] } = options;
   const shell = spawn(program, [...args, "-euo", "pipefail", "-c", `exec 2>&1\n${script}`], {
     cwd: work,
-    // A group of its own, to end all that the page leaves running.
+    // The script gets its own process group, so that everything it leaves running can be killed.
     detached: true,
     env: {
       ...process.env,

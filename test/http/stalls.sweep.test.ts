@@ -1,4 +1,4 @@
-/** Who is taken for stalled while calls wait for memory. */
+/** Which clients count as stalled while calls wait for memory. */
 import { expect, spyOn, test } from "bun:test";
 import { Budget, type BudgetShare, Reservation, STALL_MS, Use } from "../../src/transport/admission/mod.ts";
 import { until } from "../harness/until.ts";

@@ -246,7 +246,7 @@ export interface RawRequest {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array;
-  /** The answer is taken to be complete after so many lines, and given up. */
+  /** The response counts as complete after this many lines, and the request is aborted. */
   readonly lines?: number;
   /** The body is any bytes: one character for each. */
   readonly isBinary?: boolean;

@@ -77,7 +77,7 @@ function tracingTo(port: number, log: Logger) {
 
 test("a collector that is away costs its spans, which the log says once", async () => {
   const log = new RecordingLog(), [port] = await freePorts(1), tracing = await tracingTo(port, log);
-  // Two batches: more wait for no timer.
+  // This is enough for two batches, and full batches do not wait for the timer.
   for (let i = 0; i < 2000; i++) tracing!.tracer.begin("/etcdserverpb.KV/Put", NONE, 1)!.end(Code.UNKNOWN, 2);
   await until(() => log.lines.length > 0);
   expect(tracing!.isFailing()).toBe(true);

@@ -12,7 +12,7 @@ test("messages leave in the order in which they came", () => {
   let next = 0;
   for (let i = 0; i < 3 * INBOX_MESSAGES_MAX; i++) {
     inbox.add(message(i));
-    // Never empty, so that what has left has to make room by itself.
+    // The inbox is never empty, so it must reuse the space of the messages that have left.
     if (i > 10) expect(inbox.next()!.index).toBe(next++);
   }
   while (!inbox.isEmpty) expect(inbox.next()!.index).toBe(next++);

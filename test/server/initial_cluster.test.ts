@@ -14,7 +14,7 @@ function configOf(args: string[]): Config {
   return makeConfig(settings);
 }
 
-/** Of the names, "z" stands for this machine; nobody answers. */
+/** The name "z" resolves to this machine, and no peer responds. */
 function parts(): ClusterParts {
   return {
     clock: new SimulatedClock(),

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { withoutSync } from "../../src/server/unsafe_disk.ts";
 import type { Disk, File } from "../../src/io/disk.ts";
 
-/** Writes down what reaches the disk. */
+/** Records the calls that reach the disk. */
 function recordingDisk(calls: string[]): Disk {
   const record = <T>(call: string, result: T) => {
     calls.push(call);

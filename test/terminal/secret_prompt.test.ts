@@ -16,7 +16,7 @@ test("a line is edited as on every terminal", () => {
   expect(typed("sec")[0]).toBe("typing");
 });
 
-/** Asks twice on a terminal, types `keys` behind the first question, and returns what the terminal showed. */
+/** Prompts twice on a terminal, types `keys` after the first prompt, and returns what the terminal showed. */
 async function onTerminal(keys: string): Promise<{ shown: string; code: number }> {
   let shown = "";
   const script = `

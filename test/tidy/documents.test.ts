@@ -1,4 +1,4 @@
-/** What the documents name is there: pages, headings, flags, metrics and scripts. */
+/** Everything that the documents name must exist: pages, headings, flags, metrics and scripts. */
 
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -36,7 +36,7 @@ const FOREIGN_FLAGS = [
   "etcd-prefix",
   "etcd-compaction-interval",
 ];
-/** Said to be missing. */
+/** The manual names this metric only to say that it is missing. */
 const FOREIGN_METRICS = ["etcd_server_go_version"];
 
 /** Everything that `pattern` finds in the pages, as "page: text", unless `isThere`. */
@@ -87,7 +87,8 @@ test("every flag exists", () => {
     ...flagsOf(findTool("keelson", ["help"])!),
     ...["help", "version", ...FOREIGN_FLAGS],
   ]);
-  // Behind `npm run` stand flags of our tests, and behind Bun, Helm, kubectl and protoc their own. A name with a star stands for several.
+  // The flags after `npm run` belong to the tests, and those after Bun, Helm, kubectl and protoc to these programs. A
+  // name with a star stands for several.
   const pattern =
     /(?<!(?:bun build|npm run|npm publish|npm version|helm|kubectl|protoc|^upgrade) [^`\n]*)(?<![\w-])--([a-z][a-z0-9-]*[a-z0-9])(?![\w-]*\*)/gm;
   expect(missing([...PAGES, ALERTS], pattern, (name) => known.has(name))).toEqual([]);

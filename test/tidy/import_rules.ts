@@ -1,6 +1,6 @@
 /**
- * Who may import whom in src, and who may touch the machine: ARCHITECTURE.md's rules as a table and a checker. The
- * checker reads sources from a map, so that a test can show it bad ones.
+ * ARCHITECTURE.md's rules on imports and system access in src, as a table and a checker. The checker reads sources from
+ * a map, so that a test can give it bad ones.
  */
 
 import { dirname, join, normalize } from "node:path";
@@ -171,7 +171,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     packages: ["hono"],
     isAtEdge: true,
   },
-  // A page: a client like any other, and nothing of the server.
+  // The console is a web page and an ordinary client, so it imports nothing of the server.
   console: {
     imports: ["base", "client", "client/messages", "client/kubernetes", "client/rollback"],
     packages: "any",
@@ -340,7 +340,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   main: { imports: ["restart", "cli"], isAtEdge: true },
 };
 
-/** What reaches the machine without an import. */
+/** The globals that give system access without an import. */
 const GLOBALS = [
   /\b(?:set|clear)(?:Timeout|Interval|Immediate)\b/,
   /\bnew Date\b|\bDate\s*[.(]/,
@@ -370,7 +370,7 @@ export function checkStateReads(files: ReadonlyMap<string, string>): string[] {
   return offences;
 }
 
-/** Folders whose code nobody writes by hand. */
+/** The folder of generated code. */
 const GENERATED = "gen";
 /** Field numbers, enum values and types. They import nothing, so every module may import them. */
 const GENERATED_CONSTANTS = "gen/fields/";
@@ -486,7 +486,7 @@ function judge(
 /** The `mod.ts` that an import from outside its folder should have used; undefined if the import is right. */
 function closedDoor(path: string, target: string, files: ReadonlyMap<string, string>): string | undefined {
   const parts = target.split("/");
-  // A part with a rule of its own has a door of its own.
+  // A part with its own rule has its own entry point.
   for (let length = moduleOf(target).split("/").length; length < parts.length; length++) {
     const folder = parts.slice(0, length).join("/");
     const door = `${folder}/mod.ts`;

@@ -1,4 +1,4 @@
-/** What must not stand in any tracked file, and how to find it. */
+/** What no tracked file may contain, and how to find it. */
 
 interface Rule {
   readonly name: string;
@@ -52,7 +52,7 @@ export function checkText(path: string, text: string): string[] {
   return offences;
 }
 
-/** The lock file must not say where packages were fetched from: that is the business of whoever fetches them. */
+/** The lock file must not name the registry that packages were fetched from, because that differs between machines. */
 export function checkLockFile(text: string): string[] {
   const { packages } = JSON.parse(text) as { packages: Record<string, { resolved?: string; integrity?: string }> };
   const offences: string[] = [];

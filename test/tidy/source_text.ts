@@ -3,11 +3,14 @@
 export interface SourceText {
   /** Comments are spaces; line breaks stay, so that positions give line numbers. */
   readonly withoutComments: string;
-  /** As above, and what stands inside strings and regular expressions is spaces too. Code inside `${}` stays. */
+  /**
+   * Like `withoutComments`, but the contents of strings and regular expressions are spaces too. Code inside `${}`
+   * stays.
+   */
   readonly codeOnly: string;
 }
 
-/** What may stand before a regular expression; elsewhere a slash divides. */
+/** What may precede a regular expression. Anywhere else, a slash is a division. */
 const BEFORE_REGEX =
   /(?:^|[(,=:[!&|?{};+\-*%<>~^]|\b(?:return|typeof|case|in|of|do|else|void|delete|throw|new|await))\s*$/;
 

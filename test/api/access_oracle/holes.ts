@@ -1,13 +1,13 @@
-/** Every check of access control, and what is left when it is forgotten: each such hole must be found by the oracle. */
+/** Every permission check, and the code that remains without it. The oracle must find each of these holes. */
 
 export interface Hole {
   readonly name: string;
   readonly file: string;
-  /** What stands right before the check, where the file has others like it. */
+  /** The text just before the check, if the file has similar checks. */
   readonly preceding?: string;
-  /** An expression: together with what stands before it, it occurs once in the file. */
+  /** An expression that occurs exactly once in the file, together with `preceding`. */
   readonly check: string;
-  /** What the hole has in its place. */
+  /** The code that replaces the check. */
   readonly without: string;
 }
 
@@ -55,7 +55,7 @@ export const HOLES: readonly Hole[] = [
     "auth.checkRead(user, key, rangeEnd.filter((byte) => byte > 0))",
   ),
 
-  // Who may call a method at all.
+  // The checks of whether a caller may use a method at all.
   hole("login", ACCESS_CHECKS, "facade.access.checkUser(caller)"),
   hole("root role", ACCESS_CHECKS, "facade.access.checkAdmin(caller)", "facade.access.checkUser(caller)"),
   openMethod("changes of members", "Member(Add|Remove|Update|Promote)"),
@@ -99,7 +99,7 @@ function hole(name: string, file: string, check: string, without = "undefined"):
   return { name, file, check, without };
 }
 
-/** A method that anybody may call. */
+/** A hole that lets any caller use this method. */
 function openMethod(name: string, pattern = name): Hole {
   return hole(
     name,
@@ -109,7 +109,7 @@ function openMethod(name: string, pattern = name): Hole {
   );
 }
 
-/** The sources with all holes in them, closed. */
+/** Changes the sources so that each hole can be switched on. All are closed at first. */
 export function withHoles(): ReadonlyMap<string, (text: string) => string> {
   return new Map(
     HOLES.map(({ file }) => [file, (text) => HOLES.filter((hole) => hole.file === file).reduce(drill, text)]),

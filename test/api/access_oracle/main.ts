@@ -1,9 +1,11 @@
-/** Opens the holes one by one, each in a member of its own, and shows that the oracle finds it. Ends with 1 if it misses one. */
+/**
+ * Opens the holes one by one, each in a new member, and shows that the oracle finds it. Exits with 1 if it misses one.
+ */
 
 import { withChangedSources } from "../../harness/changed_sources.ts";
 import { HOLES, openHole, withHoles } from "./holes.ts";
 
-/** Each must be found within so many. */
+/** Each hole must be found within this many cases. */
 const CASES_MAX = 20_000;
 
 const { tryCases } = await withChangedSources(withHoles(), () => import("./trial.ts"));

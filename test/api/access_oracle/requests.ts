@@ -1,4 +1,4 @@
-/** Random requests for every method: over few keys, so that rights, leases and locks meet. */
+/** Random requests for every method. They use few keys, so that permissions, leases and locks interact. */
 import {
   create,
   type DescMessage,
@@ -40,13 +40,13 @@ import { type Asked, type MethodOf, pathOf } from "./rights.ts";
 export const USERS = ["ann", "bob", "cid"];
 export const LEASES = [1n, 2n, 3n];
 export const ROLES = ["reader", "writer", "keeper"];
-/** In their order. "b/1" is a place in the queue for the lock "b". */
+/** The keys are sorted. "b/1" is a place in the queue for the lock "b". */
 const KEYS = ["a", "a\0", "ab", "b", "b/1", "c", "d"];
 const BEHIND = "e";
 const UNKNOWN_LEASE = 9n;
 const UNKNOWN_MEMBER = 7n;
 
-/** A request in wire form, too, and how its answer says no where that is not an error. */
+/** A request with its wire form, and a way to recognize a refusal that is not reported as an error. */
 export interface Request extends Asked {
   readonly bytes: Uint8Array;
   readonly refusalIn?: ((message: Uint8Array | undefined) => string) | undefined;
@@ -124,7 +124,7 @@ function remove(random: Random) {
   return { ...range(random), prevKv: random.chance(0.3) };
 }
 
-/** Holds or not, whatever is there: both branches run. */
+/** Returns a comparison that is sometimes true and sometimes false, so that both branches get executed. */
 function compare(random: Random): MessageInitShape<typeof CompareSchema> {
   return { ...range(random), targetUnion: { case: "version", value: BigInt(random.below(2)) } };
 }
@@ -151,7 +151,7 @@ function operation(random: Random, depth: number): MessageInitShape<typeof Reque
   }
 }
 
-/** The queues of locks and elections are behind these names. */
+/** These names are the prefixes of the queues of locks and elections. */
 function name(random: Random): Uint8Array {
   return utf8(random.pick(["a", "b", "c"]));
 }
@@ -163,8 +163,8 @@ function leader(random: Random) {
 // --- users and roles
 
 /**
- * All ranges that a role is granted from one key end at the same place: of several that do not, etcd finds only the first
- * when it is to replace one.
+ * All of a role's ranges that begin at one key have the same end. Otherwise etcd would find only the first when it
+ * replaces one.
  */
 function permission(random: Random, role: string): { key: Uint8Array; rangeEnd: Uint8Array } {
   const from = random.below(KEYS.length);

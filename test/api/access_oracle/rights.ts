@@ -1,6 +1,6 @@
 /**
- * A second opinion on who may do what while access control is enabled, written from etcd's rules alone: it shares no code
- * with what enforces them, and is as plain as it can be. Keys are strings of one unit per byte.
+ * An independent model of the permissions while authentication is enabled. It is written from etcd's rules alone,
+ * shares no code with the product, and is as simple as possible. A key is a string with one code unit per byte.
  */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { latin1, prefixEnd } from "../../../src/base/bytes.ts";
@@ -36,7 +36,7 @@ export interface Asked {
   readonly message: unknown;
 }
 
-/** What somebody has shown: the login of a user, and how often that user's logins had ended before. */
+/** A caller's credential: the user that has logged in, and how often that user's logins had been invalidated before. */
 export interface Session {
   readonly user: string;
   readonly endedBefore: number;
@@ -45,7 +45,7 @@ export interface Session {
 /** The keys attached to leases, as they are now. */
 export interface AttachedKeys {
   keysOf(lease: bigint): readonly string[];
-  /** Of all leases. */
+  /** The keys of all leases. */
   all(): readonly string[];
 }
 
@@ -53,19 +53,19 @@ interface KeyNeed extends KeyRange {
   readonly kind: "read" | "write";
 }
 
-/** To be anybody who has proved it, to administer, or to read or write a range. */
+/** A request needs an authenticated user, an administrator, or permission to read or write a range. */
 type Need = "user" | "admin" | KeyNeed;
 
 interface Grant extends KeyRange {
   readonly type: Permission_Type;
 }
 
-/** "open": nobody is asked who calls, so that a token that has ended is as good as any. */
+/** "open" means that the caller is not identified, so even an invalid token is accepted. */
 type Needs = "open" | readonly Need[];
 
 interface Rule {
   needs(request: never, rights: Rights, user: string | undefined): Needs;
-  /** What the request has changed once it was granted. */
+  /** Applies the effects of a permitted request to the model. */
   done(request: never, rights: Rights, user: string): void;
 }
 
@@ -82,7 +82,7 @@ export class Rights {
     this.attached = attached;
   }
 
-  /** Whether somebody may have what is asked for; without a session, whoever shows nothing. */
+  /** Whether the request is permitted. Without a session, the caller is anonymous. */
   allow({ path, message }: Asked, session: Session | undefined): boolean {
     const needs = ruleOf(path).needs(message as never, this, session?.user);
     if (needs === "open") return true;
@@ -94,7 +94,7 @@ export class Rights {
     return this.isValid(session) && needs.every((need) => this.#has(session.user, need));
   }
 
-  /** It was granted, and has been done. */
+  /** Updates the model after a permitted request has been executed. */
   onDone({ path, message }: Asked, user = ""): void {
     ruleOf(path).done(message as never, this, user);
   }
@@ -107,7 +107,7 @@ export class Rights {
     return this.users.has(user) && endedBefore === (this.#endedLogins.get(user) ?? 0);
   }
 
-  /** For people. */
+  /** Describes a user's permissions, for error messages. */
   describe(user: string): string {
     const roles = [...this.users.get(user) ?? []].map((role) => {
       const grants = (this.roles.get(role) ?? []).map(({ type, key, rangeEnd }) => {
@@ -145,7 +145,7 @@ export class Rights {
   }
 }
 
-// --- what each method takes
+// --- the permissions that each method needs
 
 function read(range: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }): KeyNeed {
   return { kind: "read", key: latin1(range.key), rangeEnd: latin1(range.rangeEnd ?? NONE) };
@@ -157,7 +157,7 @@ function write(range: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array
 
 const NONE = new Uint8Array(0);
 
-/** Whoever attaches a key to a lease, renews or revokes it decides on all that hang on it. */
+/** Attaching a key to a lease, renewing it or revoking it needs write permission on all of the lease's keys. */
 function holdLease(lease: bigint, { attached }: Rights): Need[] {
   return attached.keysOf(lease).map((key) => ({ kind: "write", key, rangeEnd: "" }));
 }
@@ -174,7 +174,10 @@ function remove(request: DeleteRangeRequest): Need[] {
   return request.prevKv ? [write(request), read(request)] : [write(request)];
 }
 
-/** Whatever the comparisons say, both branches have to be allowed: else the choice would tell of keys. */
+/**
+ * Both branches must be permitted whatever the comparisons give. Otherwise the outcome would leak information about
+ * keys.
+ */
 function txn({ compare, success, failure }: TxnRequest, rights: Rights): Need[] {
   const operations = [...success, ...failure].flatMap(({ request }): Need[] => {
     switch (request.case) {
@@ -185,7 +188,7 @@ function txn({ compare, success, failure }: TxnRequest, rights: Rights): Need[] 
       case "requestDeleteRange":
         return remove(request.value);
       case "requestTxn":
-        // Even an empty one goes through the log, which a caller without a user may not cause.
+        // Even an empty transaction goes through the Raft log, which an anonymous caller may not cause.
         return ["user", ...txn(request.value, rights)];
       default:
         return [];
@@ -230,7 +233,7 @@ export function pathOf({ parent, name }: MethodOf<DescMessage>): string {
   return `/${parent.typeName}/${name}`;
 }
 
-/** Whether the oracle knows what it takes to call a method. */
+/** Whether the oracle has a rule for this method. */
 export function isKnown(path: string): boolean {
   return RULES.has(path);
 }

@@ -1,4 +1,7 @@
-/** Random users with random rights ask a member for everything. Whether they get it is held against the oracle. */
+/**
+ * Random users with random permissions send every kind of request to a member. Each outcome is compared with the
+ * oracle.
+ */
 import { create, type DescMessage, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { latin1 } from "../../../src/base/bytes.ts";
 import { Auth, AuthenticateResponseSchema } from "../../../src/gen/etcdserverpb/auth_pb.ts";
@@ -12,14 +15,14 @@ import { withToken } from "../../harness/users.ts";
 import { drawChange, drawRequest, LEASES, type Request, ROLES, USERS } from "./requests.ts";
 import { type MethodOf, pathOf, Rights, type Session } from "./rights.ts";
 
-/** Cases that one member sees: it keeps all that happened to it. */
+/** The number of cases per member, which is limited because a member keeps its whole history. */
 const CASES_PER_MEMBER = 5000;
 /** Changes of users and roles before the first case. */
 const FIRST_CHANGES = 30;
-/** Turns with nothing to do after which an answer is not expected any more: somebody waits for a lock. */
+/** After this many idle turns no response is expected any more, because the call waits for a lock. */
 const IDLE_TURNS = 10;
 
-/** How etcd says that somebody may not have something. */
+/** etcd's error texts for a refused request. */
 const REFUSALS = new Set([
   "etcdserver: permission denied",
   "etcdserver: user name is empty",
@@ -29,13 +32,13 @@ const REFUSALS = new Set([
 const CANCELED = new RpcError(Code.CANCELED, "context canceled");
 
 export interface Findings {
-  /** Where member and oracle do not agree; the first one ends the trial. */
+  /** The first disagreement between the member and the oracle, which ends the trial. */
   readonly difference: string | undefined;
   readonly allowedCount: number;
   readonly refusedCount: number;
 }
 
-/** Asks so many times, as the seed has it. */
+/** Runs `count` cases, which the seed determines. */
 export async function tryCases(seed: number, count: number, guestRole?: string): Promise<Findings> {
   const total = { allowedCount: 0, refusedCount: 0 };
   for (let done = 0; done < count; done += CASES_PER_MEMBER) {
@@ -125,11 +128,11 @@ class Trial {
 
   async #onDone(request: Request, user: string): Promise<void> {
     this.#rights.onDone(request, user);
-    // What everybody may do then is not the question here.
+    // The oracle does not model a member without authentication, so it is enabled again.
     if (request.path === pathOf(Auth.method.authDisable)) await this.#do(Auth.method.authEnable, {});
   }
 
-  /** Users log in again when they have to, but now and then try what they have from before. */
+  /** Users log in again when they must, but sometimes try their earlier token. */
   async #loginOf(name: string): Promise<{ readonly session: Session; readonly shown: LocalCallOptions } | undefined> {
     const known = this.#logins.get(name);
     if (!this.#rights.users.has(name)) return known;
@@ -141,7 +144,7 @@ class Trial {
     return login;
   }
 
-  /** Calls a method that has to succeed, as the oracle hears. */
+  /** Calls a method that must succeed, and tells the oracle. */
   async #do<Schema extends DescMessage>(method: MethodOf<Schema>, init: MessageInitShape<Schema>): Promise<Uint8Array> {
     const path = pathOf(method);
     const message = create(method.input, init);
@@ -153,7 +156,7 @@ class Trial {
     return answer;
   }
 
-  /** The text of the error or refusal; empty where there is none, or no answer because the caller has to wait. */
+  /** Returns the text of the error or refusal. It is empty on success, and if the call waits without a response. */
   async #answerTo({ path, bytes, refusalIn }: Request, shown: LocalCallOptions = {}): Promise<string> {
     const method = this.#server.methods.get(path)!;
     if (method.kind === "unary") {
@@ -175,19 +178,21 @@ class Trial {
     }
     call.cancel(CANCELED);
     if (text !== undefined) return text;
-    // Whoever waited for a lock leaves its queue.
+    // A canceled call that waited for a lock leaves the lock's queue.
     await this.#server.clock.settle();
     return "";
   }
 }
 
-/** Whether the request cannot succeed, whoever makes it, and that shows before anybody looks at all the rights it takes. */
+/**
+ * Whether the request fails for every caller, with an error that is detected before all its permissions are checked.
+ */
 function isFailedBefore(request: Request, text: string): boolean {
   switch (text) {
     case "etcdserver: duplicate key given in txn request":
       return true;
     case "etcdserver: key not found":
-      // A transaction deletes what it then wants to keep a part of.
+      // A transaction may delete a key, and then put it with `ignore_value` or `ignore_lease`.
       return describe(request).includes("requestDeleteRange");
     default:
       return false;

@@ -1,4 +1,4 @@
-/** Clients that have too much of something are refused, told when to come back, and keep what others rely on. */
+/** Clients that exceed a limit are refused and told when to retry. They keep what other clients rely on. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";

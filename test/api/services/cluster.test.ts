@@ -20,7 +20,7 @@ interface World {
   readonly atFollower: ClusterClient;
 }
 
-/** A cluster in which everybody has been within reach of everybody for long enough. */
+/** A cluster whose members have been connected for long enough to allow a membership change. */
 async function healthyCluster(count = 3, options = {}): Promise<World> {
   const cluster = await SimulatedCluster.start(count, options);
   const leader = await cluster.untilLeader();
@@ -154,7 +154,7 @@ describe("the strict check", () => {
     cluster.network.cut(leader.running.id, other);
     expect(await client.errorOf(memberAdd, { peerURLs: [peerUrl("m9")] })).toBe(UNHEALTHY);
     expect(await client.errorOf(memberRemove, { ID: one })).toBe(UNHEALTHY);
-    // Nothing is lost with one that is gone.
+    // Removing a member that is down does not endanger the quorum.
     expect(await client.errorOf(memberRemove, { ID: other })).toBe("none");
     cluster.network.heal();
     await cluster.stopAll();
@@ -163,7 +163,7 @@ describe("the strict check", () => {
   test("wants a quorum of members that have ever started", async () => {
     const { cluster, atLeader, leader } = await healthyCluster(1);
     expect(await atLeader.errorOf(memberRemove, { ID: leader.running.id })).toBe(NOT_STARTED);
-    // The second of two may be added; then nobody knows whether it exists.
+    // A learner may be added to a cluster of one, but it is not promoted before it has caught up.
     const { member } = await atLeader.call(memberAdd, { peerURLs: [peerUrl("m2")], isLearner: true });
     expect(await atLeader.errorOf(memberPromote, { ID: member!.ID })).toBe(
       "9 etcdserver: can only promote a learner member which is in sync with leader",

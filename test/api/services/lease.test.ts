@@ -6,7 +6,7 @@ import { Lease, type LeaseKeepAliveResponse } from "../../../src/gen/etcdserverp
 import { Watch } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { TestMember } from "../../harness/member.ts";
 
-/** How long a lease outlives its last deadline at most: expired ones are looked for twice a second. */
+/** The longest time that a lease outlives its deadline. The leader checks for expired leases twice a second. */
 const SLACK_MS = 600;
 
 async function grant(server: TestMember, ID: bigint, TTL: bigint): Promise<void> {
@@ -81,7 +81,7 @@ describe("time", () => {
     await server.clock.advance(8000);
     const again = await server.restart();
     const found = await again.call(Lease.method.leaseTimeToLive, { ID: 5n, keys: true });
-    // The time of an election comes on top.
+    // A restart adds an election timeout to the TTL.
     expect(found).toMatchObject({ TTL: 11n, grantedTTL: 10n, keys: [utf8("a")] });
     await again.clock.advance(10_000);
     expect(await timeToLive(again, 5n)).toBe(1n);
@@ -106,7 +106,7 @@ describe("a keep-alive stream", () => {
 
   test("does not say that a lease lives which is about to be revoked", async () => {
     const server = await TestMember.start();
-    // Expired leases are looked for every half second: this one ends between two looks.
+    // The leader checks for expired leases every half second. This lease expires between two checks.
     await server.clock.advance(100);
     await grant(server, 5n, 10n);
     await grant(server, 6n, 100n);
@@ -136,7 +136,7 @@ describe("a keep-alive stream", () => {
     const stream = server.stream(Lease.method.leaseKeepAlive);
     await server.clock.advance(9950);
     const count = 3 * LEASE_RENEWALS_MAX;
-    // Due between two looks for expired leases, so that the first request makes all behind it wait.
+    // The lease expires between two checks, so the first request makes all later ones wait.
     server.clock.after(100, () => {
       for (let i = 0; i < count; i++) stream.send({ ID: i % 100 === 0 ? 5n : 6n });
       stream.call.halfClose();

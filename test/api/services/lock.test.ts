@@ -154,7 +154,7 @@ describe("a lock", () => {
     expect(await server.call(Lease.method.leaseTimeToLive, { ID: kv.lease })).toMatchObject({ grantedTTL: 60n });
     const { response } = await startLock(server, "a", 0n);
     await server.clock.advance(61_000);
-    // Both have ended: the one that waited learns it when the one before it is gone.
+    // Both leases have ended. The waiting caller learns that once the holder's key is deleted.
     const error = await server.clock.run(response.then(() => undefined, (reason) => reason as RpcError));
     expect(error?.message).toBe("mutex: session is expired");
     expect(await keys(server)).toBe("");

@@ -49,7 +49,7 @@ describe("Status", () => {
     expect(errors).toHaveLength(1);
     expect(Number(dbSizeInUse) / Number(dbSizeQuota)).toBeGreaterThan(0.95);
     expect(dbSize).toBe(dbSizeInUse);
-    // Deleting makes room at once; the file stays as large as it is.
+    // Deleting and compacting frees quota at once, although the file does not shrink.
     const { header } = await server.call(KV.method.deleteRange, { key: utf8("a"), rangeEnd: utf8("c") });
     await server.call(KV.method.compact, { revision: header!.revision, physical: true });
     const after = await server.call(status, {});

@@ -91,7 +91,7 @@ test("a transaction counts with its worse branch in every namespace that it touc
   expect(await txn(putOp("/a/1", 60), nested([], [nested([putOp("/a/2", 41)])]))).toBe(over("100 bytes"));
   expect(await txn(putOp("/a/1", 60), putOp("/b/1", 5), putOp("/b/2", 5))).toEndWith('"b" is limited to 1 key');
   expect(await txn(putOp("/b/1", 500), nested([putOp("/a/1", 60)], [putOp("/a/2", 100)]))).toBe(OK);
-  // No credit twice, from a branch that may not be taken, or from another namespace.
+  // Freed space is not credited twice, nor from a branch that may not be taken, nor from another namespace.
   expect(await txn(deleteOp("/a/1"), deleteOp("/a/0", "/a/2"), putOp("/a/2", 101))).toBe(over("100 bytes"));
   expect(await txn(nested([], [deleteOp("/a/1")]), putOp("/a/2", 41))).toBe(over("100 bytes"));
   expect(await txn(deleteOp("/a/9", "/c"), putOp("/a/2", 41))).toBe(over("100 bytes"));

@@ -15,13 +15,13 @@ import { wholeMessage } from "../../harness/whole_message.ts";
 
 const CHUNK_SIZE = 32 * 1024;
 
-/** A database whose bytes can be told from one another, and that knows what was read of it. */
+/** A database whose bytes differ by position, and that records which parts were read. */
 class Database {
   readonly bytes: Uint8Array;
   opened = 0;
   closed = 0;
   readSize = 0;
-  /** What `read` does instead. */
+  /** If this is set, `read` fails with it. */
   failure: Error | undefined;
 
   constructor(size: number) {
@@ -65,7 +65,7 @@ async function receiveAll(call: LocalStreamCall): Promise<SnapshotResponse[]> {
   }
 }
 
-/** Lets everything run that waits for nothing but its turn. */
+/** Runs all work that is ready. */
 async function settle(): Promise<void> {
   for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve));
 }

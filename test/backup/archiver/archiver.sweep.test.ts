@@ -23,7 +23,7 @@ test("a store that is away for long costs nothing but the disk: no entry is miss
     await world.writeMany(12);
     await world.server.clock.advance(60_000);
     await world.archive();
-    // It may end, too, and the next one knows nothing of the last.
+    // The archiver may end too, and its successor has none of its state.
     if (minute === 12) world.startArchiver();
   }
   const wal = (await world.server.disk.list("data/member/wal")).filter((name) => name.endsWith(".wal"));
@@ -36,7 +36,7 @@ test("a store that is away for long costs nothing but the disk: no entry is miss
   const spans = await spansOf(world);
   await expectNoGap(world);
   await world.expectNewest();
-  // What was held is let go of.
+  // The archiver releases what it has held.
   await world.archive();
   expect(world.archiver.statistics.firstMs).toBe(spans[0].from[2]);
   const held = (await world.server.disk.list("data/backup")).find((name) => name.startsWith("log-"))!;
@@ -80,7 +80,7 @@ test("where more log is kept than allowed, a new timeline begins after the gap",
   await world.archive(true);
   const spans = (await spansOf(world)).filter(({ after }) => after === "start");
   expect((await world.recordings()).map(({ bases }) => bases[0].origin.reason)).toEqual(["first", "gap"]);
-  // Of what operators see, too.
+  // The statistics that operators see must agree.
   expect(world.archiver.statistics.firstMs).toBe(spans[1].from[2]);
   expect(spans[0].lastRevision).toBe(before.revision);
   await world.expectNewest();

@@ -12,7 +12,7 @@ import { counting, noRequests } from "../requests.ts";
 import { TOOLS } from "../support.ts";
 
 const HEARTBEAT_MS = 60_000;
-/** The time between two looks of a standby is at most this, with its jitter and polls a second apart. */
+/** The longest time between two checks by a standby, including its jitter and a polling interval of one second. */
 const LOOK_MS_MAX = 19_000;
 const [FIRST, SECOND] = ["aa-000001-abcdef", "aa-000002-abcdef"];
 

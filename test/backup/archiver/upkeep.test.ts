@@ -25,7 +25,7 @@ test("a later base follows as soon as there is space, and only a lack that lasts
   expect(report()).toEqual([undefined, false, 0]);
   await expectBaseOnceFree();
 
-  // The earlier lack does not count towards this one.
+  // The earlier lack of space does not count towards this one.
   world.freeSize = 3e8;
   await world.server.clock.advance(BACKUP_LAG_WARNING_MS);
   await world.pass(6, 1);

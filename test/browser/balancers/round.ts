@@ -16,7 +16,7 @@ const WATCHERS = "etcd_debugging_mvcc_watcher_total";
 
 export interface Row {
   readonly balancer: Balancer;
-  /** From the fault. */
+  /** The time from the fault until the balancer has noticed it. */
   readonly noticedMs: number;
   /** For each of `KINDS`, from then until its last client has a write that followed the fault. Infinity: not during the fault. */
   readonly currentMs: readonly number[];

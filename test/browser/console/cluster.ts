@@ -2,7 +2,7 @@ import { connect } from "../../../src/client/mod.ts";
 import { SCREENS } from "./screens.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
-/** Three members, one of them a plain etcd, lose one after the other. Before that there is nothing in them. */
+/** Three members, one of them etcd, fail one after the other. The story begins with an empty cluster. */
 export async function cluster(trial: Trial): Promise<void> {
   const [east, west, old] = await trial.startMembers([
     { name: "east" },
@@ -75,7 +75,7 @@ export async function cluster(trial: Trial): Promise<void> {
   });
 }
 
-/** What each screen says while there is nothing: what to do first. */
+/** The advice that each screen shows while it has no data. */
 const EMPTY: Readonly<Record<string, string>> = {
   keys: "There are no keys yet",
   history: "Enter a key to see its history",

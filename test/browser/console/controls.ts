@@ -249,7 +249,7 @@ class Walk {
     await this.#settle();
     const notice = await this.page.locator(".notice .wrap").innerText(), facts = await factsOf(this.#etcd);
     const changed = [...new Set(facts).symmetricDifference(new Set(this.#facts))];
-    // A key that had a lease returns only after a further question.
+    // A key that had a lease is restored only after a further confirmation.
     const isTold = /had a lease and stayed deleted/.test(notice) &&
       changed.every((fact) => /^lease | on \d+$/.test(fact));
     check(isTold || (notice.startsWith("Undid") && changed.length === 0), `after Undo: "${notice}", but ${changed}`);

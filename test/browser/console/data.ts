@@ -1,10 +1,10 @@
-/** What is in the cluster that the console is tried on: ordinary things, and hostile ones. */
+/** The data on which the console is tested, with ordinary and hostile names and values. */
 
 import type { Client } from "../../../src/client/mod.ts";
 import { KV } from "../../../src/client/messages/mod.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 
-/** Operations in one transaction: etcd takes 128. */
+/** The operations per transaction. etcd accepts at most 128. */
 const BATCH = 100;
 const SESSIONS = 3000;
 

@@ -2,7 +2,9 @@ import { Auth } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { check, pause, sees, type Trial } from "./trial.ts";
 
-/** An unsaved edit survives everything but a confirmed discard, and broken syntax is not saved without a question. */
+/**
+ * An unsaved edit survives everything but a confirmed discard, and broken syntax is saved only after a confirmation.
+ */
 export async function drafts(trial: Trial): Promise<void> {
   const [{ url }] = await trial.startMembers([{ name: "drafts" }]);
   using etcd = connect(url, { user: "root", password: "secret" });

@@ -9,7 +9,7 @@ export async function useEveryScreen(trial: Trial, isWanted: (name: string) => b
   const screens = SCREENS.filter(({ name }) => isWanted(name));
   if (screens.length === 0) return;
   const flags = [
-    // So that there are slow requests.
+    // This flag makes every request count as slow.
     ...["--warning-unary-request-duration", "1us"],
     ...["--backup-to", `file://${trial.newDirectory()}`, "--backup-interval", "1s"],
   ];
@@ -37,9 +37,9 @@ export async function useEveryScreen(trial: Trial, isWanted: (name: string) => b
   }
 }
 
-/** Resolves to what it costs, as the browser counts it. */
+/** Resolves to the cost of the first screen, as the browser measures it. */
 async function firstScreen(page: Page, url: string): Promise<string> {
-  // The first request of all has the sources built.
+  // A warm-up, so that the server's work for the very first request is not measured.
   await page.goto(url);
   await page.goto("about:blank");
   const session = await page.context().newCDPSession(page);

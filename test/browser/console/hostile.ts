@@ -6,13 +6,16 @@ import { Auth } from "../../../src/client/messages/mod.ts";
 import { type Client, connect, prefixRange } from "../../../src/client/mod.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
-/** A name that the attacker lets stand for this machine, once its page is loaded (DNS rebinding). */
+/** A host name that the attacker points to this machine once its page is loaded (DNS rebinding). */
 const FOREIGN_NAME = "attacker.example";
 export const NAMES = `MAP ${FOREIGN_NAME} 127.0.0.1`;
 
 const USERS = ["root", "alice"];
 
-/** Somebody is signed in, and opens a page that wants to use that; then loses the rights, and the account. */
+/**
+ * A signed-in user opens a hostile page that tries to use the session. The user then loses the permissions, and the
+ * account.
+ */
 export async function hostile(trial: Trial): Promise<void> {
   const [{ url }] = await trial.startMembers([{ name: "guarded" }]);
   const [reader] = await trial.startMembers([{ name: "reader", flags: ["--console=read-only"] }]);
@@ -26,17 +29,17 @@ export async function hostile(trial: Trial): Promise<void> {
   });
   await new Promise<void>((resolve) => attacker.listen(0, "127.0.0.1", resolve));
   const { port } = attacker.address() as AddressInfo;
-  // The same host on another port: there browsers send even cookies that are SameSite=Strict.
+  // To the same host on another port, browsers send even cookies that are SameSite=Strict.
   const origins = { "the same host": `http://127.0.0.1:${port}`, "another host": `http://${FOREIGN_NAME}:${port}` };
   for (const [name, origin] of Object.entries(origins)) {
     await trial.run(`a page of ${name} gets nothing from somebody who is signed in`, async () => {
-      // Not one of ours: browsers note there what the console's policy has refused.
+      // This page is not monitored for errors, because the browser logs there what the console's policy has refused.
       const foreign = await context.newPage();
       await foreign.goto(origin);
       const gained = await foreign.evaluate(attack, `${url}/console/`);
       check(gained.length === 0, `it got ${gained.join(", ")}`);
       check(await isUntouched(etcd), "it wrote a key");
-      // Framed, a click on the console could be meant for something else.
+      // In a frame, the console would be open to clickjacking.
       await foreign.waitForTimeout(100);
       const framed = foreign.frames().filter((frame) => frame.url().startsWith(url));
       check(framed.length === 0, "the console is in a frame");
@@ -91,7 +94,7 @@ export async function hostile(trial: Trial): Promise<void> {
     await own.locator(".row", { hasText: "app/" }).first().click();
     await own.locator(".row", { hasText: "theme" }).waitFor();
     await etcd.call(Auth.userRevokeRole, { name: "alice", role: "alice" });
-    // Not by a click: the tree may have refreshed meanwhile, and dropped the row.
+    // The test navigates by URL, because the tree may have refreshed meanwhile and dropped the row.
     await own.goto(`${url}/console/#/keys?key=app/theme`);
     await sees(own, "Permission denied.");
     await etcd.call(Auth.userDelete, { name: "alice" });
@@ -100,7 +103,7 @@ export async function hostile(trial: Trial): Promise<void> {
   });
 }
 
-/** Access control with the key app/theme, which alice may read. Passwords are the names of the users. */
+/** Enables authentication, with the key app/theme, which alice may read. Each password is the user's name. */
 export async function guard(url: string): Promise<Client> {
   const open = connect(url);
   await open.put("app/theme", "dark");
@@ -126,7 +129,9 @@ async function isUntouched(etcd: Client): Promise<boolean> {
   return await etcd.get("foreign") === undefined;
 }
 
-/** Runs in the foreign page. Resolves to what it could read, or do; what it has written others look at. */
+/**
+ * Runs in the foreign page. Resolves to what it could read or do. The caller checks whether it has written anything.
+ */
 async function attack(console: string): Promise<string[]> {
   const gained: string[] = [];
   const put = `${console}api/etcdserverpb.KV/Put`, session = `${console}api/session`;
@@ -149,7 +154,7 @@ async function attack(console: string): Promise<string[]> {
   }
   navigator.sendBeacon(put, body);
 
-  // A login in the victim's browser as somebody else: what is typed there afterwards would be the attacker's.
+  // Login CSRF: the victim's browser signs in as the attacker, who then gets whatever the victim enters.
   const forms = [[put, "text/plain", body], [session, "text/plain", '{"name":"alice","password":"alice","a":"b"}']];
   for (const [index, [action, enctype, text]] of forms.entries()) {
     const frame = document.createElement("iframe"), form = document.createElement("form");
@@ -164,7 +169,7 @@ async function attack(console: string): Promise<string[]> {
     await hasResponded;
   }
 
-  // Scripts and pictures are loaded without being asked for their origin.
+  // Browsers load scripts and images from other origins without a CORS check.
   const loads = (element: HTMLScriptElement | HTMLImageElement | HTMLIFrameElement) =>
     new Promise<boolean>((resolve) => {
       element.onload = () => resolve(true);

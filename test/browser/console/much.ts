@@ -11,7 +11,7 @@ const VALUE_SIZE = 10_000_000;
 /** Far fewer than the keys of one page, or the events that are kept. */
 const ROWS_MAX = 200;
 
-/** More of everything than anybody wants to see. */
+/** The console with far more data than a screen can show. */
 export async function much(trial: Trial): Promise<void> {
   const flags = [
     ...["--max-txn-ops", String(OPERATIONS), "--max-request-bytes", String(VALUE_SIZE + 1000)],

@@ -1,4 +1,4 @@
-/** Each screen as somebody uses it, once with a mouse and once with keys alone. */
+/** Uses each screen as a user would, once with a mouse and once with the keyboard alone. */
 
 import type { Page } from "playwright-core";
 import { Auth, Lease, Maintenance } from "../../../src/client/messages/mod.ts";
@@ -9,18 +9,18 @@ import { NAMESPACES_SCREEN } from "./namespaces.ts";
 
 export interface Visit {
   readonly page: Page;
-  /** Asks the server itself what the page has done. */
+  /** A client that checks at the server what the page has done. */
   readonly etcd: Client;
   /** Waits for a text on the page. */
   readonly sees: (text: string | RegExp) => Promise<void>;
   readonly check: (condition: boolean, what: string) => void;
-  /** Lets `axe` look at the page as it is. */
+  /** Runs the accessibility checks of `axe` on the current page. */
   readonly look: (name: string) => Promise<void>;
 }
 
 export interface ScreenCase {
   readonly name: string;
-  /** Where `axe` looks. */
+  /** The URL fragment of the screen that `axe` checks. */
   readonly hash: string;
   readonly mouse: (visit: Visit) => Promise<void>;
   /** Begins at the overview. */
@@ -67,7 +67,7 @@ export const SCREENS: readonly ScreenCase[] = [
       await sees("Undid the change to app/config/limits");
       check((await etcd.get("app/config/limits"))!.text().includes("perSecond"), "the old value is not back");
 
-      // Somebody else is faster.
+      // Another client changes the key first.
       await button(page, "Edit").click();
       await page.locator(".cm-content").fill("{}");
       await etcd.put("app/config/limits", '{"theirs":1}');
@@ -269,7 +269,7 @@ export const SCREENS: readonly ScreenCase[] = [
       await look("metrics-drawn");
       await button(page, "A day").click();
       await page.waitForURL(/span=day/);
-      // Which of them depends on whether the member has run for a minute.
+      // The text depends on whether the member has run for a minute.
       await sees(/^(?:No data yet|Key operations)$/);
     },
     async keys({ page }) {
@@ -293,7 +293,7 @@ export const SCREENS: readonly ScreenCase[] = [
   },
   NAMESPACES_SCREEN,
   {
-    // The last one: from then on whoever asks must say who it is.
+    // This screen comes last, because it enables authentication.
     name: "access",
     hash: "#/access?user=alice",
     async mouse({ page, sees, check, etcd }) {

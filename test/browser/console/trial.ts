@@ -1,4 +1,4 @@
-/** What all checks of the console share: the browser, the members that they start, and a list of what was wrong. */
+/** What all checks of the console share: the browser, the members that they start, and a list of failures. */
 
 import { mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -32,14 +32,14 @@ export class Trial {
     this.browser = browser;
   }
 
-  /** `names`: what a browser is to believe about names of hosts, as `--host-resolver-rules` has it. */
+  /** `names` maps host names for the browser, in the syntax of `--host-resolver-rules`. */
   static async start(names: string, executable = builtExecutable()): Promise<Trial> {
     const host = await TemporaryHost.create([executable]);
     const args = ["--no-sandbox", `--host-resolver-rules=${names}`];
     return new Trial(await chromium.launch({ executablePath: findBrowser(), args }), host);
   }
 
-  /** Gone with the trial. */
+  /** Creates a directory that is removed at the end of the trial. */
   newDirectory(): string {
     return mkdtempSync(join(this.#host.directory, "more-"));
   }
@@ -65,7 +65,7 @@ export class Trial {
     return page;
   }
 
-  /** What a page must never cause is noted as a failure of whatever is going on. */
+  /** Records anything that a page must never cause as a failure of the current check. */
   #listen(page: Page): void {
     page.on("dialog", (dialog) => {
       if (dialog.type() === "beforeunload") return void dialog.accept();
@@ -82,7 +82,7 @@ export class Trial {
     });
   }
 
-  /** `action` may resolve to figures, which are printed. */
+  /** `action` may resolve to measurements, which are printed. */
   async run(name: string, action: () => Promise<string | void>): Promise<void> {
     if (!this.wanted.test(name)) return;
     const startMs = performance.now(), before = this.failures.length;
@@ -95,11 +95,11 @@ export class Trial {
     if (!isGood) console.log(this.failures[before].split("\n    at ")[0]);
   }
 
-  /** `axe` looks in both themes for what some people could not use. */
+  /** Runs the accessibility checks of `axe` in both themes. */
   async look(page: Page, name: string): Promise<void> {
     for (const colorScheme of THEMES) {
       await page.emulateMedia({ colorScheme });
-      // Colours change slowly.
+      // The colors change with a transition.
       await page.waitForTimeout(100);
       if (PICTURES) await page.screenshot({ path: join(PICTURES, `${name}-${colorScheme}.png`) });
       // The themes differ only in their colours.
@@ -127,7 +127,7 @@ export class Trial {
 
 /** Findings of `axe`, each with the element that it is about. */
 async function findings(page: Page, options: RunOptions): Promise<string[]> {
-  // The page's policy has no word for scripts of tests, so this one comes through the debugger.
+  // The page's content security policy forbids the test's scripts, so this one is injected through the debugger.
   if (!await page.evaluate(() => "axe" in globalThis)) await page.evaluate(AXE);
   const violations = await page.evaluate(async (options) => {
     for (const animation of document.getAnimations()) if (animation instanceof CSSTransition) animation.finish();

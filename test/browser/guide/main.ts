@@ -148,7 +148,7 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
   },
 };
 
-/** Each member has its turn, so the fault reaches the leader and every client. The maps must recover while it lasts. */
+/** Each member fails once, so the fault reaches the leader and every client. The maps must recover while it lasts. */
 async function failEachMember(site: Site, fault: "stopped" | "killed" | "partitioned"): Promise<void> {
   const { deployment } = site, { balancers } = deployment, leases = await leasesOfTabs(site);
   for (const victim of site.members) {

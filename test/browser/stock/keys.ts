@@ -9,7 +9,7 @@ const AT_ONCE = { timeoutMs: 10_000, pollMs: 20 };
 
 /** Keys over plain HTTP, with `fetch` and `EventSource`. */
 export async function keys(site: Site): Promise<void> {
-  // So that only the rule of /kv keeps a rebound name out, as for a browser on another machine.
+  // With this flag, only the check of /kv refuses a rebound host name, as for a browser on another machine.
   const cluster = await site.cluster({ name: "keys", flags: ["--host-whitelist", "*"] }), [member] = cluster.members;
   const ways = {
     "directly": member.url,

@@ -40,7 +40,7 @@ export async function life(site: Site): Promise<void> {
         else if (resets[i] !== undefined) strictEqual(events.includes("reset"), resets[i], `${url}: ${events}`);
       }
     });
-  /** Those behind which a member goes down in the present step. */
+  /** The URLs behind which a member goes down in the current step. */
   let downUrls = urls;
 
   await change(first);

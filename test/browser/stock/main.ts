@@ -1,6 +1,6 @@
 /**
- * A part of `npm run test:browser`: the clients that pages have without ours, in Chromium and in Firefox, with their defaults.
- * CHROMIUM and FIREFOX name the browsers, where they are not found on the PATH.
+ * A part of `npm run test:browser`: the standard clients of web pages, in Chromium and Firefox, with their defaults.
+ * CHROMIUM and FIREFOX name the browsers, if they are not on the PATH.
  *
  *     --only rpc,keys,life   only these stories
  */

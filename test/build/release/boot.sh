@@ -4,7 +4,7 @@
 # own. Needs root. The status is that of walk.sh.
 set -eu
 
-# Outside: a cgroup of its own, which becomes the root of what systemd sees.
+# Outside the namespaces: create a cgroup, which becomes the root of the hierarchy that systemd sees.
 if [ $$ != 1 ]; then
   cgroups=/sys/fs/cgroup
   [ -e $cgroups/cgroup.controllers ] || cgroups=$cgroups/systemd
@@ -63,7 +63,7 @@ StandardOutput=file:/release/walk.log
 StandardError=file:/release/walk.log
 EOF_UNIT
 
-# From here on nothing can reach the real files, but for FOLDER.
+# From here on, no real file is reachable except those in FOLDER.
 cd "$root"
 pivot_root . run
 umount -l run

@@ -1,6 +1,9 @@
 import { DIRECTORY, HASH_SIZE, hashPage, readLayout, SIGNATURE } from "../../../src/build/release/mac_signature.ts";
 
-/** The numbers of all pages that are not as they were signed. Reads signatures of others, too; throws where there is none. */
+/**
+ * Returns the numbers of all pages that differ from their signed hashes. It also reads signatures of other tools, and
+ * throws if there is none.
+ */
 export function findChangedPages(executable: Buffer): number[] {
   const { signatureAt, signatureSize } = readLayout(executable);
   const signature = executable.subarray(signatureAt, signatureAt + signatureSize);

@@ -1,6 +1,6 @@
 #!/bin/sh
-# contain.sh ROOT: starts the server in the files of a container image, as a container would: as nobody, read-only but for /data.
-# Runs as process 1 of new namespaces.
+# contain.sh ROOT: starts the server in the files of a container image, as a container would: as the user `nobody`, and
+# read-only except for /data. Runs as process 1 of new namespaces.
 set -eu
 root=$1
 mkdir -p "$root/dev" "$root/proc"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# enter.sh ROOT PROGRAM...: runs a program in the files of ROOT, a Debian's or a container image's, where the folder above the
-# present one keeps its place. Needs root. The process id stays.
+# enter.sh ROOT PROGRAM...: runs a program with ROOT, a Debian or a container image, as its root file system. The parent
+# of the working directory keeps its path, and the process ID stays the same. Needs root.
 set -eu
 if [ "$1" != inside ]; then exec unshare --mount sh "$0" inside "$@"; fi
 root=$2

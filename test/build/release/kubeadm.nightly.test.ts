@@ -1,4 +1,4 @@
-/** The manifest for kubeadm's control planes: a server with its command line answers its probes. */
+/** The manifest for kubeadm's control planes: a server with its command line passes its probes. */
 import { expect, test } from "bun:test";
 import { $ } from "bun";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -20,7 +20,7 @@ test("a server with the command line of the manifest answers its probes, and cli
   await $`bash -c ${block!.replace("keelson:VERSION", "images.example:5000/infra/keelson:1")}`.cwd(directory);
   const manifest = readFileSync(join(directory, "etcd.yaml"), "utf8");
   expect(manifest).not.toMatch(/=NODE|ADDRESS|IMAGE/);
-  // The paths and ports of a control plane, which this machine may have itself, are others here; nothing else is.
+  // Only the paths and ports are replaced, because this machine may run a control plane itself.
   const text = manifest.replaceAll("10.0.0.1", "127.0.0.2")
     .replaceAll(CERTIFICATES, join(directory, "pki")).replaceAll(DATA, join(directory, "data"))
     .replace(/\b238([01])\b|\b2379\b/g, (_, digit: string) => String(ports[Number(digit ?? 2)]));

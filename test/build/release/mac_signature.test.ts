@@ -6,7 +6,9 @@ const PAGE = 4096;
 const CODE_SIZE = 3 * PAGE;
 const COMMANDS = 32;
 
-/** The smallest file of this kind that has what is looked at: code, and behind it the last segment with room for a signature. */
+/**
+ * A minimal Mach-O file with the parts that signing reads: code, and then the last segment with space for a signature.
+ */
 function executable(): Buffer {
   const file = Buffer.alloc(CODE_SIZE + 1000, 7);
   file.fill(0, 0, 512);

@@ -1,7 +1,7 @@
 #!/bin/sh
-# serve.sh PROGRAM...: starts a server with the flags in SERVER_FLAGS, and puts and gets a key with the same program; with
-# SERVER_LOAD also as many as it can for so long. Runs as process 1 of new namespaces, with a network of its own: what it has
-# started ends with it.
+# serve.sh PROGRAM...: starts a server with the flags in SERVER_FLAGS, and puts and gets a key with the same program.
+# With SERVER_LOAD, it also runs a load for that time. It runs as process 1 of new namespaces with their own network, so
+# everything that it has started ends with it.
 set -eu
 ip link set lo up
 "$@" $SERVER_FLAGS &
@@ -16,7 +16,7 @@ done
 "$@" user add ann:secret
 if [ -n "${SERVER_LOAD:-}" ]; then
   "$@" bench --duration "$SERVER_LOAD"
-  # Nothing is lost, and the same process answers.
+  # Nothing is lost, and the same process still serves.
   [ "$("$@" get greeting --print-value-only)" = hello ]
   kill -0 $!
 fi

@@ -1,5 +1,6 @@
 #!/bin/sh
-# small.sh MEGABYTES PROGRAM...: runs a program and all that it starts in so much memory. Needs root. The status is the program's.
+# small.sh MEGABYTES PROGRAM...: runs a program and its children under this memory limit. Needs root. The exit status is
+# the program's.
 set -eu
 memory=$1
 shift

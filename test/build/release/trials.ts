@@ -1,4 +1,4 @@
-/** What is done with each file of a release. Servers are started with a network and processes of their own. */
+/** The trials for each file of a release. Servers run in their own network and PID namespaces. */
 
 import { $ } from "bun";
 import { existsSync } from "node:fs";
@@ -12,12 +12,12 @@ import { findChangedPages } from "./changed_pages.ts";
 const RELEASE = resolve(import.meta.dirname, "../../../dist/release");
 const SCRIPTS = import.meta.dirname;
 const OWN_NAMESPACES = ["unshare", "--fork", "--mount", "--mount-proc", "--net", "--pid"];
-/** Of the servers that the pages start, and the next one for other members. */
+/** The client port of the servers that the pages start. The next port is their peer port. */
 const CLIENT_PORT = 24_500;
 /** IMAGE_FILE_MACHINE_AMD64 */
 const WINDOWS_X64 = 0x8664;
 
-/** How this machine, with an x64 processor, starts the executable for each Linux, and the file without which it cannot. */
+/** How an x64 machine starts the executable for each Linux system, and the file that it needs for that. */
 const SYSTEMS = [
   { name: "linux-x64", emulator: [], file: "/lib64/ld-linux-x86-64.so.2", source: "a system with glibc" },
   {
@@ -34,7 +34,7 @@ const MUSL_SYSTEMS = [
   { name: "linux-arm64-musl", machine: 183, loader: "/lib/ld-musl-aarch64.so.1" },
 ];
 
-/** Each is walked through on this machine: --nodeps, because Debian does not know what rpm calls its packages. */
+/** Each package is installed on this machine. rpm needs --nodeps, because it does not know Debian's packages. */
 const PACKAGES = [
   { file: /_amd64\.deb$/, tool: "dpkg", install: "dpkg --install", remove: "dpkg --remove" },
   { file: /\.x86_64\.rpm$/, tool: "rpm", install: "rpm --upgrade --force --nodeps", remove: "rpm --erase" },
@@ -190,7 +190,7 @@ async function unpackImage(archive: string, place: string): Promise<Image> {
   return { root, args: config.Cmd };
 }
 
-/** On the smallest and oddest machine that must do. */
+/** Starts the image under load, with little memory and an unusual locale and time zone. */
 async function startImage({ root, args }: Image): Promise<void> {
   const env = {
     ...process.env,
@@ -200,14 +200,14 @@ async function startImage({ root, args }: Image): Promise<void> {
   await $`sh ${SCRIPTS}/small.sh 512 ${OWN_NAMESPACES} sh ${SCRIPTS}/contain.sh ${root}`.env(env).quiet();
 }
 
-/** What somebody does who begins with the first page and ends with a cluster of three. */
+/** Follows the manual as a new user would, from the first page to a cluster of three. */
 async function walkPages(options: Pick<PageOptions, "command" | "shell" | "skippedSection">): Promise<void> {
   for (const page of ["docs/start.md", "docs/clustering.md"]) {
     await runPage(page, { ...options, clientPort: CLIENT_PORT, peerPort: CLIENT_PORT + 1, timeoutMs: 180_000 });
   }
 }
 
-/** With no more than Debian itself and what the pages call: curl and OpenSSL. */
+/** Follows the manual on a minimal Debian, with only the tools that the pages call: curl and OpenSSL. */
 async function walkPagesOnDebian(archive: string, place: string): Promise<void> {
   const root = join(place, "debian");
   await $`debootstrap --variant=minbase --include=curl,openssl stable ${root}`.quiet();

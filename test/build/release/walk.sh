@@ -1,9 +1,9 @@
-# What somebody does with a package: install it, start the service, use it, upgrade it while it serves, and remove it. INSTALL and
-# REMOVE are the commands of the system's family.
+# Uses a package as an operator would: installs it, starts the service, uses it, upgrades it while it serves, and
+# removes it. INSTALL and REMOVE are the commands of the system's package manager.
 is_running() { systemctl is-active --quiet keelson; }
 main_process() { systemctl show --property MainPID --value keelson; }
 
-# An etcd that is there already stays, and nothing of ours calls it.
+# An existing etcd stays installed, and Keelson never calls it.
 for program in etcd etcdctl etcdutl; do
   printf '#!/bin/sh\nexit 9\n' >/usr/local/bin/$program
   chmod 755 /usr/local/bin/$program
@@ -25,7 +25,7 @@ $INSTALL /release/package
 [ "$(main_process)" = "$before" ]
 [ "$(keelson get greeting --print-value-only)" = hello ]
 keelson put greeting again
-# The old server still finds the parts of it that it had not loaded yet, such as its threads for passwords.
+# The old process must still find the modules that it has not loaded yet, such as its threads for passwords.
 keelson user add ann:secret
 keelson snapshot save /tmp/snapshot.db
 systemctl restart keelson

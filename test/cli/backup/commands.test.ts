@@ -54,7 +54,7 @@ test("a restore goes into a directory or a file, above every revision that clien
   const data = join(directory, "new.etcd");
   expect((await backup("restore", ...from, "--data-dir", data)).code).toBe(0);
   expect(readdirSync(join(data, "member")).sort()).toEqual(["history", "snap", "wal"]);
-  // Neither is written over, and nothing is left beside them.
+  // Neither is overwritten, and no other file is left.
   expect((await backup("restore", ...from, "--data-dir", data)).error).toContain("not empty");
   expect((await backup("restore", ...from, "--output", file)).error).toContain("exists");
   expect(readdirSync(directory).sort()).toEqual(["new.etcd", "state.db", "store"]);

@@ -6,7 +6,7 @@ import { runTool } from "../tool.ts";
 import { builtExecutable } from "../../runner/executable.ts";
 
 const KEELSON = builtExecutable();
-/** What bash cuts words at, unless told otherwise. */
+/** bash's default word separators. */
 const BREAKS = " \t\n\"'@><=;|&(:";
 
 let server: TestServer;
@@ -22,7 +22,7 @@ async function complete(...args: string[]): Promise<string[]> {
   return (await runTool(args, { program: "keelson", environment })).out.split("\n").slice(0, -1);
 }
 
-/** The candidates for the last word, without what they mean. */
+/** The candidates for the last word, without their descriptions. */
 async function offered(...words: string[]): Promise<string[]> {
   const lines = await complete("__complete", "--", "zsh", `.${words.at(-1)}`, ...words.slice(0, -1));
   return lines.map((line) => line.split("\t")[0]);
@@ -99,7 +99,8 @@ function inBash(line: string): string[] {
 }
 
 test("the script for bash completes commands and keys in bash", async () => {
-  // The server runs in this process, which waits for bash: only what needs no member can be asked for here.
+  // The server runs in this process, which blocks while bash runs. So only completions that need no member can be
+  // tested here.
   expect(inBash("keelson lease g")).toEqual(["grant"]);
   expect(inBash("keelson get a --write-out=ta")).toEqual(["table"]);
 });

@@ -38,7 +38,7 @@ test("a rate is never exceeded", async () => {
   expect(latencies.count).toBeLessThanOrEqual(41);
 });
 
-/** What `check perf` says of so many answers a second, each after so many milliseconds. */
+/** The verdict of `check perf` for this many responses a second, with these latencies in milliseconds. */
 function verdictOn(perSecond: number, latencies: number[], errors: [string, number][] = []) {
   const measured = new Measured();
   for (const ms of latencies) measured.latencies.add(ms);

@@ -18,11 +18,11 @@ const CHUNK_SIZE = 32 * 1024;
 /** A member that sends what a test tells it to. */
 class FakeMember {
   database: Uint8Array = Uint8Array.from({ length: 3_000_320 }, (_, index) => index * 7 + (index >> 9));
-  /** Sent behind the database. */
+  /** It is sent after the database. */
   digest: Uint8Array | undefined;
   /** Ends the stream after the first message. */
   failure: ConnectError | undefined;
-  /** Never goes on after the first message. */
+  /** Stalls after the first message. */
   isStuck = false;
   /** Loses the connection after the first message. */
   isLost = false;

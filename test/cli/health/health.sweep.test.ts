@@ -94,7 +94,7 @@ test("status names why a member closes its connections, and does not blame TLS",
 });
 
 test("doctor looks at members and at this machine, and leaves nothing", async () => {
-  // How fast this machine's disk is now is not ours to say.
+  // The result depends on the current speed of this machine's disk.
   const { out } = await at(`127.0.0.1:${server.port}`, "doctor", "--data-dir", directory);
   expect(out).toContain("cluster: Healthy");
   expect(out).toContain(`disk of ${directory}: p99 fsync latency`);

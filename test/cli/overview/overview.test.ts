@@ -19,7 +19,7 @@ import { type EndpointStatus, straysOf, type Survey, type SurveyedMember } from 
 import { OverviewResponse } from "../../../src/client/messages/mod.ts";
 import type { Init } from "../../../src/client/messages/mod.ts";
 
-/** A member named by a letter; without `status` it does not answer. */
+/** A member named by a letter. Without `status`, it does not respond. */
 function member(
   name: string,
   status?: Partial<EndpointStatus> & { errors?: string[] },

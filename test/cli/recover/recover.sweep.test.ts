@@ -96,7 +96,7 @@ async function hashOf(path: string): Promise<unknown> {
   return (JSON.parse(out) as { hash: number }).hash;
 }
 
-/** Names beside the data directory that stand for what was there. */
+/** The entries beside the data directory in which `recover` keeps the old data. */
 const lost = () => readdirSync(directory).filter((name) => join(directory, name).startsWith(`${data}.lost-`));
 
 test("it says what may be lost, asks, and keeps the old directory", async () => {
@@ -162,7 +162,7 @@ test.each([[5, 1], [1e6, 0]])(
     await makeMember("--wal-dir", wal);
     await recoverAlmost(["--wal-dir", wal]);
     setSource(data, index);
-    // As if only the logs had changed places.
+    // This is the state after only the WAL directories were exchanged.
     await exchangeNames(data, join(directory, lost()[0]));
     const { code, out, error } = await recover(["--yes", "--wal-dir", wal, ...archive]);
     expect(out).toStartWith("Finished the recovery that was interrupted");
@@ -330,7 +330,7 @@ test("a log elsewhere changes places, too, and a call that was killed in between
   expect((await recover([])).error).toContain("there is no WAL in ");
   await recoverAlmost(["--wal-dir", wal]);
   const old = join(directory, lost()[0]);
-  // As if only the logs had changed places.
+  // This is the state after only the WAL directories were exchanged.
   await exchangeNames(data, old);
   // The database of a member that has served is of a later term than the new log.
   copyFileSync(join(directory, "state.db"), join(data, "member/snap/db"));
@@ -384,7 +384,7 @@ for (const name of ["member/logs", "logs/wal"]) {
       await recoverAlmost(["--wal-dir", wal]);
       const kept = readdirSync(data).find((one) => one.startsWith("lost-"))!;
       expect(readdirSync(join(data, kept, name))).toEqual([expect.stringMatching(/\.wal$/)]);
-      // As if only the logs had changed places.
+      // This is the state after only the WAL directories were exchanged.
       if (name !== "member/logs") await exchangeNames(join(data, "member"), join(data, kept, "member"));
       expect((await recover(["--wal-dir", wal])).out).toStartWith("Finished the recovery that was interrupted");
       expect((await recover(["--wal-dir", wal])).error).toContain(ALREADY_RECOVERED);

@@ -1,4 +1,4 @@
-/** Records what etcdutl answers: `bun test/cli/utl/record.ts <etcdutl> <snapshot that etcd saved>`. */
+/** Records etcdutl's output: `bun test/cli/utl/record.ts <etcdutl> <snapshot that etcd saved>`. */
 
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

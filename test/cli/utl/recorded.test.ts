@@ -28,7 +28,7 @@ for (const { args, code, out, error } of runs) {
   test(`etcdutl ${args.join(" ")}: answered as by etcd's`, async () => {
     const ours = await runTool(args);
     expect({ code: ours.code, out: ours.out, error: firstError(ours.error) }).toEqual({ code, out, error });
-    // Whatever was refused has left nothing.
+    // A refused command must leave no file.
     const left = readdirSync(directory).filter((name) => !(name in FILES));
     expect(left).toEqual(code === 0 && args.includes("restore") ? ["default.etcd"] : []);
     rmSync(join(directory, "default.etcd"), { recursive: true, force: true });

@@ -1,4 +1,4 @@
-/** What is run, on what files, by the recorder with etcdutl and by the test with ours. */
+/** The commands and files that the recorder runs with etcdutl, and the test with Keelson. */
 
 /** A file made from the recorded snapshot. */
 export const FILES: Readonly<Record<string, (snapshot: Uint8Array) => Uint8Array>> = {
@@ -77,7 +77,7 @@ export interface Recording {
   readonly args: readonly string[];
   readonly code: number;
   readonly out: string;
-  /** The first line of standard error that is no line of the log; the usage below it is each program's own. */
+  /** The first line of standard error that is not a log line. The usage below it may differ between the programs. */
   readonly error: string;
 }
 

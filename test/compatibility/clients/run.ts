@@ -22,7 +22,7 @@ export interface Setup {
   readonly urls: readonly string[];
   /** Undefined: gRPC. */
   readonly fetch: SimulatedFetch | undefined;
-  /** Of all its keys, in the form `<name>/`. The subject follows. */
+  /** The prefix of all its keys, in the form `<name>/`. The subject follows it. */
   readonly prefix: string;
   readonly awaitsAll: boolean;
 }

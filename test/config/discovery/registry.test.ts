@@ -1,4 +1,4 @@
-/** Members that meet in a registry: a real member serves it. */
+/** Members that discover each other through a registry, which a real member serves. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { joinRegistry } from "../../../src/config/discovery/mod.ts";
@@ -38,7 +38,7 @@ test("members wait until there are as many as the registry asks for, and all fin
     "m3=http://10.0.0.3:2380",
   ]);
   expect([found[1], found[2]]).toEqual([found[0], found[0]]);
-  // One that was interrupted finds its place again; one more does not find any.
+  // An interrupted member finds its registration again. An additional member is refused.
   expect(await join("three", "2")).toBe(found[0]);
   await expect(join("three", "4")).rejects.toThrow(
     "failed to join discovery cluster (discovery: cluster is full; do not",

@@ -106,7 +106,7 @@ test("a request that names a host not on the whitelist is refused with etcd's ex
   await server.stop();
 });
 
-/** As the server is when nobody has set anything. */
+/** The server's default settings. */
 const DEFAULTS = { cors: ["own"], hostWhitelist: ["own"], ownHosts: ["etcd.example"] };
 
 const DOORS: readonly (readonly [name: string, path: string, type: string])[] = [

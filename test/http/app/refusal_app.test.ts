@@ -1,4 +1,4 @@
-/** What a page can read when the transport has no room for it. */
+/** The response that a page can read when the transport has no memory for its request. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { connect as connectHttp2 } from "node:http2";
 import { Budget } from "../../../src/transport/admission/mod.ts";

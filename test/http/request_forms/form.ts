@@ -36,7 +36,7 @@ export interface Variation<Plan> {
   readonly aspect: string;
   /** Further aspects that it cannot be combined with. */
   readonly excludes?: readonly string[];
-  /** A server may refuse this, or take its client for gone: see the list above. */
+  /** A server may refuse this form, or assume that its client has disconnected. See the list above. */
   readonly mayFail?: true;
   readonly plan: Partial<Plan>;
 }
@@ -78,7 +78,7 @@ export function formsOf<Plan>(
   };
 }
 
-/** A server that has said nothing for so long is taken to hang. */
+/** A server that sends nothing for this long is considered hung. */
 const SILENCE_MS_MAX = 20_000;
 
 /** The bytes that arrive on a socket, for one reader. */

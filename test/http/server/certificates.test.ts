@@ -1,4 +1,4 @@
-/** The client port with TLS: whose certificate is let in, and who hears of it. */
+/** The client port with TLS: which certificates are accepted, and which handlers see them. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
@@ -23,10 +23,10 @@ const [root, revoked] = [await authority.issue("root"), await authority.issue("r
 let directory: string;
 let doors: TestServer;
 let security: Security;
-/** What the calls so far have shown, "" for nothing. */
+/** The certificate of each call so far, or "" for none. */
 const shown: string[] = [];
 
-/** Answers every call with an empty message, and notes its certificate. */
+/** Responds to every call with an empty message, and records its certificate. */
 const put: Method = {
   kind: "unary",
   path: "/etcdserverpb.KV/Put",
@@ -84,7 +84,7 @@ function credentials({ certificate, key }: Identity) {
   return { ca: authority.certificate, cert: certificate, key, checkServerIdentity: () => undefined, servername: "" };
 }
 
-/** The status with which the gateway answers a put. */
+/** The HTTP status of a put through the gateway. */
 function throughGateway(identity: Identity): Promise<number> {
   return new Promise((resolve, reject) => {
     const request = { ...portOf("http"), path: "/v3/kv/put", method: "POST", agent: false, ...credentials(identity) };
@@ -97,7 +97,7 @@ function throughGateway(identity: Identity): Promise<number> {
   });
 }
 
-/** The status of gRPC with which a put is answered. */
+/** The gRPC status of a put. */
 function throughGrpc(identity: Identity): Promise<number> {
   const { host, port } = portOf("grpc");
   return new Promise((resolve, reject) => {

@@ -86,9 +86,9 @@ test("requests sent at once are answered one after the other, as fast as the cli
   const greedy = new RawConnection(port);
   greedy.socket.pause();
   greedy.send("GET /large HTTP/1.1\r\nHost: x\r\n\r\n".repeat(1000));
-  // Whoever asks after it is answered meanwhile.
+  // Later requests are served meanwhile.
   for (let i = 0; i < 20; i++) expect((await ask(`http://127.0.0.1:${port}`, "/other")).body).toBe("other");
-  // What the system's buffers take.
+  // Some responses fit in the kernel's buffers.
   expect(served).toBeGreaterThan(0);
   expect(served).toBeLessThan(200);
   const servedUnread = served;

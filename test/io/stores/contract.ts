@@ -1,4 +1,4 @@
-/** What every store of objects promises (io/objects), each as one step of a story in a store that is empty. */
+/** The contract of every object store (io/objects), as consecutive steps on an empty store. */
 import { expect } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import type { Objects } from "../../../src/io/objects.ts";
@@ -16,7 +16,7 @@ export async function expectContract(objects: Objects): Promise<void> {
   expect(await objects.create("a/log/0001-0001.log", utf8("first"))).toBe(true);
   expect(await objects.create("b/base/1/piece & <more>.zst", utf8(""))).toBe(true);
   expect(await objects.create("top.json", utf8("{}"))).toBe(true);
-  // What is there stays as it is.
+  // An existing object is not overwritten.
   expect(await objects.create("a/log/0001-0001.log", utf8("other"))).toBe(false);
   expect(await read("a/log/0001-0001.log")).toBe("first");
   expect(await read("a/log/0001-0001.log", 2)).toBe("fi");

@@ -1,4 +1,6 @@
-/** A bucket as S3 has it, in memory: as much as a backup asks for. It checks signatures, and lists two names a page. */
+/**
+ * An S3 bucket in memory, with the operations that a backup needs. It checks signatures, and lists two names per page.
+ */
 import { createHash, createHmac } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer } from "node:https";

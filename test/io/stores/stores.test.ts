@@ -32,7 +32,7 @@ test("a directory keeps what a store of objects promises, and so does one that i
   await expect(new SealedObjects(objects, new Uint8Array(32)).read("secret")).rejects.toThrow(
     "written with another key",
   );
-  // One object is not taken for another.
+  // An object that is moved to another name is refused.
   await disk.rename("root/store/secret", "root/store/other");
   await expect(sealed.read("other")).rejects.toThrow("cannot be decrypted");
 });

@@ -107,7 +107,7 @@ describe("an operator", () => {
 });
 
 test("a file that cannot be put aside grows on", async () => {
-  // With the time in it the name is too long.
+  // With a timestamp added, the file name is too long.
   const { path, file } = await open({}, "a".repeat(250));
   for (let i = 0; i < 4; i++) await file.append(line(`${i}`));
   expect(textOf(path)).toMatch(/^0\.+\n1\.+\n2\.+\n3\.+\n$/);

@@ -1,4 +1,4 @@
-/** Pipes that nobody reads, or reads slowly, and devices that take nothing. */
+/** Pipes that are read slowly or never, and devices that accept nothing. */
 import { afterAll, expect, test } from "bun:test";
 import { closeSync, constants, mkdtempSync, openSync, readFileSync, readSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -5,7 +5,7 @@ import { AUDIT_BLOCKS_MAX, type AuditOutput, AuditTrail } from "../../../src/obs
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
-/** Takes lines, or none, or fails. */
+/** An output that accepts lines, stalls or fails. */
 class TestOutput implements AuditOutput {
   state: "works" | "stuck" | "fails" = "works";
   text = "";
@@ -43,7 +43,7 @@ class TestOutput implements AuditOutput {
   }
 }
 
-/** Until all that waits has been written. */
+/** Waits until all pending lines have been written. */
 async function settle(clock: SimulatedClock, output: TestOutput): Promise<void> {
   for (let before = -1; before < output.appendCount;) {
     before = output.appendCount;
@@ -58,7 +58,7 @@ function start(isStrict = false) {
   return { output, clock, log, trail: new AuditTrail({ output, clock, log, isStrict }) };
 }
 
-/** So long that a block has no room for a second one. */
+/** This line is so long that a block has no space for a second one. */
 const LONG = "x".repeat(21_000);
 
 test("lines that come together are written together, in order", async () => {
@@ -111,7 +111,7 @@ test("where no line may be lost, no call may begin while none can be written", a
   trail.write("a");
   await clock.advance(100);
   expect(trail.takesCalls).toBe(false);
-  // Of calls that had begun.
+  // These lines come from calls that were already in progress.
   for (let i = 0; i < AUDIT_BLOCKS_MAX + 5; i++) trail.write(LONG);
   output.work();
   await settle(clock, output);

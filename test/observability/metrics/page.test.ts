@@ -10,7 +10,7 @@ const LARGE: Metric = gauge("b", "B.", Array.from({ length: 20_000 }, (_, i) => 
 test("a long page is written in many turns, whole, and by name", async () => {
   let turnCount = 0;
   let nowMs = 0;
-  // Each look at the clock finds it a millisecond later.
+  // Each reading advances this clock by a millisecond.
   const clock: Clock = {
     ...systemClock,
     monotonicMs: () => nowMs++,

@@ -5,7 +5,7 @@ import { type Content, encode, Kind, type Write } from "./writes.ts";
 
 const TIMEOUT_MS = 7000;
 
-/** The callers of one process. They stand where the member has `PendingProposals`. */
+/** The callers of one process. They take the place of a member's `PendingProposals`. */
 export class Clients extends Sender<Write> {
   /** The applied state's version. */
   version = 0;

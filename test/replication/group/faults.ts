@@ -115,6 +115,6 @@ function changeMembership({ random, machines, setup }: Group, leader: Process): 
   });
   const transition = random.pick(Object.values(ConfChangeTransition));
   const change = progress.isJoint ? LEAVE_JOINT : { transition, changes };
-  // What could not be applied is the application's to refuse.
+  // The application must refuse a change that cannot be applied.
   if (changeConfiguration(confState, change).error === undefined) proposeChange(leader, change);
 }

@@ -79,7 +79,7 @@ export const REMOVALS: Readonly<Record<string, readonly Change[]>> = {
   RESTART_COMMIT: [[`${MODULE}/restart.ts`, "Math.max(commit, savedIndex)", "commit"]],
 };
 
-/** The same for Raft's own rules, and for the steps that have no name in that document. */
+/** The same changes for Raft's own rules, and for the steps that have no name in that document. */
 export const OTHER_REMOVALS: Readonly<Record<string, readonly Change[]>> = {
   CAMPAIGN_AFTER_CHANGE: [[`${RAFT}/election.ts`, "if (hasUnappliedConfChange(state)) return;", ""]],
   ONE_CHANGE: [[PROPOSAL, "if (state.pendingConfIndex > state.apply.applied) return true;", ""]],

@@ -29,7 +29,7 @@ class FakeCluster implements RunningCluster {
   endpoints = ["http://10.0.0.1:2379"];
   /** Refusals of the next calls that change something. */
   readonly refusals: EtcdError[] = [];
-  /** The answer to the next change is lost on its way. */
+  /** The response to the next change is lost. */
   losesAnswer = false;
   list: ClusterMember[];
 
@@ -68,7 +68,7 @@ class FakeCluster implements RunningCluster {
 interface Settings {
   readonly name?: string;
   readonly url?: string;
-  /** Who answers at peer URLs. Default: a member at A. */
+  /** The members that respond at peer URLs. Default: a member at A. */
   readonly peers?: Record<string, RunningMember>;
 }
 
@@ -188,7 +188,7 @@ test("a learner asks for its vote until it has one, and says once why it has non
   expect(own.isLearner).toBe(false);
   expect(log.with("still a learner").map(({ fields }) => fields["reason"])).toEqual(["etcdserver: permission denied"]);
   expect(log.with("has a vote")).toHaveLength(1);
-  // The leader, then whom the operator has named, and again.
+  // The calls alternate between the leader and the endpoints that the operator has given.
   expect(asked).toEqual([["http://x:2379"], undefined, ["http://x:2379"]]);
   tasks.stop();
 });

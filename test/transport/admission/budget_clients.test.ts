@@ -1,4 +1,4 @@
-/** What clients may take beside bytes: connections, open calls, requests a second; and what counts for whom. */
+/** The limits on connections, open calls and request rates, and the client that each is charged to. */
 import { describe, expect, test } from "bun:test";
 import { Budget, type BudgetShare, Reservation, Use } from "../../../src/transport/admission/mod.ts";
 
@@ -141,7 +141,7 @@ describe("a connection that two users share", () => {
 });
 
 describe("requests a second", () => {
-  /** Asks whenever it is told that it may; returns the requests that were served. */
+  /** Sends a request whenever the limit allows one, and returns the number that were served. */
   function ask(share: BudgetShare, seconds: number): number {
     const endMs = CLOCK.nowMs + seconds * 1000;
     let served = 0;

@@ -9,7 +9,7 @@ import {
 import { Budget, HandshakeQueue, HandshakeSource, Scheduler } from "../../../src/transport/admission/mod.ts";
 import { ManualClock } from "../rpc/clock.ts";
 
-/** A member on which as many handshakes of 10.0.0.1 are overdue as may be. */
+/** A member that has the maximum number of overdue handshakes from 10.0.0.1. */
 async function congested() {
   const clock = new ManualClock(), budget = new Budget();
   const begun: string[] = [], ends: (() => void)[] = [];

@@ -21,7 +21,7 @@ export interface SeenRequest {
 
 /** Go removes or rewrites these. Their effect shows in the bodies. */
 const CONSUMED_FIELDS = new Set(["host", "connection", "content-length", "transfer-encoding", "trailer"]);
-/** Of the inputs that are not ordinary, both servers have to accept a request in this share, or the run shows too little. */
+/** Both servers must accept a request in at least this share of the unusual inputs, or the run shows too little. */
 const AGREED_SHARE_MIN = 0.3;
 
 /**
@@ -122,7 +122,7 @@ async function feedNode(pieces: readonly string[]): Promise<SeenRequest[]> {
   server.on("clientError", () => isRefused = true).emit("connection", socket);
   for (const piece of pieces) socket.push(piece, "latin1");
   await setImmediate();
-  // Behind the head of a request that offers an upgrade, node:http reports no error, and drops input after the body.
+  // After the head of a request that offers an upgrade, node:http reports no error, and drops input after the body.
   const offer = requests.findIndex(({ fields }) => fields.some(([name]) => name.toLowerCase() === "upgrade"));
   const seen = requests.slice(0, offer + 1 || undefined).map((one): SeenRequest => ({
     ...one,

@@ -74,7 +74,7 @@ const FORMS = {
   trailers: [["", "X-T: 1\r\n"], ["X-T: 1\n", "X-T: 1\r\n 2\r\n", "X-T\r\n", "Content-Length: 3\r\n", HIDDEN, "\r\n"]],
 } as const;
 
-/** One part in so many has an odd form. With more, nearly every request would be refused. */
+/** One part in this many has an odd form. With more, nearly every request would be refused. */
 const ODD_RATIO = 16;
 
 function requestOf(mayBeOdd: boolean): Arbitrary<{ text: string; body: string }> {

@@ -8,7 +8,7 @@ import { HttpWorld, type RawPeer } from "../../cluster/peer/http/support.ts";
 
 const bytes = bytesFromLatin1;
 
-/** Says what it was asked, once it was asked all of it. */
+/** Echoes the request once it is complete. */
 function echo(exchange: HttpExchange): void {
   let body = "";
   exchange.onData((chunk) => body += latin1(chunk));
@@ -30,7 +30,7 @@ function connect(handler: (exchange: HttpExchange) => void): { world: HttpWorld;
   return { world, client: world.rawClient() };
 }
 
-/** What the server says to these bytes, and whether it then hangs up. */
+/** Returns the server's response to these bytes, and whether it then closes the connection. */
 function say(text: string, pieceSize = Infinity): { answer: string; isOver: boolean } {
   const { world, client } = connect(echo);
   client.send(text, pieceSize);
@@ -273,7 +273,7 @@ describe("what is malformed", () => {
 });
 
 describe("answers", () => {
-  /** What a client receives where the handler answers in this way. */
+  /** Returns what a client receives if the handler responds in this way. */
   function receive(
     answer: (exchange: HttpExchange) => void,
     request = "GET / HTTP/1.1\r\nHost: x\r\n\r\n",
@@ -559,7 +559,7 @@ describe("a request that is answered before its body is there", () => {
 describe("patience", () => {
   const GET = "GET / HTTP/1.1\r\nHost: x\r\n\r\n";
 
-  /** Milliseconds until the server drops a client that has said this, if it does within half an hour. */
+  /** Returns the milliseconds until the server drops a client that has sent this, if it does within half an hour. */
   function enduranceMs(said: string, handler: (exchange: HttpExchange) => void = echo): number {
     const { world, client } = connect(handler);
     const startMs = world.scheduler.nowMs;

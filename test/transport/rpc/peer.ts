@@ -127,7 +127,7 @@ export class RawPeer {
     checkAfterTest(async () => {
       this.stream.listener?.onClose();
       if (server.budget.used > 0) await clocks.get(server)?.advance(1000);
-      // What the last connection leaves behind nobody would ever let go of.
+      // Memory that is still held after the last connection has closed would never be released.
       if (server.connectionCount === 0) expect(server.budget.used).toBe(0);
     });
     if (sendsPreface) {
@@ -140,7 +140,7 @@ export class RawPeer {
     this.stream.listener!.onData(concatBytes(parts));
   }
 
-  /** Takes what the server wrote since; returns the new frames. */
+  /** Returns the frames that the server has written since the last call. */
   read(): Frame[] {
     const bytes = concatBytes([this.#unparsed, ...this.stream.written]);
     this.stream.written = [];

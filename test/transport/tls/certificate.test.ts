@@ -69,7 +69,7 @@ describe("a certificate is for a host", () => {
     ["10.0.0.2", false],
     ["[2001:db8::7]", true],
     ["2001:DB8:0:0::7", true],
-    // A common name is no host name.
+    // A common name does not count as a host name.
     ["somebody", false],
     ["", false],
   ])("%s: %p", async (host, expected) => {

@@ -1,4 +1,4 @@
-/** The list of the machine is read once by each process, so that each of these has a process of its own. */
+/** A process reads the system's CAs only once, so each of these tests needs its own process. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

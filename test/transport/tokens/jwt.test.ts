@@ -78,7 +78,7 @@ describe("a token", () => {
     const encode = (value: unknown) => Buffer.from(JSON.stringify(value)).toString("base64url");
     const claims = { username: "root", revision: 99 };
     expect(await tokens.verify(`${encode({ alg: "none", typ: "JWT" })}.${encode(claims)}.`)).toBeUndefined();
-    // The public key, which everybody may know, taken for a shared secret.
+    // This is the algorithm confusion attack: the public key is used as an HMAC secret.
     const confused = await new SignJWT(claims).setProtectedHeader({ alg: "HS256" }).sign(publicPem(rsa.publicKey));
     expect(await tokens.verify(confused)).toBeUndefined();
     const other = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey;

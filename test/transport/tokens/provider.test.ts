@@ -33,7 +33,7 @@ const second = newIssuerKey("second");
 
 let clock: SimulatedClock;
 let log: RecordingLog;
-/** What the provider answers when it is asked for its keys; an error where it is away. */
+/** The provider's response to a request for its keys, or an error if it is down. */
 let published: string | Error;
 let loads: number;
 
@@ -146,7 +146,7 @@ describe("a forged token", () => {
     const none = `${encode({ alg: "none" })}.${encode(claims)}.`;
     expect(await reasonOf(tokens, none)).toContain("no key of the provider");
 
-    // The public key, which everybody may read, as a shared secret: in each form that a careless server might take.
+    // The public key is used as an HMAC secret, in each form that a careless server might accept.
     for (const secret of [first.publicKey.export({ type: "spki", format: "pem" }) as string, keySetOf(first)]) {
       const token = await new SignJWT(claims).setProtectedHeader({ alg: "HS256", kid: "first" }).sign(utf8(secret));
       expect(await reasonOf(tokens, token)).toContain("no key of the provider");
@@ -185,7 +185,7 @@ describe("keys", () => {
     expect(loads).toBe(2);
     expect(await tokens.verify(old)).toBeDefined();
 
-    // Once the provider has withdrawn a key, tokens that were good before are not.
+    // Once the provider has withdrawn a key, the tokens that it has signed are refused.
     published = keySetOf(second);
     expect(tokens.known(old)).toBeDefined();
     await clock.advance(PROVIDER_KEYS_AGE_MS);

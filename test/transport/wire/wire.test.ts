@@ -221,7 +221,7 @@ describe("log entries", () => {
       expect(decoded).toMatchObject({ operation: RaftOperation.PUT, username: "ann", authRevision: 300 });
       expect([decoded.member, decoded.sequence]).toEqual(header.ID === undefined ? [0, 0] : [0xabcd, 5]);
     }
-    // A long name makes the header longer than one byte can say.
+    // With a long name, the header's length takes more than one byte.
     for (const username of ["ann", "a".repeat(200)]) {
       const requester = encodeRequester({ username, authRevision: 300 });
       const bytes = encodeRaftRequest(RaftOperation.PUT, utf8(""), { member: 0xabcd, sequence: 5 }, requester);

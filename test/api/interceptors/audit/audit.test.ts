@@ -1,4 +1,4 @@
-/** What the audit log says of calls: who, what and with which outcome, once each, and no secret. */
+/** The audit log records each call once, with its caller, action and outcome, and records no secret. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { declaredMethods } from "../../../../src/api/mod.ts";
@@ -278,7 +278,7 @@ test("a transaction that is long is not read to its end for its line", () => {
     request: { case: "requestRange" as const, value: { key: utf8(`${i}`) } },
   }));
   const bytes = toBinary(TxnRequestSchema, create(TxnRequestSchema, { success }));
-  // What would be found behind the beginning: it is no message.
+  // The end of the request is not valid protobuf, which shows that only its beginning is parsed.
   bytes.fill(0xff, -10);
   expect((effect as (request: Uint8Array) => string)(bytes)).toBe("write");
   const { keys, keysLeftOut } = JSON.parse(`{${subjectText(audit!(bytes))}}`);

@@ -146,7 +146,7 @@ for (const protocol of ["Connect with JSON", "Connect with protobuf", "gRPC-Web"
       }, "a call reaches the handler");
       await until(() => cause !== undefined);
       expect(leftMs).toBeLessThanOrEqual(150);
-      // Whose clock was faster decides what the handler hears: that the time is over, or that the client has left.
+      // The handler sees a deadline or a cancellation, depending on whose timer fires first.
       expect([Code.DEADLINE_EXCEEDED, Code.CANCELED] as Code[]).toContain(cause!.code);
     });
 

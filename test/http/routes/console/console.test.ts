@@ -66,7 +66,7 @@ test("a login becomes a cookie that no script can read, and that counts below /c
     body: "{}",
   });
   expect(await elsewhere.json()).not.toHaveProperty("user");
-  // The page cannot speak for somebody else by itself.
+  // The page cannot impersonate another user.
   const token = shown.cookie.split("=").at(-1)!;
   expect(await (await call(WHO, {}, { token })).json()).not.toHaveProperty("user");
   const out = await fetch(`${server.url}/console/api/session`, {

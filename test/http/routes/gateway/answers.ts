@@ -1,7 +1,7 @@
 import { ask } from "../../support.ts";
 import type { GatewayRequest } from "./requests.ts";
 
-/** What is compared of an answer. */
+/** The parts of a response that are compared. */
 export interface GatewayAnswer {
   readonly status: number;
   readonly type: string | undefined;
@@ -22,8 +22,8 @@ export async function gatewayAnswer(url: string, request: GatewayRequest): Promi
 }
 
 /**
- * Ids of cluster, member and term differ from server to server, and protojson varies two blanks from build to build so that
- * nobody relies on them: after a comma, and after "proto:".
+ * Removes what differs between servers: the cluster ID, member ID and term, and two spaces that protojson deliberately
+ * varies between builds, after a comma and after "proto:".
  */
 function canonical(body: string): string {
   return body

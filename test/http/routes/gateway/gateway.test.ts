@@ -25,7 +25,7 @@ test("every request of the table is answered as etcd 3.7.1 answered it", async (
 test.each(["/v3/kv/txn", "/etcdserverpb.KV/Txn"])(
   "%s refuses JSON of too many values before it reads them",
   async (path) => {
-    // The last one would be refused for itself.
+    // The last operation is invalid by itself.
     const body = `{"success":[${"{},".repeat(100_000)}{"requestPut":7}]}`;
     const answer = await fetch(server.url + path, {
       method: "POST",
@@ -37,7 +37,7 @@ test.each(["/v3/kv/txn", "/etcdserverpb.KV/Txn"])(
 );
 
 test("a number is read in a time that grows with its length, not with its square", async () => {
-  // Squared, this would take minutes.
+  // With a quadratic cost, this would take minutes.
   const body = `{"key":"YQ==","limit":1.${"0".repeat(500_000)}1}`;
   const answer = await fetch(`${server.url}/v3/kv/range`, { method: "POST", body });
   expect([answer.status, (await answer.text()).slice(0, 70)]).toEqual([

@@ -1,4 +1,7 @@
-/** Records the answers of an etcd that was just started: `bun test/http/routes/gateway/record.ts http://127.0.0.1:2379`. */
+/**
+ * Records the responses of an etcd that was just started: `bun test/http/routes/gateway/record.ts
+ * http://127.0.0.1:2379`.
+ */
 
 import { writeFileSync } from "node:fs";
 import process from "node:process";

@@ -1,6 +1,6 @@
 /**
- * Requests to the JSON gateway, in order, against a store that starts empty. `recorded.json` holds what etcd 3.7.1 answers;
- * `bun test/http/routes/gateway/record.ts http://127.0.0.1:2379` writes it from a fresh etcd.
+ * Requests to the JSON gateway, in order, against a store that starts empty. `recorded.json` holds etcd 3.7.1's
+ * responses; `bun test/http/routes/gateway/record.ts http://127.0.0.1:2379` writes it from a fresh etcd.
  */
 
 export interface GatewayRequest {
@@ -9,7 +9,7 @@ export interface GatewayRequest {
   /** Default: POST. */
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Of a stream: how many lines are read before the client goes away. */
+  /** For a stream, the number of lines that the client reads before it disconnects. */
   readonly lines?: number;
 }
 
@@ -17,7 +17,7 @@ const range = (body: string): GatewayRequest => ({ path: "/v3/kv/range", body })
 const txn = (body: string): GatewayRequest => ({ path: "/v3/kv/txn", body });
 const alarm = (body: string): GatewayRequest => ({ path: "/v3/maintenance/alarm", body });
 
-/** Bodies that are no JSON, or not this message. */
+/** Bodies that are not JSON, or not this message type. */
 const MALFORMED = [
   "",
   " \n\t",

@@ -42,7 +42,7 @@ function bodyOf(message: Uint8Array): MessageBody {
   };
 }
 
-/** What the three ways to JSON make of a message; the library's is the reference. */
+/** Checks that all three conversions of a message to JSON agree. The library's is the reference. */
 function check<Desc extends DescMessage>(descriptor: Desc, init: MessageInitShape<Desc>): void {
   const message = create(descriptor, init);
   const wire = toBinary(descriptor, message);

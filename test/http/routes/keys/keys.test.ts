@@ -47,7 +47,7 @@ test("a value is put, read, swapped and deleted by its ETag", async () => {
   expect(await send("HEAD /kv?key=a/b&serializable")).toMatchObject({ status: 200, headers, body: "" });
   expect(await status("GET /kv/a/b", { "if-none-match": `"other", W/${etag}` })).toBe(304);
   expect(await status("GET /kv/a/b", { "if-modified-since": DATE })).toBe(200);
-  // Of another cluster, and of another value at the same revision, as before a wipe.
+  // These are the ETags of another cluster, and of another value at the same revision, as before a wipe.
   for (const other of [etag.replace("c1", "c2"), etag.replace(/\w+"/, '0"')]) {
     expect(await status("GET /kv/a/b", { "if-none-match": other })).toBe(200);
     expect(await status("PUT /kv/a/b", { "if-match": other })).toBe(412);

@@ -32,7 +32,7 @@ function reader(budget: Budget) {
   return { frames, heard, share };
 }
 
-// Joined with what was there before, each byte would cost a copy of the whole: hours for this message.
+// If each byte were concatenated with the earlier ones, this message would take hours.
 test("a message that comes byte by byte costs no more than one that comes at once", () => {
   const payload = new Uint8Array(2 * 1024 * 1024).map((_, index) => index % 251);
   const { frames, heard, share } = reader(new Budget());
@@ -59,7 +59,7 @@ test("a message that its connection has no room for is the last", () => {
   expect(share.used).toBeLessThan(1024 * 1024);
 });
 
-/** A client that takes nothing: no write to its socket ever ends. */
+/** A client that reads nothing, so no write to its socket ever completes. */
 function deafClient() {
   const budget = new Budget();
   let listener!: ByteStreamListener, isPaused = false;

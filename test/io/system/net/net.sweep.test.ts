@@ -27,7 +27,7 @@ import { hasNoDelay } from "./socket_options.ts";
 
 const settle = (ms = 50) => delay(ms);
 
-/** Numbers, so that a byte out of place is seen. */
+/** The bytes differ by position, so that a misplaced one is noticed. */
 function pattern(size: number): Uint8Array {
   const words = new Uint32Array(Math.ceil(size / 4));
   for (let i = 0; i < words.length; i++) words[i] = i;
@@ -408,7 +408,7 @@ describe.each(NETWORKS)("connecting with %s", (_name, network) => {
   test("who does not answer in time is given up, and dropped if it answers later", async () => {
     const server = await startStalledServer(), { port } = server;
     checkAfterTest(() => server.stop());
-    // Connections take up the queue's room, and then there is one that nothing answers.
+    // Connections fill the accept queue, until one gets no response.
     let openCount = 0;
     let error: NodeJS.ErrnoException | undefined;
     while (error === undefined) {

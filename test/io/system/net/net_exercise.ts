@@ -9,7 +9,7 @@ function text(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes);
 }
 
-/** Answers every word with itself, and an end with an end. */
+/** Echoes all data, and closes when the client does. */
 function echo(stream: ByteStream): void {
   stream.listen({
     onData: (bytes) => void stream.write(bytes.slice()),
@@ -19,7 +19,7 @@ function echo(stream: ByteStream): void {
   });
 }
 
-/** What a server says to a question and an end. */
+/** Sends a request, closes the sending side, and returns the server's response. */
 async function ask(to: ListenAddress, question: string): Promise<string> {
   const stream = await network.connect(to, 1000);
   let answer = "";

@@ -36,7 +36,7 @@ export const TLS_CLIENT: TlsClient = {
   admit() {},
 };
 
-/** A listener that keeps what it hears, and notices if it is called from inside a call to its stream. */
+/** A listener that records its events, and notices if it is called from inside a call to its stream. */
 export class Recorder implements ByteStreamListener {
   readonly events: string[] = [];
   text = "";

@@ -1,4 +1,7 @@
-/** Handshakes of a listening socket and of a client: who is let in, who is refused and why, and what a bad client cannot do. */
+/**
+ * TLS handshakes of a listening socket and of a client: which clients are accepted or refused and why, and what a
+ * hostile client cannot do.
+ */
 
 import { afterEach, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
@@ -22,7 +25,7 @@ afterEach(() => {
   for (const cleanup of cleanups.splice(0)) cleanup();
 });
 
-/** A server that says "hello" to everybody whom it lets in, and answers with what it hears. */
+/** A server that sends "hello" to every accepted client, and echoes what it receives. */
 class Greeter {
   readonly streams: ByteStream[] = [];
   readonly refusals: string[] = [];
@@ -69,7 +72,7 @@ class Greeter {
   }
 }
 
-/** What a client hears before the connection ends, or before it has been greeted. */
+/** Returns what a client receives before the connection ends or the greeting is complete. */
 function hearFrom(greeter: Greeter, options: nodeTls.ConnectionOptions): Promise<string> {
   return new Promise((resolve) => {
     const socket = nodeTls.connect({ port: greeter.port, host: "127.0.0.1", ca: trusted.certificate, ...options });
@@ -154,7 +157,7 @@ describe.each([["Bun's sockets", bunNetwork], ["node:net", nodeNetwork]] as cons
       caBundle: trusted.certificate,
       ...VERSIONS,
     };
-    // In Bun from the next connection on, with node's sockets within a second.
+    // With Bun's sockets the change applies from the next connection on, and with node's within a second.
     if (network === nodeNetwork) await new Promise((resolve) => setTimeout(resolve, 1500));
     expect(await hearFrom(greeter, shown(client))).toBe("refused");
     expect(await hearFrom(greeter, { ...shown(client), ca: foreign.certificate })).toBe("hello");

@@ -1,4 +1,4 @@
-/** Proxies that answer linearizable reads by themselves, as etcd's do with --experimental-leasing-prefix. */
+/** Proxies that serve linearizable reads by themselves, as etcd's do with --experimental-leasing-prefix. */
 
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
 import { type Client, version } from "../../../../src/client/mod.ts";

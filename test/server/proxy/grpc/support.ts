@@ -1,4 +1,4 @@
-/** A gRPC proxy with its doors, in front of a member or of whatever a test puts there. */
+/** A gRPC proxy with all its protocols, in front of a member or a test double. */
 
 import type { Client, Transport, TransportCall } from "../../../../src/client/mod.ts";
 import { Client as EtcdClient } from "../../../../src/client/mod.ts";
@@ -81,9 +81,9 @@ export class CountingTransport implements Transport {
   readonly mayRepeat = false;
   readonly #inner: Transport;
   readonly calls = new Map<string, number>();
-  /** Watchers that were asked for, less those that were cancelled. */
+  /** The number of watchers that were created and not canceled. */
   watcherCount = 0;
-  /** Watchers that were asked for, without those that only catch up. */
+  /** The number of watchers that were created, without those that only catch up. */
   createdCount = 0;
 
   constructor(inner: Transport) {

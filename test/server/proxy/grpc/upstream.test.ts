@@ -7,7 +7,7 @@ import { startStream, type StreamMethod } from "../../../../src/transport/rpc/ca
 import { RecordingLog } from "../../../harness/recording_log.ts";
 import { SimulatedClock } from "../../../harness/simulated_clock.ts";
 
-/** A member that answers every call with its name, or with an error. */
+/** A member that responds to every call with its name, or with an error. */
 class Member implements Transport {
   readonly endpoint: string;
   readonly isBidirectional = true;

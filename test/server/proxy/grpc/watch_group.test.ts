@@ -1,4 +1,4 @@
-/** The group against a member that says exactly what a test wants. */
+/** Tests a watch group against a scripted member. */
 
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../../src/base/bytes.ts";
@@ -56,7 +56,7 @@ class ScriptedStream {
   }
 }
 
-/** Is itself the first stream that is opened. */
+/** The member itself serves as the first stream that is opened. */
 class ScriptedMember extends ScriptedStream implements Transport {
   readonly endpoint = "scripted";
   readonly isBidirectional = true;

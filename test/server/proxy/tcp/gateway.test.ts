@@ -48,7 +48,7 @@ function exchange(port: number, bytes: Uint8Array | string): Promise<Buffer> {
 }
 
 const echo = (socket: Socket) => void socket.pipe(socket);
-/** A port at which nobody listens. */
+/** Nothing listens at this port. */
 const CLOSED_PORT = 1;
 
 test("every byte comes through in both directions, however slow the reader is", async () => {

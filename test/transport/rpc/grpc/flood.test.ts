@@ -7,7 +7,7 @@ import { GRPC, GrpcPeer, message, serve } from "./peer.ts";
 
 const PATH = "/t.T/Call";
 
-/** A server on which each call takes 10 us, and another client has asked so long ago. */
+/** A server on which each call takes 10 us, and whose other client sent its last request `quietMs` ago. */
 async function start(quietMs: number) {
   let answered = 0, nextId = 1;
   const { peer, server, clock } = serve([{

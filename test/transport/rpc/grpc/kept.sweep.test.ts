@@ -1,4 +1,4 @@
-/** What clients make the server keep by not going on: requests without their end, handlers that wait, messages not taken. */
+/** The memory that stalled calls make the server hold: unfinished requests, waiting handlers and unread messages. */
 import { heapStats } from "bun:jsc";
 import { describe, expect, test } from "bun:test";
 import { NO_BUFFER_SPACE } from "../../../../src/transport/rpc/call/mod.ts";
@@ -32,7 +32,7 @@ describe("a large request is counted", () => {
   test("while a server stream waits for the request's end", async () => {
     const { peer, server } = serve(methods);
     const ids = [1, 2, 3].map(() => begin(peer, "/t.T/List"));
-    // The header fields of equal requests are there once.
+    // Identical requests share their header fields.
     expect(server.budget.used).toBe(CALL_COST + 2 * HTTP2_STREAM_COST + 3 * (SIZE + GRPC_STREAM_COST));
     peer.data(ids[0], new Uint8Array(0), true);
     expect(await peer.status(ids[0])).toEqual([0, ""]);

@@ -9,7 +9,7 @@ import { ErrorCode } from "../../../../src/transport/rpc/http2/mod.ts";
 import { frame, uint32 } from "../peer.ts";
 import { message, serve } from "./peer.ts";
 
-/** Answers "ok", and fails what else it is sent. */
+/** Serves the request "ok", and fails all others. */
 function picky(metrics: CallMetrics): Method {
   return {
     kind: "unary",

@@ -71,7 +71,7 @@ describe("a bidirectional stream", () => {
     server.drain(60_000).then(() => isDrained = true);
     expect(await peer.status(early)).toEqual([14, "transport is closing"]);
 
-    // Opened before the client knew.
+    // The client opened this stream before it received the GOAWAY.
     const late = peer.open("/t.T/Echo");
     const ping = (await peer.settled(), peer.frames.find((one) => one.type === FrameType.PING)!);
     peer.send(frame(FrameType.PING, 1, 0, ping.payload));

@@ -440,7 +440,7 @@ describe("memory", () => {
     const ids = [1, 2, 3, 4].map(() => peer.open("/t.T/Large"));
     for (const id of ids) peer.data(id, message(""), true);
     const statusOf = async (of: GrpcPeer, id: number) => (await of.answer(id)).fields["grpc-status"];
-    // A response that has been made is dropped only if the whole budget has no room for it.
+    // A finished response is dropped only if the whole budget has no space for it.
     const statuses = [];
     for (const id of ids) statuses.push(await statusOf(peer, id));
     expect(statuses).toEqual([undefined!, undefined!, undefined!, "8"]);

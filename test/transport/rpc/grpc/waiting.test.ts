@@ -1,4 +1,4 @@
-/** Requests for which there is no room wait behind flow control. */
+/** Requests for which there is no memory are held back by flow control. */
 import { gzipSync } from "node:zlib";
 import { expect, test } from "bun:test";
 import { Budget, Reservation, STALL_MS, Use } from "../../../../src/transport/admission/mod.ts";
@@ -32,7 +32,7 @@ class Uploader {
     return id;
   }
 
-  /** Sends until no window is open. A stream goes to the end of the line when it has had its turn. */
+  /** Sends until no window is open. The streams send in round-robin order. */
   async send(): Promise<void> {
     for (let hasSent = true; hasSent;) {
       hasSent = false;

@@ -130,7 +130,7 @@ describe("a request", () => {
     const fields = Uint8Array.of(0x40, 1, 0x61, 1, 0x62);
     peer.send(frame(FrameType.HEADERS, 4, 1, concatBytes([fields])));
     expect(resetCode(peer.read(), 1)).toBe(ErrorCode.PROTOCOL_ERROR);
-    // A hundred bytes refer to a table entry of 4,000 again and again: a bomb.
+    // An HPACK bomb: each of a hundred bytes refers to a table entry of 4,000 bytes.
     const bomb = concatBytes([
       headerBlock(requestFields("/")),
       Uint8Array.of(0x40, 1, 0x63, 0x7f, 0xa1, 0x1d),
@@ -641,7 +641,7 @@ describe("a drain", () => {
     expect(goaway(frames)).toEqual({ last: 0x7fff_ffff, code: 0, text: "" });
     const ping = frames.find((one) => one.type === FrameType.PING)!;
 
-    // Sent before the client knew: still served.
+    // The client sent this request before it received the GOAWAY, so it is still served.
     peer.request(3, requestFields("/3"), true);
     peer.send(frame(FrameType.PING, 1, 0, ping.payload));
     expect(goaway(peer.read())).toEqual({ last: 3, code: 0, text: "" });

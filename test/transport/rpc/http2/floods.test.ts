@@ -1,4 +1,4 @@
-/** Input that is cheap to send and dear to take: it ends its connection, or is taken in portions. */
+/** Input that is cheap to send and expensive to process either ends its connection, or is processed in portions. */
 import { describe, expect, spyOn, test } from "bun:test";
 import { concatBytes } from "../../../../src/base/bytes.ts";
 import { HTTP2_RESETS_MAX } from "../../../../src/transport/rpc/http2/reset_limit.ts";

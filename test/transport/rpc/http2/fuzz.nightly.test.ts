@@ -6,7 +6,7 @@ import { exchangeApplication, type Http2Server } from "../../../../src/transport
 import { CLIENT_PREFACE, FrameType } from "../../../../src/transport/rpc/common/mod.ts";
 import { frame, goaway, headerBlock, makeServer, RawPeer, requestFields } from "../peer.ts";
 
-/** Answers in pieces while the request arrives, so that hostile frames meet streams in every state. */
+/** Responds in pieces while the request arrives, so that hostile frames meet streams in every state. */
 function answering(): Http2Server {
   const open: HttpExchange[] = [];
   const application = exchangeApplication((exchange) => {
@@ -22,7 +22,7 @@ function answering(): Http2Server {
   return makeServer({ application }).server;
 }
 
-/** Whatever came, the connection is either alive or ended in order, and has given back what it held. */
+/** After any input, the connection must be alive or cleanly closed, and must have released its memory. */
 async function check(server: Http2Server, peer: RawPeer): Promise<void> {
   const frames = await peer.settled();
   if (peer.stream.isEnded) expect(goaway(peer.frames)).toBeDefined();

@@ -80,7 +80,7 @@ describe.each([["Bun.listen", bunNetwork], ["node:net", nodeNetwork]])("on %s", 
       exchange.onDrain(produce);
       produce();
     });
-    // Two of them, so that the server's output buffers wander between uses.
+    // Two concurrent calls make the server reuse its output buffers for different streams.
     const sums = await Promise.all([1, 2].map(() =>
       new Promise<number>((resolve, reject) => {
         const request = session.request({ ":path": "/" });

@@ -1,4 +1,4 @@
-/** A server whose exchanges a test answers itself, and frames that many tests send. */
+/** A server whose exchanges the test responds to, and frames that many tests send. */
 import { concatBytes } from "../../../../src/base/bytes.ts";
 import {
   exchangeApplication,
@@ -8,7 +8,7 @@ import {
 import { FrameType } from "../../../../src/transport/rpc/common/mod.ts";
 import { frame, makeServer, uint32 } from "../peer.ts";
 
-/** A server that keeps its exchanges for the test to answer. */
+/** A server that keeps its exchanges, so that the test can respond to them. */
 export function makePlain(
   options: Pick<Http2ServerOptions, "budget" | "concurrentStreamsMax" | "keepaliveIntervalMs" | "pingIntervalMinMs"> =
     {},

@@ -1,4 +1,6 @@
-/** What `transport/rpc` promises a handler and its client holds alike on one thread, and through rings of 4 KiB. */
+/**
+ * The contract of `transport/rpc` with a handler and its client holds both on one thread and through rings of 4 KiB.
+ */
 import { describe, expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../../src/base/bytes.ts";
 import { tryLater } from "../../../../src/transport/rpc/call/errors.ts";

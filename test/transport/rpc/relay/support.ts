@@ -14,7 +14,7 @@ export function stream(handle: (call: StreamCall) => void): Method {
   return { kind: "bidi_streaming", path: PATH, handle };
 }
 
-/** Bytes in which a shift would show. */
+/** The bytes differ by position, so that a shift is noticed. */
 export function pattern(size: number): Uint8Array {
   return new Uint8Array(size).map((_, i) => (size + i) % 251);
 }
