@@ -117,7 +117,7 @@ describe("what a transaction's answer holds is counted", () => {
     const server = await withKeys(10_000, { budget: BUDGET });
     const success = [...Array(100).fill(range), deletion(ALL)];
     expect(await server.errorOf(KV.method.txn, { success })).toStartWith("8 keelson: the response would need more");
-    // More than one client's share.
+    // This response exceeds one client's share of the budget.
     const { responses } = await server.call(KV.method.txn, { success: success.slice(-15) });
     expect(responses.at(-1)!.response.value).toMatchObject({ deleted: 10_000n, prevKvs: { length: 10_000 } });
     const { count } = await server.call(KV.method.range, ALL);

@@ -48,7 +48,7 @@ const SORT = "3 etcdserver: invalid sort option";
 const VALUE_PROVIDED = "3 etcdserver: value is provided";
 
 export const REFUSALS: readonly (readonly [text: string, txn: Txn, error: string | undefined])[] = [
-  // The same key twice.
+  // These transactions use the same key twice.
   ["two puts of a key", { success: [put("a"), put("a")] }, DUPLICATE],
   ["the same in the other branch", { failure: [put("a"), put("a")] }, DUPLICATE],
   ["a put in either branch", { success: [put("a")], failure: [put("a")] }, undefined],
@@ -62,7 +62,7 @@ export const REFUSALS: readonly (readonly [text: string, txn: Txn, error: string
   ["a deletion of everything, likewise", { success: [remove("\0", "\0"), put("b")] }, undefined],
   ["deletions that overlap", { success: [remove("a", "d"), remove("b", "e"), remove("a")] }, undefined],
   ["ranges of what is written", { success: [put("a"), get("a"), get("a", { rangeEnd: "z" }), get("a")] }, undefined],
-  // The same with transactions in between.
+  // These use the same key twice, with nested transactions in between.
   ["a put inside and one outside", { success: [put("a"), nested([put("a")])] }, DUPLICATE],
   ["the same the other way round", { success: [nested([put("a")]), put("a")] }, DUPLICATE],
   ["a put in the inner failure branch", { success: [put("a"), nested([], [put("a")])] }, DUPLICATE],
@@ -89,7 +89,7 @@ export const REFUSALS: readonly (readonly [text: string, txn: Txn, error: string
   ["just enough of it", { compare: compares(100), success: [nested(puts(28))] }, undefined],
   ["the third level", { success: [nested([nested(puts(126))])] }, undefined],
   ["too much on it", { success: [nested([nested(puts(127))])] }, TOO_MANY],
-  // What each operation is refused for on its own.
+  // These operations are invalid by themselves.
   ["a comparison without a key", { compare: [{ key: utf8("") }] }, EMPTY_KEY],
   ["a nested comparison without a key", { success: [nested([], [], [{ key: utf8("") }])] }, EMPTY_KEY],
   ["a put without a key", { success: [put("")] }, EMPTY_KEY],

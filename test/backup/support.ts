@@ -48,7 +48,10 @@ export interface Moment {
   readonly index: number;
   readonly text: string;
   readonly model: NaiveStore;
-  /** By the archiver's clock: from the request that caused it until the response to the next one. */
+  /**
+   * When the state may have been current, by the archiver's clock: from the request that caused it until the response
+   * to the next one.
+   */
   readonly periods: { readonly fromMs: number; toMs: number }[];
 }
 

@@ -29,7 +29,7 @@ export interface Store {
 export interface RunOptions {
   /** Default: until `during` has ended. */
   readonly seconds?: number;
-  /** Between compactions, and between full lists. Default: there are none. */
+  /** The intervals between compactions, and between full lists. Default: there are none. */
   readonly compactionSeconds?: number;
   readonly listSeconds?: number;
   /** The revision of the first compaction. Default: the one at the start. */

@@ -1,6 +1,7 @@
 /**
- * The least that Bun needs for a fan-out: each put is encoded once and written to every connection. It has no store, no parser and no
- * limits, and takes each request to arrive in one read. Arguments: the port, and a folder with certificates for that port plus 2.
+ * A minimal server that shows the least that a fan-out costs in Bun: each put is encoded once and written to every
+ * connection. It has no store, no parser and no limits, and assumes that each request arrives in one read. Its
+ * arguments are the port, and a folder with certificates for TLS on that port plus 2.
  */
 import { join } from "node:path";
 import process from "node:process";

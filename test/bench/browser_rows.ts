@@ -21,13 +21,16 @@ import { cpuMicroseconds, type Figures, memory, perSecond } from "./measure.ts";
 const BATCH_SIZE = 3;
 /** With the two that another client disturbs, each watcher gets one. */
 const PUTS = 5;
-/** After the last event, for the collection that follows a load. The idle phase then lasts one interval between heartbeats. */
+/**
+ * The wait after the last event, for the garbage collection that follows a load. The idle phase then lasts one
+ * heartbeat interval.
+ */
 const SETTLE_SECONDS = 11;
 const IDLE_SECONDS = 13;
 const TIMEOUT_MS = 20 * 60_000;
 
 interface Load {
-  /** As test/interop/browsers/protocols.go names them. */
+  /** The protocol's name in test/interop/browsers/protocols.go. */
   readonly protocol: string;
   /** Each browser has its own address. Otherwise all have one, as behind a proxy, and count as one client. */
   readonly isDirect?: true;

@@ -108,7 +108,7 @@ export const BULK_GROUPS: Group[] = [
   ),
 ];
 
-/** Defines the figures of each operation, under the names OPERATION.FIGURE. */
+/** Defines the measurements of each operation, under the names OPERATION.FIGURE. */
 function figuresOf(titles: Record<string, string>, define: (name: string) => Row["figures"]): Row["figures"] {
   const figures: Record<string, FigureDefinition> = {};
   for (const [name, title] of Object.entries(titles)) {
@@ -142,7 +142,7 @@ async function growth(server: Server, scale: Scale): Promise<Figures> {
   return Object.fromEntries(Object.keys(whole).map((name) => [name, whole[name] / tenth[name]]));
 }
 
-/** Runs the operations in order. `observe` wraps each one except the restarts, and may add figures. */
+/** Runs the operations in order. `observe` wraps each one except the restarts, and may add measurements. */
 async function runAll(
   server: Server,
   { bulkKeys, bulkPauseMs }: Scale,

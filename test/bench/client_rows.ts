@@ -24,7 +24,7 @@ import { placeCluster } from "./cluster.ts";
 import { bound, type ClusterGroup, type Group, type Row, type Scale, throughput } from "./definitions.ts";
 import { cpuMicroseconds, type Figures, perSecond } from "./measure.ts";
 
-/** From the first port of the measured cluster to that of 0.4.0's. */
+/** The distance from the first port of the measured cluster to that of the cluster of 0.4.0. */
 const RELEASE_PORT_OFFSET = 10;
 
 export const CLIENT_ROWS: Row[] = [

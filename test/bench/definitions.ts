@@ -216,7 +216,7 @@ export interface ClusterGroup {
   readonly peerDelayMs?: number;
   /** Each member has a network and a disk of its own, which can fail. */
   readonly hasMachines?: true;
-  /** As in Group. */
+  /** etcd has no equivalent of these rows. */
   readonly isOursAlone?: true;
   readonly needs?: readonly Program[];
   readonly requirements?: readonly Requirement[];

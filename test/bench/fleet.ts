@@ -42,7 +42,10 @@ export async function enableAuth(cluster: Cluster): Promise<void> {
   cluster.login = "root:secret";
 }
 
-/** By step: its figures, and the microseconds of CPU time for each of its `count` since the step "begin". */
+/**
+ * Returns each step's measurements. They include the CPU time since the step "begin" in microseconds, divided by its
+ * `count`.
+ */
 export async function measureSteps(cluster: Cluster, args: string[], first?: Member): Promise<Record<string, Figures>> {
   const steps: Record<string, Figures> = {};
   const cpu = () => cluster.members.reduce((sum, { pid }) => sum + threadMicroseconds(pid), 0);
@@ -57,8 +60,8 @@ export async function measureSteps(cluster: Cluster, args: string[], first?: Mem
 export type Fault = "follower" | "leader" | "rolling";
 
 /**
- * Services live through faults, for at least `ttl` seconds in all. The figures are what they lost, the members' CPU seconds, and for
- * each fault the seconds until all services had seen a later change.
+ * Runs services through faults, for at least `ttl` seconds in all. It measures what they lost, the members' CPU
+ * seconds, and for each fault the seconds until all services had seen a later change.
  */
 export async function runServices(cluster: Cluster, count: number, ttl: number, faults: Fault[]): Promise<Figures> {
   const figures: Figures = { cpu: 0 };

@@ -15,7 +15,9 @@ import {
 import { enableAuth, FLEET_FLAGS, measureSteps, runServices } from "./fleet.ts";
 import type { Figures } from "./measure.ts";
 
-/** As test/interop/fleet/calls.go names them. Compactions come last, since watches would miss their history. */
+/**
+ * These are the names in test/interop/fleet/calls.go. Compactions come last, since watches would miss their history.
+ */
 const KINDS = [
   ...["put", "get", "serializable-get", "list", "delete", "txn", "watch", "event"],
   ...["grant", "keep-alive", "keep-alive-once", "time-to-live", "leases"],

@@ -52,7 +52,7 @@ interface Bench {
   readonly scale: Scale;
 }
 
-/** In this order: the last one leaves four members. */
+/** The order matters, because the last row leaves four members. */
 const MEASURES: Record<string, (bench: Bench) => Promise<Figures>> = {
   "kubernetes-large": ({ cluster, profile, scale }) => runProfile(storeOf(cluster), profile, scale),
   "kubernetes-rate": highestRate,
@@ -126,7 +126,7 @@ async function highestRate({ cluster, profile, scale }: Bench): Promise<Figures>
   return { rate: met };
 }
 
-/** With the nodes' leases and the events, about 4 MB/s. */
+/** Together with the nodes' leases and the events, this share gives about 4 MB/s. */
 const AWAY_POD_RATE_SHARE = 0.325;
 
 async function stopFollower({ cluster, profile, scale }: Bench): Promise<Figures> {

@@ -1,6 +1,6 @@
 /**
  * `npm run bench`: etcd 3.7.5 and Keelson under the same loads, one after the other on the same disk, in rounds whose order
- * alternates; prints a table of medians and ratios and writes all figures as JSON.
+ * alternates; prints a table of medians and ratios and writes all results as JSON.
  *
  * It has the options of test/runner, where --only names rows, and these:
  *

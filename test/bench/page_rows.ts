@@ -23,7 +23,7 @@ const ETCD_HANDSHAKES_MAX = 300;
 const GUEST_ROLE = "public", ROOT_PASSWORD = "bench";
 
 interface Load {
-  /** As test/interop/browsers/crowd.go names them. */
+  /** The protocol's name in test/interop/browsers/crowd.go. */
   readonly protocol: string;
   readonly frontCount?: number;
   readonly isGuest?: true;

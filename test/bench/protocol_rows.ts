@@ -42,7 +42,10 @@ const ROOT = { name: "root", password: "bench" }, USER = "page:bench";
  */
 const WARM_UPS = { newMember: 6, newProtocol: 2, usual: 0.5 };
 
-/** By their names in test/interop/protocols. Puts come last, so that their checkpoints do not count towards reads. */
+/**
+ * The keys are the calls' names in test/interop/protocols. Puts come last, so that their checkpoints do not count
+ * towards reads.
+ */
 const CALLS = { get: "get", list: "list of 20 keys", put: "put" };
 const PROTOCOLS = {
   "connect": "Connect",

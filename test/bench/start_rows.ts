@@ -54,7 +54,7 @@ export const START_GROUPS: Group[] = [{
   },
 }];
 
-/** The figures of successive starts on one directory. `steps` says what follows each. */
+/** Measures successive starts on one directory. `steps` says what follows each. */
 async function compare(
   server: Server,
   commands: Record<string, string>,

@@ -4,7 +4,7 @@ import { type Figures, median } from "./measure.ts";
 import type { Bar, FigureDefinition, Scale } from "./definitions.ts";
 import { ROWS } from "./rows.ts";
 
-/** Per server and row, the figures of each round. */
+/** The measurements of each round, by server and row. */
 export type Measured = Record<ServerKind, Record<string, Figures[]>>;
 
 const COLUMNS = [52, 30, 12, 12, 9, 10] as const;

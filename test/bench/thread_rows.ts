@@ -9,7 +9,7 @@ import { type ClusterGroup, cpu, mainThread, type Row, type Scale, throughput } 
 import { enableAuth, FLEET_FLAGS, runFleet } from "./fleet.ts";
 import { type Figures, mainThreadMicroseconds, memory, threadMicroseconds } from "./measure.ts";
 
-/** As test/interop/fleet/saturate.go names them. */
+/** These are the names in test/interop/fleet/saturate.go. */
 const WORKS = ["put", "get", "event", "handshake"];
 const CLIENT_COUNT = 200;
 const CORE_COUNTS = [2, 4, 8];

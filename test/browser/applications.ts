@@ -27,7 +27,7 @@ const [{ url }] = await trial.startMembers([{ name: "applications", flags, moreC
 const etcd = connect(url);
 
 const HTML = '<!doctype html><main></main><script type="module" src="page.js"></script>';
-/** For an import in a page's code. */
+/** Quotes a module's path for an import in a page's code. */
 const quoted = (module: string): string => JSON.stringify(join(PROJECT_DIRECTORY, module));
 
 /** Opens a page whose `page.js` has `code`, in which `connect` and React can be used. */

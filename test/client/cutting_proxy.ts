@@ -11,7 +11,7 @@ export class CuttingProxy {
   onFreeze: () => void = () => {};
   /** Called with what a client sends, before it is passed on. */
   onRequest: (bytes: Buffer) => void = () => {};
-  /** For new connections. */
+  /** The port to which new connections are forwarded. */
   targetPort: number;
   acceptedCount = 0;
   closedCount = 0;

@@ -35,7 +35,7 @@ export interface Release {
   readonly executable: string;
   /** The client URL of a member that runs with SURFACE_FLAGS. */
   readonly url: string;
-  /** For temporary files. */
+  /** A directory for temporary files. */
   readonly directory: string;
 }
 

@@ -53,7 +53,10 @@ export class Life {
   readonly happened: Occurrence[] = [];
   /** How many of the events were followed by a verification. A life that ends early says nothing about the others. */
   verifiedCount = 0;
-  /** Snapshots of disks, each with the cluster's size then, and the sets of disks that an event has replaced together. */
+  /**
+   * `copies` has snapshots of disks, each with the cluster's size at that time. `replaced` has the sets of disks that
+   * an event has replaced together.
+   */
   readonly copies: (OldDisk & { readonly size: number })[] = [];
   readonly replaced: OldDisk[][] = [];
   /** Revisions at which the data was verified. */
@@ -106,7 +109,10 @@ export class Life {
     return turn;
   }
 
-  /** The calling event has only waited so far, which does not count as an overlap with others. */
+  /**
+   * Marks the time at which the calling event begins to act. Its wait until now does not count as an overlap with
+   * others.
+   */
   begin(): void {
     const playing = this.#playing.getStore();
     if (playing !== undefined) playing.beganMs = performance.now();

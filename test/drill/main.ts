@@ -5,7 +5,7 @@
  *   --seed N           the seed of the first life; the next has N + 1
  *   --minutes M        begin no episode after this time (default: run one whole life)
  *   --pairs            first run those lives and episodes, of the seeds from N on, that meet the pairs never met
- *   --jobs N           run so many lives side by side (default 1)
+ *   --jobs N           run this many lives side by side (default 1)
  *   --seeds A,B        run exactly these lives
  *   --tier ci|nightly  run the lives of kept.ts
  *   --steps 3,4,9      run only these steps of the life

@@ -11,7 +11,7 @@ export interface Step {
   /** Its position in the whole plan, from 1. It stays the same when other steps are removed. */
   readonly number: number;
   readonly event: Event;
-  /** From the start of its episode. */
+  /** The delay from the start of the step's episode. */
   readonly delayMs: number;
   /** The seed of the event's own choices. It makes them independent of the other steps. */
   readonly seed: number;

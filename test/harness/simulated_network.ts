@@ -62,7 +62,7 @@ export class SimulatedNetwork implements StreamWorld {
   readonly #scheduler: NetworkScheduler;
   readonly #random: NetworkRandom;
   readonly #count: (what: string) => void;
-  /** By sender, then receiver. */
+  /** The links by sender, and then by receiver. */
   readonly #links = new Map<string, Map<string, ConnectionLink>>();
   /** Every machine that has ever existed, with its latest process. The value is undefined while it has no power. */
   readonly #machines = new Map<string, SimulatedHost | undefined>();

@@ -204,7 +204,7 @@ export interface TestConsole extends TestServer {
   setting: ConsoleSetting;
 }
 
-/** A member with access control and a console of two files. Passwords are the names of the users. */
+/** Starts a member with authentication and a console of two files. Each password is the user's name. */
 export async function startConsole(): Promise<TestConsole> {
   const shown: { setting: ConsoleSetting } = { setting: "on" };
   let methods: readonly Method[] = [];
@@ -280,7 +280,7 @@ export function ask(url: string, path: string, request: RawRequest = {}): Promis
   });
 }
 
-/** As `ask`, on an HTTP/2 connection of its own. `ca` verifies the server of an https URL. */
+/** Like `ask`, on a new HTTP/2 connection. `ca` verifies the server of an https URL. */
 export function askHttp2(url: string, path: string, request: RawRequest & { ca?: string } = {}): Promise<RawAnswer> {
   const session = connectHttp2(url, { ca: request.ca });
   request.signal?.addEventListener("abort", () => session.destroy());

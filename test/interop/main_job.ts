@@ -14,8 +14,8 @@ const COMMAND_MS_MAX = 300_000;
 const SLOW = { timeoutMs: COMMAND_MS_MAX };
 
 /**
- * With TLS, authentication and a backup: writes, reads, is killed, and is restored from a snapshot and from the backup.
- * `command` starts Keelson, as the member and as every tool.
+ * Runs a member with TLS, authentication and a backup. It writes and reads, kills the member, and restores it from a
+ * snapshot and from the backup. `command` starts Keelson, as the member and as every tool.
  */
 export async function doMainJob(context: Context, [program, ...words]: readonly string[]): Promise<void> {
   const directory = join(realpathSync(context.directory), `job-${context.takePort()}`);

@@ -91,7 +91,7 @@ export const TRAEFIK: ReverseProxy = {
 /** A proxy with one port, for `Cluster.startBalancer`. */
 export interface PlainProxy {
   readonly program: InstalledProgram;
-  /** As `ReverseProxy.configure`. `members` are host:port. */
+  /** Like `ReverseProxy.configure`. Each of `members` is a host:port. */
   configure(directory: string, port: number, members: readonly string[]): string[];
 }
 

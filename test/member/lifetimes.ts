@@ -223,7 +223,7 @@ export async function runLifetimes(options: LifetimesOptions): Promise<Lifetimes
       seed: random.below(2 ** 31),
       fault: ({ number }: Operation): Fault | undefined => number === operation ? fault : undefined,
       skipSync: (operation: Operation) => options.skipSync?.(operation, phase) ?? false,
-      // From none to a few turns of the member's loop.
+      // Each disk operation takes up to three turns of the member's loop.
       latency: async () => {
         for (let turns = latencies.below(4); turns > 0; turns--) {
           await new Promise<void>((resolve) => diskClock.defer(resolve));

@@ -47,7 +47,7 @@ describe("while the disk is busy", () => {
     expect((await server.call(KV.method.range, { key: KEY })).count).toBe(0n);
     release();
     await clock.settle();
-    // The event is queued for the watcher before the writer gets its response.
+    // Once the write is durable, both the response and the event arrive.
     expect(seen.sort()).toEqual(["answer", "event"]);
     expect((await server.call(KV.method.range, { key: KEY })).count).toBe(1n);
   });

@@ -39,7 +39,10 @@ async function packWhole(): Promise<string> {
   return join(copy, (await $`npm pack --silent`.cwd(copy).text()).trim());
 }
 
-/** With the checkout's dependencies. The interop case `installed_package` lets npm install them. */
+/**
+ * Installs the whole package with the checkout's dependencies. The interop case `installed_package` lets npm install
+ * them.
+ */
 async function installWhole(project: string): Promise<void> {
   const target = join(project, "node_modules/keelson"), tarball = await (wholePacked ??= packWhole());
   mkdirSync(target, { recursive: true });

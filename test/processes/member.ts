@@ -95,7 +95,7 @@ export class MemberProcess extends Process {
     rmSync(this.dataDirectory, { recursive: true, force: true });
   }
 
-  /** One or more calls on a connection of their own. */
+  /** Makes one or more calls on a new connection. */
   async withClient<T>(call: (client: Client) => Promise<T>, timeoutMs: number): Promise<T> {
     const client = await within(timeoutMs, Client.open(this.port, { host: this.host }));
     return await within(timeoutMs, call(client)).finally(() => client.close());

@@ -138,7 +138,7 @@ export class Process {
     return this.logLines().at(-1) ?? "";
   }
 
-  /** For the message of a failure. */
+  /** Returns the last lines of the log, for an error message. */
   logTail(lineCount: number = TAIL_LINE_COUNT): string {
     const lines = this.log().trimEnd().split("\n").slice(-lineCount);
     const text = lines.map((line) => line.slice(0, TAIL_LINE_LENGTH_MAX)).join("\n");

@@ -16,7 +16,7 @@ export interface Lap {
   failure?: string;
 }
 
-/** Far above any latency that a busy machine causes: most clients would have given up. */
+/** This is far above any latency that a busy machine causes. Most clients would have timed out by then. */
 const CALL_MS_MAX = 10_000;
 
 export class Bystander {

@@ -16,7 +16,7 @@ export class SmallDisk {
   readonly path: string;
   readonly wrapper: readonly string[];
 
-  /** With the path of an `mkfs` program, it is that file system on a loop device instead. */
+  /** Mounts a tmpfs, or, if `mkfs` is the path of such a program, that file system on a loop device. */
   static async mount(
     context: Pick<Context, "directory" | "onEnd">,
     name: string,

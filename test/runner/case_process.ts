@@ -68,7 +68,7 @@ export async function runInProcess(assignment: Assignment, timeoutMs: number | u
   return { ...outcome, verdict: "inconclusive", detail: `${stall.evidence}: ${outcome.detail}` };
 }
 
-/** In the process of a case, its assignment. Programs that the case starts do not inherit it. */
+/** The assignment, if this is the process of a case. Programs that the case starts do not inherit it. */
 export const ownAssignment: Assignment | undefined = takeAssignment();
 
 function takeAssignment(): Assignment | undefined {

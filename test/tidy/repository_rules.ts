@@ -39,7 +39,7 @@ export const REPOSITORY_RULES: readonly Rule[] = [
 /** Binary and generated files, where a match means nothing. */
 const UNREADABLE = /\.(?:png|webp|ico|gz|db|wal|snap|bin|sum)$|^src\/gen\//;
 
-/** One line per offence: path, line number, what is wrong, the line. */
+/** Returns one line per offence, with the path, the line number, the problem and the offending line. */
 export function checkText(path: string, text: string): string[] {
   if (UNREADABLE.test(path)) return [];
   const offences: string[] = [];

@@ -21,7 +21,7 @@ const observe = (request: MessageInitShape<typeof OBSERVE.input> = { prefix }, s
   server.stream(OBSERVE, request, shown);
 type Stream = ReturnType<typeof observe>;
 
-/** In one revision. */
+/** Puts the space-separated keys in one revision. */
 function put(keys: string, value = "v") {
   const success = keys.split(" ").map((key) => ({
     request: { case: "requestPut" as const, value: { key: utf8(key), value: utf8(value) } },

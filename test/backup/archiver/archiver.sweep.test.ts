@@ -9,7 +9,7 @@ async function spansOf(world: BackupWorld) {
   return (await world.recordings()).flatMap(({ spans }) => spans);
 }
 
-/** One timeline, with every revision in it. */
+/** Expects a single timeline that has every revision. */
 async function expectNoGap(world: BackupWorld): Promise<void> {
   expect((await spansOf(world)).map(({ after }) => after).filter((after) => after !== "pause")).toEqual(["start"]);
 }
@@ -215,7 +215,7 @@ test("when the disk runs short, held segments are released and no base is copied
   await world.pass(8, 25);
   expect(heldCount()).toBeGreaterThan(3);
   world.freeSize = 3e8;
-  // A round may be waiting for the store.
+  // `observe` alone must release the segments, because a round may be waiting for the object store.
   await world.server.clock.run(world.archiver.observe());
   expect(heldCount()).toBe(0);
   await world.pass(4, 40);

@@ -9,7 +9,7 @@ import { type Deployment, type Fault, gaugeOf } from "./deployment.ts";
 import { type Fleet, isPage } from "./fleet.ts";
 
 export const KINDS: readonly Kind[] = ["gRPC", "Connect", "observe", "EventSource"];
-/** Longer than the default TTL, and the election that restarts it. */
+/** This is longer than the default TTL plus the election that restarts it. */
 const FAULT_MS = 15_000;
 const WRITE_INTERVAL_MS = 200;
 const WATCHERS = "etcd_debugging_mvcc_watcher_total";

@@ -1,7 +1,7 @@
 /**
  * A part of `npm run test:browser`: the console of real members in a real Chromium. Each screen is used by mouse and by
  * keys; `axe` looks at it in both themes; any breach of the content policy, any error and any dialog of a script fails. Then come
- * members that stop, pages that attack, and more data than anybody wants to see.
+ * members that stop, pages that attack, and far more data than a screen can show.
  *
  *     --only keys,cluster   only these screens and stories
  *     --checks REGEXP       only checks with such a name; those of `controls` do not depend on each other
@@ -29,7 +29,7 @@ import { Trial } from "./trial.ts";
 import { truth } from "./truth.ts";
 import { writes } from "./writes.ts";
 
-/** Only a hang should reach it. */
+/** Only a hang should reach this timeout. */
 const TIMEOUT_MS = 1_800_000;
 
 const TEXT = { type: "string" } as const;

@@ -5,7 +5,7 @@ import { KV, Namespaces } from "../../../src/client/messages/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
 import type { ScreenCase } from "./screens.ts";
 
-/** More than one page. */
+/** This many tenants need more than one page. */
 const TEAMS = 120;
 
 async function define(etcd: Client): Promise<void> {

@@ -4,7 +4,9 @@ import { PLAIN_NGINX, plainHaproxy } from "../../interop/reverse_proxies.ts";
 import { TRACING } from "./rpc.ts";
 import type { Site } from "./site.ts";
 
-/** Less than the time to a heartbeat, which could push an event through a proxy's buffer. */
+/**
+ * The timeout is shorter than the heartbeat interval, because a heartbeat could push an event through a proxy's buffer.
+ */
 const AT_ONCE = { timeoutMs: 10_000, pollMs: 20 };
 
 /** Keys over plain HTTP, with `fetch` and `EventSource`. */

@@ -22,7 +22,7 @@ export interface Library {
   describe(error: unknown): string;
 }
 
-/** With `hasCredentials`, as a page behind an authenticating proxy sets it up. */
+/** With `hasCredentials`, each library is set up as on a page behind an authenticating proxy. */
 export const LIBRARIES = {
   "grpc-web": grpcWeb,
   "protobuf-ts": protobufTs,

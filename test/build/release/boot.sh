@@ -17,7 +17,7 @@ if [ $$ != 1 ]; then
   exit $status
 fi
 
-# Inside, as process 1.
+# The rest runs inside the namespaces, as process 1.
 memory=$1/memory
 root=$memory/root
 mkdir "$memory"

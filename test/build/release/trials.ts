@@ -114,7 +114,10 @@ function need(isThere: boolean, otherwise: string): void {
   if (!isThere) throw new MissingRequirement(otherwise);
 }
 
-/** From the checksums to the packages of npm, with a key of its own. */
+/**
+ * Runs the commands of docs/install.md that verify a download and install the npm packages. The checksums are signed
+ * with a key of the test's own.
+ */
 async function download(names: readonly string[], place: string): Promise<void> {
   for (const name of names) await symlink(join(RELEASE, name), join(place, name));
   await rm(join(place, "SHA256SUMS.sig"), { force: true });

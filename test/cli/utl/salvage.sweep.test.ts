@@ -32,7 +32,10 @@ beforeAll(async () => {
   expect(files.has(INDEX)).toBe(true);
 });
 
-/** Damages the file where it has `text`. Returns the keys that the restored member lacks and the log, or the error. */
+/**
+ * Damages the database at `text`, and restores it. Returns the restore's error, or else the keys that are missing and
+ * the logged messages.
+ */
 async function salvage(
   text: string,
   { hasIndex = true, flags = ["--drop-damaged"], lost = undefined as object[] | undefined, isSealed = false } = {},

@@ -40,7 +40,7 @@ function challenged(agoMs: number, hasServedAgain: boolean, readCount = 0): Link
   return [linkWith({ ...late, suspicion, readCount }), rival];
 }
 
-/** For each row, facts that it decides. */
+/** For each row of the decision tables, an example of facts that this row decides. */
 const EXAMPLES: Record<keyof typeof callRows | keyof typeof CONNECTION_ROWS, Example> = {
   waitBehindProbe: { call: FOLLOWER, links: [linkWith({ askedMs: NOW_MS })], kind: undefined },
   sendToCurrent: { call: WITH_LEADER, links: [leaderless], kind: "send" },

@@ -53,7 +53,7 @@ export function viewOf(links: readonly Link[]): View {
   return { nowMs: NOW_MS, current: links[0], endpoints, links, expectsHeartbeats: true };
 }
 
-/** At each limit of failover, and just below it. */
+/** The ages at each limit of failover, and just below it. */
 const AGES_MS = [0, 1, STEP_MS, SUSPICION_MS, ELECTION_MS, IDLE_MS, 2 * ELECTION_MS, RECENT_MS, 20_000]
   .flatMap((ms) => [ms, Math.max(0, ms - 1)]);
 

@@ -66,7 +66,7 @@ export class Tenancy {
     return this.members.wait(work);
   }
 
-  /** As root. */
+  /** Calls a method as root. */
   call<Request, Response>(method: Method<Request, Response>, request: Init<Request>): Promise<Response> {
     return this.run(this.root.call(method, request, { isMaintenance: true }));
   }

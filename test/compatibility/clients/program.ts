@@ -10,7 +10,7 @@ import type { Random } from "../../simulation/world/random.ts";
 const BURST_COUNT = 20;
 /** Long enough for events to arrive, and for a new handle to begin watching its key. */
 export const SETTLE_MS = 200;
-/** On both sides of the times after which a client distrusts or closes an idle connection. */
+/** These pauses lie on both sides of the times after which a client distrusts or closes an idle connection. */
 const PAUSES_MS = [50, 700, 2600, 5200, 5200, 5200, 11_000];
 
 /** The variables of a running program. */
@@ -57,7 +57,7 @@ export type Step = { readonly pauseMs: number } | {
   readonly isAwaited: boolean;
 };
 
-/** Without revisions and lease IDs, which depend on the other programs. */
+/** Describes an entry without revisions and lease IDs, which depend on the other programs. */
 export function shown(entry: Entry | undefined): string {
   if (entry === undefined) return "none";
   const name = entry.key.slice(entry.key.lastIndexOf("/") + 1).replace(/^[0-9a-f]{8,}$/, "ID");

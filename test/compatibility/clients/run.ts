@@ -28,9 +28,12 @@ export interface Setup {
 }
 
 export interface Outcome {
-  /** By subject, in the order of the calls. */
+  /** The results by subject, in the order of the calls. */
   readonly results: Record<string, string[]>;
-  /** By subject and method, as in "keys Put". A request that names no key of the program has the subject "client". */
+  /**
+   * The number of requests by subject and method, as in "keys Put". A request that names no key of the program has the
+   * subject "client".
+   */
   readonly requests: Record<string, number>;
 }
 

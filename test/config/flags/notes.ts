@@ -1,6 +1,9 @@
 import { Settings } from "../../../src/config/flags/mod.ts";
 
-/** Runs a reader of settings, and returns the messages that it leaves for the log, apart from those of doubts. */
+/**
+ * Runs a reader of settings, and returns the messages that it leaves for the server log. Warnings about doubtful
+ * settings are left out.
+ */
 export function notesOf<Input>(
   read: (input: Input, settings: Settings) => void,
   input: Input,

@@ -55,7 +55,7 @@ const partition: Event = {
       const [left, right] = [pods, others].map((side) => side.map(({ name }) => name).join(", "));
       life.site.errors.allow();
       life.story.comment(`packets from ${left} to ${right} are lost${isOneWay ? "" : ", and back"}`);
-      // A pod may be deleted at any time, and its successor is connected.
+      // Cutting a link may fail, because a pod may be deleted at any time. The pod that replaces it is not cut off.
       await Promise.allSettled(
         pods.flatMap((a) => others.flatMap((b) => isOneWay ? [a.cutFrom(b)] : [a.cutFrom(b), b.cutFrom(a)])),
       );

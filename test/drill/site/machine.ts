@@ -30,7 +30,7 @@ export class Machine implements Disposable {
   readonly index: number;
   /** The host name. A clone has that of its original. */
   readonly name: string;
-  /** With etcd's flags: how the member finds its cluster. */
+  /** The flags by which a member that does not manage itself finds its cluster. */
   clusterFlags: readonly string[] = [];
   /** Counts the starts. */
   run = 0;

@@ -30,7 +30,7 @@ export class Site {
   readonly scratch: string;
   /** The machines that the cluster should consist of. */
   readonly members: Machine[] = [];
-  /** For every member. */
+  /** These mounts and flags apply to every member. */
   extraMounts: readonly Mount[] = [];
   extraFlags: readonly string[] = [];
   memberEnvironment: Readonly<Record<string, string>> = {};

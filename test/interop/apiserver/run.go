@@ -46,7 +46,8 @@ type load struct {
 type runResult struct {
 	Seconds   float64 `json:"seconds"`
 	PodWrites int     `json:"podWrites"`
-	// From the planned time to the response. A write that was never sent counts with the time that it had waited.
+	// The latency from the planned time to the response. A write that was never sent counts with the time that it had
+	// waited.
 	Writes summary `json:"writes"`
 	// From the planned time of a write to its event.
 	Delivery        summary `json:"delivery"`

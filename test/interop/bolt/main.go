@@ -4,7 +4,8 @@
 //	bolt dump PATH                                              checks a file and prints it
 //
 // `write` modifies a file that already exists. The output has one line for each problem that bbolt's check finds, each
-// bucket (its path in hex, and its sequence) and each row (the bucket's path, the key, and the value's size and CRC-32C).
+// bucket (its path in hex, and its sequence) and each row (the bucket's path, the key, and the value's size and
+// CRC-32C).
 package main
 
 import (

@@ -32,7 +32,7 @@ const (
 	statePrefix, stateEnd = "app/", "app0"
 	stateKeyCount         = 100
 	bystanderPause        = 10 * time.Millisecond
-	// More than the allowance of a connection covers, so they compete with the pages for memory.
+	// These watchers exceed a connection's allowance, so they compete with the pages for memory.
 	bystanderWatcherCount = 1000
 )
 

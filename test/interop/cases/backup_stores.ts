@@ -26,7 +26,7 @@ const TIER_REASON = "installs an object store";
 const FOLDER = "some folder+more/prod";
 const WRITER = { AWS_ACCESS_KEY_ID: "writer", AWS_SECRET_ACCESS_KEY: "writer-secret" };
 const READER = { AWS_ACCESS_KEY_ID: "reader", AWS_SECRET_ACCESS_KEY: "reader-secret" };
-/** More than S3 lists per page. */
+/** This is more objects than S3 lists on one page. */
 const MANY = 1100;
 /** This also turns versioning on. */
 const OBJECT_LOCK = { "x-amz-bucket-object-lock-enabled": "true" };

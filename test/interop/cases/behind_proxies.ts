@@ -140,7 +140,7 @@ async function watchGrpc(client: Client): Promise<() => number> {
   return () => count;
 }
 
-/** The same over the JSON gateway. */
+/** Like `watchGrpc`, over the JSON gateway. */
 async function watchJson(ports: Ports): Promise<() => number> {
   const range = { key: btoa(WATCHED), range_end: Buffer.from(prefixEnd(WATCHED)).toString("base64") };
   const { body } = await postHttp1(ports, "watch", { create_request: { ...range, start_revision: 1 } });

@@ -11,7 +11,7 @@ import type { Member } from "../cluster/member.ts";
 import type { Case, Context } from "../context.ts";
 import { programPath } from "../tools.ts";
 
-/** Longer than a lease lasts. */
+/** This is longer than the TTL of a lease. */
 const LONG_MS = (TTL + 3) * 1000;
 /** A longer time without a count, or without an event, is an interruption. */
 const GAP_MS = 1000;

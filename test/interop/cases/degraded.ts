@@ -26,7 +26,7 @@ import { LONG_LOG, PIPELINE } from "./failover_mixed.ts";
 const MARGIN_COUNT = 250;
 /** Longer than a member may be unable to serve before it sends its clients away, and than a leader's window of messages lasts. */
 const STALL_MS = 5000;
-/** Far above a transfer of the leadership or a new connection. The benchmark has the exact goals. */
+/** This is far more than a leadership transfer or a new connection takes. The benchmark has the exact goals. */
 const CALL_MS_MAX = 3000;
 const RESET_COUNT = 3, RESETS_MS = 400, BETWEEN_RESETS_MS = 700, LOSS_MS = 4000;
 /** A member notices a silent connection after 5 s. A call that begins later than this after the reset must succeed. */

@@ -175,7 +175,10 @@ function caseOf(state: string, impairment: Impairment, variant: Variant): Case {
 
 interface Outcome {
   readonly library: string;
-  /** From the last success before the first failure or gap, to the first success after the last. It may be Infinity. */
+  /**
+   * The time from the last success before the first failure or gap, to the first success after the last. It may be
+   * Infinity.
+   */
   readonly outageMs: number;
   readonly callCount: number;
   readonly errors: readonly string[];

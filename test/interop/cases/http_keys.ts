@@ -15,7 +15,9 @@ import { PLAIN_NGINX, plainHaproxy } from "../reverse_proxies.ts";
 
 const WGET = fromDebian("wget");
 const PROXIES = { nginx: PLAIN_NGINX, HAProxy: plainHaproxy("http") };
-/** Less than the time to a heartbeat, which could push an event through a proxy's buffer. */
+/**
+ * The timeout is shorter than the heartbeat interval, because a heartbeat could push an event through a proxy's buffer.
+ */
 const AT_ONCE = { timeoutMs: 10_000, pollMs: 20 };
 
 const REQUESTS = `import sys, requests

@@ -20,7 +20,10 @@ export const join: Case = {
   },
 };
 
-/** From two members to four. Both newcomers start at once, though the cluster takes in only one learner at a time. */
+/**
+ * Grows a cluster from two members to four. Both new members start at once, although the cluster admits only one
+ * learner at a time.
+ */
 async function grow(context: Context, kind: Kind): Promise<string> {
   const cluster = await Cluster.start(context, [kind, kind], { flags: FLAGS });
   const traffic = await Traffic.start(context, cluster);

@@ -21,7 +21,7 @@ const KILL_COUNT = 3;
 /** This many creations end before and after each fault. */
 const CREATIONS_PER_STEP = 100;
 const STALL_MS = 15_000;
-/** Far above a transfer of the leadership, and far below the stall. */
+/** This is far longer than a leadership transfer, and far shorter than the stall. */
 const STALLED_CREATION_MS_MAX = 3000;
 
 export const kubernetesFailover: Case = {

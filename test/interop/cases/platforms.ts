@@ -25,7 +25,7 @@ export const platformWindows: Case = {
   needs: [onPath("unshare"), WINE, download("bun-windows-x64")],
   async run(context) {
     const directory = realpathSync(context.directory), executable = join(directory, "keelson.exe");
-    // What `npm ci` would install on Windows.
+    // This is the runtime that `npm ci` would install on Windows.
     const runtime = await fetchRuntime("bun-windows-x64"), bin = join(directory, "@oven/bun-windows-x64/bin");
     mkdirSync(bin, { recursive: true });
     writeFileSync(join(bin, "bun.exe"), runtime);

@@ -38,7 +38,7 @@ export class TemporaryHost implements Host {
     return new TemporaryHost(mkdtempSync(join(tmpdir(), "keelson-cluster-")), subject, await freePorts(PORT_COUNT));
   }
 
-  /** For a caller that owns an existing directory, and the ports from `firstPort` on. */
+  /** Creates a host for a caller that owns an existing directory, and the ports from `firstPort` on. */
   static at(directory: string, subject: readonly string[], firstPort: number): TemporaryHost {
     return new TemporaryHost(directory, subject, Array.from({ length: PORT_COUNT }, (_, i) => firstPort + i));
   }

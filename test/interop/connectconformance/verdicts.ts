@@ -20,7 +20,10 @@ const EXCLUSIONS: readonly (readonly [reason: string, name: RegExp])[] = [
 /** Many cases ask for custom response headers and trailers along the way. Our handlers cannot set any. */
 const MISSING_METADATA = /^actual response (header|trailer)s missing "x-custom-\1"$/;
 
-/** As docs/protocols.md states it. Fewer mean that cases were not run, or that they have moved to a weaker verdict. */
+/**
+ * docs/protocols.md states this number. Fewer mean that cases were not run, or that they have moved to a weaker
+ * verdict.
+ */
 const PASSED_COUNT_MIN = 2081;
 
 /** Throws unless the report is complete, and agrees with its own totals. */

@@ -455,7 +455,7 @@ func (g *generator) compare() *pb.Compare {
 	}
 	target := c.Target
 	if g.flip(25) {
-		target = pb.Compare_CompareTarget(g.random.IntN(5)) // Target and union need not agree.
+		target = pb.Compare_CompareTarget(g.random.IntN(5)) // The comparison's target need not match its operand's type.
 	}
 	switch target {
 	case pb.Compare_VERSION:

@@ -28,8 +28,8 @@ const ttlToleranceSeconds = 30
 //     key order, and a group that is cut is only compared by its size and its sort value.
 //   - LeaseTimeToLive.keys comes from a Go map: sorted. TTL is a remaining time: equal within a tolerance.
 //   - LeaseLeases is in order of expiry: sorted by id.
-//   - Status: dbSize, dbSizeInUse, raftIndex and raftAppliedIndex may differ between the servers. etcd notes storageVersion
-//     some seconds after its first start.
+//   - Status: dbSize, dbSizeInUse, raftIndex and raftAppliedIndex may differ between the servers. etcd notes
+//     storageVersion some seconds after its first start.
 //   - Hash covers the whole database, and Snapshot sends it: only their authorization is compared.
 //   - HashKV at the revision of a compaction still running: steps that ask wait for it (executor.settle).
 //   - A watch's grouping of events into responses, and header.revision of responses that carry events.

@@ -45,7 +45,7 @@ export class Worker {
   readonly node: Node;
   /** A pod for which this is true stays Pending. */
   isUnschedulable: (pod: PodObject) => boolean = () => false;
-  /** By the UID of their objects. */
+  /** The pods by the UID of their objects. */
   readonly #pods = new Map<string, KubeletPod>();
   readonly #terminating = new Set<KubeletPod>();
   #objects: readonly PodObject[] = [];

@@ -248,7 +248,7 @@ function pathsOf(schema: DescMessage, above: readonly DescMessage[] = []): DescF
   });
 }
 
-/** Returns every path to a boolean field on which no message contains itself. */
+/** Returns every path to a boolean field. A path does not pass through the same message type twice. */
 function optionPathsOf(schema: DescMessage, above: readonly DescMessage[] = []): DescField[][] {
   if (above.includes(schema)) return [];
   return schema.fields.flatMap((field) => {

@@ -43,7 +43,7 @@ async function issueCredentials(request: Request): Promise<Response> {
 interface Scenario {
   /** In both, $STORE, $ISSUER and $HOME are substituted. */
   readonly variables?: Record<string, string>;
-  /** Below ~/.aws. */
+  /** The paths are relative to ~/.aws. */
   readonly files?: Record<string, string>;
 }
 

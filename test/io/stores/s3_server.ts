@@ -89,7 +89,7 @@ export class S3Server {
       if (Object.entries(this.demandedHeaders).some(([name, value]) => headers[name] !== value || !isSigned(name))) {
         return { status: 403, body: error("AccessDenied") };
       }
-      // As in a bucket with Object Lock.
+      // A bucket with Object Lock requires this checksum.
       if (headers["content-md5"] !== createHash("md5").update(data).digest("base64")) {
         return { status: 400, body: error("InvalidRequest") };
       }

@@ -20,7 +20,7 @@ testWith(
   [LINUX],
   "on SMB, where both kinds of lock collide, one lock beyond the data excludes Keelson and etcd",
   async () => {
-    // As flock(2) describes it under "CIFS details". Every lock here reaches to the end of the file.
+    // This model follows flock(2), section "CIFS details". Every lock here reaches to the end of the file.
     let holder: { fd: number; kind: string; start: bigint } | undefined;
     const take = (fd: number, kind: string, start: bigint): number => {
       holder ??= { fd, kind, start };
@@ -59,7 +59,7 @@ testWith(
 testWith([LINUX], "on a local disk, an OFD lock of another process is not taken for a collision", async () => {
   const directory = mkdtempSync(join(tmpdir(), "keelson-lock-")), path = join(directory, "file");
   const libc = (await loadLibc())!;
-  // As etcd locks its WAL.
+  // This disk locks a file as etcd locks its WAL, without flock.
   const asEtcd = diskWith({ ...libc, flock: () => 0 });
   try {
     const files = [

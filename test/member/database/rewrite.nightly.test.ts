@@ -269,7 +269,7 @@ test.each([false, true])(
   120_000,
 );
 
-// With 1.25 times the database free, the index and the new file fit, but not the WAL's growth as well.
+// With free space of 1.25 times the database, the index and the new file fit, but not the WAL's growth as well.
 test.each([1.1, 1.25])("the index file leaves a rewrite its space (%p), and is written again", async (factor) => {
   const story = await Story.begin(0, 0, {}, { indexedSizeMin: 1 });
   const { server, server: { member, disk }, clock } = story;

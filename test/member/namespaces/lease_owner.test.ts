@@ -28,7 +28,7 @@ async function start(options: Partial<MemberOptions> = {}): Promise<void> {
 const grant = async (user: Cluster) => (await world.run(user.call(Lease.grant, { TTL: 600n }))).ID;
 const put = (user: Cluster, key: string, lease: bigint) => world.run(user.call(KV.put, { key: utf8(key), lease }));
 
-/** By tenant: its own leases, and the shared ones. */
+/** Returns each tenant's numbers of own and of shared leases. */
 async function counts(): Promise<Record<string, number[]>> {
   const { tenants } = await world.call(Namespaces.usage, {});
   const all = tenants.map(({ prefix, usage }) =>

@@ -5,7 +5,7 @@ import { isRewriteDue, planOf } from "../../../src/member/database/checkpoint/le
 
 const MIB = 1 << 20;
 
-/** In MiB. */
+/** The arguments are in MiB. */
 const sizes = (size: number, fresh: number, { pending = 0, quota = Infinity, capacity = Infinity, wal = 0 } = {}) => ({
   size: size * MIB,
   pendingSize: pending * MIB,

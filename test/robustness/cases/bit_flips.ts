@@ -19,9 +19,9 @@ import { Maintenance } from "../../../src/gen/etcdserverpb/maintenance_pb.ts";
 
 const DAMAGES = 30;
 const DAMAGES_LONG = 400;
-/** One damage in this many hits the saved snapshot. */
+/** One trial in this many damages the saved snapshot. */
 const SNAPSHOT_ONE_IN = 6;
-/** One damage in this many hits any position of the file, which may be mostly zeros. The others hit its data. */
+/** One trial in this many damages any position of the file, which may be mostly zeros. The others damage its data. */
 const ANYWHERE_ONE_IN = 10;
 const SECTOR_SIZE = 512;
 /** The number of members that run concurrently. */

@@ -86,7 +86,7 @@ export interface Writer {
   readonly name: string;
   /** Sends one request and notes what was acknowledged. Throws when the connection is lost. */
   step(client: Client, ledger: Ledger): Promise<void>;
-  /** After a restart: throws unless the state is as acknowledged, or as the lost request leaves it. */
+  /** Call it after a restart. Throws unless the state is the acknowledged one, or the result of the lost request. */
   verify(client: Client, ledger: Ledger): Promise<void>;
 }
 

@@ -1,4 +1,7 @@
-/** A test of CI itself: a defect that shows in only one run of two fails that run, from the case up to the CI script. */
+/**
+ * Tests CI itself. A defect that shows in only one of two runs must fail the case, the suite and the CI script in that
+ * run.
+ */
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execute } from "../../processes/execute.ts";

@@ -3,7 +3,7 @@ import { executeOrThrow } from "../../processes/execute.ts";
 import { onPath, PROJECT_DIRECTORY, ROOT_USER } from "../../runner/mod.ts";
 import { type Case, check } from "../context.ts";
 
-/** For the extent tree of the file that fills the volume. */
+/** This allows for the extent tree of the file that fills the volume. */
 const TOLERANCE_SIZE = 64 * 1024;
 const MEASURE = `import { systemDisk } from "${join(PROJECT_DIRECTORY, "src/io/system/disk.ts")}";
   process.stdout.write((await systemDisk.space("volume")).freeSize + "\\n");`;

@@ -53,7 +53,7 @@ export async function works({ members }: Cluster, numbers: readonly number[] = [
   }
 }
 
-/** One call on a connection of its own. */
+/** Makes one call on a new connection. */
 export function withClient<T>(
   server: Server,
   call: (client: Client) => Promise<T>,

@@ -14,7 +14,7 @@ const LOADERS = 4;
 const WRITES_PER_SECOND = 400;
 /** Writes are skipped while this many are pending, so that a stalled cluster costs limited memory. */
 const WRITES_PENDING_MAX = 4000;
-/** For a step that only prepares or verifies. */
+/** The time limit for a step that only prepares or verifies. */
 export const STEP_MS_MAX = 120_000;
 const POLL_MS = 250;
 

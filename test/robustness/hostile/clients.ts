@@ -74,7 +74,7 @@ export const staySilent: Attack = async ({ port }, _conversations, isOver) => {
   for (const socket of sockets) socket.resetAndDestroy();
 };
 
-/** One connection for each conversation, and at least CONNECTIONS_MIN. */
+/** Runs each conversation on a connection of its own, and opens at least CONNECTIONS_MIN connections. */
 function onConnections(
   conversations: readonly Conversation[],
   run: (conversation: Conversation, i: number) => Promise<void>,

@@ -3,7 +3,7 @@ import { RPC_BUFFERED_BYTES_MAX } from "../../../src/transport/admission/pools.t
 
 /** A row that misses a target is marked. The process should grow by its budget for clients, and this much beside it. */
 const GROWTH_TARGET = RPC_BUFFERED_BYTES_MAX + (64 << 20);
-/** For another client's p99, as a multiple of its value without the hostile client. */
+/** The target for another client's p99 latency, as a multiple of its value without the hostile client. */
 const SLOWDOWN_TARGET = 5;
 /** One try on a shared machine is noisy, so a row fails only if it is far off, as it is when a limit does not work. */
 const GROWTH_MAX = 2 * GROWTH_TARGET, SLOWDOWN_MAX = 20 * SLOWDOWN_TARGET;

@@ -22,7 +22,7 @@ import {
 } from "./senders.ts";
 
 export interface Limit {
-  /** In bytes, or in values for `JSON_VALUES`. */
+  /** The size in bytes, or the number of values for `JSON_VALUES`. */
   readonly size: number;
   /** The outcome beyond the limit. No input within the limit may have it, or its parser was not reached. */
   readonly refusal?: string;

@@ -41,10 +41,10 @@ export interface StartOptions {
   readonly command?: readonly string[];
   /** Default: that of the index. */
   readonly hostName?: string;
-  /** After the common flags, so they override those. */
+  /** These flags follow the common ones, and so override them. */
   readonly flags?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
-  /** One at /data replaces the member's own volume. */
+  /** A mount at /data replaces the member's own volume. */
   readonly mounts?: readonly Mount[];
   /** DNS keeps the records that it has, until `publish`. */
   readonly isUnpublished?: boolean;

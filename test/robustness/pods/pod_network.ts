@@ -74,7 +74,7 @@ export class PodNetwork {
     return `pods${this.#context.id}`;
   }
 
-  /** In RFC 2544's range for tests of networks. */
+  /** The addresses are in RFC 2544's range for network tests. */
   #addressOf(host: number): string {
     return `198.19.${this.#context.id % 256}.${host}`;
   }

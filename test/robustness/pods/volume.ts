@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { until } from "../../harness/until.ts";
 
-/** For the journal and the inodes. A ballast file takes what they leave of it. */
+/** The space for the journal and the inodes. A ballast file takes what they leave of it. */
 const OVERHEAD_SIZE = 16 << 20;
 const EXT4_IOC_SHUTDOWN = 0x8004587d, WITHOUT_FLUSH = 2;
 const DIRECTORY = "volume";

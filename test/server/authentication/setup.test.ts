@@ -30,7 +30,7 @@ users: [{ name: ann, password-file: ann, roles: [app] }]`;
 const SECRET = { secretFile: "secret" };
 const PUT = { key: utf8("a") };
 
-/** With bcrypt's form, and a new salt each time. */
+/** The fake hashes have bcrypt's form, and a new salt each time. */
 let saltCount = 0;
 const passwords: PasswordHasher = {
   hash: (password, cost) => Promise.resolve(`$2a$${cost}$${saltCount++}$${password}`),

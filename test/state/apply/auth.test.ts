@@ -70,7 +70,7 @@ function withUsers(): World {
   return world;
 }
 
-/** The same with access control. */
+/** Like `withUsers`, with some keys and with authentication enabled. */
 function enabled(): World {
   const world = withUsers();
   for (const key of ["a", "b", "z"]) world.put(key, key);

@@ -74,7 +74,7 @@ describe("requests of the v2 API, as etcd up to 3.5 makes them", () => {
     return writer.finish();
   }
 
-  /** The same inside an InternalRaftRequest. */
+  /** Wraps a v2 request in an InternalRaftRequest. */
   function wrapped(request: Uint8Array): Uint8Array {
     const writer = new WireWriter();
     writer.messageField(RaftOperation.V2, request);

@@ -23,7 +23,7 @@ interface Reader {
 export function runCacheModel(seed: number, stepCount: number): void {
   const random = new Random(seed);
   const store = new Store(new SlabPool(SLAB_SIZE)), model = new ModelStore();
-  // The same rows without a file, for the sizes.
+  // This store has the same rows without a file, so that the sizes can be compared.
   const whole = new Store(new SlabPool(SLAB_SIZE));
   const disk = new TestDisk(store, [1, 4000, 12_000, 50_000][seed % 4]);
   disk.isCached = () => random.below(4) === 0;

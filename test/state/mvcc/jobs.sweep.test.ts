@@ -516,7 +516,7 @@ describe("the index", () => {
       };
       check();
       const indexed = store.sizes().index;
-      // Keys in order, here under several prefixes at once, leave full leaves behind them.
+      // Keys that are inserted in order, here under several prefixes at once, fill the index's leaves completely.
       if (order !== "scattered") expect(indexed / total).toBeLessThan(24);
       for (let round = 0; round < 4; round++) {
         for (let i = live.length >> 1; i > 0; i--) {

@@ -186,7 +186,8 @@ describe("jobs that run beside one another", () => {
           const job = store.hashKv(0);
           if (typeof job !== "string") hashes.push({ job, expected: model.hashKv(0) });
         } else if (kind === 10 && random.below(4) === 0) {
-          // The model's hashes of compactions are those of compactions that never wait: they are not compared here.
+          // The model's compaction hashes assume that compactions never overlap. Here they may, so those hashes are not
+          // compared.
           const revision = model.revision - random.below(10);
           const job = store.compact(revision, { cacheHash: false });
           expect<unknown>(typeof job === "string" ? job : undefined).toBe(model.compact(revision));
@@ -220,7 +221,7 @@ describe("jobs that run beside one another", () => {
   }
 });
 
-/** One transaction of a few puts or one deletion, with something else between its steps. */
+/** Writes one transaction of a few puts or one deletion, and does other work between its steps. */
 function writeInSteps(
   random: Random,
   store: Store,

@@ -103,7 +103,7 @@ test("a key inside very many ranges is looked up in steps, and each range gets i
   expect(client.responses.map(({ watchId }) => Number(watchId)).sort((a, b) => a - b)).toEqual(
     Array.from({ length: count + 1 }, (_, i) => i),
   );
-  // The same for watchers that catch up.
+  // The same must hold for watchers that catch up.
   const late = world.client();
   for (let i = 0; i < count; i++) late.watch("a", { end: `n${i}`, startRevision: revision + 1 });
   late.take();

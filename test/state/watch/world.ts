@@ -43,7 +43,7 @@ export class World {
 
   #compaction: CompactionJob | undefined;
 
-  /** One transaction; returns its revision. */
+  /** Applies the writes in one transaction, and returns its revision. */
   write(...writes: Write[]): number {
     const transaction = this.store.beginWrite();
     for (const write of writes) {

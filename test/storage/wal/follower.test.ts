@@ -73,7 +73,7 @@ class NaiveMember {
     }
   }
 
-  /** As after a quiet moment. */
+  /** Makes the commit index durable, as an idle member does. */
   async settle(): Promise<void> {
     await this.#wal.append({ term: this.#term, vote: 7n, commit: this.#known }, [], true);
   }

@@ -77,7 +77,7 @@ export function readyText(ready: Ready, messages: readonly Message[] = ready.mes
   return text === "" ? "<empty Ready>" : `Ready MustSync=${mustSync}:\n${text}`;
 }
 
-/** One line; more for several entries, a snapshot, or the responses of a storage message. */
+/** Returns one line, or more for several entries, a snapshot, or the responses of a storage message. */
 export function messageText(message: Message | StorageMessage, indent = ""): string {
   const { from, to, type, term, logTerm, index, reject, rejectHint, commit, entries, snapshot } = message;
   let text = `${indent}${targetText(from)}->${targetText(to)} ${

@@ -55,9 +55,9 @@ afterAll(() => Promise.all(servers.map((server) => server.stop())));
 interface Call {
   readonly key?: string;
   readonly limit?: number;
-  /** In place of the encoded message. */
+  /** It is sent in place of the encoded message. */
   readonly message?: string;
-  /** In the form of Connect, and of gRPC-Web. */
+  /** The timeout in Connect's form, and in that of gRPC-Web. */
   readonly timeout?: readonly [string, string];
   readonly encoding?: string;
   /** Bytes that are missing at the end of the compressed message. */

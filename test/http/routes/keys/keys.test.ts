@@ -220,7 +220,7 @@ test("any key and value cross between HTTP and gRPC unchanged, and no other key 
     new Map((await grpc.call(KV.method.range, all)).kvs.map(({ key, value }) => [latin1(key), latin1(value)]));
   const fieldOf = (entry: Record<string, string>, name: string) =>
     name in entry ? latin1(bytes(entry[name])) : atob(entry[`${name}Base64`]);
-  // What must be escaped in a path, in a query, and everything.
+  // Each form pairs a prefix with the characters to escape: only those that a path or a query requires, or all.
   const forms = fc.constantFrom<[string, RegExp]>(
     ["/kv/", /[^!-~]|[%?]/g],
     ["/kv/", /[^]/g],

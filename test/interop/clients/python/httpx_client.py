@@ -8,7 +8,7 @@ import sys
 import httpx
 
 URL = f"http://{sys.argv[1]}:{sys.argv[2]}"
-# Larger than every limit on requests, and than the windows of a stream and of its connection.
+# The body exceeds every limit on requests, and the flow-control windows of a stream and of its connection.
 CHUNKS = [b" " * (64 << 10)] * 384
 LENGTH = {"content-length": str(sum(map(len, CHUNKS)))}
 JSON = {"content-type": "application/json"}

@@ -49,7 +49,7 @@ class ScriptedStream {
     this.say({ watch_id: id, created: true }, revision);
   }
 
-  /** One response with a put at each of the revisions. */
+  /** Sends one response with a put at each of the revisions. */
   put(id: bigint, revisions: readonly number[], rest: Init<WatchResponse> = {}): void {
     const events = revisions.map((revision) => ({ kv: { key: utf8("k"), mod_revision: BigInt(revision) } }));
     this.say({ watch_id: id, events, ...rest }, revisions.at(-1)!);

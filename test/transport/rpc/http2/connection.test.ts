@@ -16,7 +16,7 @@ import { microtasks } from "../clock.ts";
 import { dataOf, frame, goaway, headerBlock, RawPeer, requestCost, requestFields, resetCode, uint32 } from "../peer.ts";
 import { makePlain, setting, windowUpdate } from "./plain.ts";
 
-/** What an open request counts. */
+/** The memory that an open request is charged in the budget. */
 const COST = requestCost(requestFields("/"));
 
 describe("a request", () => {
