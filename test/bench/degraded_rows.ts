@@ -115,7 +115,7 @@ function eventGroup(prefix: string, isSecure: boolean): ClusterGroup {
         const unwell = event.isAtLeader ? leader : cluster.members.find((member) => member !== leader)!;
         const faults = faultsOf(cluster, machines!, unwell, eventShare);
         let beganMs = 0;
-        const calls = await bystanders(urls, isSecure ? login : [], async () => {
+        const calls = await bystanders(cluster.directory, urls, isSecure ? login : [], async () => {
           await faults.wait(Object.keys(figures).length === 0 ? WARM_UP_MS : BEFORE_MS);
           beganMs = Date.now();
           await event.happen(faults);

@@ -192,8 +192,8 @@ async function behindHaproxy(cluster: Cluster): Promise<Figures> {
   return await judge(cluster, load);
 }
 
-async function judge({ members, token }: Cluster, load: Load): Promise<Figures> {
-  await load.verify(grpc({ url: `http://${members.find(({ isRunning }) => isRunning)!.endpoint}`, token }));
+async function judge({ members, token, directory }: Cluster, load: Load): Promise<Figures> {
+  await load.verify(grpc({ url: `http://${members.find(({ isRunning }) => isRunning)!.endpoint}`, token }), directory);
   for (const line of describeFailures(load.calls)) console.error(`  ${line}`);
   return { failed: load.calls.filter(({ error }) => error !== undefined).length, longest: longestMs(load.calls) };
 }

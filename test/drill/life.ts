@@ -1,7 +1,9 @@
 /** One life of a deployment: it is founded, gets its clients, and goes through the episodes of a plan. */
+import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { join } from "node:path";
 import { delay } from "../harness/until.ts";
+import { describeCounts, expectSound } from "../interop/history/verdict.ts";
 import { type Context, Random } from "../robustness/context.ts";
 import { pick } from "./choices.ts";
 import { admitGuest } from "./events/guests.ts";
@@ -180,6 +182,16 @@ export class Life {
     checkLogs(this);
   }
 
+  /** Ends the histories of the clients, also in a life that has ended early. */
+  async judgeHistories(): Promise<void> {
+    const [verdict] = await Promise.all([this.workload.judge(), this.registers.judge()]);
+    this.story.comment(`the tenants' history has ${describeCounts(verdict)}`);
+    for (const { kind, text } of verdict.violations) this.story.violate(1, kind, text);
+    if (this.story.violations.length > 0) return;
+    if (this.marks.length > 0) expectSound(verdict, ["writes", "reads", "events", "leases"]);
+    if (this.verifiedCount > 0) assert(this.registers.operationCount > 0, "no register operation has succeeded");
+  }
+
   async #playAll(steps: readonly Step[]): Promise<void> {
     const played = Promise.all(steps.map((step) => this.#play(step))).then(() => true);
     if (this.hasLocks) return void await played;
@@ -217,6 +229,7 @@ export async function live(
     });
     life.site.errors.allow();
     checkLogs(life);
+    await life.judgeHistories();
     return life;
   } finally {
     story.close();

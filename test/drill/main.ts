@@ -23,7 +23,8 @@
  * 85 % full, and episodes of overlapping events: faults, old disks, restores, rollbacks and greedy clients. Some lives
  * have the settings of the packages, and leave compaction to the members. Some have the smallest memory limit, and fill
  * it. In some, every second member runs the JIT build. Tenants check every response against a ledger
- * (`test/interop/workload`), and an application of the TypeScript client runs beside them. The invariants are:
+ * (`test/interop/workload`), and `test/interop/judge` checks their history at the end of the life. An application of
+ * the TypeScript client runs beside them. The invariants are:
  *
  *   1. Nothing acknowledged is lost, except what a restore said it would drop, since the last verification. Histories
  *      are linearizable, watches have no gaps, all members have the same HashKV, and none enters quarantine.
@@ -180,7 +181,7 @@ function provide(): void {
   for (const requirement of [ROOT_USER, ...["unshare", "ip", "mkfs.ext4", "losetup"].map(onPath)]) {
     requirement.provide();
   }
-  for (const program of ["workload", "history", "server"] as const) programPath(program);
+  for (const program of ["workload", "traffic", "judge", "server"] as const) programPath(program);
   if (flags.soak !== undefined) return void hastenedClockLibrary();
   if (flags.pairs || (listed?.some(({ setup }) => setup.features.has("last release")) ?? true)) {
     commandOf("keelson-last-release", []);

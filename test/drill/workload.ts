@@ -1,7 +1,8 @@
-/** The applications of a life: test/interop/workload, which checks every response that it gets. */
+/** The applications of a life: test/interop/workload, which checks its responses and records a history. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { judgeHistory, type Verdict } from "../interop/history/verdict.ts";
 import { programPath } from "../interop/tools.ts";
 import type { Context } from "../robustness/context.ts";
 import type { Errors, Failure } from "./invariants/errors.ts";
@@ -84,6 +85,8 @@ interface Orders {
   countCompacted: [{ text: string; revision: number }, number];
   /** Of the writes since the last such order. */
   latency: [object, { count: number; p99Ms: number }];
+  /** Completes the file of the history. Later requests are not recorded. */
+  endHistory: [object, void];
 }
 
 /** The cluster did not serve an order in time. */
@@ -100,11 +103,14 @@ interface Line {
 export class Workload {
   readonly #child: ChildProcess;
   readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
+  readonly #historyFile: string;
   #orderCount = 0;
 
   /** `config` is the folder of the users' certificates. */
   constructor(context: Context, setup: Setup, story: Story, errors: Errors, config: string) {
+    this.#historyFile = join(context.directory, "workload.jsonl");
     const settings = {
+      historyFile: this.#historyFile,
       seed: context.settings.seed,
       tenants: TENANTS.length,
       liveBytes: setup.liveSize,
@@ -149,6 +155,12 @@ export class Workload {
     } finally {
       await this.order(name, { tenant, isOn: false });
     }
+  }
+
+  /** Ends the history, and judges it. */
+  async judge(): Promise<Verdict> {
+    await this.order("endHistory", {});
+    return await judgeHistory(this.#historyFile);
   }
 
   stop(): void {

@@ -26,6 +26,7 @@ const PROGRAMS = [
   "authlog",
   "dbdump",
   "traffic",
+  "judge",
   "spoil",
 ] as const;
 /** More of our Go programs, which are built only for the cases, benchmark rows or drills that need them. */
@@ -41,6 +42,8 @@ const OPTIONAL_PROGRAMS = [
   "renewing",
   "workload",
 ] as const;
+/** These import the package in the folder `history`. */
+const WITH_HISTORY = ["bystanders", "judge", "traffic", "workload"] as const;
 /** What the `tool` lines produce; `server` is etcd itself. */
 const TOOLS = [
   "server",
@@ -66,7 +69,7 @@ const OTHER_VERSIONS = [
 ] as const;
 
 /** Programs of ours with a go.mod of their own: what they need would change the versions that etcd is built with. */
-const OWN_MODULES = ["history", "sse"] as const;
+const OWN_MODULES = ["sse"] as const;
 
 export type Program =
   | typeof PROGRAMS[number]
@@ -102,7 +105,11 @@ export const ETCD_TOOLS: Requirement = { provide: () => [...TOOLS, ...PROGRAMS].
 function recipeOf(program: Program): Recipe {
   if (isIn(TOOLS, program)) return { module: ".", goPackage: "tool", sources: [] };
   if (isIn([...PROGRAMS, ...OPTIONAL_PROGRAMS], program)) {
-    return { module: ".", goPackage: `./${program}`, sources: [program] };
+    return {
+      module: ".",
+      goPackage: `./${program}`,
+      sources: [program, ...isIn(WITH_HISTORY, program) ? ["history"] : []],
+    };
   }
   if (isIn(OWN_MODULES, program)) return { module: program, goPackage: ".", sources: [program] };
   if (program === "statefulset-1.37") {

@@ -1,8 +1,8 @@
 // Bystanders is an application that uses etcd's client with all endpoints and its defaults, and never retries. Eight callers
 // put new keys, and four make linearizable gets. A watcher at each member times the event of each put from the put's start.
 //
-// It prints "ready", and calls until a line arrives on standard input. It then prints all calls as one line of JSON. It fails
-// if a put was lost or applied twice, or if a watcher has not got each event once.
+// It prints "ready", and calls until a line arrives on standard input. It then prints all calls as one line of JSON. It
+// also records a history for test/interop/judge, which ends with a read of all keys.
 package main
 
 import (
@@ -24,6 +24,8 @@ import (
 	"go.uber.org/zap"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.test/interop/history"
 )
 
 const (
@@ -38,6 +40,7 @@ var (
 	user        = flag.String("user", "", "NAME:PASSWORD")
 	pause       = flag.Duration("pause", 20*time.Millisecond, "between the calls of a caller")
 	hasWatchers = flag.Bool("watch", true, "watch the puts at each member")
+	historyFile = flag.String("history", "", "the file to record into")
 )
 
 // A record is a CallRecord of failover/load.ts.
@@ -49,8 +52,9 @@ type record struct {
 }
 
 var (
-	mutex   sync.Mutex
-	records []record
+	mutex    sync.Mutex
+	records  []record
+	recorder *history.Recorder
 )
 
 func note(kind string, start time.Time, err error) {
@@ -65,17 +69,18 @@ func note(kind string, start time.Time, err error) {
 
 func main() {
 	flag.Parse()
+	recorder = history.NewRecorder(must(os.Create(*historyFile)))
 	urls, prefix := strings.Split(*endpoints, ","), fmt.Sprintf("bystanders/%d/", time.Now().UnixNano())
 	client := connect(urls...)
 	watchers := map[string]*atomic.Int64{}
 	if *hasWatchers {
 		for _, url := range urls {
-			watchers[url] = watch(connect(url), prefix)
+			watchers[url] = watch(url, prefix)
 		}
 	}
 
 	var callers sync.WaitGroup
-	var acknowledged sync.Map
+	var written sync.Map
 	var isOver atomic.Bool
 	for caller := range writerCount + readerCount {
 		callers.Go(func() {
@@ -83,13 +88,23 @@ func main() {
 				ctx, cancel := context.WithTimeout(context.Background(), deadline)
 				key, start := fmt.Sprintf("%s%d/%d", prefix, caller, i), time.Now()
 				if caller < writerCount {
-					_, err := client.Put(ctx, key, fmt.Sprint(start.UnixNano()))
-					if note("put", start, err); err == nil {
-						acknowledged.Store(key, true)
-					}
+					value := fmt.Sprint(start.UnixNano())
+					written.Store(key, true)
+					note("put", start, recorder.Call(history.Call{Writes: []history.Entry{{Key: key, Value: value}}}, func(c *history.Call) error {
+						response, err := client.Put(ctx, key, value)
+						if err == nil {
+							c.Revision = response.Header.Revision
+						}
+						return err
+					}))
 				} else {
-					_, err := client.Get(ctx, prefix)
-					note("get", start, err)
+					note("get", start, recorder.Call(history.Call{}, func(c *history.Call) error {
+						response, err := client.Get(ctx, prefix)
+						if err == nil {
+							c.Revision = response.Header.Revision
+						}
+						return err
+					}))
 				}
 				cancel()
 				time.Sleep(*pause)
@@ -103,43 +118,47 @@ func main() {
 
 	ctx, cancel := context.WithTimeout(context.Background(), 3*deadline)
 	defer cancel()
-	stored := must(client.Get(ctx, prefix, clientv3.WithPrefix()))
-	for _, kv := range stored.Kvs {
-		if acknowledged.Delete(string(kv.Key)); kv.Version != 1 {
-			log.Fatalf("the put of %s was applied %d times", kv.Key, kv.Version)
+	last := int64(0)
+	_ = recorder.Call(history.Call{}, func(c *history.Call) error {
+		stored := must(client.Get(ctx, prefix, clientv3.WithPrefix()))
+		c.Revision = stored.Header.Revision
+		for _, kv := range stored.Kvs {
+			written.Delete(string(kv.Key))
+			c.Reads, last = append(c.Reads, history.EntryOf(string(kv.Key), kv)), max(last, kv.ModRevision)
 		}
-	}
-	for key := range acknowledged.Range {
-		log.Fatalf("the put of %s was lost", key)
-	}
-	for url, count := range watchers {
-		for count.Load() < stored.Count && ctx.Err() == nil {
+		for key := range written.Range {
+			c.Reads = append(c.Reads, history.EntryOf(key.(string), nil))
+		}
+		return nil
+	})
+	for url, reached := range watchers {
+		for reached.Load() < last && ctx.Err() == nil {
 			time.Sleep(*pause)
 		}
-		// A put that has failed may still be applied, so the keys are counted again after the events.
-		if seen := count.Load(); seen < stored.Count || seen > must(client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())).Count {
-			log.Fatalf("the watcher at %s has got %d events of %d puts", url, seen, stored.Count)
-		}
+		recorder.Add(history.Record{Drained: &history.Drained{Watch: url, Revision: last}})
 	}
+	must(0, recorder.Close())
 	mutex.Lock()
 	fmt.Println(string(must(json.Marshal(records))))
 }
 
-// watch returns the number of events so far, once the watcher is created.
-func watch(client *clientv3.Client, prefix string) *atomic.Int64 {
-	var count atomic.Int64
-	responses := client.Watch(context.Background(), prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+// watch returns the revision of the latest event, once the watcher is created.
+func watch(url, prefix string) *atomic.Int64 {
+	var reached atomic.Int64
+	recorder.Add(history.Record{Watch: &history.Watch{Name: url, Prefix: prefix}})
+	responses := connect(url).Watch(context.Background(), prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 	<-responses
 	go func() {
 		for response := range responses {
 			must(0, response.Err())
+			recorder.Add(history.Record{Delivery: &history.Delivery{Watch: url, At: recorder.Now(), Events: history.EventsOf(response.Events)}})
 			for _, event := range response.Events {
 				note("event", time.Unix(0, must(strconv.ParseInt(string(event.Kv.Value), 10, 64))), nil)
-				count.Add(1)
+				reached.Store(event.Kv.ModRevision)
 			}
 		}
 	}()
-	return &count
+	return &reached
 }
 
 func connect(urls ...string) *clientv3.Client {

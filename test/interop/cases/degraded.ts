@@ -230,7 +230,7 @@ class Trial {
   }
 
   async judge(name: string, load: Load, isJudged = (_: CallRecord) => true, msMax = CALL_MS_MAX): Promise<string> {
-    await load.verify(this.#site.reader((await this.roles())[0]));
+    await load.verify(this.#site.reader((await this.roles())[0]), this.cluster.directory);
     const calls = load.calls.filter((call) => isJudged(call) && call.endMs > this.#faultMs);
     expectNoFailure(name, calls);
     const ms = longestMs(calls), { kind, member, startMs } = calls.find((call) => call.endMs - call.startMs === ms)!;
@@ -278,7 +278,7 @@ async function beside(context: Context, kind: Kind): Promise<string> {
       }
     }
   });
-  await load.verify(grpc({ url: second.url }));
+  await load.verify(grpc({ url: second.url }), context.directory);
   await cluster.compare();
   await expectNoRepeatedEntry(second, machines.diskOf(second).wrapper);
   return `${load.calls.length} calls, ${load.calls.filter(({ error }) => error !== undefined).length} failed`;

@@ -67,7 +67,8 @@ async function outlastMemory(cluster: Cluster, machines: Machines, seconds: numb
   await cluster.start();
   await cluster.moveLeader(leader);
   const movedMs = Date.now() + seconds * 1000 / 2;
-  const calls = await bystanders(cluster.members.map(({ url }) => url), ["-watch=false", "-pause=100ms"], async () => {
+  const urls = cluster.members.map(({ url }) => url);
+  const calls = await bystanders(cluster.directory, urls, ["-watch=false", "-pause=100ms"], async () => {
     await machines.diskOf(stalled).frozen(async () => {
       const puts = load(leader, "put", [...HEAVY_PUTS, "--duration", `${seconds}s`]).then(() => true);
       // The member refuses gRPC connections once it is behind, so these requests use the gateway.

@@ -92,7 +92,7 @@ async function disturb(context: Context, events: Record<string, Event>): Promise
       return stopped;
     });
     const calls = load.calls.filter(({ member }) => !stopped.some(({ name }) => name === member));
-    await load.verify(site.reader(await cluster.leader()));
+    await load.verify(site.reader(await cluster.leader()), context.directory);
     expectNoFailure(`leader ${name}`, calls);
     summaries.push(`${name} ${longestMs(calls)} ms`);
     judged.push(...calls);

@@ -58,7 +58,7 @@ async function upAndBack(context: Context, other: Kind): Promise<string> {
     }
   });
   const leader = await cluster.leader();
-  await load.verify(grpc({ url: leader.url }));
+  await load.verify(grpc({ url: leader.url }), context.directory);
   await cluster.compare();
   await expectNoRepeatedEntry(leader);
   const failedCount = load.calls.filter(({ error }) => error !== undefined).length;

@@ -34,7 +34,7 @@ export const unrelatedRoles: Case = {
       .map(([member, calls]) => `${member}: ${calls.length} calls, the longest ${longestMs(calls)} ms`).join("; ");
     const failures = describeFailures(load.calls);
     assert(failures.length === 0, [...failures, summary].join("\n"));
-    await load.verify(grpc({ url: leader.url, token }));
+    await load.verify(grpc({ url: leader.url, token }), context.directory);
     return summary;
   },
 };

@@ -29,7 +29,7 @@ export const monitoring: Case = {
     "a real Prometheus shows two healthy clusters truly, pages once for each real fault, and its advice ends the fault",
   nightly: "needs Prometheus, and takes nine minutes",
   timeoutMs: 1_200_000,
-  needs: [PROMETHEUS, ROOT_USER, onPath("unshare"), onPath("nsenter"), goProgram("traffic")],
+  needs: [PROMETHEUS, ROOT_USER, onPath("unshare"), onPath("nsenter"), goProgram("traffic"), goProgram("judge")],
   async run(context) {
     const { provider, flags: oidc } = await startProvider(context);
     const owner = {

@@ -1,90 +1,97 @@
-/** The load on a cluster, and its judge: test/interop/traffic as a process that stays on while members come and go. */
+/** Runs test/interop/traffic, a load that stays on while members come and go, and judges its history. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { within } from "../../harness/until.ts";
 import type { Context } from "../context.ts";
+import { describeCounts, expectSound, judgeHistory, type Verdict } from "../history/verdict.ts";
 import { programPath } from "../tools.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Member } from "./member.ts";
 
-interface Verdict {
-  readonly requests: number;
-  readonly retries: number;
+/** After the order to stop, leases expire and watches catch up. */
+const RESPONSE_TIMEOUT_MS = 300_000;
+
+/** What the load has found that is not a property of its history. */
+interface Report {
+  /** The requests that had to succeed, and did not. */
+  readonly failures?: readonly string[];
+  /** The errors that were retried, with their counts. */
   readonly errors: Record<string, number>;
+  /** The longest request, with its retries. */
   readonly longestMs: number;
+  /** The requests on connections of their own. */
   readonly newcomers: number;
-  readonly keepAlives: number;
-  readonly lapsed: number;
-  readonly expired: number;
-  readonly events: Record<string, number>;
-  readonly violations: string[];
+  readonly compactions: number;
 }
+
+let historyCount = 0;
 
 export class Traffic {
   readonly #child: ChildProcess;
-  readonly #answers: string[] = [];
-  #wake: (() => void) | undefined;
+  readonly #lines: AsyncIterator<string>;
+  readonly #path: string;
   #errors = "";
-  #isEnded = false;
 
-  private constructor(child: ChildProcess) {
+  private constructor(child: ChildProcess, path: string) {
     this.#child = child;
-    let rest = "";
-    child.stdout!.setEncoding("utf8").on("data", (text: string) => {
-      const lines = (rest + text).split("\n");
-      rest = lines.pop()!;
-      this.#answers.push(...lines);
-      this.#wake?.();
-    });
+    this.#path = path;
+    this.#lines = createInterface({ input: child.stdout! })[Symbol.asyncIterator]();
     child.stderr!.setEncoding("utf8").on("data", (text: string) => this.#errors += text);
-    child.stdin!.on("error", () => {}); // Its end is told below.
-    child.once("close", () => {
-      this.#isEnded = true;
-      this.#wake?.();
-    });
+    child.stdin!.on("error", () => {}); // #response reports the end of the process.
   }
 
-  /** Begins to send requests to all members and to watch everything on each. */
+  /** Begins to send requests to all members and to watch at each. `flags` are the program's. */
   static async start(
-    context: Context,
+    context: Pick<Context, "directory" | "adopt"> & { readonly settings: { readonly seed: number } },
     cluster: Pick<Cluster, "endpoints" | "clientEnvironment">,
-    flags: string[] = [],
+    flags: readonly string[] = [],
   ): Promise<Traffic> {
-    const endpoints = cluster.endpoints.join(",");
-    const child = spawn(programPath("traffic"), ["run", "--endpoints", endpoints, "--watch", endpoints, ...flags], {
-      env: { ...process.env, ...cluster.clientEnvironment },
-      stdio: "pipe",
-    });
-    const traffic = context.adopt(new Traffic(child));
-    await traffic.#answer();
+    const path = join(context.directory, `traffic-${historyCount++}.jsonl`);
+    const args = ["run", `--endpoints=${cluster.endpoints}`, `--history=${path}`, `--seed=${context.settings.seed}`];
+    const env = { ...process.env, ...cluster.clientEnvironment };
+    const traffic = context.adopt(new Traffic(spawn(programPath("traffic"), [...args, ...flags], { env }), path));
+    await traffic.#response();
     return traffic;
   }
 
   /** Requests go to the cluster's members as they are now. */
   async follow(cluster: Cluster): Promise<void> {
-    await this.#tell(`endpoints ${cluster.endpoints.join(",")}`);
+    await this.#order(`endpoints ${cluster.endpoints}`);
   }
 
-  watch(member: Member): Promise<string> {
-    return this.#tell(`watch ${member.endpoint}`);
+  async watch(member: Member): Promise<void> {
+    await this.#order(`watch ${member.endpoint}`);
   }
 
-  unwatch(member: Member): Promise<string> {
-    return this.#tell(`unwatch ${member.endpoint}`);
+  async unwatch(member: Member): Promise<void> {
+    await this.#order(`unwatch ${member.endpoint}`);
   }
 
-  /** Ends the load. Throws if a client saw what it may not; otherwise tells in a line what it did. */
+  /** The profile "faults" needs this before a member's process starts again. */
+  async restarting(member: Member): Promise<void> {
+    await this.#order(`restart ${member.endpoint}`);
+  }
+
+  async noteFault(text: string): Promise<void> {
+    await this.#order(`fault ${text}`);
+  }
+
+  /** Ends the load, and returns what it and the judge have found. */
+  async finish(): Promise<Report & Verdict> {
+    const report = JSON.parse(await this.#order("stop")) as Report;
+    return { ...report, ...await judgeHistory(this.#path) };
+  }
+
+  /** Ends the load. Throws if a client saw what it may not, or if the load has shown too little. Returns a summary. */
   async judge(): Promise<string> {
-    const verdict = JSON.parse(await this.#tell("stop")) as Verdict;
-    const errors = Object.entries(verdict.errors).map(([text, count]) => `${count} x ${text}`).join("; ");
-    if (verdict.violations.length > 0) {
-      throw new Error(`clients saw:\n${verdict.violations.join("\n")}\nbehind the retries: ${errors}`);
-    }
-    if (verdict.requests === 0 || Object.values(verdict.events).some((count) => count === 0)) {
-      throw new Error(`nothing was done or a watch saw nothing: ${JSON.stringify(verdict)}`);
-    }
-    const leases = `${verdict.keepAlives} keep-alives, ${verdict.expired} leases expired, ${verdict.lapsed} lapsed`;
-    const newcomers = verdict.newcomers > 0 ? ` (${verdict.newcomers} on connections of their own)` : "";
-    return `${verdict.requests} requests${newcomers}, ${verdict.retries} retries${errors && ` (${errors})`}, ` +
-      `longest ${verdict.longestMs} ms, ${leases}`;
+    const result = await this.finish(), { failures, counts, newcomers, longestMs } = result;
+    const errors = Object.entries(result.errors).map(([text, count]) => `${count} x ${text}`).join("; ") || "none";
+    expectSound(result, failures === undefined ? ["writes", "reads", "events", "leases"] : []);
+    if (failures !== undefined) throw new Error(`clients saw:\n${failures.join("\n")}\nretries: ${errors}`);
+    if (counts.silentWatches !== undefined) throw new Error(`${counts.silentWatches} watches have had no event`);
+    const visits = newcomers > 0 ? `, ${newcomers} requests on connections of their own` : "";
+    return `${describeCounts(result)}${visits}, longest ${longestMs} ms, retries: ${errors}`;
   }
 
   stop(): Promise<void> {
@@ -96,16 +103,14 @@ export class Traffic {
     return this.#errors === "" ? "" : `--- traffic\n${this.#errors}\n`;
   }
 
-  async #tell(command: string): Promise<string> {
-    this.#child.stdin!.write(`${command}\n`);
-    return await this.#answer();
+  #order(line: string): Promise<string> {
+    this.#child.stdin!.write(`${line}\n`);
+    return this.#response();
   }
 
-  async #answer(): Promise<string> {
-    while (this.#answers.length === 0) {
-      if (this.#isEnded) throw new Error(`the load ended: ${this.#errors}`);
-      await new Promise<void>((resolve) => this.#wake = resolve);
-    }
-    return this.#answers.shift()!;
+  async #response(): Promise<string> {
+    const { done, value } = await within(RESPONSE_TIMEOUT_MS, this.#lines.next());
+    if (done) throw new Error(`the load ended: ${this.#errors}`);
+    return value;
   }
 }

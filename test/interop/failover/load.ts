@@ -1,10 +1,14 @@
-/** A load of clients that never retry. It records every call, and checks afterwards that no write was lost or applied twice. */
-import assert from "node:assert/strict";
+/** A load of clients that never retry. It records a history of every call, which test/interop/judge checks. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { delay, until } from "../../harness/until.ts";
-import { bytes, prefixEnd, text } from "../../processes/client.ts";
+import { bytes, prefixEnd } from "../../processes/client.ts";
 import { STALL_TEXT, TooSlow } from "../../runner/starvation.ts";
+import { type Effect, entryOf, type HistoryRecord, nowMicroseconds } from "../history/records.ts";
+import { expectSound, judgeHistory } from "../history/verdict.ts";
 import type { Call, Caller } from "./callers.ts";
+import { effectOf } from "./effects.ts";
 
 /** A pipeline sends so many puts at once. */
 const BURST_COUNT = 4;
@@ -25,18 +29,21 @@ export interface CallRecord {
 
 /** One pass of a script. It ends at the first call that fails. */
 export interface Pass {
-  /** No other pass has this key, or a key that begins with it. A script puts each key at most once. */
+  /** No other pass has this key, or a key that begins with it. A script puts no value twice into a key. */
   readonly key: string;
   readonly call: Call;
   /** Records a call that is not an RPC. */
-  record<T>(method: string, send: () => Promise<T>): Promise<T>;
-  /** The keys whose put was acknowledged, and that no script deletes. */
-  readonly kept: string[];
-  /** The keys whose deletion was acknowledged. */
-  readonly deleted: Set<string>;
+  record<T>(method: string, send: () => Promise<T>, describe?: Describe<T>): Promise<T>;
+  /** The history, for the records of a watch. */
+  readonly records: HistoryRecord[];
+  /** The key of the put that was acknowledged last, at whichever member. */
+  latestKey(): string | undefined;
 }
 
-/** It throws if a response is wrong. */
+/** It gets no response if the call has failed. */
+type Describe<T> = (response: T | undefined) => Effect;
+
+/** It throws if a response is wrong in a way that the history does not show. */
 export type Script = (pass: Pass) => Promise<void>;
 
 export interface Pipeline {
@@ -54,29 +61,31 @@ let loadCount = 0;
 
 export class Load {
   readonly calls: CallRecord[] = [];
-  readonly #prefix = `load/${loadCount++}/`;
-  readonly #kept: string[] = [];
-  readonly #deleted = new Set<string>();
-  readonly #violations: string[] = [];
+  readonly #number = loadCount++;
+  readonly #prefix = `load/${this.#number}/`;
+  readonly #records: HistoryRecord[] = [];
+  readonly #wrongResponses: string[] = [];
   readonly #clients: Promise<void>[] = [];
   readonly #callers = new Set<Caller>();
   readonly #open = new Set<Promise<unknown>>();
   #endMs = Date.now() + LOAD_MS_MAX;
   #keyCount = 0;
+  #latestKey: string | undefined;
 
   /** Adds a client that repeats the script. It pauses for a random time with a mean of `pauseMs` before each call. */
   repeat(member: string, caller: Caller, script: Script, pauseMs: number): void {
-    const record = async <T>(method: string, send: () => Promise<T>) => {
+    const record: Pass["record"] = async (method, send, describe = () => ({})) => {
       if (this.#isRunning) await delay(2 * Math.random() * pauseMs);
-      return await this.#record(member, `${caller.protocol} ${method}`, send);
+      return await this.#record(member, `${caller.protocol} ${method}`, send, describe);
     };
-    const call: Call = (method, request) => record(method.name, () => caller.call(method, request));
+    const call: Call = (method, request) =>
+      record(method.name, () => caller.call(method, request), (response) => effectOf(method, request, response));
     this.#add(caller, async () => {
       while (this.#isRunning) {
         const key = this.#newKey();
-        await script({ key, call, record, kept: this.#kept, deleted: this.#deleted }).catch((error) => {
+        await script({ key, call, record, records: this.#records, latestKey: () => this.#latestKey }).catch((error) => {
           if (error instanceof FailedCall) return;
-          this.#violations.push(`${key}, over ${caller.protocol} at ${member}: ${error.message}`);
+          this.#wrongResponses.push(`${key}, over ${caller.protocol} at ${member}: ${error.message}`);
         });
       }
     });
@@ -84,30 +93,22 @@ export class Load {
 
   /** Adds a client that sends puts without waiting for responses. */
   pipeline(member: string, caller: Caller, { pauseMs, openCountMax, isOrdered }: Pipeline): void {
+    const sequence = isOrdered ? `pipeline ${this.#clients.length}` : "", method = KV.method.put;
     this.#add(caller, async () => {
-      const puts: Promise<[key: string, revision: bigint] | undefined>[] = [];
-      let openCount = 0;
-      const put = async (key: string): Promise<[string, bigint]> => {
-        const send = () => caller.call(KV.method.put, { key: bytes(key) });
-        const { header } = await this.#record(member, `${caller.protocol} pipelined Put`, send);
-        this.#kept.push(key);
-        return [key, header!.revision];
-      };
+      const open = new Set<Promise<unknown>>();
       for (; this.#isRunning; await delay(pauseMs)) {
-        for (let i = 0; i < BURST_COUNT && openCount < openCountMax; i++) {
-          openCount++;
-          puts.push(put(this.#newKey()).catch(() => undefined).finally(() => openCount--));
+        for (let i = 0; i < BURST_COUNT && open.size < openCountMax; i++) {
+          const request = { key: bytes(this.#newKey()) };
+          const put: Promise<unknown> = this.#record(
+            member,
+            `${caller.protocol} pipelined Put`,
+            () => caller.call(method, request),
+            (response) => ({ ...effectOf(method, request, response), sequence }),
+          ).catch(() => {}).finally(() => open.delete(put));
+          open.add(put);
         }
       }
-      const applied = (await Promise.all(puts)).filter((put) => put !== undefined);
-      if (!isOrdered) return;
-      for (let i = 1; i < applied.length; i++) {
-        const [[first, firstRevision], [second, secondRevision]] = [applied[i - 1], applied[i]];
-        if (firstRevision < secondRevision) continue;
-        this.#violations.push(
-          `${member} got ${first} before ${second}, but applied them at revisions ${firstRevision} and ${secondRevision}`,
-        );
-      }
+      await Promise.all(open);
     });
   }
 
@@ -133,23 +134,28 @@ export class Load {
     }
   }
 
-  /** Throws if a response was wrong, or if the store differs from the responses. Failed calls are for the test to judge. */
-  async verify(reader: Caller): Promise<void> {
-    assert(this.#kept.length > 0, "no put was acknowledged");
-    const request = { key: bytes(this.#prefix), rangeEnd: prefixEnd(this.#prefix), keysOnly: true };
-    const { kvs } = await reader.call(KV.method.range, request).finally(() => reader.close?.());
-    const versions = new Map(kvs.map(({ key, version }) => [text(key), version]));
-    const findings = Object.entries({
-      "writes were lost": this.#kept.filter((key) => !versions.has(key)),
-      "writes were applied twice": [...versions.keys()].filter((key) => versions.get(key) !== 1n),
-      "deleted keys exist": [...this.#deleted].filter((key) => versions.has(key)),
-      "responses were wrong": this.#violations,
-    }).filter(([, found]) => found.length > 0);
-    if (findings.length === 0) return;
-    const lines = findings.map(([what, found]) =>
-      `${found.length} ${what}: ${found.slice(0, EXAMPLES_MAX).join("; ")}`
-    );
-    throw new Error(lines.join("\n"));
+  /**
+   * Reads all keys, writes the history into `directory`, and throws if it has a violation or a response was wrong. Failed
+   * calls are for the test to judge.
+   */
+  async verify(reader: Caller, directory: string): Promise<void> {
+    const records = this.#records, start = nowMicroseconds();
+    const request = { key: bytes(this.#prefix), rangeEnd: prefixEnd(this.#prefix) };
+    const { header, kvs } = await reader.call(KV.method.range, request).finally(() => reader.close?.());
+    const found = kvs.map(entryOf), writes = records.flatMap((record) => "call" in record && record.call.writes || []);
+    const missing = new Set(writes.map(({ key }) => key)).difference(new Set(found.map(({ key }) => key)));
+    const reads = [...found, ...[...missing].map((key) => ({ key, isAbsent: true }))];
+    records.push({
+      call: { client: "last", start, end: nowMicroseconds(), revision: Number(header!.revision), reads },
+    });
+    const path = join(directory, `load-${this.#number}.jsonl`);
+    writeFileSync(path, records.map((record) => `${JSON.stringify(record)}\n`).join(""));
+    const hasWatches = records.some((record) => "watch" in record);
+    expectSound(await judgeHistory(path), hasWatches ? ["writes", "events"] : ["writes"]);
+    const wrong = this.#wrongResponses;
+    if (wrong.length > 0) {
+      throw new Error(`${wrong.length} responses were wrong: ${wrong.slice(0, EXAMPLES_MAX).join("; ")}`);
+    }
   }
 
   get #isRunning(): boolean {
@@ -165,18 +171,21 @@ export class Load {
     this.#clients.push(client());
   }
 
-  async #record<T>(member: string, kind: string, send: () => Promise<T>): Promise<T> {
-    const startMs = Date.now();
-    let error: string | undefined;
-    const response = send();
-    this.#open.add(response);
+  async #record<T>(member: string, kind: string, send: () => Promise<T>, describe: Describe<T>): Promise<T> {
+    const startMs = Date.now(), call = { client: `${kind} at ${member}`, start: nowMicroseconds(), end: 0 };
+    this.#records.push({ call });
+    let error: string | undefined, response: T | undefined;
+    const pending = send();
+    this.#open.add(pending);
     try {
-      return await response;
+      return response = await pending;
     } catch (cause) {
-      throw new FailedCall(error = (cause as Error).message);
+      throw new FailedCall(error = (cause as Error).message || "an error without a message");
     } finally {
-      this.#open.delete(response);
+      this.#open.delete(pending);
       this.calls.push({ member, kind, startMs, endMs: Date.now(), error });
+      const { writes: [write] = [] } = Object.assign(call, { end: nowMicroseconds(), error }, describe(response));
+      if (error === undefined && write !== undefined && !write.isAbsent) this.#latestKey = write.key;
     }
   }
 }

@@ -1,4 +1,4 @@
-/** What the clients of a `Load` do. Each script checks the responses that a lost or repeated write would change. */
+/** What the clients of a `Load` do. A lost or repeated write changes a response, or the keys that a script leaves. */
 import assert from "node:assert/strict";
 import { Permission_Type } from "../../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
@@ -7,78 +7,70 @@ import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Lease as UnaryLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Election } from "../../../src/gen/v3electionpb/election_pb.ts";
 import { Lock } from "../../../src/gen/v3lockpb/lock_pb.ts";
-import { bytes, text } from "../../processes/client.ts";
+import { bytes } from "../../processes/client.ts";
+import type { Effect } from "../history/records.ts";
 import { fetchText, type Target } from "./callers.ts";
 import type { Pass, Script } from "./load.ts";
 
 /** No lease expires during a test. */
 const TTL = 900n;
 
-export async function put({ key, call, kept }: Pass): Promise<void> {
+export async function put({ key, call }: Pass): Promise<void> {
   await call(KV.method.put, { key: bytes(key) });
-  kept.push(key);
 }
 
-/** Reads the key that was acknowledged last, at whichever member. */
 export async function linearizableRead(pass: Pass): Promise<void> {
-  if (pass.kept.length === 0) await put(pass);
-  const key = pass.kept.at(-1)!;
-  const { count } = await pass.call(KV.method.range, { key: bytes(key) });
-  assert.equal(count, 1n, `a read misses ${key}`);
+  if (pass.latestKey() === undefined) await put(pass);
+  const { count, kvs } = await pass.call(KV.method.range, { key: bytes(pass.latestKey()!) });
+  assert.equal(Number(count), kvs.length);
 }
 
 /** A second application would take the other branch, which also puts the key. */
-export async function transaction({ key, call, kept }: Pass): Promise<void> {
+export async function transaction({ key, call }: Pass): Promise<void> {
   const branch = [{ request: { case: "requestPut", value: { key: bytes(key) } } } as const];
-  const { succeeded } = await call(KV.method.txn, {
+  await call(KV.method.txn, {
     compare: [{ key: bytes(key), target: Compare_CompareTarget.VERSION, targetUnion: { case: "version", value: 0n } }],
     success: branch,
     failure: branch,
   });
-  kept.push(key);
-  assert(succeeded, "a transaction found its own key");
 }
 
-export async function deletion({ key, call, deleted }: Pass): Promise<void> {
+export async function deletion({ key, call }: Pass): Promise<void> {
   await call(KV.method.put, { key: bytes(key) });
-  const response = await call(KV.method.deleteRange, { key: bytes(key) });
-  deleted.add(key);
-  assert.equal(response.deleted, 1n, "a delete found no key");
+  await call(KV.method.deleteRange, { key: bytes(key) });
 }
 
-export async function lease({ key, call, deleted }: Pass): Promise<void> {
-  const { ID } = await call(Lease.method.leaseGrant, { TTL });
-  await call(KV.method.put, { key: bytes(key), lease: ID });
-  await call(Lease.method.leaseRevoke, { ID });
-  deleted.add(key);
+async function grant({ call }: Pass): Promise<bigint> {
+  const lease = await call(Lease.method.leaseGrant, { TTL });
+  assert.equal(lease.TTL, TTL);
+  return lease.ID;
 }
 
-export async function keepAlive({ call }: Pass): Promise<void> {
-  const { ID } = await call(Lease.method.leaseGrant, { TTL });
-  assert.equal((await call(UnaryLease.method.keepAlive, { ID })).TTL, TTL);
+export async function lease(pass: Pass): Promise<void> {
+  const ID = await grant(pass);
+  await pass.call(KV.method.put, { key: bytes(pass.key), lease: ID });
+  await pass.call(Lease.method.leaseRevoke, { ID });
+}
+
+export async function keepAlive(pass: Pass): Promise<void> {
+  await pass.call(UnaryLease.method.keepAlive, { ID: await grant(pass) });
 }
 
 /** Only for gRPC and the gateway, where a stream of one request and one response looks like a unary call. */
-export async function keepAliveStream({ call }: Pass): Promise<void> {
-  const { ID } = await call(Lease.method.leaseGrant, { TTL });
-  assert.equal((await call({ ...Lease.method.leaseKeepAlive, methodKind: "unary" }, { ID })).TTL, TTL);
+export async function keepAliveStream(pass: Pass): Promise<void> {
+  await pass.call({ ...Lease.method.leaseKeepAlive, methodKind: "unary" }, { ID: await grant(pass) });
 }
 
-export async function lock({ key, call, deleted }: Pass): Promise<void> {
-  const { ID } = await call(Lease.method.leaseGrant, { TTL });
-  const held = await call(Lock.method.lock, { name: bytes(key), lease: ID });
-  await call(Lock.method.unlock, { key: held.key });
-  deleted.add(text(held.key));
+export async function lock(pass: Pass): Promise<void> {
+  const { key } = await pass.call(Lock.method.lock, { name: bytes(pass.key), lease: await grant(pass) });
+  await pass.call(Lock.method.unlock, { key });
 }
 
-/** A proclamation puts its key a second time, so elections are outside the prefix of the load. */
-export async function election({ key, call }: Pass): Promise<void> {
-  const name = bytes(`election/${key}`);
-  const { ID } = await call(Lease.method.leaseGrant, { TTL });
-  const { leader } = await call(Election.method.campaign, { name, lease: ID, value: bytes("first") });
+export async function election(pass: Pass): Promise<void> {
+  const { call } = pass, name = bytes(pass.key);
+  const { leader } = await call(Election.method.campaign, { name, lease: await grant(pass), value: bytes("first") });
   await call(Election.method.proclaim, { leader, value: bytes("second") });
-  const { kv } = await call(Election.method.leader, { name });
-  assert.deepEqual([text(kv!.value), kv!.version], ["second", 2n]);
+  await call(Election.method.leader, { name });
   await call(Election.method.resign, { leader });
 }
 
@@ -114,14 +106,13 @@ export function compaction(): Script {
 }
 
 export function httpKeys(target: Target): Script {
-  return async ({ key, record, kept, deleted }) => {
-    const send = (method: string, path: string, body?: string) =>
-      record(method, () => fetchText(target, method, `/kv/${path}`, body));
-    await send("PUT", `${key}kept`, key);
-    kept.push(`${key}kept`);
-    assert.equal(await send("GET", `${key}kept`), key);
-    await send("PUT", `${key}leased?ttl=${TTL}s`, key);
-    await send("DELETE", `${key}leased`);
-    deleted.add(`${key}leased`);
+  return async ({ key, record }) => {
+    const send = (method: string, path: string, describe: (text?: string) => Effect, body?: string) =>
+      record(method, () => fetchText(target, method, `/kv/${path}`, body), describe);
+    const kept = `${key}kept`, leased = `${key}leased`;
+    await send("PUT", kept, () => ({ writes: [{ key: kept, value: key }] }), key);
+    await send("GET", kept, (value = "") => ({ reads: [{ key: kept, value }] }));
+    await send("PUT", `${leased}?ttl=${TTL}s`, () => ({ writes: [{ key: leased, value: key }] }), key);
+    await send("DELETE", leased, () => ({ writes: [{ key: leased, isAbsent: true }] }));
   };
 }

@@ -6,13 +6,15 @@ import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/conn
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Watch, type WatchResponse } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Watch as BrowserWatch } from "../../../src/gen/keelson/v1/watch_pb.ts";
+import { Event_EventType } from "../../../src/gen/mvccpb/kv_pb.ts";
 import { within } from "../../harness/until.ts";
-import { bytes, encode, pathOf, text } from "../../processes/client.ts";
+import { bytes, encode, pathOf } from "../../processes/client.ts";
+import { type Entry, entryOf, nowMicroseconds } from "../history/records.ts";
 import { type Caller, connectTo, DEADLINE_MS, grpc, send, type Target, transportTo } from "./callers.ts";
 import type { Script } from "./load.ts";
 
-/** Yields no value once the watch is open, and then the values of each message that has any. */
-type Stream = (target: Target, key: string, signal: AbortSignal) => AsyncGenerator<string[]>;
+/** Yields an empty list once the watch is open, and then the events of each message that has any. */
+type Stream = (target: Target, key: string, signal: AbortSignal) => AsyncGenerator<Entry[]>;
 
 const STREAMS = {
   async *gRPC(target, key, signal) {
@@ -26,7 +28,7 @@ const STREAMS = {
       },
     });
     stream.sendMessage(encode(method.input, { requestUnion: { case: "createRequest", value: { key: bytes(key) } } }));
-    for await (const response of responses) yield valuesOf(response);
+    for await (const response of responses) yield eventsOf(response);
   },
   Connect: throughLibrary(createConnectTransport),
   "gRPC-Web": throughLibrary(createGrpcWebTransport),
@@ -35,14 +37,14 @@ const STREAMS = {
     for await (const line of linesOf(await send(target, `${target.url}/v3/watch`, { method: "POST", body, signal }))) {
       const { result } = JSON.parse(line);
       assert(result !== undefined, line);
-      yield valuesOf(fromJson(Watch.method.watch.output, result));
+      yield eventsOf(fromJson(Watch.method.watch.output, result));
     }
   },
   async *"/kv"(target, key, signal) {
     for await (const line of linesOf(await send(target, `${target.url}/kv/${key}?watch`, { signal }))) {
       if (/^event: ?synced/.test(line)) yield [];
       const { entries = [] } = line.startsWith("data:") ? JSON.parse(line.slice("data:".length)) : {};
-      if (entries.length > 0) yield entries.map(({ value }: { value: string }) => value);
+      if (entries.length > 0) yield entries.map(eventOfJson);
     }
   },
 } satisfies Record<string, Stream>;
@@ -52,24 +54,29 @@ export const WATCH_PROTOCOLS = Object.keys(STREAMS) as (keyof typeof STREAMS)[];
 /** A client of a `Load` that keeps one watch open. Each pass changes the watched key over gRPC, and awaits that event. */
 export function watch(protocol: keyof typeof STREAMS, target: Target): [Caller, Script] {
   const writer = grpc(target, protocol), closing = new AbortController();
-  let open: { readonly key: string; readonly stream: AsyncGenerator<string[]> } | undefined;
+  let open: { readonly key: string; readonly stream: AsyncGenerator<Entry[]> } | undefined;
   const close = () => {
     closing.abort();
     writer.close!();
   };
-  return [{ ...writer, close }, async ({ key: value, call, record }) => {
-    const key = open?.key ?? `watched/${value}`,
+  return [{ ...writer, close }, async ({ key: value, call, record, records }) => {
+    const key = open?.key ?? `${value}watched`,
       stream = open?.stream ?? STREAMS[protocol](target, key, closing.signal);
     const next = async () => {
       const message = await within(DEADLINE_MS, stream.next());
       if (message.done) throw new Error("the watch has ended");
       return message.value;
     };
-    if (open === undefined) await record("Watch", next);
+    if (open === undefined) {
+      await record("Watch", next);
+      records.push({ watch: { name: key, prefix: key, after: 0 } });
+    }
     // After a failure, the next pass watches another key.
     open = undefined;
-    await call(KV.method.put, { key: bytes(key), value: bytes(value) });
-    assert.deepEqual(await record("Watch event", next), [value], "a watch has the wrong events");
+    const { header } = await call(KV.method.put, { key: bytes(key), value: bytes(value) });
+    const events = await record("Watch event", next);
+    records.push({ delivery: { watch: key, at: nowMicroseconds(), events } });
+    records.push({ drained: { watch: key, revision: Number(header!.revision) } });
     open = { key, stream };
   }];
 }
@@ -78,14 +85,18 @@ function throughLibrary(createTransport: typeof createConnectTransport): Stream 
   return async function* (target, key, signal) {
     const client = createClient(BrowserWatch, transportTo(target, createTransport));
     for await (const { message } of client.watch({ creates: [{ key: bytes(key) }] }, { signal })) {
-      if (message.case === "response") yield valuesOf(message.value);
+      if (message.case === "response") yield eventsOf(message.value);
     }
   };
 }
 
-function valuesOf({ events, canceled, cancelReason }: WatchResponse): string[] {
+function eventsOf({ events, canceled, cancelReason }: WatchResponse): Entry[] {
   assert(!canceled, cancelReason);
-  return events.map(({ kv }) => text(kv!.value));
+  return events.map(({ type, kv }) => ({ ...entryOf(kv!), isAbsent: type === Event_EventType.DELETE }));
+}
+
+function eventOfJson(event: { key: string; value: string; modRevision: number; deleted?: true }): Entry {
+  return { key: event.key, value: event.value, mod: event.modRevision, isAbsent: event.deleted === true };
 }
 
 async function* linesOf(response: Response): AsyncGenerator<string> {

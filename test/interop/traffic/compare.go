@@ -31,8 +31,8 @@ func compareCommand(arguments []string) error {
 	_ = flags.Parse(arguments)
 	deadline := time.Now().Add(*timeout)
 	clients := map[string]*clientv3.Client{}
-	for _, endpoint := range split(*endpoints) {
-		client, err := newClient(endpoint)
+	for _, endpoint := range strings.Split(*endpoints, ",") {
+		client, err := newClient("", endpoint)
 		if err != nil {
 			return err
 		}
@@ -40,10 +40,10 @@ func compareCommand(arguments []string) error {
 		clients[endpoint] = client
 	}
 	for {
-		revision, descriptions, err := describeAll(split(*endpoints), clients)
+		revision, descriptions, err := describeAll(strings.Split(*endpoints, ","), clients)
 		if err == nil {
 			if err = compare(descriptions); err == nil {
-				first := descriptions[split(*endpoints)[0]]
+				first := descriptions[strings.Split(*endpoints, ",")[0]]
 				fmt.Printf("hash %08x at revision %d, compacted %d, members %s\n", first.hash, revision, first.compacted, first.members)
 				return nil
 			}

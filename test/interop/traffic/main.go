@@ -1,32 +1,69 @@
-// Traffic is the load and the judge of the tests with clusters of several programs. It stays on while members are killed,
-// exchanged, added and removed, and tells at the end what no client may see.
+// Traffic is a load of etcd's Go client that stays on while members are killed, cut off, exchanged, added and removed. It
+// records a history (test/interop/history), which test/interop/judge checks afterwards. Its clients contend for a few
+// registers, hold leases, watch at each member, and compact.
 //
-//	traffic run --endpoints HOST:PORT,... [--watch HOST:PORT,...] [--workers N] [--pause D] [--lease-ttl S] [--newcomers N]
+//	traffic run --endpoints HOST:PORT,... --history FILE [--profile NAME] [flags]
 //	traffic compare --endpoints HOST:PORT,... [--timeout D]
 //
-// `run` takes commands on standard input, a line each: "endpoints A,B" (whom requests may go to from now on), "watch A" and
-// "unwatch A" (a watch of every event, at this member), "stop" (print the verdict as one line of JSON, and end).
-// `compare` prints a line per member once all have the same hash at one revision, the same compaction and the same members.
+// `run` prints "running", and then responds with a line to each order on standard input:
 //
-// With TRAFFIC_TLS=DIRECTORY all connections use TLS: ca.crt, client.crt and client.key there are read anew for each.
+//	endpoints A,B     requests go to these members from now on
+//	watch A           begins a watch at this member, and "unwatch A" ends it
+//	restart A         the member's process is about to start again, so its serializable reads may go back
+//	fault TEXT        notes in the history what happens to the cluster
+//	stop              waits for leases and watches, prints a report as JSON, and exits
 //
-// Files in reading order: main, run (commands, verdict), worker (requests and what they must find), watcher, lease, compare.
+// `compare` prints a line once all members have the same hash at one revision, the same compaction and the same members.
+//
+// With TRAFFIC_TLS=DIRECTORY all connections use TLS. Each reads ca.crt, client.crt and client.key from there again.
+//
+// Files in reading order: main, run, requests, registers, watches, leases, newcomer, connect, compare.
 package main
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strings"
 	"time"
-
-	"go.uber.org/zap"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
+
+// profile is what the clients do, and what they may expect of the cluster.
+type profile struct {
+	workers int
+	// pause is the mean time between two requests of a worker, and timeout the deadline of an attempt.
+	pause, timeout time.Duration
+	// patience is the time for a request with all its retries, and for a watch to catch up at the end.
+	patience time.Duration
+	// With isAvailable, every request is retried and must succeed. Otherwise only the first and the last one must, and
+	// some clients keep to one member, even if it is cut off.
+	isAvailable bool
+	// With isProbing, a reader at each member sends serializable reads, and a revoked lease is used again at once. That
+	// needs the order "restart".
+	isProbing bool
+	// With isShared, other programs compact the cluster and may destroy it. The load only uses and watches its
+	// registers, and needs no member at its start or end.
+	isShared bool
+	// keptRevisions stay uncompacted behind the slowest watch, for reads of the past and the members' hashes.
+	keptRevisions int64
+	// Keepers hold one lease for the whole run, and lessees hold one after the other.
+	keepers, lessees int
+	// leaseGrace is the time for the last leases to expire. Each new leader gives them their whole TTL again.
+	leaseGrace time.Duration
+}
+
+var profiles = map[string]profile{
+	// A quorum is always there.
+	"rolling": {
+		workers: 6, pause: 8 * time.Millisecond, timeout: time.Second, patience: 20 * time.Second, isAvailable: true,
+		keepers: 4, lessees: 4, leaseGrace: 10 * time.Second,
+	},
+	// Any fault may happen, but all have ended before the order "stop".
+	"faults": {
+		workers: 12, pause: 15 * time.Millisecond, timeout: 1500 * time.Millisecond, patience: 40 * time.Second,
+		isProbing: true, keptRevisions: 200, lessees: 4, leaseGrace: 18 * time.Second,
+	},
+	"drill": {workers: 4, pause: 200 * time.Millisecond, timeout: 3 * time.Second, isShared: true},
+}
 
 func main() {
 	commands := map[string]func(arguments []string) error{"run": runCommand, "compare": compareCommand}
@@ -41,60 +78,4 @@ func main() {
 func fail(err error) {
 	fmt.Fprintln(os.Stderr, err)
 	os.Exit(1)
-}
-
-func newClient(endpoints ...string) (*clientv3.Client, error) {
-	security, err := security()
-	if err != nil {
-		return nil, err
-	}
-	return clientv3.New(clientv3.Config{
-		TLS:       security,
-		Endpoints: endpoints,
-		// A member that was killed is tried again soon after it is back.
-		BackoffWaitBetween:   50 * time.Millisecond,
-		DialKeepAliveTime:    2 * time.Second,
-		DialKeepAliveTimeout: 2 * time.Second,
-		Logger:               zap.NewNop(),
-	})
-}
-
-// security is nil where connections are in cleartext.
-func security() (*tls.Config, error) {
-	directory := os.Getenv("TRAFFIC_TLS")
-	if directory == "" {
-		return nil, nil
-	}
-	return &tls.Config{
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			own, err := tls.LoadX509KeyPair(filepath.Join(directory, "client.crt"), filepath.Join(directory, "client.key"))
-			return &own, err
-		},
-		// Go reads authorities once. These clients outlive them, so they verify by themselves.
-		InsecureSkipVerify: true,
-		VerifyConnection: func(state tls.ConnectionState) error {
-			return verify(state.PeerCertificates, filepath.Join(directory, "ca.crt"))
-		},
-	}, nil
-}
-
-func verify(chain []*x509.Certificate, bundlePath string) error {
-	bundle, err := os.ReadFile(bundlePath)
-	if err != nil {
-		return err
-	}
-	options := x509.VerifyOptions{DNSName: "127.0.0.1", Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
-	options.Roots.AppendCertsFromPEM(bundle)
-	for _, between := range chain[1:] {
-		options.Intermediates.AddCert(between)
-	}
-	_, err = chain[0].Verify(options)
-	return err
-}
-
-func split(list string) []string {
-	if list == "" {
-		return nil
-	}
-	return strings.Split(list, ",")
 }

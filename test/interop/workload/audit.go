@@ -21,8 +21,8 @@ func (w *workload) audit(ctx context.Context) error {
 		}
 		return nil
 	})
-	w.history.retains.Add(1)
-	defer w.history.retains.Add(-1)
+	w.retention.retains.Add(1)
+	defer w.retention.retains.Add(-1)
 	return retry(ctx, func() error { return w.compareHashes(running) })
 }
 

@@ -39,5 +39,5 @@ func (w *workload) flood(ctx context.Context) string {
 
 // drain does what that refusal advises: it deletes the keys, and compacts.
 func (w *workload) drain(ctx context.Context) error {
-	return w.history.purge(ctx, clientv3.OpDelete(floodPrefix, clientv3.WithPrefix()))
+	return w.retention.purge(ctx, clientv3.OpDelete(floodPrefix, clientv3.WithPrefix()))
 }

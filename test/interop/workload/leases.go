@@ -9,6 +9,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.test/interop/history"
 )
 
 const (
@@ -34,34 +36,35 @@ func (t *tenant) startLeases() {
 // revokes its lease or lets it expire.
 func (t *tenant) session() {
 	var id clientv3.LeaseID
-	var aliveUntil time.Time
 	var queuedAt int64
 	era, queue := t.forkedAt(), t.prefix+leasedPart+"lock/"
-	// ask takes the loss of the lease for the end of the session, and checks that it was due.
-	ask := func(m *member, what string, request func(context.Context, *clientv3.Client) error) error {
-		return t.call(m, t.name, what, func(ctx context.Context, client *clientv3.Client) error {
-			err := request(ctx, client)
-			if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-				return err
+	// ask takes the loss of the lease for the end of the session. The judge checks that it was due.
+	ask := func(m *member, what string, action history.LeaseAction, request func(context.Context, *clientv3.Client, *history.Call) error) {
+		call := history.Call{Client: t.name + " at " + m.Name, Lease: &history.Lease{Action: action, ID: history.LeaseID(id)}}
+		t.call(m, t.name, what, func(ctx context.Context, client *clientv3.Client) error {
+			err := t.recorder.Call(call, func(c *history.Call) error { return request(ctx, client, c) })
+			if errors.Is(err, rpctypes.ErrLeaseNotFound) {
+				queuedAt, err = 0, nil
 			}
-			if early := time.Until(aliveUntil); early > 0 && era == t.forkedAt() {
-				t.fail(1, "a lease ends early", "%s does not know lease %x, %v before it may end", m.Name, id, early)
-			}
-			queuedAt = 0
-			return nil
+			return err
 		})
 	}
-	send := func(what string, request func(context.Context, *clientv3.Client) error) {
+	send := func(what string, action history.LeaseAction, request func(context.Context, *clientv3.Client, *history.Call) error) {
 		m := t.members.any()
-		t.unlessHeld(func() { ask(m, what, request) })
+		t.unlessHeld(func() { ask(m, what, action, request) })
 	}
-	send("a lease", func(ctx context.Context, client *clientv3.Client) error {
-		aliveUntil = time.Now().Add(leaseTTL * time.Second)
+	send("a lease", history.Grant, func(ctx context.Context, client *clientv3.Client, c *history.Call) error {
 		lease, err := client.Grant(ctx, leaseTTL)
-		if err != nil {
-			return err
+		if err == nil {
+			// The lease must last as long as the client has asked for, whatever the response says.
+			id, c.Lease = lease.ID, &history.Lease{Action: history.Grant, ID: history.LeaseID(lease.ID), TTL: max(lease.TTL, leaseTTL)}
 		}
-		id = lease.ID
+		return err
+	})
+	if id == 0 {
+		return
+	}
+	send("a lease", history.Use, func(ctx context.Context, client *clientv3.Client, _ *history.Call) error {
 		response, err := client.Put(ctx, fmt.Sprintf("%s%x", queue, id), "", clientv3.WithLease(id))
 		if err == nil {
 			queuedAt = response.Header.Revision
@@ -74,33 +77,30 @@ func (t *tenant) session() {
 	for range 1 + rand.Intn(keepAlivesMax) {
 		time.Sleep(keepAliveInterval)
 		// Also while the tenant is held: its leases outlive a rollback.
-		asked := time.Now()
-		err := ask(t.members.any(), "a keep-alive", func(ctx context.Context, client *clientv3.Client) error {
-			_, err := client.KeepAliveOnce(ctx, id)
+		ask(t.members.any(), "a keep-alive", history.Renew, func(ctx context.Context, client *clientv3.Client, c *history.Call) error {
+			response, err := client.KeepAliveOnce(ctx, id)
+			if err == nil {
+				c.Lease = &history.Lease{Action: history.Renew, ID: c.Lease.ID, TTL: response.TTL}
+			}
 			return err
 		})
 		if queuedAt == 0 || era != t.forkedAt() {
 			return
 		}
-		if err == nil {
-			aliveUntil = asked.Add(leaseTTL * time.Second)
-		}
-		send("a lock", func(ctx context.Context, client *clientv3.Client) error {
-			return t.writeIfOwner(ctx, client, queue, id, queuedAt)
+		send("a lock", history.Use, func(ctx context.Context, client *clientv3.Client, c *history.Call) error {
+			return t.writeIfOwner(ctx, client, c, queue, id, queuedAt)
 		})
 	}
 	if rand.Intn(4) > 0 {
-		send("a revocation", func(ctx context.Context, client *clientv3.Client) error {
-			// The client may repeat a revocation whose response was lost.
-			aliveUntil = time.Time{}
+		send("a revocation", history.Revoke, func(ctx context.Context, client *clientv3.Client, _ *history.Call) error {
 			_, err := client.Revoke(ctx, id)
 			return err
 		})
 	}
 }
 
-// writeIfOwner writes if the session is first in the queue. Owners must write in the order in which they queued.
-func (t *tenant) writeIfOwner(ctx context.Context, client *clientv3.Client, queue string, id clientv3.LeaseID, queuedAt int64) error {
+// writeIfOwner writes if the session is first in the queue.
+func (t *tenant) writeIfOwner(ctx context.Context, client *clientv3.Client, c *history.Call, queue string, id clientv3.LeaseID, queuedAt int64) error {
 	first, err := client.Get(ctx, queue, clientv3.WithFirstCreate()...)
 	if err != nil || len(first.Kvs) == 0 || first.Kvs[0].CreateRevision != queuedAt {
 		return err
@@ -108,17 +108,8 @@ func (t *tenant) writeIfOwner(ctx context.Context, client *clientv3.Client, queu
 	response, err := client.Txn(ctx).
 		If(clientv3.Compare(clientv3.CreateRevision(string(first.Kvs[0].Key)), "=", queuedAt)).
 		Then(clientv3.OpPut(t.prefix+leasedPart+"owner", fmt.Sprintf("%x", id), clientv3.WithLease(id))).Commit()
-	if err != nil || !response.Succeeded {
-		return err
+	if err == nil && response.Succeeded {
+		c.Revision, c.Fence = response.Header.Revision, &history.Fence{Lock: queue, Token: queuedAt}
 	}
-	t.lockMutex.Lock()
-	defer t.lockMutex.Unlock()
-	if revision := response.Header.Revision; revision > t.guardedAt {
-		if queuedAt < t.lockedAt && t.guardedAt > t.forkedAt() {
-			t.fail(1, "a lock has two owners", "the owner since revision %d writes at %d, after the owner since %d wrote at %d",
-				queuedAt, revision, t.lockedAt, t.guardedAt)
-		}
-		t.lockedAt, t.guardedAt = queuedAt, revision
-	}
-	return nil
+	return err
 }

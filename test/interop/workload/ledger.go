@@ -191,18 +191,6 @@ func (l *ledger) seen(member string, k *key, v version, revision int64) {
 	}
 }
 
-// skipped returns a revision in (from, to) at which the tenant is known to have written, or 0.
-func (l *ledger) skipped(tenant int, from, to int64) int64 {
-	l.mutex.Lock()
-	defer l.mutex.Unlock()
-	for revision := from + 1; revision < to; revision++ {
-		if c, isKnown := l.changes[revision]; isKnown && c.tenant == tenant {
-			return revision
-		}
-	}
-	return 0
-}
-
 func (l *ledger) isInWindow(tenant int, revision int64) bool {
 	return slices.ContainsFunc(l.windows, func(w *window) bool {
 		return w.tenant == tenant && w.from < revision && revision <= w.to

@@ -1,5 +1,7 @@
 // Workload plays the applications of a drill (test/drill): tenants that write, read, watch and hold leases and locks,
 // through etcd's client and the JSON gateway. It checks every response at once against a ledger of what was acknowledged.
+// The ledger knows what a restore or a rollback must leave. Workload also records a history (test/interop/history), from
+// which test/interop/judge checks linearizability, watches, leases and locks.
 //
 // Its argument is the settings as JSON. Each line of its input is an order, and each line of its output is the response
 // to one, a violation, or a failed request. It ends with its input.
@@ -7,7 +9,7 @@
 // Only the drill knows when the cluster is whole, so it judges the failed requests. When its faults have ended, it gives
 // the order "verify".
 //
-// Files in reading order: main, ledger, values, members (connections), tenant, history (compaction), watchers, gateway,
+// Files in reading order: main, ledger, values, members (connections), tenant, retention (compaction), watchers, gateway,
 // leases, flood, orders, audit.
 package main
 
@@ -18,6 +20,8 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+
+	"keelson.test/interop/history"
 )
 
 type settings struct {
@@ -39,14 +43,17 @@ type settings struct {
 	Certificates string
 	// ClockFile holds the seconds by which the members' clocks are ahead. Empty: they are not.
 	ClockFile string
+	// HistoryFile is where the history is recorded.
+	HistoryFile string
 }
 
 type workload struct {
 	settings
 	*ledger
-	members *members
-	history *history
-	tenants []*tenant
+	members   *members
+	retention *retention
+	recorder  *history.Recorder
+	tenants   []*tenant
 	// While a disk or the memory is full, refusals are the documented behavior.
 	expectsRefusals atomic.Bool
 	latencies       latencies
@@ -61,13 +68,18 @@ func main() {
 		os.Exit(2)
 	}
 	reported := sync.Map{}
-	w := &workload{settings: s, members: newMembers(s)}
+	file, err := os.Create(s.HistoryFile)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	w := &workload{settings: s, members: newMembers(s), recorder: history.NewRecorder(file)}
 	w.ledger = newLedger(func(v violation) {
 		if _, isKnown := reported.LoadOrStore(v.Kind, true); !isKnown {
 			emit(map[string]any{"violation": v})
 		}
 	})
-	w.history = &history{workload: w}
+	w.retention = &retention{workload: w}
 	for number := range s.Tenants {
 		w.tenants = append(w.tenants, newTenant(w, number))
 	}

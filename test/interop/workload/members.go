@@ -214,7 +214,7 @@ func (w *workload) failed(m *member, user, what string, began time.Time, err err
 		m.tokens.Delete(user)
 	case code == codes.ResourceExhausted && w.expectsRefusals.Load():
 	case strings.Contains(text, "database space exceeded"):
-		w.fail(2, "NOSPACE although the data fits"+w.history.circumstance(), "%s refuses %s of %s: %s", m.Name, what, user, text)
+		w.fail(2, "NOSPACE although the data fits"+w.retention.circumstance(), "%s refuses %s of %s: %s", m.Name, what, user, text)
 	case code == codes.ResourceExhausted:
 		w.fail(2, "a client within the limits is refused", "%s refuses %s of %s: %s", m.Name, what, user, text)
 	case code == codes.PermissionDenied:

@@ -15,6 +15,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.test/interop/history"
 )
 
 // A write whose outcome is unknown may take effect for this long.
@@ -54,13 +56,15 @@ func (w *workload) execute(o order) (any, error) {
 	case "holdAll":
 		w.hold(o.IsOn, w.tenants...)
 	case "retain":
-		w.history.retains.Add(map[bool]int32{true: 1, false: -1}[o.IsOn])
+		w.retention.retains.Add(map[bool]int32{true: 1, false: -1}[o.IsOn])
 	case "expectRefusals":
 		w.expectsRefusals.Store(o.IsOn)
 	case "compact":
-		return w.history.compactAll(ctx)
+		return w.retention.compactAll(ctx)
 	case "fork":
-		for _, number := range w.fork(o.Revision) {
+		unknown := w.fork(o.Revision)
+		w.recorder.Add(history.Record{Restore: &history.Restore{At: w.recorder.Now(), Revision: w.forkedAt()}})
+		for _, number := range unknown {
 			w.lend(number)
 			go w.tenants[number].takeBack(context.Background())
 		}
@@ -75,7 +79,7 @@ func (w *workload) execute(o order) (any, error) {
 	case "burst":
 		t.burst(o.Count)
 	case "greed":
-		return w.history.greed(ctx, o.Text, o.Size)
+		return w.retention.greed(ctx, o.Text, o.Size)
 	case "flood":
 		return w.flood(ctx), nil
 	case "drain":
@@ -89,10 +93,21 @@ func (w *workload) execute(o order) (any, error) {
 	case "latency":
 		count, p99Ms := w.latencies.take()
 		return map[string]any{"count": count, "p99Ms": p99Ms}, nil
+	case "endHistory":
+		return nil, w.endHistory()
 	default:
 		return nil, fmt.Errorf("no order is called %q", o.Name)
 	}
 	return nil, nil
+}
+
+func (w *workload) endHistory() error {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	for _, lent := range w.windows {
+		w.recorder.Add(history.Record{Foreign: &history.Foreign{Prefix: w.tenants[lent.tenant].prefix, From: lent.from, To: lent.to}})
+	}
+	return w.recorder.Close()
 }
 
 func (w *workload) eachTenant(action func(*tenant) error) error {
@@ -106,14 +121,14 @@ func (w *workload) eachTenant(action func(*tenant) error) error {
 }
 
 func (w *workload) start(ctx context.Context) error {
-	go w.history.run()
+	go w.retention.run()
 	return w.eachTenant(func(t *tenant) error {
 		defer t.start()
 		return t.eachPart(ctx, t.batch, func(keys []*key) error {
 			// The first value of a key is live data, not history. That of a second attempt may be.
 			err := t.write(w.members.any(), keys, false)
 			if err != nil {
-				w.history.compactAll(ctx)
+				w.retention.compactAll(ctx)
 			}
 			return err
 		})
@@ -219,7 +234,7 @@ func (w *workload) verify(ctx context.Context) (int64, error) {
 		for _, each := range t.watchers {
 			err := retry(ctx, func() error {
 				if reached := each.reached.Load(); reached < written && !each.isPaused() {
-					return fmt.Errorf("a watcher of %s (JSON: %t) stays at revision %d of %d", t.name, each.isJSON, reached, written)
+					return fmt.Errorf("%s stays at revision %d of %d", each.label(), reached, written)
 				}
 				return nil
 			})
@@ -228,7 +243,7 @@ func (w *workload) verify(ctx context.Context) (int64, error) {
 			}
 		}
 	}
-	w.history.isGreedy.Store(false)
+	w.retention.isGreedy.Store(false)
 	// A fault may have made them invalid.
 	for _, m := range running {
 		m.tokens.Clear()
@@ -300,7 +315,7 @@ func (t *tenant) dump(ctx context.Context, prefix string) (any, error) {
 func (t *tenant) churn(duration time.Duration) {
 	for deadline := time.Now().Add(duration); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		m, keys := t.members.any(), t.batch(rand.Intn(len(t.own)), min(pageSize, t.HistoryBytes/4))
-		t.unlessHeld(func() { t.history.within(keys, func() { t.write(m, keys, false) }) })
+		t.unlessHeld(func() { t.retention.within(keys, func() { t.write(m, keys, false) }) })
 	}
 }
 
@@ -316,7 +331,7 @@ func (t *tenant) burst(count int) {
 				switch {
 				case i%3 == 0:
 					t.read(m, keys)
-				case t.history.within(keys, func() { t.write(m, keys, false) }):
+				case t.retention.within(keys, func() { t.write(m, keys, false) }):
 				default:
 					t.call(m, t.name, "a transaction", func(ctx context.Context, client *clientv3.Client) error {
 						never, read := clientv3.Compare(clientv3.Value(t.prefix), "=", string(filler[:pageSize/2])), clientv3.OpGet(t.prefix)

@@ -12,6 +12,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.test/interop/history"
 )
 
 const (
@@ -35,9 +37,6 @@ type tenant struct {
 	// doubts has the keys with a write whose outcome is unknown, and its time.
 	doubts   sync.Map
 	watchers []*watcher
-	// lockedAt is the create revision of the last lock key whose owner wrote, at guardedAt.
-	lockMutex           sync.Mutex
-	lockedAt, guardedAt int64
 }
 
 func newTenant(w *workload, number int) *tenant {
@@ -93,11 +92,11 @@ func (t *tenant) step(random *rand.Rand) (pause time.Duration) {
 		switch die := random.Intn(100); {
 		case die < 50:
 			keys := t.batch(first, random.Int63n(rate/2+1))
-			if t.history.within(keys, func() { t.write(m, keys, die < 10) }) {
+			if t.retention.within(keys, func() { t.write(m, keys, die < 10) }) {
 				pause = time.Duration(sizeOf(keys)) * time.Second / time.Duration(rate)
 			}
 		case die < 55:
-			t.history.within(t.own[first:first+1], func() { t.remove(m, t.own[first]) })
+			t.retention.within(t.own[first:first+1], func() { t.remove(m, t.own[first]) })
 		case die < 70:
 			t.read(m, t.batch(first, 1), clientv3.WithSerializable())
 		default:
@@ -131,23 +130,34 @@ func sizeOf(keys []*key) (size int64) {
 	return size
 }
 
+// record sends one of the tenant's requests, which `send` completes from the response.
+func (t *tenant) record(m *member, what string, call history.Call, send func(context.Context, *clientv3.Client, *history.Call) error) error {
+	call.Client = t.name + " at " + m.Name
+	return t.call(m, t.name, what, func(ctx context.Context, client *clientv3.Client) error {
+		return t.recorder.Call(call, func(c *history.Call) error { return send(ctx, client, c) })
+	})
+}
+
 // write puts new values in one revision.
 func (t *tenant) write(m *member, keys []*key, isJSON bool) error {
 	stamp, floor, began := t.newStamp(), t.floor(), time.Now()
 	var revision int64
-	err := t.call(m, t.name, "a write", func(ctx context.Context, client *clientv3.Client) (err error) {
+	var call history.Call
+	var puts []clientv3.Op
+	for _, k := range keys {
+		put := clientv3.OpPut(k.name, valueOf(stamp, k))
+		puts, call.Writes = append(puts, put), append(call.Writes, history.Entry{Key: k.name, Value: history.ValueOf(put.ValueBytes())})
+	}
+	err := t.record(m, "a write", call, func(ctx context.Context, client *clientv3.Client, c *history.Call) (err error) {
+		defer func() { c.Revision = revision }()
 		if isJSON {
 			revision, err = m.putJSON(ctx, t.name, stamp, keys)
 			return err
 		}
-		var puts []clientv3.Op
-		for _, k := range keys {
-			puts = append(puts, clientv3.OpPut(k.name, valueOf(stamp, k)))
-		}
 		if len(keys) == 1 {
 			response, err := client.Put(ctx, keys[0].name, valueOf(stamp, keys[0]), clientv3.WithPrevKV())
 			if err == nil {
-				revision = response.Header.Revision
+				revision, c.Reads = response.Header.Revision, []history.Entry{history.EntryOf(keys[0].name, response.PrevKv)}
 				t.seen(m.Name, keys[0], versionOf(response.PrevKv, keys[0]), revision-1)
 			}
 			return err
@@ -170,13 +180,21 @@ func (t *tenant) write(m *member, keys []*key, isJSON bool) error {
 // remove deletes a key and writes it again, so that the live data keeps its size.
 func (t *tenant) remove(m *member, k *key) {
 	t.deleting(k)
-	floor := t.floor()
-	err := t.call(m, t.name, "a delete", func(ctx context.Context, client *clientv3.Client) error {
+	floor, call := t.floor(), history.Call{Writes: []history.Entry{{Key: k.name, IsAbsent: true}}}
+	err := t.record(m, "a delete", call, func(ctx context.Context, client *clientv3.Client, c *history.Call) error {
 		response, err := client.Delete(ctx, k.name)
-		if err == nil && t.responded(m.Name, floor, response.Header.Revision) {
-			t.wasDeleted(k, response.Header.Revision, response.Deleted > 0)
+		if err != nil {
+			return err
 		}
-		return err
+		hasExisted := response.Deleted > 0
+		c.Revision, c.Reads = response.Header.Revision, []history.Entry{{Key: k.name, IsAbsent: !hasExisted, IsUnread: hasExisted}}
+		if !hasExisted {
+			c.Writes = nil
+		}
+		if t.responded(m.Name, floor, c.Revision) {
+			t.wasDeleted(k, c.Revision, hasExisted)
+		}
+		return nil
 	})
 	if err != nil {
 		t.doubt(k)
@@ -195,7 +213,8 @@ func (t *tenant) doubt(keys ...*key) {
 func (t *tenant) read(m *member, keys []*key, options ...clientv3.OpOption) error {
 	floor := t.floor()
 	request := clientv3.OpGet(keys[0].name, append(slices.Clip(options), clientv3.WithRange(keys[len(keys)-1].name+"\x00"))...)
-	return t.call(m, t.name, "a read", func(ctx context.Context, client *clientv3.Client) error {
+	call := history.Call{IsSerializable: request.IsSerializable()}
+	return t.record(m, "a read", call, func(ctx context.Context, client *clientv3.Client, c *history.Call) error {
 		result, err := client.Do(ctx, request)
 		if err != nil {
 			return err
@@ -205,6 +224,7 @@ func (t *tenant) read(m *member, keys []*key, options ...clientv3.OpOption) erro
 		if request.IsSerializable() && revision <= t.forkedAt() || !request.IsSerializable() && !t.responded(m.Name, floor, revision) {
 			return nil
 		}
+		c.Revision = revision
 		found := map[string]*mvccpb.KeyValue{}
 		for _, kv := range result.Get().Kvs {
 			found[string(kv.Key)] = kv
@@ -215,6 +235,9 @@ func (t *tenant) read(m *member, keys []*key, options ...clientv3.OpOption) erro
 				v.stamp = unread
 			}
 			t.seen(m.Name, k, v, revision)
+			if !request.IsKeysOnly() {
+				c.Reads = append(c.Reads, history.EntryOf(k.name, found[k.name]))
+			}
 		}
 		return nil
 	})

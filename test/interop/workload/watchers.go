@@ -2,11 +2,14 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"keelson.test/interop/history"
 )
 
 // watcher follows a tenant's keys. When its stream ends it resumes at another member, and after a compaction it begins
@@ -22,7 +25,7 @@ type watcher struct {
 func (t *tenant) startWatchers() {
 	for _, isJSON := range []bool{false, true} {
 		w := &watcher{tenant: t, isJSON: isJSON}
-		w.reached.Store(t.floor())
+		w.beginAfter(t.floor())
 		t.watchers = append(t.watchers, w)
 		go func() {
 			for ; ; time.Sleep(retryPause) {
@@ -34,6 +37,15 @@ func (t *tenant) startWatchers() {
 			}
 		}()
 	}
+}
+
+func (w *watcher) label() string {
+	return fmt.Sprintf("the watch of %s (JSON: %t)", w.name, w.isJSON)
+}
+
+func (w *watcher) beginAfter(revision int64) {
+	w.recorder.Add(history.Record{Watch: &history.Watch{Name: w.label(), Prefix: w.prefix, After: revision}})
+	w.reached.Store(revision)
 }
 
 func (w *watcher) follow(m *member) {
@@ -56,20 +68,15 @@ func (w *watcher) isPaused() bool {
 
 func (w *watcher) wasCompacted(m *member) {
 	if revision, err := w.revisionAt(m); err == nil {
-		w.reached.Store(revision)
+		w.beginAfter(revision)
 	}
 }
 
-// take checks the events of one response, and returns when the watcher reads again.
+// take records the events of one response, and returns when the watcher reads again.
 func (w *watcher) take(m *member, events []*clientv3.Event) {
-	before := w.reached.Load()
+	w.recorder.Add(history.Record{Delivery: &history.Delivery{Watch: w.label(), At: w.recorder.Now(), Events: history.EventsOf(events)}})
 	for _, event := range events {
-		revision, reached := event.Kv.ModRevision, w.reached.Load()
-		if revision <= before || revision < reached {
-			w.fail(1, "a watch repeats a revision", "%s sends revision %d after %d", m.Name, revision, reached)
-		} else if missing := w.skipped(w.number, reached, revision); missing != 0 {
-			w.fail(1, "a watch has a gap", "%s sends revision %d after %d, without %d", m.Name, revision, reached, missing)
-		}
+		revision := event.Kv.ModRevision
 		w.reached.Store(revision)
 		// A watcher that was paused during a restore still reads the history that has ended.
 		if k := w.byName[string(event.Kv.Key)]; k != nil && revision > w.forkedAt() {

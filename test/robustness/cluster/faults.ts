@@ -2,8 +2,8 @@
 import { delay } from "../../harness/until.ts";
 import { check, type Random } from "../context.ts";
 import type { Cluster } from "../../interop/cluster/cluster.ts";
+import type { Traffic } from "../../interop/cluster/traffic.ts";
 import { CLUSTER_SIZE, kill, leaderNumberOf, works } from "./cluster.ts";
-import type { History } from "./history.ts";
 import type { FaultyNetwork } from "./network.ts";
 
 /** This exceeds two election timeouts, so members that have lost their leader can elect another. */
@@ -23,19 +23,19 @@ export class Scene {
   readonly cluster: Cluster;
   readonly network: FaultyNetwork;
   readonly random: Random;
-  readonly #history: History;
+  readonly #traffic: Traffic;
 
-  constructor(cluster: Cluster, network: FaultyNetwork, history: History, random: Random) {
+  constructor(cluster: Cluster, network: FaultyNetwork, traffic: Traffic, random: Random) {
     this.cluster = cluster;
     this.network = network;
     this.random = random;
-    this.#history = history;
+    this.#traffic = traffic;
   }
 
   /** Applies the faults in order, and checks after each that every member accepts writes. */
   async play(faults: readonly Fault[]): Promise<void> {
     for (const fault of faults) {
-      this.#history.fault(fault.name);
+      await this.#traffic.noteFault(fault.name);
       try {
         await fault.run(this);
         await this.network.heal();
@@ -43,7 +43,7 @@ export class Scene {
       } catch (error) {
         throw new Error(`${fault.name}: ${(error as Error).message}`);
       }
-      this.#history.fault(`after ${fault.name}`);
+      await this.#traffic.noteFault(`after ${fault.name}`);
       await delay(CALM_MS);
     }
   }
@@ -53,7 +53,7 @@ export class Scene {
     await kill(this.cluster, ...members);
     await delay(downMs);
     for (const member of members) {
-      this.#history.restarting(member);
+      await this.#traffic.restarting(this.cluster.members[member]!);
       this.cluster.members[member]!.spawn();
     }
   }
