@@ -112,6 +112,8 @@ export class Connection implements Transport, Link {
       },
       onEnd: (error) => {
         this.calls.delete(open);
+        // The connection must not count as unused before the call is retried, or failover would begin all over.
+        if (this.suspicion) this.usedMs = supervisor.now();
         if (error?.status !== "UNAVAILABLE") this.#hear();
         // UNAVAILABLE without an error reason means that the connection is lost. It is replaced anyway, so stop
         // expecting a response on it. With a reason, the error comes from a member over an open connection. Keep

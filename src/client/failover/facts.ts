@@ -92,6 +92,7 @@ export interface Link {
    * deadlines would hide a silent member.
    */
   readonly owedMs: number;
+  /** When a call or a suspicion last began, or a call ended under suspicion. */
   readonly usedMs: number;
   /** When the last suspicion of this connection ended. */
   readonly checkedMs: number;
