@@ -1,6 +1,6 @@
 /** docs/backup.md#times and #verify-and-monitor: what a backup restores after each disturbance. */
 
-import { KV } from "../../../../src/client/messages/mod.ts";
+import { KV, Maintenance } from "../../../../src/client/messages/mod.ts";
 import { type Process, startCommand } from "../../os/mod.ts";
 import { DATA_DIRECTORY } from "../machine.ts";
 import { AMPLE_SIZE } from "../setup.ts";
@@ -225,6 +225,8 @@ class Disturbances {
     await site.sleep(POLL_MS);
     rig.checkRange("the held segments", await this.#heldCount(), HOLD_SEGMENT_COUNT - 1, HOLD_SEGMENT_COUNT);
     if (random.chance(0.5)) {
+      // Otherwise the member could end the shortage by a rewrite, before the archiver has noticed it.
+      await rig.served("a defragmentation", rig.admin.call(Maintenance.defragment, {}), POLL_MS);
       // The reserve, and less than the manual asks for beyond it.
       const freeSize = 4 * SEGMENT_SIZE + Number((await rig.status()).dbSize);
       computer.resizeVolume(AMPLE_SIZE, computer.volume.room - freeSize);
