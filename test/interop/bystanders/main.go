@@ -101,7 +101,7 @@ func main() {
 					note("get", start, recorder.Call(history.Call{}, func(c *history.Call) error {
 						response, err := client.Get(ctx, prefix)
 						if err == nil {
-							c.Revision = response.Header.Revision
+							c.Revision, c.Reads = response.Header.Revision, []history.Entry{{Key: prefix, IsAbsent: response.Count == 0}}
 						}
 						return err
 					}))

@@ -23,6 +23,8 @@ interface Report {
   /** The requests on connections of their own. */
   readonly newcomers: number;
   readonly compactions: number;
+  /** The reads that were refused because their revision was compacted. */
+  readonly compactedReads: number;
 }
 
 let historyCount = 0;

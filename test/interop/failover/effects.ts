@@ -35,7 +35,7 @@ const RULES = new Map<string, Describe>([
     (request, response) => ({ ...revisionOf(response), lease: leaseOf("revoke", request) }),
   ),
   // The response has the revision at which the lock was acquired, which may be later than the put.
-  rule(Lock.method.lock, ({ name, lease }) => ({ writes: [candidateOf(name, lease, "")] })),
+  rule(Lock.method.lock, ({ name, lease }) => ({ writes: [{ ...candidateOf(name, lease, ""), isPartial: true }] })),
   rule(Lock.method.unlock, ({ key }, response) => ({ ...revisionOf(response), writes: [absent(key)] })),
   rule(Election.method.campaign, ({ name, lease, value }, response) => ({
     revision: Number(response?.leader?.rev ?? 0),

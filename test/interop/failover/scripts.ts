@@ -109,10 +109,10 @@ export function httpKeys(target: Target): Script {
   return async ({ key, record }) => {
     const send = (method: string, path: string, describe: (text?: string) => Effect, body?: string) =>
       record(method, () => fetchText(target, method, `/kv/${path}`, body), describe);
-    const kept = `${key}kept`, leased = `${key}leased`;
-    await send("PUT", kept, () => ({ writes: [{ key: kept, value: key }] }), key);
-    await send("GET", kept, (value = "") => ({ reads: [{ key: kept, value }] }));
-    await send("PUT", `${leased}?ttl=${TTL}s`, () => ({ writes: [{ key: leased, value: key }] }), key);
-    await send("DELETE", leased, () => ({ writes: [{ key: leased, isAbsent: true }] }));
+    const kept = `${key}kept`, leased = `${key}leased`, isPartial = true;
+    await send("PUT", kept, () => ({ writes: [{ key: kept, value: key, isPartial }] }), key);
+    await send("GET", kept, (value = "") => ({ reads: [{ key: kept, value, isPartial }] }));
+    await send("PUT", `${leased}?ttl=${TTL}s`, () => ({ writes: [{ key: leased, value: key, isPartial }] }), key);
+    await send("DELETE", leased, () => ({ writes: [{ key: leased, isAbsent: true, isPartial }] }));
   };
 }

@@ -96,7 +96,13 @@ function eventsOf({ events, canceled, cancelReason }: WatchResponse): Entry[] {
 }
 
 function eventOfJson(event: { key: string; value: string; modRevision: number; deleted?: true }): Entry {
-  return { key: event.key, value: event.value, mod: event.modRevision, isAbsent: event.deleted === true };
+  return {
+    key: event.key,
+    value: event.value,
+    mod: event.modRevision,
+    isAbsent: event.deleted === true,
+    isPartial: true,
+  };
 }
 
 async function* linesOf(response: Response): AsyncGenerator<string> {

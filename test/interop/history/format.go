@@ -7,7 +7,8 @@
 //	{"watch":{"name":"m0","prefix":"app/","after":1}}
 //	{"call":{"client":"c","start":10,"end":20,"revision":2,"writes":[{"key":"app/a","value":"x"}]}}
 //	{"call":{"client":"c","start":30,"end":90,"error":"timeout","writes":[{"key":"app/a","value":"y"}]}}
-//	{"delivery":{"watch":"m0","at":95,"events":[{"key":"app/a","value":"x","mod":2},{"key":"app/a","value":"y","mod":3}]}}
+//	{"delivery":{"watch":"m0","at":95,"events":[{"key":"app/a","value":"x","mod":2,"create":2,"version":1}]}}
+//	{"delivery":{"watch":"m0","at":99,"events":[{"key":"app/a","value":"y","mod":3,"create":2,"version":2}]}}
 //
 // A load must keep these rules:
 //
@@ -16,8 +17,8 @@
 //  2. A key that any call names does not exist at first. All writes to it are in the history, except in a Foreign range.
 //  3. No two puts of a key have the same value, so that a value identifies its request.
 //  4. The records of a watch are in the order of their arrival, and the calls of a sequence in the order of their start.
-//
-// A number that is 0 or missing is one that the response did not include.
+//  5. A response is recorded with all its revisions and versions. Where a protocol has none, the entry is IsPartial.
+//     The judge rejects any other 0, so a member cannot turn a check off by leaving a field out.
 package history
 
 import (
@@ -48,8 +49,10 @@ type Entry struct {
 	Lease   string `json:"lease,omitempty"`
 	// IsAbsent marks a deletion, or a key that a read did not find.
 	IsAbsent bool `json:"isAbsent,omitempty"`
-	// IsUnread marks a key that exists, but whose value the response did not include.
+	// IsUnread marks a key that exists, but of which the request asked for nothing more, as a comparison does.
 	IsUnread bool `json:"isUnread,omitempty"`
+	// IsPartial says that the protocol omits some fields, or the revision of the call. Those that are empty are unknown.
+	IsPartial bool `json:"isPartial,omitempty"`
 }
 
 // Call is a request and its response. It reads and then writes in one atomic step.

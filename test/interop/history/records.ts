@@ -17,6 +17,7 @@ export interface Entry {
   readonly lease?: string;
   readonly isAbsent?: boolean;
   readonly isUnread?: boolean;
+  readonly isPartial?: boolean;
 }
 
 /** The fields of a call that come from its request and its response. */
@@ -33,12 +34,13 @@ export function nowMicroseconds(): number {
   return Math.round(performance.now() * 1000);
 }
 
-export function entryOf({ key, value, modRevision, createRevision, version }: KeyValue): Entry {
+export function entryOf({ key, value, modRevision, createRevision, version, lease }: KeyValue): Entry {
   return {
     key: text(key),
     value: text(value),
     mod: Number(modRevision),
     create: Number(createRevision),
     version: Number(version),
+    ...lease !== 0n && { lease: lease.toString(16) },
   };
 }

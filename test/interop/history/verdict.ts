@@ -2,7 +2,7 @@
 import { executeOrThrow } from "../../processes/execute.ts";
 import { programPath } from "../tools.ts";
 
-/** Porcupine gets one minute of this time, and another one to draw a violation. */
+/** Porcupine may take a minute for one key, and another one to draw a violation. */
 const TIMEOUT_MS = 600_000;
 const EXAMPLES_MAX = 3;
 

@@ -46,6 +46,14 @@ type step struct {
 
 func (st step) isDeletion() bool { return st.write != nil && st.write.IsAbsent }
 
+// moment sorts steps by their revision. A call that writes, if only another key, precedes the reads of its revision.
+func (st step) moment() int64 {
+	if len(st.call.Writes) > 0 {
+		return 2*st.call.Revision - 1
+	}
+	return 2 * st.call.Revision
+}
+
 // sighting says that a key was in a state at a revision. The revision is 0 if the response had none.
 type sighting struct {
 	*history.Entry
@@ -176,6 +184,10 @@ func merge(a, b history.Entry) (history.Entry, bool) {
 	}
 	merged.Mod, merged.Create = cmp.Or(a.Mod, b.Mod), cmp.Or(a.Create, b.Create)
 	merged.Version, merged.Lease = cmp.Or(a.Version, b.Version), cmp.Or(a.Lease, b.Lease)
+	merged.IsPartial = !isWhole(a) && !isWhole(b)
+	if isWhole(a) && isWhole(b) && a.Lease != b.Lease {
+		return merged, false
+	}
 	return merged, a.IsAbsent == b.IsAbsent && (a.IsUnread || b.IsUnread || a.Value == b.Value) &&
 		agree(a.Mod, b.Mod) && agree(a.Create, b.Create) && agree(a.Version, b.Version) && agree(a.Lease, b.Lease)
 }

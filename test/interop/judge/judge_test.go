@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"keelson.test/interop/history"
 )
@@ -20,11 +21,26 @@ const (
 	leased  = "watch w * 1; grant L ttl=5; put a=x+L -> 2; w: a=x@2+L;"
 )
 
+// Porcupine would try each subset of these puts, if their revisions did not order them.
+var backlog = "watch w a 1;" + repeat(90, "put a=%d ?;") + "w:" + repeat(90, " a=%d@1%02[1]d") + "; put a=y -> 500;"
+
 // Each bad history must have its own kind of violation, and no other.
 var histories = []struct {
 	kind         kind
 	name, script string
 }{
+	{good, "whole responses", "watch w * 1; put a=x! -> 2; w: a=x@2/1^2!; read a=x@2/1^2! put a=y+L! -> 3; read a=y@3/2^2+L! -> 3"},
+	{missingField, "a put has no revision", "put a=x!"},
+	{missingField, "a read is answered as by an empty store", twoPuts + "serializable read a=-!"},
+	{missingField, "a key has no mod revision", twoPuts + "serializable read a=z/2^2! -> 3"},
+	{missingField, "a key has no version", twoPuts + "read a=y@3^2! -> 3"},
+	{missingField, "an event has no create revision", watched + "w: a=x@2/1!"},
+	{missingField, "a previous value has no mod revision", watched + "w: a=x@2 a=y@3<a=z/1^2!"},
+	{missingField, "a revocation has no revision", leased + "revoke L"},
+	{missingField, "an owner's write has no revision", "fence=2"},
+	{conflict, "a key has lost its lease", "put a=x+L! -> 2; read a=x@2/1^2! -> 2"},
+	{conflict, "a key has gained a lease", "put a=x! -> 2; read a=x@2/1^2+L! -> 2"},
+
 	{good, "reads, previous values and a deletion", twoPuts + "read a=y@3/2^2 -> 3; read a=y@3 delete a -> 4; read a=- -> 4"},
 	{good, "a read that overlaps a put", twoPuts + "from=2 read a=x@2 -> 2"},
 	{good, "an old serializable read, and a read of the past", twoPuts + "serializable read a=x@2 -> 2; at=2 read a=x@2 -> 3"},
@@ -74,6 +90,8 @@ var histories = []struct {
 	{notLinearizable, "a wrong create revision", twoPuts + "read a=y@3/2^3 -> 3"},
 	{notLinearizable, "an event has a wrong version", watched + "w: a=x@2/1 a=y@3/1"},
 	{notLinearizable, "a true comparison fails", twoPuts + "unless a=*@3 read a=y@3 -> 3"},
+	{good, "a watch shows many concurrent puts in doubt", backlog},
+	{notLinearizable, "a true comparison fails after many puts in doubt", backlog + "unless a=*@500 read a=y@500 -> 500"},
 	{notLinearizable, "a transaction finds its own key", "unless a=- put a=x -> 2"},
 	{notLinearizable, "a deletion finds a key that is absent", "read a=* delete a -> 2"},
 	{notLinearizable, "a version counts a put that a watch did not show", "watch w a 0; put a=x ?; put a=y -> 3; w: a=y@3/2"},
@@ -152,6 +170,14 @@ func TestLongHistoryIsInconclusiveOnlyAboutItsLinearizability(t *testing.T) {
 	v := judgeScript(t, script, limits{stepsPerKey: 2, time: defaultLimits.time})
 	if !slices.Equal(v.Inconclusive, []string{"a with 3 calls"}) || !maps.Equal(v.countByKind, map[kind]int{lostWrite: 1, notLinearizable: 1}) {
 		t.Errorf("got %q, inconclusive about %q", v.Violations, v.Inconclusive)
+	}
+}
+
+func TestSearchThatTimesOutIsAViolation(t *testing.T) {
+	script := repeat(40, "until=50 put a=%d;") + "from=60 until=60 read a=y"
+	v := judgeScript(t, script, limits{stepsPerKey: defaultLimits.stepsPerKey, time: 50 * time.Millisecond})
+	if !maps.Equal(v.countByKind, map[kind]int{searchFails: 1}) {
+		t.Errorf("got %q", v.Violations)
 	}
 }
 

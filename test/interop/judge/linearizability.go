@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,7 +14,6 @@ import (
 )
 
 func (x *index) checkLinearizability(limits limits, picturePath string) {
-	deadline := time.Now().Add(limits.time)
 	for _, k := range x.ownKeys() {
 		if k.hasFailed {
 			continue
@@ -22,19 +22,22 @@ func (x *index) checkLinearizability(limits limits, picturePath string) {
 		for _, number := range slices.Sorted(maps.Keys(spans)) {
 			model := modelFrom(state{entry: history.Entry{IsAbsent: true}, isUnknown: number > 0})
 			operations := x.operationsOf(k, spans[number], unseen)
-			result := porcupine.Unknown
-			if left := time.Until(deadline); left > 0 && len(operations) <= limits.stepsPerKey {
-				result = porcupine.CheckOperationsTimeout(model, operations, left)
-			}
-			switch {
-			case result == porcupine.Ok:
-				x.Counts["linearized"] += len(spans[number])
-			case result == porcupine.Unknown:
+			if len(operations) > limits.stepsPerKey {
 				x.Inconclusive = append(x.Inconclusive, fmt.Sprintf("%s with %d calls", k.name, len(operations)))
-			case x.countByKind[notLinearizable] > 0:
-				x.fail(notLinearizable, "%s", k.name)
-			default:
-				x.fail(notLinearizable, "%s: %s", k.name, x.explain(model, operations, limits.time, picturePath))
+				continue
+			}
+			switch porcupine.CheckOperationsTimeout(model, operations, limits.time) {
+			case porcupine.Ok:
+				x.Counts["linearized"] += len(spans[number])
+			case porcupine.Unknown:
+				x.fail(searchFails, "%s has %d calls, of which %d are unseen writes", k.name, len(operations), len(unseen))
+				return
+			case porcupine.Illegal:
+				text := k.name
+				if x.countByKind[notLinearizable] == 0 {
+					text += ": " + x.explain(model, operations, limits.time, picturePath)
+				}
+				x.fail(notLinearizable, "%s", text)
 			}
 		}
 	}
@@ -76,21 +79,24 @@ func (x *index) operationsOf(k *key, steps, unseen []step) (operations []porcupi
 			ClientId: clients[st.call.Client], Input: &st, Call: st.call.Start, Return: max(st.call.Start, end),
 		})
 	}
+	// The steps are sorted by their start, which also orders the reads of one revision.
+	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.moment(), b.moment()) })
 	revisions := []int64{0}
 	for _, st := range steps {
-		revisions = append(revisions, st.call.Revision)
-		if st.call.Error == "" {
-			add(input{step: st}, st.call.End)
-		} else {
-			add(input{step: st}, x.timeline.timeOf(st.call.Revision))
+		next, end := input{step: st}, st.call.End
+		if st.call.Revision != 0 {
+			next.position, revisions = len(revisions), append(revisions, st.call.Revision)
 		}
+		if st.call.Error != "" {
+			end = x.timeline.timeOf(st.call.Revision)
+		}
+		add(next, end)
 	}
-	slices.Sort(revisions)
 	ranks := map[bool]int{}
 	for _, st := range unseen {
 		ranks[st.isDeletion()]++
 		after, _ := slices.BinarySearch(revisions, x.earliestUnseen(k, st.call))
-		add(input{st, ranks[st.isDeletion()], revisions[after-1]}, never)
+		add(input{step: st, rank: ranks[st.isDeletion()], waitsFor: revisions[after-1]}, never)
 	}
 	return operations
 }

@@ -4,20 +4,21 @@
 //
 // It prints its verdict as one line of JSON, and draws a key that is not linearizable into FILE.html. It checks:
 //
+//   - fields: no response lacks a revision or a version;
 //   - order: revisions follow real time, and each belongs to one write;
 //   - writes: each change of a key is one request, applied once, and no response lacks an earlier change;
 //   - linearizability: Porcupine finds an order of each key's calls that explains their values, versions and conditions;
 //   - watches: each has every change below its prefix, once and in order, and all agree;
 //   - leases and locks: none ends early or outlives its end, and a lock has one owner at a time.
 //
-// Porcupine checks each key by itself. That suffices, because the revisions give all keys one order, and the first check
+// Porcupine checks each key by itself. That suffices, because the revisions give all keys one order, and the check of order
 // compares that order with real time. If a key's history is too long for Porcupine, the verdict is inconclusive about
 // that key's linearizability. All other checks always run.
 //
 // The judge does not know when the cluster had to be available, so a failed call is never a violation here.
 //
-// Files in reading order: main, verdict, index, order, writes, model, linearizability, watches, leases. judge_test.go has
-// a bad history for each check.
+// Files in reading order: main, verdict, index, fields, order, writes, model, linearizability, watches, leases.
+// judge_test.go has a bad history for each check.
 package main
 
 import (
@@ -36,7 +37,7 @@ var defaultLimits = limits{stepsPerKey: 30_000, time: time.Minute}
 
 type limits struct {
 	stepsPerKey int
-	// time is for all keys together.
+	// time is for one key. The search is short for any history that is not too long, so exceeding this is a violation.
 	time time.Duration
 }
 
@@ -74,6 +75,7 @@ func read(input io.Reader) (records []history.Record, err error) {
 
 func judge(records []history.Record, limits limits, picturePath string) *verdict {
 	x := newIndex(records)
+	x.checkFields(records)
 	x.checkWatchOrder(records)
 	x.addLeaseEnds()
 	x.attributeChanges()

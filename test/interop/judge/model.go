@@ -9,6 +9,9 @@ import (
 // input is a step as Porcupine gets it.
 type input struct {
 	step
+	// Revisions give the order of the steps that have one, so Porcupine need not search for it. This is the place of such
+	// a step in that order, from 1.
+	position int
 	// A write in doubt that no client has seen can only change a version, or remove the key. Such puts are
 	// interchangeable, and so are such deletions. Each kind is therefore tried only in the order of its rank, from 1,
 	// which keeps the search polynomial. A write that never took effect comes after all other steps.
@@ -23,6 +26,7 @@ type state struct {
 	// isUnknown holds after a foreign write or a restore, until a step reads or writes the key.
 	isUnknown                   bool
 	revision                    int64
+	position                    int
 	unseenPuts, unseenDeletions int
 }
 
@@ -30,11 +34,11 @@ func (s *state) apply(st *input) bool {
 	if st.rank != 0 {
 		return s.applyUnseen(st)
 	}
-	if revision := st.call.Revision; revision != 0 {
-		if revision < s.revision || revision == s.revision && st.write != nil {
+	if st.position != 0 {
+		if st.position != s.position+1 {
 			return false
 		}
-		s.revision = revision
+		s.position, s.revision = st.position, st.call.Revision
 	}
 	if st.read != nil && !s.learn(*st.read) {
 		return false
@@ -75,7 +79,7 @@ func (s *state) learn(e history.Entry) (isPossible bool) {
 }
 
 func (s *state) put(value string, revision int64) {
-	next := history.Entry{Value: value, Mod: revision}
+	next := history.Entry{Value: value, Mod: revision, IsPartial: true}
 	switch {
 	case s.isUnknown:
 	case s.entry.IsAbsent:

@@ -19,7 +19,8 @@ import (
 // A call has `put STATE`, `delete KEY`, `read STATE`, `unless STATE`, `grant|renew|revoke|use LEASE`, `ttl=N`, `gone`,
 // `serializable`, `at=N`, `sequence=NAME` and `fence=TOKEN`. It ends with `-> REVISION`, or with `?` if it is in doubt.
 //
-// A STATE is KEY=VALUE@MOD/VERSION^CREATE+LEASE, with any parts left out. The value "-" is absent, and "*" is unread.
+// A STATE is KEY=VALUE@MOD/VERSION^CREATE+LEASE, with any parts left out. The value "-" is absent, and "*" is unread. It
+// is partial, unless it ends with "!".
 func parse(script string) (records []history.Record) {
 	now := int64(0)
 	for _, line := range strings.FieldsFunc(script, func(r rune) bool { return r == ';' || r == '\n' }) {
@@ -106,6 +107,7 @@ func parseCall(words []string, now int64) *history.Call {
 }
 
 func parseState(text string) history.Entry {
+	text, isWhole := strings.CutSuffix(text, "!")
 	text, lease, _ := strings.Cut(text, "+")
 	text, create, _ := strings.Cut(text, "^")
 	text, version, _ := strings.Cut(text, "/")
@@ -113,7 +115,7 @@ func parseState(text string) history.Entry {
 	key, value, _ := strings.Cut(text, "=")
 	return history.Entry{
 		Key: key, Value: strings.Trim(value, "-*"), Mod: number(mod), Version: number(version), Create: number(create),
-		Lease: lease, IsAbsent: value == "-", IsUnread: value == "*",
+		Lease: lease, IsAbsent: value == "-", IsUnread: value == "*", IsPartial: !isWhole,
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 type kind string
 
 const (
+	missingField    kind = "a response lacks a field"
 	staleRevision   kind = "a revision is stale"
 	brokenSequence  kind = "a sequence is out of order"
 	conflict        kind = "a revision has two contents"
@@ -17,6 +18,7 @@ const (
 	doubledWrite    kind = "a write is applied twice"
 	phantomWrite    kind = "a change has no request"
 	notLinearizable kind = "a key is not linearizable"
+	searchFails     kind = "the search for a linearization does not end"
 	watchRepeats    kind = "a watch repeats or reorders events"
 	watchGap        kind = "a watch has a gap"
 	watchStray      kind = "a watch has an event outside its range"

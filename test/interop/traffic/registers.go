@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"keelson.test/interop/history"
@@ -144,15 +146,19 @@ func (w *worker) read(keys ...string) error {
 
 // readSerializably reads the present and the past at one member, whose revision must not go back while its process lives.
 func (r *run) readSerializably(endpoint string, starts *atomic.Int64, random *rand.Rand) {
-	client, latest := r.connect(endpoint), int64(0)
+	client, first, latest := r.connect(endpoint), r.compacted.Load(), int64(0)
 	for r.sleep(serializablePause) {
 		start := starts.Load()
 		call := history.Call{Client: "reader at " + endpoint, IsSerializable: true}
-		if oldest := r.compacted.Load(); latest > oldest && random.Intn(pastReadOneIn) == 0 {
+		// Half of the reads of the past may ask for a compacted revision, which the member must refuse or serve correctly.
+		if oldest := []int64{first, r.compacted.Load()}[random.Intn(2)]; latest > oldest && random.Intn(pastReadOneIn) == 0 {
 			call.ReadAt = oldest + random.Int63n(latest-oldest)
 		}
 		_ = r.call(call, func(ctx context.Context, c *history.Call) error {
 			err := get(ctx, client, c, r.registers(), clientv3.WithSerializable(), clientv3.WithRev(c.ReadAt))
+			if errors.Is(err, rpctypes.ErrCompacted) {
+				r.update(func(report *report) { report.CompactedReads++ })
+			}
 			if latest = c.Revision; starts.Load() == start {
 				c.Sequence = fmt.Sprintf("%s, start %d", endpoint, start)
 			}

@@ -22,11 +22,12 @@ const (
 
 // report has what is not a property of the history. test/interop/cluster/traffic.ts documents it.
 type report struct {
-	Failures    []string       `json:"failures,omitempty"`
-	Errors      map[string]int `json:"errors"`
-	LongestMs   int64          `json:"longestMs"`
-	Newcomers   int            `json:"newcomers"`
-	Compactions int            `json:"compactions"`
+	Failures       []string       `json:"failures,omitempty"`
+	Errors         map[string]int `json:"errors"`
+	LongestMs      int64          `json:"longestMs"`
+	Newcomers      int            `json:"newcomers"`
+	Compactions    int            `json:"compactions"`
+	CompactedReads int            `json:"compactedReads"`
 }
 
 func (r *run) update(change func(*report)) {

@@ -92,8 +92,11 @@ func (t *tenant) session() {
 		})
 	}
 	if rand.Intn(4) > 0 {
-		send("a revocation", history.Revoke, func(ctx context.Context, client *clientv3.Client, _ *history.Call) error {
-			_, err := client.Revoke(ctx, id)
+		send("a revocation", history.Revoke, func(ctx context.Context, client *clientv3.Client, c *history.Call) error {
+			response, err := client.Revoke(ctx, id)
+			if err == nil {
+				c.Revision = response.Header.Revision
+			}
 			return err
 		})
 	}

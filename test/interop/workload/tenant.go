@@ -221,7 +221,7 @@ func (t *tenant) read(m *member, keys []*key, options ...clientv3.OpOption) erro
 		}
 		revision := result.Get().Header.Revision
 		// A serializable read may be of any age, but a history that has ended is not known any more.
-		if request.IsSerializable() && revision <= t.forkedAt() || !request.IsSerializable() && !t.responded(m.Name, floor, revision) {
+		if request.IsSerializable() && 0 < revision && revision <= t.forkedAt() || !request.IsSerializable() && !t.responded(m.Name, floor, revision) {
 			return nil
 		}
 		c.Revision = revision

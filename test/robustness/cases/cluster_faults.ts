@@ -38,6 +38,7 @@ async function inRounds(context: Context): Promise<string> {
       expectSound(result, ["writes", "reads", "serializableReads", "inDoubt", "events", "leases", "keepAlives"]);
       check(result.failures === undefined, `${result.failures?.join("\n")}`);
       check(result.compactions > 0, "no compaction has succeeded");
+      check(result.compactedReads > 0, "no read of a compacted revision was refused");
       await cluster.compare();
       for (const [name, count] of Object.entries(result.counts)) counts[name] = (counts[name] ?? 0) + count;
       if (result.pauseMs > longest.pauseMs) longest = result;
