@@ -29,4 +29,4 @@ export { programOptions } from "./program_options.ts";
 export { MissingRequirement, onPath, type Requirement, ROOT_USER, runSetup, SetupFailure } from "./requirement.ts";
 export { TooSlow } from "./starvation.ts";
 export { COMMON_OPTIONS, runSuite } from "./suite.ts";
-export { buildVariant, buildWithPreload, jitExecutable } from "./variants.ts";
+export { buildSeeded, buildVariant, buildWithPreload, jitExecutable, type SeededFault } from "./variants.ts";

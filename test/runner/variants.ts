@@ -25,6 +25,29 @@ export function buildVariant(
   return join(directory, "dist", "keelson");
 }
 
+export interface SeededFault {
+  readonly name: string;
+  /** A path below `src`. */
+  readonly file: string;
+  /** An expression that occurs exactly once in the file, and the one that takes its place. */
+  readonly before: string;
+  readonly after: string;
+}
+
+/** Builds one executable with all faults, and returns a function that gives the command in which one is active. */
+export function buildSeeded(directory: string, faults: readonly SeededFault[]): (fault: SeededFault) => string[] {
+  const executable = buildVariant(directory, (sources) => {
+    for (const { name, file, before, after } of faults) {
+      const path = join(sources, file), parts = readFileSync(path, "utf8").split(before);
+      if (parts.length !== 2) {
+        throw new Error(`src/${file} has \`${before}\` ${parts.length - 1} times; update "${name}"`);
+      }
+      writeFileSync(path, parts.join(`(process.env["SEEDED_FAULT"] === "${name}" ? ${after} : ${before})`));
+    }
+  });
+  return ({ name }) => ["env", `SEEDED_FAULT=${name}`, executable];
+}
+
 /** Builds an executable that runs the module `script` before its command. The module may import only from `src`. */
 export function buildWithPreload(directory: string, script: string): string {
   return buildVariant(directory, (sources) => {

@@ -1,6 +1,7 @@
 import { join } from "node:path";
+import { buildSeeded } from "../../runner/mod.ts";
 import { type Case, type Context, expectMatch } from "../context.ts";
-import { buildLeaking, searchForLeak, SEEDED_LEAKS } from "../leaks/mod.ts";
+import { searchForLeak, SEEDED_LEAKS } from "../leaks/mod.ts";
 
 const GUESTS = "--auth-guest-role=reader";
 
@@ -28,10 +29,10 @@ export const leaksSeeded: Case = {
   about: "the search for leaks finds each permission check that a changed executable skips",
   nightly: "builds an executable",
   async run(context) {
-    const commandWith = buildLeaking(join(context.directory, "build")), results: string[] = [];
+    const commandWith = buildSeeded(join(context.directory, "build"), SEEDED_LEAKS), results: string[] = [];
     for (const seeded of SEEDED_LEAKS) {
       // The search ends at the first leak, so only a failing run makes as many calls as `leaks_long`.
-      const plan = { command: commandWith(seeded), flags: [GUESTS], seed: 1, callCount: 8000 };
+      const plan = { command: commandWith(seeded).join(" "), flags: [GUESTS], seed: 1, callCount: 8000 };
       const leak = await searchForLeak(context, plan);
       if (leak === undefined) throw new Error(`the search has missed the seeded leak "${seeded.name}"`);
       expectMatch(`the report of "${seeded.name}"`, leak.report, seeded.report);

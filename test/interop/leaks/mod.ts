@@ -18,4 +18,4 @@
  * Read: data, twin, requests, protocols, view, exemptions, search, seeded.
  */
 export { type Leak, searchForLeak, type SearchPlan } from "./search.ts";
-export { buildLeaking, SEEDED_LEAKS } from "./seeded.ts";
+export { SEEDED_LEAKS } from "./seeded.ts";
