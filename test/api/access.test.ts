@@ -332,6 +332,14 @@ describe("a watch", () => {
     await server.call(Auth.method.authEnable, {});
     await expect(watch.next()).rejects.toMatchObject({ code: Code.UNAVAILABLE });
   });
+
+  test("whose stream began with a token while authentication was disabled is refused for that token", async () => {
+    await server.call(Auth.method.authDisable, {}, root);
+    const watch = server.stream(Watch.method.watch, undefined, ann);
+    await server.call(Auth.method.authEnable, {});
+    watch.send({ requestUnion: { case: "createRequest", value: { key: utf8("a") } } });
+    expect((await watch.next())!.cancelReason).toEndWith("etcdserver: invalid auth token");
+  });
 });
 
 test("a grant that would leave the old write permission in place is refused", async () => {

@@ -16,6 +16,7 @@ import {
   NamespaceRefusal,
   type StateFacade,
   TenantWatchers,
+  tokenOf,
   type WatchCreateRequest,
   watcherCost,
   type WatchOwner,
@@ -240,7 +241,9 @@ class WatchSession implements WatchOwner {
     if (request.startRevision <= 0) this.#resumesUntilMs = 0;
     if (hasRoom) this.#counted += cost;
     else this.#call.budget.noteRefusal?.();
-    const denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
+    let denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
+    // The token of a stream that began while authentication was disabled has been ignored. etcd finds it invalid.
+    if (denied === "user_empty" && tokenOf(this.#call) !== "") denied = "invalid_auth_token";
     if (denied === "invalid_auth_token") this.#endForNewToken();
     const limit = hasRoom ? undefined : this.#call.budget.lastingLimit?.(cost) ?? "share";
     if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream();
