@@ -4,12 +4,13 @@ import { type Case, type Context, expectMatch } from "../context.ts";
 import { searchForLeak, SEEDED_LEAKS } from "../leaks/mod.ts";
 
 const GUESTS = "--auth-guest-role=reader";
+const CALL_COUNT = 600;
 
 export const leaks: Case = {
   name: "leaks",
   about: "two members that differ only in private data give equal responses to callers without access to it",
   // A fixed seed, so that a change is not blamed for an old fault.
-  run: (context) => expectNoLeak(context, 1, [GUESTS], 600),
+  run: (context) => expectNoLeak(context, 1, [GUESTS], CALL_COUNT),
 };
 
 export const leaksLong: Case = {
@@ -31,8 +32,8 @@ export const leaksSeeded: Case = {
   async run(context) {
     const commandWith = buildSeeded(join(context.directory, "build"), SEEDED_LEAKS), results: string[] = [];
     for (const seeded of SEEDED_LEAKS) {
-      // The search ends at the first leak, so only a failing run makes as many calls as `leaks_long`.
-      const plan = { command: commandWith(seeded).join(" "), flags: [GUESTS], seed: 1, callCount: 8000 };
+      // These are the calls of the case `leaks`, so that case is shown to find each leak.
+      const plan = { command: commandWith(seeded).join(" "), flags: [GUESTS], seed: 1, callCount: CALL_COUNT };
       const leak = await searchForLeak(context, plan);
       if (leak === undefined) throw new Error(`the search has missed the seeded leak "${seeded.name}"`);
       expectMatch(`the report of "${seeded.name}"`, leak.report, seeded.report);

@@ -53,11 +53,11 @@ export class Requests {
   }
 
   /**
-   * One plain request for each option and each area of keys. An option such as `prev_kv` can need a permission of its
-   * own, and random requests seldom combine it with the one area in which only that permission is missing.
+   * One plain request for each option and each area of keys. An option, such as `prev_kv` or a comparison, can need a
+   * permission of its own. Random requests seldom combine it with an area in which only that permission is missing.
    */
   *eachOption(schema: DescMessage): Generator<Message> {
-    for (const path of optionPathsOf(schema)) {
+    for (const [path, value] of optionsOf(schema)) {
       for (const area of new Set(AREAS)) {
         this.#area = area;
         const request = path.reduceRight<unknown>((item, field) => {
@@ -65,7 +65,7 @@ export class Requests {
           if (field.fieldKind === "list") parent.get(field).add(item);
           else parent.set(field, item);
           return parent;
-        }, true) as ReflectMessage;
+        }, value) as ReflectMessage;
         this.#makeRepeatable(request.message);
         yield request.message;
       }
@@ -248,12 +248,13 @@ function pathsOf(schema: DescMessage, above: readonly DescMessage[] = []): DescF
   });
 }
 
-/** Returns every path to a boolean field. A path does not pass through the same message type twice. */
-function optionPathsOf(schema: DescMessage, above: readonly DescMessage[] = []): DescField[][] {
+/** Each boolean field and each value of an enumeration, with every way down to it on which no message contains itself. */
+function optionsOf(schema: DescMessage, above: readonly DescMessage[] = []): [path: DescField[], value: unknown][] {
   if (above.includes(schema)) return [];
-  return schema.fields.flatMap((field) => {
-    if (field.message === undefined) return field.scalar === ScalarType.BOOL ? [[field]] : [];
-    return optionPathsOf(field.message, [...above, schema]).map((path) => [field, ...path]);
+  return schema.fields.flatMap((field): [DescField[], unknown][] => {
+    if (field.enum) return field.enum.values.map(({ number }) => [[field], number]);
+    if (field.message === undefined) return field.scalar === ScalarType.BOOL ? [[[field], true]] : [];
+    return optionsOf(field.message, [...above, schema]).map(([path, value]) => [[field, ...path], value]);
   });
 }
 

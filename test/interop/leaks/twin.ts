@@ -71,6 +71,8 @@ export class Twin {
     await this.asRoot(Auth.method.authEnable, {});
     await this.#logIn();
     for (const ID of data.PRIVATE_LEASES) await this.asRoot(Lease.method.leaseGrant, { ID, TTL: data.TTL });
+    // Each also has a public key, which comes first, so that one readable key is not taken for the whole lease.
+    await this.asRoot(KV.method.txn, { success: data.PRIVATE_LEASES.map((id) => data.put(`public/${id}`, "a", id)) });
     await this.write(data.PRIVATE_LEASES.map((id) => data.put(`${privateName}/${data.MARKER}/${id}`, data.MARKER, id)));
     await this.#addNamespaces(privateName);
 
