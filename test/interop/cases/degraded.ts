@@ -111,6 +111,7 @@ export const degradedOneEnd: Case = {
   name: "degraded_link_one_end",
   about: "a reset reaches only one end of a follower's links: calls time out, but only there and only for seconds",
   nightly: "takes more than 20 s",
+  timeoutMs: 600_000,
   needs: MACHINES,
   isTimed: true,
   async run(context) {
@@ -140,8 +141,9 @@ export const degradedOneEnd: Case = {
       );
     };
     const symptom = /^a one-ended reset:(\n.*timed out.*)+$/;
+    // About every second attempt meets the race, so all of these miss it in one run of 2,000.
     const line = await expectFailure("A write times out although its member is healthy", symptom, reset, {
-      attemptsMax: 4,
+      attemptsMax: 12,
     });
     await trial.end([]);
     return line;

@@ -11,6 +11,8 @@ import type { Member } from "./member.ts";
 
 /** After the order to stop, leases expire and watches catch up. */
 const RESPONSE_TIMEOUT_MS = 300_000;
+/** The load writes one key at its start, and one at its end. */
+const MARK_COUNT = 2;
 
 /** What the load has found that is not a property of its history. */
 interface Report {
@@ -91,6 +93,7 @@ export class Traffic {
     const errors = Object.entries(result.errors).map(([text, count]) => `${count} x ${text}`).join("; ") || "none";
     expectSound(result, failures === undefined ? ["writes", "reads", "events", "leases"] : []);
     if (failures !== undefined) throw new Error(`clients saw:\n${failures.join("\n")}\nretries: ${errors}`);
+    if (counts.writes! <= MARK_COUNT) throw new Error("no worker's write has succeeded");
     if (counts.silentWatches !== undefined) throw new Error(`${counts.silentWatches} watches have had no event`);
     const visits = newcomers > 0 ? `, ${newcomers} requests on connections of their own` : "";
     return `${describeCounts(result)}${visits}, longest ${longestMs} ms, retries: ${errors}`;

@@ -1,5 +1,6 @@
 /** Describes the RPCs of the scripts as calls of a history. Without a response, a call is described as it was sent. */
 import { create, type DescMessage, type DescMethod, type MessageShape } from "@bufbuild/protobuf";
+import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV, type PutRequest, type RequestOp } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../src/gen/etcdserverpb/lease_pb.ts";
 import { Lease as UnaryLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
@@ -52,9 +53,12 @@ const RULES = new Map<string, Describe>([
   rule(Election.method.resign, ({ leader }, response) => ({ ...revisionOf(response), writes: [absent(leader!.key)] })),
 ]);
 
-/** An RPC that concerns no key and no lease has no effect. */
+/** Throws for an RPC without a rule, whose response the judge would never see. */
 export function effectOf(method: DescMethod, request: object, response: unknown): Effect {
-  return RULES.get(pathOf(method))?.(request, response) ?? {};
+  if (method.parent === Auth || method === KV.method.compact) return {};
+  const describe = RULES.get(pathOf(method));
+  if (describe === undefined) throw new Error(`${import.meta.filename} has no rule for ${pathOf(method)}`);
+  return describe(request, response);
 }
 
 function rule<I extends DescMessage, O extends DescMessage>(

@@ -17,7 +17,8 @@ type Count =
   | "events"
   | "silentWatches"
   | "leases"
-  | "keepAlives";
+  | "keepAlives"
+  | "expiries";
 
 export interface Verdict {
   /** The first few of each kind. */

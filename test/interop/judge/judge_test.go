@@ -70,6 +70,7 @@ var histories = []struct {
 	{lostWrite, "a serializable read is older than its revision", twoPuts + "serializable read a=x@2 -> 3"},
 	{lostWrite, "a read of the past is wrong", twoPuts + "serializable at=2 read a=- -> 3"},
 	{lostWrite, "a put has no previous value", "put a=x -> 2; read a=- put a=y -> 3"},
+	{lostWrite, "an event has an older previous value", watched + "put a=z -> 4; w: a=x@2 a=y@3 a=z@4<a=x@2"},
 	{lostWrite, "a deleted key exists", twoPuts + "delete a -> 4; read a=y@3 -> 4"},
 	{lostWrite, "a put in doubt is seen and vanishes", "put a=x ?; read a=x@2 -> 2; read a=- -> 2"},
 	{lostWrite, "half of a transaction in doubt", "put a=x put b=x ?; read a=x@2 read b=- -> 2"},

@@ -89,6 +89,13 @@ func (x *index) count() {
 			x.Counts["silentWatches"]++
 		}
 	}
+	for _, k := range x.ownKeys() {
+		for _, change := range k.changes {
+			if l := x.leases[k.at(change.Mod-1).Lease]; change.IsAbsent && l != nil && l.revokingAt == never {
+				x.Counts["expiries"]++
+			}
+		}
+	}
 	slices.Sort(writtenAt)
 	var longest, began int64
 	for i := 1; i < len(writtenAt); i++ {

@@ -35,7 +35,16 @@ async function inRounds(context: Context): Promise<string> {
       const traffic = await Traffic.start(context, cluster, ["--profile=faults"]);
       await new Scene(cluster, network, traffic, context.random).play(shuffled(FAULTS, context.random));
       const result = await traffic.finish();
-      expectSound(result, ["writes", "reads", "serializableReads", "inDoubt", "events", "leases", "keepAlives"]);
+      expectSound(result, [
+        "writes",
+        "reads",
+        "serializableReads",
+        "inDoubt",
+        "events",
+        "leases",
+        "keepAlives",
+        "expiries",
+      ]);
       check(result.failures === undefined, `${result.failures?.join("\n")}`);
       check(result.compactions > 0, "no compaction has succeeded");
       check(result.compactedReads > 0, "no read of a compacted revision was refused");
