@@ -111,7 +111,6 @@ export const degradedOneEnd: Case = {
   name: "degraded_link_one_end",
   about: "a reset reaches only one end of a follower's links: calls time out, but only there and only for seconds",
   nightly: "takes more than 20 s",
-  timeoutMs: 600_000,
   needs: MACHINES,
   isTimed: true,
   async run(context) {
