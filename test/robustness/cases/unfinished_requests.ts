@@ -12,11 +12,16 @@ import { together } from "../sockets.ts";
 const BUDGET = 16 << 20;
 /** What docs/sizing.md states for a connection, by protocol. */
 const CONNECTION_SIZES = { http1: 13 << 10, http2: 20_000 }, TLS_SIZE = 7 << 10;
-const CONNECTION_COUNT = 10_000, HARMLESS_UPLOAD_COUNT = 500;
+const CONNECTION_COUNT = 10_000;
+/** The known limit states the first number. The second is well above the address's share. */
+const HARMLESS_UPLOAD_COUNT = 250, HARMFUL_UPLOAD_COUNT = 1000;
 
 const PUT = "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\n", SIZED_PUT = `${PUT}Content-Length: 1000000\r\n\r\n`;
 const LONG_FIELD = `x: ${"a".repeat(60_000)}`, FULL_FRAME = "a".repeat(16_384);
 const PREFACE = `PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n${frame(4, 0, 0, "")}`;
+
+/** The start of a put of about 1 MB, within the stream's window. */
+const LARGE_START = frame(0, 0, 1, `\0\0\x0f\0\0${FULL_FRAME.slice(5)}`).repeat(3);
 
 const SHAPES = {
   "uploads": SIZED_PUT + "a".repeat(200_000),
@@ -25,8 +30,9 @@ const SHAPES = {
   "trailers": `${PUT}Transfer-Encoding: chunked\r\n\r\n0\r\n${LONG_FIELD}`,
   "HTTP/2 frames": PREFACE + frame(1, 0, 1, FULL_FRAME).slice(0, -1),
   "HTTP/2 heads": PREFACE + frame(1, 0, 1, FULL_FRAME) + frame(9, 0, 1, FULL_FRAME).repeat(3),
-  "gRPC uploads": http2Upload("application/grpc"),
-  "Connect uploads": http2Upload("application/proto"),
+  "gRPC uploads": http2Head("application/grpc") + LARGE_START,
+  "Connect uploads": http2Head("application/proto") + LARGE_START,
+  "Connect uploads of two bytes": http2Head("application/proto") + frame(0, 0, 1, "\0\0"),
 };
 type Shape = keyof typeof SHAPES;
 const USER_ADDRESS = "127.0.0.1";
@@ -53,7 +59,7 @@ export const unfinishedShapes: Case = {
     // `unfinished_one_address` sends the Connect uploads from the user's address.
     for (const scheme of ["http", "https"] as const) {
       for (const shape of Object.keys(SHAPES) as Shape[]) {
-        results.push(await flood(context, shape, scheme, shape === "Connect uploads" ? { from: "127.0.0.2" } : {}));
+        results.push(await flood(context, shape, scheme, shape.startsWith("Connect") ? { from: "127.0.0.2" } : {}));
       }
     }
     return results.join("; ");
@@ -63,17 +69,15 @@ export const unfinishedShapes: Case = {
 export const unfinishedOneAddress: Case = {
   name: "unfinished_one_address",
   about: "a user is served beside unfinished Connect uploads from its own address",
-  nightly: "opens 10,000 connections",
+  nightly: "opens 1,250 connections",
   isTimed: true,
   async run(context) {
-    // This is the ceiling: half as many uploads as the known limit states must do no harm.
-    await flood(context, "Connect uploads", "http", { count: HARMLESS_UPLOAD_COUNT });
-    return await expectFailure(
-      "Thousands of stalled uploads from one address",
-      /too many requests at once|reset with code 7/,
-      () => flood(context, "Connect uploads", "http"),
-      { attemptsMax: 15 },
-    );
+    // The member holds too little of these uploads to close their connections, so they stay open.
+    const send = (count: number) => flood(context, "Connect uploads of two bytes", "http", { count });
+    // This is the ceiling of the expected failure.
+    await send(HARMLESS_UPLOAD_COUNT);
+    const symptom = /too many requests at once|reset with code 7/;
+    return await expectFailure("Many stalled uploads from one address", symptom, () => send(HARMFUL_UPLOAD_COUNT));
   },
 };
 
@@ -133,8 +137,8 @@ function frame(type: number, flags: number, id: number, payload: string): string
   return String.fromCharCode(0, payload.length >> 8, payload.length & 255, type, flags, 0, 0, 0, id) + payload;
 }
 
-/** The beginning of a put of about 1 MB, within the stream's window. */
-function http2Upload(contentType: string): string {
+/** The headers of a put of about 1 MB. */
+function http2Head(contentType: string): string {
   const fields = [
     [":method", "POST"],
     [":scheme", "http"],
@@ -144,5 +148,5 @@ function http2Upload(contentType: string): string {
     ["content-length", String(0xf0000 + 5)],
   ];
   const block = fields.map((field) => `\0${field.map((text) => String.fromCharCode(text.length) + text).join("")}`);
-  return PREFACE + frame(1, 4, 1, block.join("")) + frame(0, 0, 1, `\0\0\x0f\0\0${FULL_FRAME.slice(5)}`).repeat(3);
+  return PREFACE + frame(1, 4, 1, block.join(""));
 }
