@@ -43,7 +43,7 @@ func (s *state) apply(st *input) bool {
 	if st.read != nil && !s.learn(*st.read) {
 		return false
 	}
-	if st.refuted != nil && !s.isUnknown && s.entry.IsAbsent == st.refuted.IsAbsent && s.entry.Mod == st.refuted.Mod {
+	if st.refuted != nil && !s.isUnknown && s.satisfies(*st.refuted) {
 		return false
 	}
 	switch {
@@ -68,6 +68,13 @@ func (s *state) applyUnseen(st *input) bool {
 	}
 	*count++
 	return *count == st.rank && s.revision >= st.waitsFor
+}
+
+// satisfies says whether the key is known to have each field that a condition states.
+func (s *state) satisfies(condition history.Entry) bool {
+	merged, isSame := merge(s.entry, condition)
+	return isSame && merged.Value == s.entry.Value &&
+		merged.Mod == s.entry.Mod && merged.Create == s.entry.Create && merged.Version == s.entry.Version
 }
 
 func (s *state) learn(e history.Entry) (isPossible bool) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,8 +28,8 @@ type worker struct {
 	*run
 	name   string
 	client *clientv3.Client
-	// seen has the mod revision that the worker has last seen of each register, or 0 if the register was absent.
-	seen map[string]int64
+	// seen has the state that the worker expects of each register, which may be outdated.
+	seen map[string]history.Entry
 }
 
 func (r *run) registers() (keys []string) {
@@ -39,7 +40,7 @@ func (r *run) registers() (keys []string) {
 }
 
 func (r *run) work(number int) {
-	w := &worker{run: r, name: fmt.Sprintf("worker %d", number), seen: map[string]int64{}}
+	w := &worker{run: r, name: fmt.Sprintf("worker %d", number), seen: map[string]history.Entry{}}
 	if number%2 == 0 {
 		w.client = r.client()
 	} else {
@@ -54,7 +55,7 @@ func (r *run) work(number int) {
 			case die < 25:
 				return w.put(key, value)
 			case die < 50:
-				return w.swap(key, value)
+				return w.swap(key, value, random.Intn(4))
 			case die < 60:
 				return w.putBoth(key, other, value)
 			case die < 65:
@@ -75,11 +76,13 @@ func (w *worker) send(call history.Call, send func(context.Context, *history.Cal
 			return err
 		}
 		for _, read := range c.Reads {
-			w.seen[read.Key] = read.Mod
+			w.seen[read.Key] = read
 		}
 		for _, write := range c.Writes {
-			if w.seen[write.Key] = c.Revision; write.IsAbsent {
-				w.seen[write.Key] = 0
+			before := w.seen[write.Key]
+			write.Mod, write.Create, write.Version = c.Revision, cmp.Or(before.Create, c.Revision), before.Version+1
+			if w.seen[write.Key] = write; write.IsAbsent {
+				delete(w.seen, write.Key)
 			}
 		}
 		return nil
@@ -103,14 +106,30 @@ func (w *worker) putBoth(first, second, value string) error {
 	})
 }
 
-// swap puts a register if it has not changed since the worker last saw it, and otherwise reads it.
-func (w *worker) swap(key, value string) error {
-	mod := w.seen[key]
-	condition := history.Entry{Key: key, Mod: mod, IsAbsent: mod == 0, IsUnread: mod != 0}
+// comparisonOf compares one of the four fields of a key with its expected state. An absent key has no value to compare.
+func comparisonOf(key string, expected history.Entry, field int) (clientv3.Cmp, history.Entry) {
+	isAbsent := expected.Mod == 0
+	condition := history.Entry{Key: key, IsAbsent: isAbsent, IsUnread: !isAbsent}
+	switch {
+	case field == 0 && !isAbsent:
+		return clientv3.Compare(clientv3.Value(key), "=", expected.Value), history.Entry{Key: key, Value: expected.Value, IsPartial: true}
+	case field == 1:
+		condition.Version = expected.Version
+		return clientv3.Compare(clientv3.Version(key), "=", expected.Version), condition
+	case field == 2:
+		condition.Create = expected.Create
+		return clientv3.Compare(clientv3.CreateRevision(key), "=", expected.Create), condition
+	}
+	condition.Mod = expected.Mod
+	return clientv3.Compare(clientv3.ModRevision(key), "=", expected.Mod), condition
+}
+
+// swap puts a register if one of its fields is as the worker expects, and otherwise reads it.
+func (w *worker) swap(key, value string, field int) error {
+	comparison, condition := comparisonOf(key, w.seen[key], field)
 	call := history.Call{Reads: []history.Entry{condition}, Writes: []history.Entry{{Key: key, Value: value}}}
 	return w.send(call, func(ctx context.Context, c *history.Call) error {
-		response, err := w.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", mod)).
-			Then(clientv3.OpPut(key, value)).Else(clientv3.OpGet(key)).Commit()
+		response, err := w.client.Txn(ctx).If(comparison).Then(clientv3.OpPut(key, value)).Else(clientv3.OpGet(key)).Commit()
 		if err != nil {
 			return err
 		}

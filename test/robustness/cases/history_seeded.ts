@@ -35,6 +35,13 @@ const SEEDED: readonly (SeededFault & { readonly kind: string })[] = [
     kind: "a key is not linearizable",
   },
   {
+    name: "find-values-unequal",
+    file: "state/apply/txn.ts",
+    before: "compareBytes(record.value(), compare.value)",
+    after: "1",
+    kind: "a key is not linearizable",
+  },
+  {
     name: "drop-an-event",
     file: "state/watch/registry.ts",
     before: "watcher.minRevision > batch.lastMain",
