@@ -187,3 +187,27 @@ test("a name that is no user's takes as much work to refuse as a wrong password,
   for (const name of ["ann", "nobody", "", "ann "]) expect([name, ...await refused(name)]).toEqual([name, 7]);
   await server.stop();
 });
+
+test("a permission for the first key of a range permits nothing with the whole range", async () => {
+  const server = await TestMember.start(), key = utf8("a"), rangeEnd = utf8("c");
+  await enableAccess(server, { reader: ["r a"], writer: ["w a"], both: ["r a", "w A-c"] });
+  const [reader, writer, both] = [
+    await logIn(server, "reader"),
+    await logIn(server, "writer"),
+    await logIn(server, "both"),
+  ];
+  const errorsWith = async (end: { rangeEnd?: Uint8Array }) => [
+    await server.errorOf(KV.method.range, { key, ...end }, reader),
+    await server.errorOf(KV.method.txn, { compare: [{ key, ...end }] }, reader),
+    await server.errorOf(KV.method.txn, { failure: [range("a", end)] }, reader),
+    await server.errorOf(KV.method.deleteRange, { key, ...end }, writer),
+    await server.errorOf(KV.method.txn, { success: [remove("a", end)] }, writer),
+    await server.errorOf(KV.method.deleteRange, { key, ...end, prevKv: true }, both),
+    await server.errorOf(KV.method.txn, { success: [remove("a", { ...end, prevKv: true })] }, both),
+  ];
+  expect(new Set(await errorsWith({}))).toEqual(new Set([NO_ERROR]));
+  expect(new Set(await errorsWith({ rangeEnd }))).toEqual(new Set([DENIED]));
+  // Only the previous values are forbidden.
+  expect(await server.errorOf(KV.method.deleteRange, { key, rangeEnd }, both)).toBe(NO_ERROR);
+  await server.stop();
+});
