@@ -179,6 +179,13 @@ func TestLongHistoryIsInconclusiveOnlyAboutItsLinearizability(t *testing.T) {
 	}
 }
 
+func TestManyUnseenWritesAreInconclusive(t *testing.T) {
+	v := judgeScript(t, repeat(defaultLimits.unseenPerKey+1, "put a=%d ?;")+"put a=y -> 999", defaultLimits)
+	if len(v.Inconclusive) != 1 || len(v.Violations) > 0 {
+		t.Errorf("got %q, inconclusive about %q", v.Violations, v.Inconclusive)
+	}
+}
+
 func TestSearchThatTimesOutIsAViolation(t *testing.T) {
 	script := repeat(40, "until=50 put a=%d;") + "from=60 until=60 read a=y"
 	v := judgeScript(t, script, limits{stepsPerKey: defaultLimits.stepsPerKey, time: 50 * time.Millisecond})

@@ -22,7 +22,7 @@ func (x *index) checkLinearizability(limits limits, picturePath string) {
 		for _, number := range slices.Sorted(maps.Keys(spans)) {
 			model := modelFrom(state{entry: history.Entry{IsAbsent: true}, isUnknown: number > 0})
 			operations := x.operationsOf(k, spans[number], unseen)
-			if len(operations) > limits.stepsPerKey {
+			if len(operations) > limits.stepsPerKey || len(unseen) > limits.unseenPerKey {
 				x.Inconclusive = append(x.Inconclusive, fmt.Sprintf("%s with %d calls", k.name, len(operations)))
 				continue
 			}

@@ -32,11 +32,12 @@ import (
 	"keelson.test/interop/history"
 )
 
-// Porcupine keeps a set of all calls for each step, so its memory grows with the square of a key's calls.
-var defaultLimits = limits{stepsPerKey: 30_000, time: time.Minute}
+// Porcupine keeps a set of all calls for each step, so its memory grows with the square of a key's calls. Its time
+// grows with the writes in doubt that no response or watch has shown.
+var defaultLimits = limits{stepsPerKey: 30_000, unseenPerKey: 200, time: time.Minute}
 
 type limits struct {
-	stepsPerKey int
+	stepsPerKey, unseenPerKey int
 	// time is for one key. The search is short for any history that is not too long, so exceeding this is a violation.
 	time time.Duration
 }
