@@ -243,7 +243,7 @@ class WatchSession implements WatchOwner {
     else this.#call.budget.noteRefusal?.();
     let denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
     // The token of a stream that began while authentication was disabled has been ignored. etcd finds it invalid.
-    if (denied === "user_empty" && tokenOf(this.#call) !== "") denied = "invalid_auth_token";
+    if (denied === "user_empty" && !this.#caller.refusal && tokenOf(this.#call) !== "") denied = "invalid_auth_token";
     if (denied === "invalid_auth_token") this.#endForNewToken();
     const limit = hasRoom ? undefined : this.#call.budget.lastingLimit?.(cost) ?? "share";
     if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream();
