@@ -12,7 +12,7 @@
  *   --without A,B      do not draw these options of setup.ts, such as "no locks"
  *   --subject COMMAND  test another executable
  *   --shrink M         minutes for removing steps from each kind of failure (default 10)
- *   --soak M           instead, run one cluster under steady load for M minutes
+ *   --soak M           instead, run one cluster for M minutes, under steady load and a churn of users, watchers and leaders
  *   --plan             only print the plans
  *   --prepare          only build the programs that the lives need
  *

@@ -1,6 +1,7 @@
 /**
  * One self-managing cluster with everything on, under steady load. In the first eighth its wall clock runs past the
- * renewal of certificates. The intervals of the backup and the scrub are short. Nothing may keep growing after the first quarter.
+ * renewal of certificates. From then on, users and their watchers come and go, and the leader changes. The intervals of
+ * the backup and the scrub are short. Nothing may keep growing after the first quarter.
  */
 import { existsSync, readdirSync, realpathSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -24,6 +25,7 @@ export const SOAK_SETUP: Setup = setupOf(new Set(FEATURES), 3, 0.5);
 /** Certificates are renewed after 8 hours and expire after 24. */
 const CLOCK_HOURS = 36;
 const SAMPLE_COUNT = 360, HASTENED_SAMPLE_COUNT = SAMPLE_COUNT / 8;
+const VISITORS_PER_SAMPLE = 10, SAMPLES_PER_LEADER = 3;
 const FAKETIME = fromDebian("faketime");
 
 /** By how much the median of the last quarter may exceed that of the second: a factor, and an amount for noise. */
@@ -81,7 +83,8 @@ export async function soak(life: Life, minutes: number): Promise<void> {
   life.application.abandon();
   const samples: Sample[] = [];
   while (samples.length < SAMPLE_COUNT) {
-    await delay(minutes * 60_000 / SAMPLE_COUNT);
+    const isChurning = samples.length >= HASTENED_SAMPLE_COUNT;
+    await Promise.all([delay(minutes * 60_000 / SAMPLE_COUNT), isChurning && churn(life, samples.length)]);
     setClock(CLOCK_HOURS * 3600 * Math.min(1, (samples.length + 1) / HASTENED_SAMPLE_COUNT));
     samples.push(await sampleOf(life));
     if (samples.length !== HASTENED_SAMPLE_COUNT) continue;
@@ -107,6 +110,13 @@ export async function soak(life: Life, minutes: number): Promise<void> {
     console.log(`     ${text}`);
     if (hasGrown) story.violate(5, `growth of ${measure}`, text);
   }
+}
+
+async function churn({ workload }: Life, sampleNumber: number): Promise<void> {
+  await Promise.all([
+    workload.order("visit", { count: VISITORS_PER_SAMPLE }),
+    sampleNumber % SAMPLES_PER_LEADER === 0 && workload.order("moveLeader", {}),
+  ]);
 }
 
 /** Returns the highest value of each measurement among the members. */

@@ -80,6 +80,9 @@ interface Orders {
   flood: [object, string];
   /** Deletes and compacts those keys. */
   drain: [object, void];
+  /** Adds `count` users in turn. Each connects, logs in, opens 100 watchers, writes with a lease, and is deleted. */
+  visit: [{ count: number }, void];
+  moveLeader: [object, void];
   pauseWatchers: [{ tenant: number; ms: number }, void];
   /** Counts the values in the file `text` that a compaction at the revision has removed. */
   countCompacted: [{ text: string; revision: number }, number];

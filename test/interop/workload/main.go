@@ -10,7 +10,7 @@
 // the order "verify".
 //
 // Files in reading order: main, ledger, values, members (connections), tenant, retention (compaction), watchers, gateway,
-// leases, flood, orders, audit.
+// leases, flood, visitors, orders, audit.
 package main
 
 import (
@@ -57,6 +57,7 @@ type workload struct {
 	// While a disk or the memory is full, refusals are the documented behavior.
 	expectsRefusals atomic.Bool
 	latencies       latencies
+	visitorCount    atomic.Int64
 }
 
 var output sync.Mutex

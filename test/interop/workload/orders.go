@@ -84,6 +84,10 @@ func (w *workload) execute(o order) (any, error) {
 		return w.flood(ctx), nil
 	case "drain":
 		return nil, w.drain(ctx)
+	case "visit":
+		return nil, w.visit(ctx, o.Count)
+	case "moveLeader":
+		return nil, w.moveLeader(ctx)
 	case "pauseWatchers":
 		for _, each := range t.watchers {
 			each.pausedUntil.Store(time.Now().Add(time.Duration(o.Ms) * time.Millisecond).UnixNano())
