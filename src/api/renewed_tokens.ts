@@ -27,6 +27,7 @@ export class RenewedTokens {
   readonly #ofAll: Newest = new Map();
   /** A connection has entries only for the subjects of its streams that `follow` has accepted. */
   readonly #ofConnection = new WeakMap<object, Newest>();
+  readonly #connectionsWithLogin = new WeakSet<object>();
   /** The tokens that have been noted, by their verified claims. */
   readonly #decoded = new WeakMap<object, Token | undefined>();
 
@@ -43,12 +44,17 @@ export class RenewedTokens {
     if (own?.has(token.subject)) remember(own, token);
   }
 
+  /** Records that a client has logged in with a password, so that it can get a new token whenever it needs one. */
+  noteLogin({ budget }: Call): void {
+    this.#connectionsWithLogin.add(budget.connection ?? budget);
+  }
+
   /**
    * Call this when a watch stream opens. Returns undefined unless the stream is of Go's client, and has a JWT.
    *
    * Only a token on the stream's own connection shows that this process has it, and not another of the same user. But
    * nginx gives each call its own connection, so any token of the user counts while the connection has carried no other
-   * call.
+   * call. It also counts after a login on the connection: that client's newer token may have gone to other endpoints.
    */
   follow(stream: Call): Renewal | undefined {
     const token = stream.metadata.get("client-api-version") === undefined ? undefined : decode(stream);
@@ -58,7 +64,8 @@ export class RenewedTokens {
     this.#ofConnection.set(connection, own);
     remember(own, token);
     return (wallMs) => {
-      const newest = (connection.begunCount > begunCount ? own : this.#ofAll).get(token.subject);
+      const needsOwnToken = connection.begunCount > begunCount && !this.#connectionsWithLogin.has(connection);
+      const newest = (needsOwnToken ? own : this.#ofAll).get(token.subject);
       return newest !== undefined && wallMs < newest.untilMs ? newest.text : undefined;
     };
   }

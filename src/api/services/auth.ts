@@ -37,7 +37,9 @@ const addUser = replicated(Auth.method.userAdd, RaftOperation.AUTH_USER_ADD);
 const changePassword = replicated(Auth.method.userChangePassword, RaftOperation.AUTH_USER_CHANGE_PASSWORD);
 const grantPermission = replicated(Auth.method.roleGrantPermission, RaftOperation.AUTH_ROLE_GRANT_PERMISSION);
 
-export const authService = implement(Auth, ({ member: { facade } }: MemberHost) => ({ facade, headers: facade }), {
+const contextOf = ({ member: { facade }, renewedTokens }: MemberHost) => ({ facade, headers: facade, renewedTokens });
+
+export const authService = implement(Auth, contextOf, {
   authEnable: {
     access: "request",
     effect: "write",
@@ -66,12 +68,13 @@ export const authService = implement(Auth, ({ member: { facade } }: MemberHost) 
     // Go's client logs in before it resumes a stream. So a login tolerates an election for as long as an open stream
     // does, instead of being refused as soon as there is no leader.
     withoutLeader: "waits_for_election",
-    async handle({ name, password }, { facade, call, bytes }) {
+    async handle({ name, password }, { facade, renewedTokens, call, bytes }) {
       // A waiting login keeps the request and its decoded strings, which take up to two bytes per character.
       const cost = LOGIN_COST + 3 * bytes.length;
       if (!call.budget.tryReserve(cost)) throw TOO_MANY_LOGINS;
       const outcome = await facade.logins.logIn(name, password, call).finally(() => call.budget.release(cost));
       if (typeof outcome === "string") throw loginError(outcome);
+      renewedTokens.noteLogin(call);
       return responseOf(AuthenticateResponseSchema, (onResult) => onResult(resultOf(outcome, undefined)));
     },
   },

@@ -108,4 +108,17 @@ describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route
       expect(await stream.create("new")).toEqual([ENDED]);
     }
   });
+
+  // A client of the proxy has no other endpoint to which its newer token could have gone.
+  if (proxy !== undefined) return;
+
+  test("a token on another connection also counts after a login on the stream's own", async () => {
+    const stream = open(), login = Auth.authenticate.request.encode({ name: "root", password: "root" });
+    await stream.create("quiet");
+    await callUnary(stream.connection, Auth.authenticate.path, login, [], undefined);
+    stream.expire();
+    expect(await stream.create("new")).toEqual([REFUSED]);
+    await read(newConnection(), stream.renewed);
+    expect(await stream.create("new")).toEqual([ENDED]);
+  });
 });
