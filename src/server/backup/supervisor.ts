@@ -5,8 +5,9 @@
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync } from "node:fs";
+import { statSync } from "node:fs";
 import type { ArchiverMetrics } from "../../backup/mod.ts";
+import { attempt } from "../../base/errors/attempt.ts";
 import { Backoff } from "../../base/time/backoff.ts";
 import {
   BACKUP_LAST_ROUND_MS,
@@ -101,18 +102,15 @@ export class BackupSupervisor {
     const { settings, dataDirectory, walDirectory, log } = this.#parts;
     const [program, ...args] = ownCommand();
     const wal = walDirectory === "" ? [] : ["--wal-dir", walDirectory];
+    // The archiver inherits the working directory, which its user may be unable to enter by its path. If that was deleted,
+    // the archiver runs in "/", because the runtime cannot start in a deleted directory.
+    const cwd = attempt(() => statSync(".").nlink) === 0 ? "/" : undefined;
     const child = spawn(
       program,
       [...args, "backup", "run", "--for-parent", "--data-dir", dataDirectory, ...wal, ...settings.args],
       // The archiver inherits standard error, since it writes there only when it dies. The process is detached, so that
-      // Ctrl-C reaches only the member, which then stops the archiver. If the working directory was deleted, the
-      // archiver runs in "/", because the runtime cannot start in a deleted directory.
-      {
-        stdio: ["pipe", "pipe", "inherit"],
-        detached: true,
-        windowsHide: true,
-        cwd: existsSync(process.cwd()) ? process.cwd() : "/",
-      },
+      // Ctrl-C reaches only the member, which then stops the archiver.
+      { stdio: ["pipe", "pipe", "inherit"], detached: true, windowsHide: true, cwd },
     );
     this.#child = child;
     // Ignore the errors of writes to an archiver that is exiting.
