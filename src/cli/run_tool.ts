@@ -1,3 +1,4 @@
+import { attempt } from "../base/errors/attempt.ts";
 import {
   type Command,
   type CommandLog,
@@ -20,8 +21,12 @@ export async function runTool(
   };
   process.on("uncaughtException", end);
   process.on("unhandledRejection", end);
-  if (hasLossyDirectory(root, args)) {
-    print(2, "Error: the path of the working directory is not valid UTF-8: run this command in another directory\n");
+  const isDeleted = attempt(() => process.cwd()) === undefined;
+  if (isDeleted || hasLossyDirectory(root, args)) {
+    const problem = isDeleted
+      ? "the working directory was deleted"
+      : "the path of the working directory is not valid UTF-8";
+    print(2, `Error: ${problem}: run this command in another directory\n`);
     return ExitCode.ERROR;
   }
   const console = processConsole(environment, root.name, () => openCommandLog(root.name, environment));

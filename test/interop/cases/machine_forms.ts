@@ -144,8 +144,8 @@ export const deletedDirectory: Case = {
     const subject = commandOf(context, "subject");
     const script = 'mkdir gone; cd gone; rmdir ../gone; exec "$@" version';
     const { code, stderr } = await execute("sh", ["-c", script, "sh", ...subject], { directory: context.directory });
-    // The runtime ends before any code of ours runs.
-    if (code !== 0) match(stderr, /working directory was deleted.*cd into a different directory/);
+    // The runtime of a JIT build reports it in its own words.
+    if (code !== 0) match(stderr, /working directory was deleted.*(?:another|a different) directory/);
 
     const store = join(context.directory, "store"), { flags, client } = memberFlags(context);
     mkdirSync(store);
@@ -162,5 +162,28 @@ export const deletedDirectory: Case = {
       async () => /to 2\b/.test((await run("backup", "list", `--from=file://${store}`)).stdout),
       "a new archiver",
     );
+  },
+};
+
+export const forbiddenDirectory: Case = {
+  name: "forbidden_directory",
+  about: "a member makes backups although its user may not enter the working directory, as after sudo in root's home",
+  needs: [ROOT_USER, onPath("setpriv")],
+  async run(context) {
+    // Without these capabilities, root obeys a directory's mode too.
+    const script = 'chmod 0 .; exec setpriv --bounding-set=-dac_override,-dac_read_search "$@"';
+    const store = join(context.directory, "store"), { flags } = memberFlags(context);
+    mkdirSync(store);
+    const own = [`--data-dir=${context.directory}/data`, `--backup-to=file://${store}`];
+    const member = new Program(context, [
+      "sh",
+      "-ec",
+      script,
+      "sh",
+      ...commandOf(context, "subject"),
+      ...flags,
+      ...own,
+    ]);
+    await member.logs("began a new timeline");
   },
 };
