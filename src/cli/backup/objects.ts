@@ -28,9 +28,9 @@ export function openObjects(
   return keyFile === "" ? objects : new SealedObjects(objects, readKey(keyFile));
 }
 
-/** An operator may run `backup verify` as root, and the archiver must still be able to list and remove its records. */
-async function shareVerified(parent: string, folder: string): Promise<void> {
-  if (folder.endsWith("/verified")) await copyOwner(parent, folder);
+/** An operator may run `backup verify` as root, and the archiver must still be able to read and remove its records. */
+async function shareVerified(parent: string, path: string): Promise<void> {
+  if (path.endsWith("/verified") || parent.endsWith("/verified")) await copyOwner(parent, path);
 }
 
 function readKey(path: string): Uint8Array {

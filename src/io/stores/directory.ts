@@ -9,8 +9,8 @@ import { type Objects, ObjectsError, type StoredObject } from "../objects.ts";
 
 const PART_PREFIX = ".part-";
 
-/** Called when `folder` has been created in `parent`. */
-type OnFolder = (parent: string, folder: string) => Promise<void>;
+/** Called when the folder or object at `path` has been created in `parent`. */
+type OnCreated = (parent: string, path: string) => Promise<void>;
 
 export class DirectoryObjects implements Objects {
   readonly address: string;
@@ -18,11 +18,11 @@ export class DirectoryObjects implements Objects {
   readonly #root: string;
   /** An ID that is unique among all writers. A process ID would not do, because it is the same in every container. */
   readonly #writer: string;
-  readonly #onFolder: OnFolder | undefined;
+  readonly #onCreated: OnCreated | undefined;
   #partCount = 0;
 
-  constructor(disk: Disk, root: string, writer: string, onFolder?: OnFolder) {
-    this.#onFolder = onFolder;
+  constructor(disk: Disk, root: string, writer: string, onCreated?: OnCreated) {
+    this.#onCreated = onCreated;
     this.address = `file://${root}`;
     this.#disk = disk;
     this.#root = root;
@@ -40,6 +40,7 @@ export class DirectoryObjects implements Objects {
       // The rename may replace a concurrent writer's file, since not every mounted file system can refuse that. This is
       // harmless: two writers that race for one name have the same data.
       await writeAtomically(disk, path, part, data);
+      await this.#onCreated?.(directory, path);
       return true;
     });
   }
@@ -137,7 +138,7 @@ export class DirectoryObjects implements Objects {
     for (const directory of missing) {
       await this.#disk.makeDirectory(directory);
       const parent = directory.slice(0, directory.lastIndexOf("/"));
-      await this.#onFolder?.(parent, directory);
+      await this.#onCreated?.(parent, directory);
       await this.#disk.syncDirectory(parent);
     }
   }

@@ -8,7 +8,7 @@ const SERVICE_USER = 4321;
 
 export const verifyAsRoot: Case = {
   name: "verify_as_root",
-  about: "backup verify, run as root, leaves nothing in a directory that its owner cannot list or remove",
+  about: "backup verify, run as root, leaves nothing in a directory that its owner cannot read or remove",
   needs: [ROOT_USER],
   async run(context) {
     const root = join(context.directory, "backups"), url = `file://${root}`;
@@ -19,7 +19,7 @@ export const verifyAsRoot: Case = {
     const paths = () => readdirSync(root, { recursive: true, encoding: "utf8" }).map((name) => join(root, name));
     for (const path of paths()) chownSync(path, SERVICE_USER, SERVICE_USER);
     await context.keelson(["backup", "verify", "--from", url]);
-    const owners = paths().filter((path) => path.endsWith("/verified")).map((path) => statSync(path).uid);
-    expectEqual("the owner of the records' folder", `${SERVICE_USER}`, owners.join());
+    const owners = paths().filter((path) => /\/verified(?:\/[^/]+)?$/.test(path)).map((path) => statSync(path).uid);
+    expectEqual("the owners of the record and its folder", `${SERVICE_USER},${SERVICE_USER}`, owners.join());
   },
 };
