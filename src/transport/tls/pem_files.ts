@@ -62,8 +62,8 @@ export interface CaBundle {
 export function watchCaBundle(path: string, onBroken: OnBroken): WatchedFiles<CaBundle> | undefined {
   if (path === "") return undefined;
   return new WatchedFiles([path], ([file]) => {
-    const bundle = textOf(file);
-    const certificates = certificatesIn(bundle).map(readCertificate);
+    const bundle = textOf(file), certificates = attempt(() => certificatesIn(bundle).map(readCertificate));
+    if (certificates === undefined) throw new PemError(`a certificate in ${path} is damaged`);
     if (certificates.length === 0) throw new PemError(`no CA certificate in ${path}`);
     checkUsable({ ca: bundle }, path);
     return { bundle, certificates };
@@ -86,11 +86,9 @@ function checkUsable(options: SecureContextOptions, path: string): void {
 export function certificatesIn(text: string): Uint8Array[] {
   const blocks = text.split("-----END CERTIFICATE-----").slice(0, -1);
   return blocks.flatMap((block) => /-----BEGIN CERTIFICATE-----(.*)/s.exec(block)?.[1] ?? []).map((body) => {
-    try {
-      return Uint8Array.fromBase64(body.replace(/\s/g, ""));
-    } catch {
-      throw new PemError("a PEM certificate is not valid base64");
-    }
+    const der = attempt(() => Uint8Array.fromBase64(body.replace(/\s/g, "")));
+    if (der === undefined) throw new PemError("a PEM certificate is not valid base64");
+    return der;
   });
 }
 

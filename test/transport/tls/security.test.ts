@@ -187,6 +187,8 @@ describe("files that change", () => {
     expect(() => open({ keyFile: "" })).toThrow("KeyFile and CertFile must both be present");
     write("server", server);
     expect(() => open({ caFile: path("server.key") })).toThrow("no CA certificate");
+    writeFileSync(path("cut.crt"), server.certificate.split("\n").toSpliced(2, 2).join("\n"));
+    expect(() => open({ caFile: path("cut.crt") })).toThrow(`a certificate in ${path("cut.crt")} is damaged`);
     expect(() => open({ clientKeyFile: "x" })).toThrow("ClientKeyFile and ClientCertFile must both be present");
   });
 });
