@@ -37,3 +37,6 @@ export const HEALTH_COMMANDS: readonly Command[] = [{
   }],
   run: async (invocation) => (await import("./doctor.ts")).examine(invocation),
 }];
+
+/** The demo shows the screen of `status`, whose module is imported on demand. */
+export const statusModule = () => import("./status.ts");

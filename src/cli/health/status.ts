@@ -41,7 +41,7 @@ export async function showStatus(invocation: Invocation): Promise<number> {
   return isServing && !hasConflict && !refusesPuts ? ExitCode.SUCCESS : ExitCode.ERROR;
 }
 
-async function statusOf(settings: ClientSettings): Promise<Survey> {
+export async function statusOf(settings: ClientSettings): Promise<Survey> {
   return await complete(await withMetrics(await survey(settings), settings), settings);
 }
 

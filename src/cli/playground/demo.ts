@@ -14,7 +14,8 @@ import { putDemoData } from "./demo_data.ts";
 import type { LocalMember } from "../../package/local/mod.ts";
 import { firstPort, ownMembers, startAll, temporaryDirectory } from "./members.ts";
 import { type ClientSettings, openCaller, readSettings } from "../../connection/mod.ts";
-import { inPlace, screenOf, type Style, styleOf, survey } from "../overview/mod.ts";
+import { statusModule } from "../health/mod.ts";
+import { inPlace, screenOf, type Style, styleOf } from "../overview/mod.ts";
 
 const NAMES = ["a", "b", "c"];
 /** The distance between the client ports of two members. A member's peer port is its client port plus one. */
@@ -133,7 +134,8 @@ class Demo {
 
   async #screen(): Promise<string> {
     try {
-      return screenOf(await survey({ ...this.#settings, dialTimeoutMs: 0 }), this.#style);
+      const { statusOf } = await statusModule();
+      return screenOf(await statusOf({ ...this.#settings, dialTimeoutMs: 0 }), this.#style);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       return `${this.#style.bad("No member responds.")}\n`;

@@ -23,7 +23,7 @@ export async function usePlaygrounds(context: Context, program: string): Promise
   strictEqual(await member.interrupt(), 130);
   await member.shows(/shutting down/);
 
-  for (const [name, ready] of [["dev", /Serving at/], ["demo", /succeeding/]] as const) {
+  for (const [name, ready] of [["dev", /Serving at/], ["demo", /tolerates 1 failure\.[^]*succeeding/]] as const) {
     const port = context.takePort(), playground = new Foreground(context, [program, name, `--port=${port}`]);
     await playground.shows(ready);
     await expectConsole(`http://127.0.0.1:${port}`);
