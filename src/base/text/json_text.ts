@@ -1,12 +1,10 @@
 /** Parses JSON that may be malformed, and formats JSON for display. */
 
+import { attempt } from "../errors/attempt.ts";
+
 /** Parses JSON, and returns undefined instead of throwing if the text is invalid. */
 export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return attempt(() => JSON.parse(text));
 }
 
 /** Parses a JSON object or array. Returns undefined for any other text. */

@@ -2,6 +2,7 @@
  * Writes the line of one call. Its fields are documented under "Audit log" in docs/access-control.md.
  * Recording adds about a fifth to a write's CPU time, and almost nothing to a read's.
  */
+import { attempt } from "../../../base/errors/attempt.ts";
 import type { AuditLog, SampledKind } from "../../../io/audit.ts";
 import type { Clock } from "../../../io/clock.ts";
 import { type Call, Code, type RpcError, statusOf } from "../../../transport/rpc/call/mod.ts";
@@ -148,18 +149,10 @@ function usernameOf(caller: Caller): string {
  * refusal either way.
  */
 function isChange({ effect }: DeclaredMethod, request: Uint8Array): boolean {
-  try {
-    return (typeof effect === "function" ? effect(request) : effect) === "write";
-  } catch {
-    return true;
-  }
+  return attempt(() => (typeof effect === "function" ? effect(request) : effect) === "write") ?? true;
 }
 
 /** Returns the audit fields of a request, or an empty string if it is malformed. */
 function describe({ audit }: DeclaredMethod, request: Uint8Array): string {
-  try {
-    return audit === undefined ? "" : subjectText(audit(request));
-  } catch {
-    return "";
-  }
+  return audit === undefined ? "" : attempt(() => subjectText(audit(request))) ?? "";
 }
