@@ -7,6 +7,7 @@ import { existsSync, readdirSync, realpathSync, renameSync, statSync, writeFileS
 import { dirname, join } from "node:path";
 import { SHORT_RETENTION_GRACE_MS } from "../../src/base/thresholds.ts";
 import { delay } from "../harness/until.ts";
+import { megabytes } from "../robustness/context.ts";
 import { fromDebian, SetupFailure } from "../runner/mod.ts";
 import { found } from "./founding.ts";
 import { heal } from "./invariants/healing.ts";
@@ -105,6 +106,8 @@ export async function soak(life: Life, minutes: number): Promise<void> {
   for (const { label, exits } of site.members) {
     if (exits.length > 0) story.violate(3, "a member exits under steady load", label);
   }
+  const eighths = Array.from({ length: 8 }, (_, i) => samples.slice(i * SAMPLE_COUNT / 8, (i + 1) * SAMPLE_COUNT / 8));
+  console.log(`     memory in each eighth: ${eighths.map((part) => megabytes(medianOf(part, "memory"))).join(", ")}`);
   for (const { measure, early, late, hasGrown } of trendsOf(samples)) {
     const text = `${measure}: ${early} in the second quarter, ${late} in the last`;
     console.log(`     ${text}`);
@@ -151,8 +154,12 @@ export function trendsOf(
   const quarter = Math.floor(samples.length / 4);
   return Object.entries(TOLERANCES).map(([measure, [factor, noise]]) => {
     const [early, late] = [samples.slice(quarter, 2 * quarter), samples.slice(-quarter)].map((part) =>
-      part.map((sample) => sample[measure as keyof Sample]).sort((a, b) => a - b)[quarter >> 1]!
+      medianOf(part, measure as keyof Sample)
     ) as [number, number];
     return { measure, early, late, hasGrown: late > early * factor + noise };
   });
+}
+
+function medianOf(samples: readonly Sample[], measure: keyof Sample): number {
+  return samples.map((sample) => sample[measure]).sort((a, b) => a - b)[samples.length >> 1]!;
 }
