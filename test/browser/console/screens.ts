@@ -129,7 +129,10 @@ export const SCREENS: readonly ScreenCase[] = [
       check(await etcd.get("app/new") !== undefined, "the new key is not there");
 
       // Through the tree: to its last row, into that folder, and back to it.
-      await press(page, "g", "o", "g", "k");
+      await press(page, "g", "o");
+      // The tree forgets its open folders only after another screen has replaced it.
+      await page.getByRole("heading", { level: 1, name: "Overview" }).waitFor();
+      await press(page, "g", "k");
       const tree = page.getByRole("tree");
       await tree.getByRole("treeitem").first().waitFor();
       await tree.focus();
