@@ -1,4 +1,4 @@
-/** The TLS files of a client, which are reloaded when they change, exactly as a member's are. */
+/** The TLS files of a client, which are reloaded when they change, as a member's are. */
 
 import type { Logger } from "../../io/log.ts";
 import { warningOfBroken, watchCaBundle, watchKeyPair } from "./pem_files.ts";
@@ -20,7 +20,8 @@ export function watchClientFiles(
   defaultCa?: string,
 ): ClientFiles {
   const pair = watchKeyPair(paths.certificateFile, paths.keyFile, warningOfBroken(log));
-  const cas = watchCaBundle(paths.caFile, warningOfBroken(log));
+  // Like etcdctl, a client still trusts the other CAs of a bundle in which one is cut short.
+  const cas = watchCaBundle(paths.caFile, warningOfBroken(log), true);
   return {
     get ca() {
       return cas?.current.bundle ?? defaultCa;

@@ -58,16 +58,24 @@ export interface CaBundle {
   readonly certificates: readonly Certificate[];
 }
 
-/** Returns undefined if the path is empty. Throws if the file cannot be used. */
-export function watchCaBundle(path: string, onBroken: OnBroken): WatchedFiles<CaBundle> | undefined {
+/**
+ * Returns undefined if the path is empty. Throws if the file cannot be used. A damaged certificate is skipped if
+ * `isLenient` is set, and otherwise makes the whole file unusable.
+ */
+export function watchCaBundle(path: string, onBroken: OnBroken, isLenient = false): WatchedFiles<CaBundle> | undefined {
   if (path === "") return undefined;
   return new WatchedFiles([path], ([file]) => {
-    const bundle = textOf(file), certificates = attempt(() => certificatesIn(bundle).map(readCertificate));
+    const bundle = isLenient ? intactCertificates(textOf(file)) : textOf(file);
+    const certificates = attempt(() => certificatesIn(bundle).map(readCertificate));
     if (certificates === undefined) throw new PemError(`a certificate in ${path} is damaged`);
     if (certificates.length === 0) throw new PemError(`no CA certificate in ${path}`);
     checkUsable({ ca: bundle }, path);
     return { bundle, certificates };
   }, onBroken);
+}
+
+function intactCertificates(text: string): string {
+  return text.split(/(?=-----BEGIN )/).filter((block) => attempt(() => commonNamesIn(block))?.length === 1).join("\n");
 }
 
 /**

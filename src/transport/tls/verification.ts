@@ -12,6 +12,7 @@
  * SHA-1 signatures are refused.
  */
 
+import { attempt } from "../../base/errors/attempt.ts";
 import { latin1 } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { type ChainRequest, TlsError } from "../../io/net.ts";
@@ -50,14 +51,7 @@ export class TrustAnchors {
 
   /** `bundle` is PEM. Certificates that cannot be parsed are skipped, as system bundles may hold some. */
   constructor(bundle: string) {
-    const anchors = certificatesIn(bundle).flatMap((der) => {
-      try {
-        return [new ChainCertificate(der)];
-      } catch (error) {
-        if (error instanceof DerError) return [];
-        throw error;
-      }
-    });
+    const anchors = certificatesIn(bundle).flatMap((der) => attempt(() => new ChainCertificate(der)) ?? []);
     this.#bySubject = Map.groupBy(anchors, ({ subject }) => subject);
   }
 

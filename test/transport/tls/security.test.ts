@@ -11,6 +11,7 @@ import {
   Security,
   type SecurityOptions,
   warnOfUnsupportedSuites,
+  watchClientFiles,
 } from "../../../src/transport/tls/mod.ts";
 import { Authority, derOf, type Identity } from "../../harness/certificates.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
@@ -190,6 +191,23 @@ describe("files that change", () => {
     writeFileSync(path("cut.crt"), server.certificate.split("\n").toSpliced(2, 2).join("\n"));
     expect(() => open({ caFile: path("cut.crt") })).toThrow(`a certificate in ${path("cut.crt")} is damaged`);
     expect(() => open({ clientKeyFile: "x" })).toThrow("ClientKeyFile and ClientCertFile must both be present");
+  });
+
+  test("a client trusts the intact CAs of a bundle, and refuses a bundle without any", () => {
+    const filesOf = (bundle: string) => {
+      writeFileSync(path("bundle"), bundle);
+      return watchClientFiles({ certificateFile: "", keyFile: "", caFile: path("bundle") }, log);
+    };
+    // These lengths give every remainder of base64's groups of four.
+    const cuts = [200, 201, 202, 203].map((length) => `${alice.certificate.slice(0, length)}\n`);
+    for (const damaged of [cuts[0], ...cuts.map((cut) => `${cut}-----END CERTIFICATE-----\n`)]) {
+      for (const bundle of [`${damaged}${authority.certificate}`, `${authority.certificate}\n${damaged}`]) {
+        const files = filesOf(bundle);
+        expect(files.ca?.trim()).toBe(authority.certificate.trim());
+        files.verify([derOf(server)], "localhost");
+      }
+      expect(() => filesOf(damaged)).toThrow(`no CA certificate in ${path("bundle")}`);
+    }
   });
 });
 
