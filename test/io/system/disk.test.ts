@@ -110,3 +110,9 @@ testWith([LINUX], "space is counted in fragments, not in the preferred size of a
   expect(spaceOf({ ...virtiofs, frsize: 0, bsize: 512 })).toEqual({ freeSize: 5120, totalSize: 512_000 });
   expect(spaceOf({ ...virtiofs, blocks: 0 })).toEqual({ freeSize: Infinity, totalSize: 0 });
 });
+
+testWith([LINUX], "the blocks that ext4 reserves for root are not free for another user", () => {
+  const ext4 = { ...statfsSync(root), type: 0xef53, blocks: 1e6, bavail: 10, bfree: 50_010, frsize: 4096 };
+  expect(spaceOf(ext4, 1000).freeSize).toBe(40_960);
+  expect(spaceOf(ext4, 0)).toEqual(spaceOf(ext4));
+});
