@@ -1,8 +1,8 @@
 /**
  * The first thing that the executable runs, before anything else of it is loaded: JavaScriptCore reads its options from
  * the environment only, and only when a process starts. So a server starts itself again, once, with the options below:
- * same process id, arguments and files, about 10 ms later. On systems that count reserved memory as used, every command
- * restarts, with `SMALL_RESERVATIONS`.
+ * same process id, arguments and standard streams, about 10 ms later. On systems that count reserved memory as used,
+ * every command restarts, with `SMALL_RESERVATIONS`.
  */
 
 import { readFileSync } from "node:fs";
