@@ -51,7 +51,7 @@ export class TrustAnchors {
 
   /** `bundle` is PEM. Certificates that cannot be parsed are skipped, as system bundles may hold some. */
   constructor(bundle: string) {
-    const anchors = certificatesIn(bundle).flatMap((der) => attempt(() => new ChainCertificate(der)) ?? []);
+    const anchors = certificatesIn(bundle).flatMap((der) => attempt(() => new ChainCertificate(der), DerError) ?? []);
     this.#bySubject = Map.groupBy(anchors, ({ subject }) => subject);
   }
 
