@@ -3,6 +3,7 @@
  * real members run with a seeded fault, and the judge must name the violation that the fault causes.
  */
 import { join } from "node:path";
+import { until } from "../../harness/until.ts";
 import { Traffic } from "../../interop/cluster/traffic.ts";
 import { goProgram } from "../../interop/tools.ts";
 import { buildSeeded, type SeededFault } from "../../runner/mod.ts";
@@ -57,6 +58,8 @@ const SEEDED: readonly (SeededFault & { readonly kind: string })[] = [
   },
 ];
 const PARTITIONS = FAULTS.filter(({ name }) => ["the leader is cut off", "a follower is cut off"].includes(name));
+/** The load compacts all but the last 200 revisions. A slow machine writes fewer than that during the partitions. */
+const REVISION_MIN = 1000;
 
 export const historySeeded: Case = {
   name: "history_seeded",
@@ -81,6 +84,11 @@ async function violationsWith(context: Context, name: string, command: readonly 
   await cluster.start();
   const traffic = await Traffic.start(context, cluster, ["--profile=faults"]);
   await new Scene(cluster, network, traffic, context.random).play(PARTITIONS);
+  await until(
+    async () => Number((await cluster.status(cluster.members[0]!)).header.revision) >= REVISION_MIN,
+    `revision ${REVISION_MIN}`,
+    { pollMs: 500 },
+  );
   const { violations } = await traffic.finish();
   await cluster.stop();
   return new Set(violations.map(({ kind }) => kind));
