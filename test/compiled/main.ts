@@ -4,8 +4,8 @@
  *
  * `bun test --aot` also passes if it has interpreted a module, or compiled a file without its types. This run then fails.
  *
- * The run also fails if the compiler warns, if a test is skipped, or if a file runs none. It leaves out one file, which
- * tests its subject in a child process. It takes about 50 s of CPU time, and the sweeps about 95 s.
+ * The run also fails if the compiler warns, if a test is skipped, or if a file runs none. It leaves out the files that
+ * test their subject in a child process. It takes about 50 s of CPU time, and the sweeps about 95 s.
  */
 import { spawnSync } from "node:child_process";
 import { globSync, mkdirSync, readFileSync, rmSync } from "node:fs";
@@ -15,7 +15,7 @@ import { CACHE_ROOT, PROJECT_DIRECTORY } from "../runner/cache.ts";
 
 const FOLDERS = ["base", "cluster", "member", "replication", "state", "storage", "transport"];
 /** These test their subject in a child process, which would run it from source. */
-const LEFT_OUT = ["test/transport/tls/system_authorities.test.ts"];
+const LEFT_OUT = ["test/replication/group.sweep.test.ts", "test/transport/tls/system_authorities.test.ts"];
 
 const { sweeps } = readOptions({ sweeps: { type: "boolean", default: false } });
 process.chdir(PROJECT_DIRECTORY);
