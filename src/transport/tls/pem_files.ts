@@ -74,8 +74,10 @@ export function watchCaBundle(path: string, onBroken: OnBroken, isLenient = fals
   }, onBroken);
 }
 
+/** Encodes the undamaged certificates of a PEM text again, since the runtime refuses some layouts, such as indents. */
 function intactCertificates(text: string): string {
-  return text.split(/(?=-----BEGIN )/).filter((block) => attempt(() => commonNamesIn(block))?.length === 1).join("\n");
+  const blocks = text.split(/(?=-----BEGIN )/).filter((block) => attempt(() => commonNamesIn(block))?.length === 1);
+  return blocks.flatMap(certificatesIn).map((der) => attempt(() => new X509Certificate(der).toString()) ?? "").join("");
 }
 
 /**

@@ -208,6 +208,12 @@ describe("files that change", () => {
       }
       expect(() => filesOf(damaged)).toThrow(`no CA certificate in ${path("bundle")}`);
     }
+    const { certificate } = authority;
+    for (
+      const layout of [certificate.replace(/^/gm, "  "), certificate.replaceAll("\n", " "), `\ufeff${certificate}`]
+    ) {
+      expect(filesOf(layout).ca?.trim()).toBe(certificate.trim());
+    }
   });
 });
 
