@@ -1,7 +1,7 @@
 /** Checks whether this machine's disk, open-file limit and ports are suitable for a member. */
 
 import { randomBytes } from "node:crypto";
-import { closeSync, existsSync, fdatasyncSync, openSync, rmSync, statfsSync, statSync, writeSync } from "node:fs";
+import { closeSync, existsSync, fdatasyncSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { type Condition, condition, conditionOf } from "../../base/conditions/condition.ts";
@@ -55,8 +55,8 @@ export function diskConditions(directory: string): Condition[] {
 
 function volumeConditions(directory: string): Condition[] {
   try {
-    const stats = statfsSync(directory), { type } = stats;
-    const { freeSize, totalSize } = spaceOf(stats, statSync(directory).uid);
+    // The member may run as another user than this command, so the blocks that are reserved for root do not count.
+    const stats = statfsSync(directory), { type } = stats, { freeSize, totalSize } = spaceOf(stats, false);
     return [
       type === TMPFS && conditionOf("VOLUME_VOLATILE"),
       type in REMOTE_FILE_SYSTEMS && condition("VOLUME_REMOTE", { fileSystem: REMOTE_FILE_SYSTEMS[type] }),

@@ -82,7 +82,7 @@ export function rewriteConditions(directory: string): Condition[] {
   try {
     // A rewrite does not exceed the size of the file.
     const neededBytes = statSync(join(directory, "member/snap/db")).size;
-    const freeBytes = spaceOf(statfsSync(directory), statSync(directory).uid).freeSize;
+    const freeBytes = spaceOf(statfsSync(directory), false).freeSize;
     const code = neededBytes <= freeBytes ? "REWRITE_FITS" : "REWRITE_TOO_LARGE";
     return freeBytes === Infinity ? [] : [condition(code, { neededBytes, freeBytes })];
   } catch {

@@ -55,11 +55,10 @@ const EXT_OWN_BLOCKS_MAX = 4096;
 /**
  * Converts the result of statfs. Blocks are counted in units of `frsize`, where the system has that. `bsize` is only the
  * preferred size of a write, and 256 times as large on virtiofs. Some network file systems report no size at all.
- * The space is that of the user `writerId`, by default the user of this process.
+ * The space is what this process can write if `isOwn` is set, and otherwise what every user can.
  */
-export function spaceOf({ type, bavail, bfree, blocks, bsize, frsize }: fs.StatsFs, writerId?: number): DiskSpace {
-  const hasReserve = type === EXT_TYPE && (writerId ?? 0) === 0 && isHostRoot();
-  const freeBlocks = hasReserve ? Math.max(bavail, bfree - EXT_OWN_BLOCKS_MAX) : bavail;
+export function spaceOf({ type, bavail, bfree, blocks, bsize, frsize }: fs.StatsFs, isOwn = true): DiskSpace {
+  const freeBlocks = isOwn && type === EXT_TYPE && isHostRoot() ? Math.max(bavail, bfree - EXT_OWN_BLOCKS_MAX) : bavail;
   return blocks === 0 ? NO_SIZE : { freeSize: freeBlocks * (frsize || bsize), totalSize: blocks * (frsize || bsize) };
 }
 

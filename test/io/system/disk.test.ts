@@ -113,6 +113,5 @@ testWith([LINUX], "space is counted in fragments, not in the preferred size of a
 
 testWith([LINUX], "the blocks that ext4 reserves for root are not free for another user", () => {
   const ext4 = { ...statfsSync(root), type: 0xef53, blocks: 1e6, bavail: 10, bfree: 50_010, frsize: 4096 };
-  expect(spaceOf(ext4, 1000).freeSize).toBe(40_960);
-  expect(spaceOf(ext4, 0)).toEqual(spaceOf(ext4));
+  expect(spaceOf(ext4, false).freeSize).toBe(40_960);
 });
