@@ -1,5 +1,6 @@
 import type { DescMessage } from "@bufbuild/protobuf";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { attempt } from "../../base/errors/attempt.ts";
 import { WIRE_BYTES, WireError, WireReader, wireTag } from "../../base/varint.ts";
 import { KV, PutRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import { pathOf } from "../../transport/rpc/call/mod.ts";
@@ -55,12 +56,7 @@ export interface NamedKeys {
 /** Returns the first key or range in the head of a request, or undefined if the head is too short to contain it. */
 export function keysIn(path: string, head: Uint8Array): NamedKeys | undefined {
   const schema = SCHEMAS.get(path);
-  try {
-    return schema && keysOf(new WireReader(head, 0, head[REQUEST_HEAD_SIZE]), schema);
-  } catch (error) {
-    if (error instanceof WireError) return undefined;
-    throw error;
-  }
+  return schema && attempt(() => keysOf(new WireReader(head, 0, head[REQUEST_HEAD_SIZE]), schema), WireError);
 }
 
 function keysOf(reader: WireReader, schema: DescMessage): NamedKeys | undefined {

@@ -1,8 +1,6 @@
+import { attempt } from "../errors/attempt.ts";
+
 /** Percent-decodes a text. An invalid encoding is returned unchanged. */
 export function percentDecoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
+  return attempt(() => decodeURIComponent(text)) ?? text;
 }

@@ -14,6 +14,7 @@
 
 import { isMap, isScalar, type Node, stringify } from "yaml";
 import { latin1, startsWith, utf8 } from "../../base/bytes.ts";
+import { attempt } from "../../base/errors/attempt.ts";
 import { strictText } from "../../base/text/strict_utf8.ts";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { leaseIdOf } from "../../base/text/scalars.ts";
@@ -69,12 +70,8 @@ export async function writeText(
  */
 export function prefixInHead(format: TextFormat, head: string): Uint8Array | undefined {
   const [entries = ""] = (format === "JSON" ? /^[^]*(?=,\n {4}")/ : /^[^]*\n(?= {2}[^\s:])/).exec(head) ?? [];
-  try {
-    return parseText(new TextReader("", format, format === "JSON" ? `${entries}}}` : entries)).prefix;
-  } catch (error) {
-    if (error instanceof CommandError) return undefined;
-    throw error;
-  }
+  const text = format === "JSON" ? `${entries}}}` : entries;
+  return attempt(() => parseText(new TextReader("", format, text)).prefix, CommandError);
 }
 
 function valueOf({ value, lease }: Stored): string | Record<string, string> {

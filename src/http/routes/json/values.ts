@@ -4,6 +4,7 @@
  */
 
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { attempt } from "../../../base/errors/attempt.ts";
 import { goEscaped } from "../../../base/text/go_syntax.ts";
 
 /** Deeper nesting counts as malformed, so that reading a request cannot exhaust the stack. Go allows 10,000 levels. */
@@ -113,13 +114,8 @@ export class JsonValues {
 
   /** Whether a following space would complete the pending input, as it does for a number, string or literal. */
   #endsWithSpace(): boolean {
-    try {
-      return this.#isValueBefore(0x20);
-    } catch (error) {
-      // Ignore a syntax error that the added space causes in a literal or number: the input simply ended too early.
-      if (error instanceof JsonSyntaxError) return false;
-      throw error;
-    }
+    // Ignore a syntax error that the added space causes in a literal or number: the input simply ended too early.
+    return attempt(() => this.#isValueBefore(0x20), JsonSyntaxError) ?? false;
   }
 
   /** Whether the last byte closed an object or array. Other values are complete only once another byte follows. */
