@@ -78,6 +78,12 @@ async function leadWithoutEpochs(): Promise<void> {
   [leader, third] = [third, leader];
 }
 
+/** Commits an entry so large that a Raft message holds only one of its size. */
+async function addLargeRole(root: ClusterClient, name: string) {
+  await root.call(Auth.method.roleAdd, { name });
+  await root.call(Auth.method.roleGrantPermission, { name, perm: { key: utf8(name.repeat(QUOTA)) } });
+}
+
 describe("while the leader stays in office", () => {
   beforeEach(() => cluster.clock.advance(200));
 
@@ -192,8 +198,7 @@ describe("while the leader stays in office", () => {
     cluster.network.endpoints.get(follower.running.id)!.handler.reportUnreachable(leader.running.id);
     await cluster.clock.advance(10);
     const call = write("a"), root = new ClusterClient(cluster, leader);
-    await root.call(Auth.method.roleAdd, { name: "r".repeat(QUOTA) });
-    await root.call(Auth.method.roleAdd, { name: "s".repeat(QUOTA) });
+    for (const name of ["r", "s"]) await addLargeRole(root, name);
     await root.call(Namespaces.method.create, { name: utf8("acme"), prefix: utf8("a"), limits: { readOnly: true } });
     cluster.network.filter = (message) => message.type !== APPEND || !cluster.clock.after(50, () => deliver([message]));
     cluster.network.heal();
@@ -589,7 +594,7 @@ describe("after a change of users or roles", () => {
     const successor = await cluster.untilLeader((machine) => machine !== leader);
     root = Object.assign(new ClusterClient(cluster, successor), { token: root.token });
     // The former leader gets the first entry of the new term well before the revocation.
-    for (let i = 0; i < 3; i++) await root.call(Auth.method.roleAdd, { name: `${i}`.repeat(QUOTA) });
+    for (let i = 0; i < 3; i++) await addLargeRole(root, `${i}`);
     await revoke();
     let dueMs = 0;
     cluster.network.filter = (message) => {
@@ -599,6 +604,8 @@ describe("after a change of users or roles", () => {
     };
     cluster.network.heal();
     expect(await results(...calls)).not.toContain("done");
+    cluster.network.filter = () => true;
+    await cluster.until(() => cluster.clock.nowMs > dueMs);
     await untilEqual(cluster);
     const { store, auth } = successor.running.keyspace;
     expect([store.compactRevision > 0, auth.roleNames().includes("own")]).toEqual([false, false]);

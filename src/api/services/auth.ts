@@ -15,7 +15,7 @@ import { Permission_Type } from "../../gen/authpb/auth_pb.ts";
 import { Auth, AuthenticateResponseSchema, type AuthStatusResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { Auth as KeelsonAuth } from "../../gen/keelson/v1/auth_pb.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
-import { isNameless, type LoginError } from "../../member/mod.ts";
+import { isNameless, type LoginError, NAME_SIZE_MAX } from "../../member/mod.ts";
 import { Code, ownError, type RpcError, tryLater } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { AuditSubject } from "../declaration.ts";
@@ -34,6 +34,7 @@ const NOT_REDUCED = ownError("PERMISSION_NOT_REDUCED");
 const proposeStatus = replicated(Auth.method.authStatus, RaftOperation.AUTH_STATUS);
 const getUser = replicated(Auth.method.userGet, RaftOperation.AUTH_USER_GET);
 const addUser = replicated(Auth.method.userAdd, RaftOperation.AUTH_USER_ADD);
+const addRole = replicated(Auth.method.roleAdd, RaftOperation.AUTH_ROLE_ADD);
 const changePassword = replicated(Auth.method.userChangePassword, RaftOperation.AUTH_USER_CHANGE_PASSWORD);
 const grantPermission = replicated(Auth.method.roleGrantPermission, RaftOperation.AUTH_ROLE_GRANT_PERMISSION);
 
@@ -84,7 +85,7 @@ export const authService = implement(Auth, contextOf, {
     audit: aboutUser,
     async handle(request, context) {
       const hashedPassword = request.options?.noPassword ? "" : await hashPassword(request, context);
-      return addUser({ ...request, password: "", hashedPassword }, context);
+      return addUser({ ...storable(request), password: "", hashedPassword }, context);
     },
   },
   userGet: {
@@ -134,7 +135,7 @@ export const authService = implement(Auth, contextOf, {
     access: "request",
     effect: "write",
     audit: ({ name }) => ({ about: { role: name } }),
-    handle: replicated(Auth.method.roleAdd, RaftOperation.AUTH_ROLE_ADD),
+    handle: (request, context) => addRole(storable(request), context),
   },
   roleGet: {
     access: "request",
@@ -215,6 +216,12 @@ function replicated<In extends DescMessage, Out extends DescMessage>(
   operation: number,
 ): (request: MessageShape<In>, context: WriteContext) => PendingResponse<MessageInitShape<Out>> {
   return (request, context) => replicate(context, operation, toBinary(input, request), output);
+}
+
+/** Refuses a name that no checkpoint could store. Members apply every entry, so this must precede the proposal. */
+function storable<Request extends { readonly name: string }>(request: Request): Request {
+  if (utf8(request.name).length > NAME_SIZE_MAX) throw ownError("NAME_TOO_LONG", { detail: `${NAME_SIZE_MAX}` });
+  return request;
 }
 
 async function readStatus({ facade, call }: WriteContext): Promise<MessageInitShape<typeof AuthStatusResponseSchema>> {

@@ -363,6 +363,12 @@ export const REASONS = {
     text: "keelson: the credentials of this watch are out of date; authenticate and watch again",
     cause: "The token of a watch has expired, or users or roles were changed.",
   },
+  NAME_TOO_LONG: {
+    status: "INVALID_ARGUMENT",
+    applied: "no",
+    text: "keelson: the name of a user or role may have at most # bytes",
+    cause: "The database file cannot store a longer name. etcd crashes on it.",
+  },
   PERMISSION_NOT_REDUCED: {
     status: "FAILED_PRECONDITION",
     applied: "no",

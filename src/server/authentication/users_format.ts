@@ -4,7 +4,7 @@ import * as v from "valibot";
 import { type Document, isNode, isScalar, LineCounter, parseAllDocuments, visit } from "yaml";
 import { compareBytes, EMPTY_BYTES, prefixEnd, utf8 } from "../../base/bytes.ts";
 import { Type as PermissionType } from "../../gen/fields/authpb.ts";
-import type { DeclaredPermission, DeclaredRole } from "../../member/mod.ts";
+import { type DeclaredPermission, type DeclaredRole, NAME_SIZE_MAX } from "../../member/mod.ts";
 
 export interface UserEntry {
   readonly name: string;
@@ -23,6 +23,7 @@ const ZERO = Uint8Array.of(0);
 
 const Text = v.pipe(v.unknown(), v.string("must be a string"));
 const Name = v.pipe(Text, v.nonEmpty("must not be empty"));
+const StoredName = v.pipe(Name, v.maxBytes(NAME_SIZE_MAX, `must not have more than ${NAME_SIZE_MAX} bytes`));
 
 function mapping<Entries extends v.ObjectEntries>(entries: Entries) {
   const fields = Object.keys(entries).join(", ");
@@ -70,11 +71,11 @@ const PermissionSchema = v.pipe(
 );
 
 const RoleSchema = mapping({
-  name: v.pipe(Name, v.notValue("root", "the role root is built in")),
+  name: v.pipe(StoredName, v.notValue("root", "the role root is built in")),
   permissions: list(PermissionSchema, ({ key, rangeEnd }) => `${key} ${rangeEnd}`),
 });
 
-const UserSchema = mapping({ name: Name, "password-file": v.optional(Name), roles: list(Name, (name) => name) });
+const UserSchema = mapping({ name: StoredName, "password-file": v.optional(Name), roles: list(Name, (name) => name) });
 
 const FileSchema = mapping({
   roles: list(RoleSchema, (role) => role.name),

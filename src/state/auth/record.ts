@@ -23,6 +23,9 @@ import {
 } from "../../gen/fields/authpb.ts";
 import type { Permission } from "./permission.ts";
 
+/** The name of a user or role is a key of the database file, and bbolt's keys have at most this many bytes. */
+export const NAME_SIZE_MAX = 32768;
+
 true satisfies Handles<typeof UserField, "name" | "password" | "roles" | "options">;
 true satisfies Handles<typeof UserAddOptionsField, "noPassword">;
 true satisfies Handles<typeof RoleField, "name" | "keyPermission">;

@@ -55,6 +55,12 @@ test("any number of users may share an anchor", () => {
   expect(parseUsers(`users:\n  - { name: first, roles: &common [app] }\n${others}`).users[300].roles).toEqual(["app"]);
 });
 
+test.each(["users", "roles"])("%s may have names of up to 32,768 bytes", (list) => {
+  const name = "é".repeat(16_384);
+  expect(parseUsers(`${list}: [{ name: ${name} }]`)[list][0].name).toBe(name);
+  expect(() => parseUsers(`${list}: [{ name: ${name}x }]`)).toThrow("must not have more than 32768 bytes");
+});
+
 test.each(['key: ""', "prefix:", 'key: a, range-end: ""', "key: a, range-end:"])("{%s} is refused", (fields) => {
   expect(() => parseUsers(withPermissions(`{access: read, ${fields} }`))).toThrow(/must not be empty|must be a string/);
 });
