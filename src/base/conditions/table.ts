@@ -385,7 +385,7 @@ export const AUTOPILOT_ROWS = {
   ),
   JOINING_NAME_TAKEN: waits(`${JOINING}, whose member at {otherUrl} is also named {name}: choose another --name`),
   LEADER_AWAITED: waits("waiting for a leader"),
-  NOT_READY: waits("not ready: catching up, in quarantine, full, or its disk stalls"),
+  NOT_READY: waits("not ready: catching up, in quarantine, exhausted, or its disk stalls"),
   QUORUM_UNREADY: waits("changing nothing: too few voters report that they are ready; waiting for {members}"),
   QUORUM_AWAY: waits(
     `${NO_QUORUM}; waiting for {members}[. Shrink to {size} in stages: start them again, wait until the cluster has removed them, and only then stop them][. If their data is lost, ${RECOVERY}]`,
@@ -591,7 +591,7 @@ export const DOCTOR_ROWS = {
   VOLUME_UNCHECKED: ["warning", "was not checked for free space: {error}", "monitor its free space by other means"],
   VOLUME_VOLATILE: ["warning", "is on tmpfs: its data is lost on reboot", "choose another with --data-dir"],
   VOLUME_REMOTE: ["warning", "is on {fileSystem}: members need a local disk", "choose another with --data-dir"],
-  VOLUME_LOW: ["warning", "has only {freeBytes} free", "free up space: a member exits when its disk is full"],
+  VOLUME_LOW: ["warning", "has only {freeBytes} free", "free up space: a member cannot store puts on a full disk"],
   REWRITE_FITS: ["fine", REWRITE_NEED],
   REWRITE_TOO_LARGE: ["warning", REWRITE_NEED, "free up space, or enlarge the volume"],
   TAKEOVER_FITS: ["fine", TAKEOVER_NEED],
