@@ -86,11 +86,12 @@ describe("whoever shows nothing", () => {
 });
 
 test("a user or role is refused if the database file cannot store its name", async () => {
-  const root = await logIn(server, "root"), name = "é".repeat(16_384), options = { noPassword: true };
-  for (const method of [Auth.method.userAdd, Auth.method.roleAdd]) {
-    expect(await server.errorOf(method, { name: `${name}x`, options }, root))
-      .toBe("3 keelson: the name of a user or role may have at most 32768 bytes");
-    expect(await server.errorOf(method, { name, options }, root)).toBe(NO_ERROR);
+  const root = await logIn(server, "root"), name = "é".repeat(16_384);
+  const addUser = (name: string) => server.errorOf(Auth.method.userAdd, { name, options: { noPassword: true } }, root);
+  const addRole = (name: string) => server.errorOf(Auth.method.roleAdd, { name }, root);
+  for (const add of [addUser, addRole]) {
+    expect(await add(`${name}x`)).toBe("3 keelson: the name of a user or role may have at most 32768 bytes");
+    expect(await add(name)).toBe(NO_ERROR);
   }
   await server.call(Auth.method.userDelete, { name }, root);
   await server.call(Auth.method.roleDelete, { role: name }, root);

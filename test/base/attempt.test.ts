@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { attempt } from "../../src/base/errors/attempt.ts";
 
-const failing = (error) => () => {
+const failing = (error: Error) => () => {
   throw error;
 };
 
