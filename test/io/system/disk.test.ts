@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtemp, rm, stat } from "node:fs/promises";
-import { statfsSync } from "node:fs";
+import { existsSync, readFileSync, statfsSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { diskError, spaceOf, systemDisk } from "../../../src/io/system/mod.ts";
@@ -111,7 +111,11 @@ testWith([LINUX], "space is counted in fragments, not in the preferred size of a
   expect(spaceOf({ ...virtiofs, blocks: 0 })).toEqual({ freeSize: Infinity, totalSize: 0 });
 });
 
-testWith([LINUX], "the blocks that ext4 reserves for root are not free for another user", () => {
+testWith([LINUX], "the blocks that ext4 reserves for root are free for root alone", () => {
   const ext4 = { ...statfsSync(root), type: 0xef53, blocks: 1e6, bavail: 10, bfree: 50_010, frsize: 4096 };
   expect(spaceOf(ext4, false).freeSize).toBe(40_960);
+  // The root of a user namespace counts as another user. ext4 keeps 4,096 blocks even from root.
+  const users = existsSync("/proc/self/uid_map") ? readFileSync("/proc/self/uid_map", "utf8") : "0 0 1";
+  const isHostRoot = process.geteuid!() === 0 && /^\s*0\s+0\s/m.test(users);
+  expect(spaceOf(ext4).freeSize).toBe(isHostRoot ? (50_010 - 4096) * 4096 : 40_960);
 });
