@@ -55,11 +55,11 @@ export class Balancers {
   }
 
   /** Starts all of them at fixed ports, so it needs a network namespace of its own. */
-  async start(changes?: NginxChanges): Promise<void> {
+  async start(changes?: NginxChanges, editHaproxy = (recipe: string): string => recipe): Promise<void> {
     const directory = this.#directory, recipe = recipeOf("protocols.md", "haproxy", this.#endpoints);
-    const sections = Object.entries({ HAProxy: recipe, chart: withChartProbe(recipe) }).map(([name, text]) =>
-      text.replace("listen keelson", `listen ${name}`).replace("bind :2379", `bind ${portsOf(name as Balancer)}`)
-    );
+    const sections = Object.entries({ HAProxy: editHaproxy(recipe), chart: withChartProbe(recipe) }).map((
+      [name, text],
+    ) => text.replace("listen keelson", `listen ${name}`).replace("bind :2379", `bind ${portsOf(name as Balancer)}`));
     writeFileSync(
       join(directory, "haproxy.cfg"),
       `global\n  maxconn 400\n  stats socket ${directory}/admin level admin\n${sections.join("\n")}\n`,

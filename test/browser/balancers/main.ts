@@ -1,15 +1,18 @@
 /**
  * `npm run test:balancers`: services and pages behind one URL, while a member is killed, frozen or partitioned. It fails if a
  * client loses a lock, a registration or a change, or does not become current. It prints the times, and does not judge them.
+ * A last round, "etcdctl-partitioned", checks the manual's setting that moves etcd's clients away from a member.
  *
  *   --only TEXT  the rounds whose name contains this, such as "leader-frozen"
  *
- * Needs root, Node.js and Chromium. It runs in a network namespace of its own, so it can use fixed ports.
+ * Needs root, Node.js, Go and Chromium. It runs in a network namespace of its own, so it can use fixed ports.
  */
 
 import { readOptions } from "../../harness/options.ts";
+import { goProgram } from "../../interop/tools.ts";
 import type { PodContext } from "../../robustness/pods/pod_network.ts";
 import { Deployment, FAULTS, gaugeOf } from "./deployment.ts";
+import { checkEtcdClientMoves } from "./etcd_client.ts";
 import { Fleet } from "./fleet.ts";
 import { runIsolated } from "./isolated.ts";
 import { KINDS, Round } from "./round.ts";
@@ -19,7 +22,8 @@ const rounds = FAULTS.flatMap((fault) =>
   ["follower", "leader"].map((role) => ({ fault, role, name: `${role}-${fault}` }))
 )
   .filter(({ name }) => name.includes(flags.only));
-if (rounds.length === 0) throw new Error(`no round is named like ${flags.only}`);
+const hasEtcdRound = "etcdctl-partitioned".includes(flags.only);
+if (rounds.length === 0 && !hasEtcdRound) throw new Error(`no round is named like ${flags.only}`);
 
 const printRow = (...cells: string[]): void => console.log(`| ${cells.join(" | ")} |`);
 const seconds = (ms: number): string => ms === Infinity ? "waits" : (ms / 1000).toFixed(1);
@@ -45,7 +49,8 @@ async function run(context: PodContext): Promise<void> {
     await balancers.start();
   }
   if (problems.length > 0) throw new Error(`these rounds failed: ${problems.join(", ")}`);
+  if (hasEtcdRound) await checkEtcdClientMoves(context, deployment);
   console.log("\nok     no lock, registration or change was lost");
 }
 
-await runIsolated([], run);
+await runIsolated([goProgram("etcdctl")], run);
