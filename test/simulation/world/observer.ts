@@ -358,25 +358,34 @@ function wrapDoors(): void {
     return sendSnapshot.call(this, message, view);
   };
   // Only a stream can deliver late. A posted proposal has reached the member when its sender gets the response.
-  let isStreamed = false;
-  const { onData } = StreamReader.prototype;
+  let reading: StreamReader | undefined;
+  // TCP keeps the order of a connection, so a proposal behind a late one is late too, even after the fault has ended.
+  const lateUntilMs = new WeakMap<StreamReader, number>();
+  const { onHead, onData } = StreamReader.prototype;
+  StreamReader.prototype.onHead = function (this: StreamReader, status, headers) {
+    lateUntilMs.delete(this);
+    onHead.call(this, status, headers);
+  };
   StreamReader.prototype.onData = function (this: StreamReader, chunk) {
-    isStreamed = true;
+    reading = this;
     try {
       onData.call(this, chunk);
     } finally {
-      isStreamed = false;
+      reading = undefined;
     }
   };
   const { receive } = HandlerGate.prototype;
   HandlerGate.prototype.receive = function (this: HandlerGate, message) {
     const process = current?.entered;
-    if (!isStreamed || message.type !== MessageType.PROPOSAL || process?.proposalsArriveMs === undefined) {
+    if (reading === undefined || message.type !== MessageType.PROPOSAL || process === undefined) {
       return receive.call(this, message);
     }
+    const arrivalMs = process.proposalsArriveMs ?? lateUntilMs.get(reading) ?? 0, { nowMs } = current!.scheduler;
+    if (arrivalMs <= nowMs) return receive.call(this, message);
+    lateUntilMs.set(reading, arrivalMs);
     const late = structuredClone(message);
     current!.coverage.count("late proposals");
-    process.time.run(process.proposalsArriveMs - current!.scheduler.nowMs, () => receive.call(this, late));
+    process.time.run(arrivalMs - nowMs, () => receive.call(this, late));
   };
   const { send: post } = Pipeline.prototype;
   Pipeline.prototype.send = function (this: Pipeline, message) {
