@@ -76,7 +76,8 @@ export const ADDED_VARIABLES: readonly string[] = process.env[MARK]?.split(",") 
 
 // The restart has been tested only on Linux.
 if (isProgram() && process.platform === "linux" && process.env[MARK] === undefined) {
-  const isServing = isServer(process.argv.slice(2)), limits = readOrEmpty("/proc/self/limits");
+  const isServing = isServer(process.argv.slice(2));
+  const limits = readOrEmpty("/proc/self/limits");
   const isSmall = areReservationsLimited(readOrEmpty) || (isServing && hasLargeLockLimit(limits));
   // An operator who has reduced the reservations by hand needs those of the heaps reduced too.
   const limitsHeaps = isServing && (isSmall || process.env["BUN_JSC_structureHeapSizeInKB"] !== undefined);
@@ -123,7 +124,8 @@ export function hasLargeLockLimit(limits: string): boolean {
  * instead reserves a heap as it grows. So this sets a limit that is never reached.
  */
 function limitAddressSpace(): void {
-  const RLIMIT_AS = 9, limits = BigInt64Array.of(1n << 50n, -1n);
+  const RLIMIT_AS = 9;
+  const limits = BigInt64Array.of(1n << 50n, -1n);
   try {
     const { dlopen } = process.getBuiltinModule("bun:ffi") as typeof import("bun:ffi");
     dlopen("libc.so.6", { setrlimit: { args: ["i32", "ptr"] } }).symbols.setrlimit(RLIMIT_AS, limits);

@@ -14,7 +14,8 @@ afterAll(() => rmSync(directory, { recursive: true }));
 
 /** An executable that says what it was started with. */
 async function buildProgram(): Promise<string> {
-  const source = join(directory, "program.ts"), program = join(directory, "program");
+  const source = join(directory, "program.ts");
+  const program = join(directory, "program");
   writeFileSync(
     source,
     `import ${JSON.stringify(join(import.meta.dir, "../src/restart.ts"))};

@@ -37,7 +37,8 @@ export interface ServiceOptions extends HostOptions, InspectOptions {
 /** Every method that a member serves. A call passes the interceptors from the last to the first. */
 export function services(member: Member, options: ServiceOptions): Method[] {
   const { clock, log, warningUnaryMs: warningMs, tracer, audit, measuresCalls, metrics = new ApiMetrics() } = options;
-  const slowCalls = new SlowCalls(member.facade, clock), renewedTokens = new RenewedTokens();
+  const slowCalls = new SlowCalls(member.facade, clock);
+  const renewedTokens = new RenewedTokens();
   const host = { ...options, member, metrics, slowCalls, renewedTokens };
   const own = withAccessChecks(MEMBER_SERVICES.flatMap(({ methods }) => methods(host)), member.facade);
   const local = LocalServices.ofMember(own, clock);
@@ -62,7 +63,8 @@ export function withBuiltOnServices(
   clock: Clock,
   checkCluster: () => Promise<void>,
 ): Method[] {
-  const local = LocalServices.ofProxy(methods, clock), frequent = new FrequentHeartbeats(clock, checkCluster);
+  const local = LocalServices.ofProxy(methods, clock);
+  const frequent = new FrequentHeartbeats(clock, checkCluster);
   const derived = derivedMethods({ local, clock, member: undefined, frequent, checkCluster }).filter((method) =>
     !method.needsMember
   );

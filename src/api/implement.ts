@@ -61,7 +61,8 @@ export function implement<Descriptor extends DescService, Host, Parts extends ob
 
 function fromMessages(rpc: DescMethod, method: MessageMethod<DescMethod, object>): ImplementedMethod {
   type Handlers = MessageHandlers<Message, ResponseInit, object>;
-  const { handle, sizeLimit, omitsHeader, ...declaration } = method, kind = rpc.methodKind;
+  const { handle, sizeLimit, omitsHeader, ...declaration } = method;
+  const kind = rpc.methodKind;
   const decodeInput = decoderOf(rpc.input);
   const read = readerOf(rpc, "at once", (bytes) => {
     if (sizeLimit !== undefined && bytes.length > sizeLimit.sizeMax) throw sizeLimit.error;
@@ -107,7 +108,8 @@ function fromMessages(rpc: DescMethod, method: MessageMethod<DescMethod, object>
 
 function fromEncoded(rpc: DescMethod, { decode, method }: EncodedMethod<Kind, object>): ImplementedMethod {
   type Handlers = EncodedHandlers<unknown, object>;
-  const { handle, ...declaration } = method, kind = rpc.methodKind;
+  const { handle, ...declaration } = method;
+  const kind = rpc.methodKind;
   const read = readerOf(rpc, "in steps", decode);
   const handlerWith = (parts: ServiceParts): CallHandler => {
     if (kind === "unary") {

@@ -24,7 +24,8 @@ export class Wakeup {
  * consumer asks for the next one.
  */
 export function requestsOf<Request>(call: StreamCall, read: (bytes: Uint8Array) => Request): AsyncIterable<Request> {
-  const arrived: Request[] = [], wakeup = new Wakeup(call);
+  const arrived: Request[] = [];
+  const wakeup = new Wakeup(call);
   let isHalfClosed = false;
   call.onMessage((bytes) => {
     arrived.push(read(bytes.slice()));

@@ -60,7 +60,8 @@ export class RenewedTokens {
     const token = stream.metadata.get("client-api-version") === undefined ? undefined : decode(stream);
     const { connection } = stream.budget;
     if (token === undefined || connection === undefined) return undefined;
-    const { begunCount } = connection, own: Newest = this.#ofConnection.get(connection) ?? new Map();
+    const { begunCount } = connection;
+    const own: Newest = this.#ofConnection.get(connection) ?? new Map();
     this.#ofConnection.set(connection, own);
     remember(own, token);
     return (wallMs) => {
@@ -80,7 +81,8 @@ function remember(newest: Newest, token: Token): void {
 
 /** Decodes the JWT of a call, without verifying it, since a gRPC proxy has no keys. */
 function decode(call: Call): Token | undefined {
-  const text = tokenOf(call), [, payload, signature] = text.split(".");
+  const text = tokenOf(call);
+  const [, payload, signature] = text.split(".");
   if (signature === undefined) return undefined;
   try {
     const { iss, sub, username, exp = 0 } = JSON.parse(atob(payload.replaceAll("-", "+").replaceAll("_", "/")));

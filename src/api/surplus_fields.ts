@@ -21,13 +21,15 @@ export function* checkSurplusFields(
   decoding: "in steps" | "at once",
 ): Steps<void> {
   const roots = [new WireReader(bytes)];
-  let surplusCount = 0, itemCount = 0;
+  let surplusCount = 0;
+  let itemCount = 0;
   const walk = ({ fields }: DescMessage, reader: WireReader, isRoot: boolean): "paused" | "done" => {
     for (let seen = 0, tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
       let index = fields.length - 1;
       while (index >= 0 && fields[index].number !== tag >>> 3) index--;
       const field = index < 0 ? undefined : fields[index];
-      const start = reader.position, message = (tag & 7) === WIRE_BYTES ? field?.message : undefined;
+      const start = reader.position;
+      const message = (tag & 7) === WIRE_BYTES ? field?.message : undefined;
       if (message === undefined) reader.skip(tag);
       else if (message === root) roots.push(reader.message());
       else walk(message, reader.message(), false);

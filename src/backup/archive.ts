@@ -81,7 +81,8 @@ export class Archive {
   /** The timelines of one cluster or of all, in the order in which they began within each cluster. */
   async timelines(cluster?: string): Promise<Timeline[]> {
     await this.#readPointers();
-    const listed = new Set(await this.parts.objects.folders("")), found: Timeline[] = [];
+    const listed = new Set(await this.parts.objects.folders(""));
+    const found: Timeline[] = [];
     const candidates = [...listed.union(this.#pointed)].sort()
       .flatMap((folder) => parseTimelineName(folder) ?? [])
       .filter((name) => cluster === undefined || name.cluster === cluster)
@@ -129,7 +130,8 @@ export class Archive {
     const listed = this.#pointerCount === undefined ? await objects.list(TIMELINE_POINTERS) : [];
     const lastListed = listed.flatMap(({ name }) => numberOf(name) ?? []).at(-1) ?? 0;
     for (let count = this.#pointerCount ?? Math.max(0, lastListed - RECENT_TIMELINES_COUNT);; count++) {
-      const pointer = timelinePointerName(count + 1), base = (await readPointer(objects, pointer))?.name;
+      const pointer = timelinePointerName(count + 1);
+      const base = (await readPointer(objects, pointer))?.name;
       if (base === undefined && count >= lastListed) return this.#pointerCount = count;
       const name = parseTimelineName(base?.split("/")[0] ?? "");
       if (name === undefined) continue;

@@ -22,7 +22,8 @@ export const READABLE_ADVICE = "To restore everything that is readable, use --to
 
 /** Returns the ending of `recording`, given that its WAL can be read up to entry `index` and no further. */
 export function endingAt(recording: Recording, index: number): Ending {
-  const { lastIndex, missingIndex } = recording, lost = recording.lost?.isSuccessor ? recording.lost : undefined;
+  const { lastIndex, missingIndex } = recording;
+  const lost = recording.lost?.isSuccessor ? recording.lost : undefined;
   const missingCount = Math.max(lastIndex, missingIndex, index) - index;
   if (missingCount === 0 && lost === undefined) return { kind: "whole" };
   return { kind: lastIndex > index || lost !== undefined ? "hole" : "early", index, missingCount, lost };

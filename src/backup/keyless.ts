@@ -23,7 +23,8 @@ export async function isProvenKeyless(timeline: Timeline, bases: readonly Manife
   const { chunks, heartbeats, missingIndex } = await timeline.log(base.index);
   if (chunks.length > CHUNKS_MAX || chunks.reduce((sum, { size }) => sum + size, 0) > LOG_SIZE_MAX) return false;
   if (timeline.isFormat1 && chunks.some(({ first }, i) => i > 0 && first <= chunks[i - 1].last)) return false;
-  let index = base.index, isDamaged = false;
+  let index = base.index;
+  let isDamaged = false;
   for await (const { entries } of walkLog(timeline, chunks, base, () => isDamaged = true)) {
     if (entries.some(({ type, data }) => type === EntryType.NORMAL && mayCreateKeys(data))) return false;
     index += entries.length;

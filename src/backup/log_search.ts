@@ -145,7 +145,8 @@ export class LogSearch {
   }
 
   #result(index: number): FoundLog {
-    const all = listingOf([...this.#found.values()]), chunks = all.chunks.filter(({ last }) => last > index);
+    const all = listingOf([...this.#found.values()]);
+    const chunks = all.chunks.filter(({ last }) => last > index);
     return { ...all, chunks, unlisted: this.#unlisted, missingIndex: this.#missingIndex };
   }
 }

@@ -23,7 +23,8 @@ export async function summarizeTimelines(archive: Archive): Promise<ArchivedTime
   const used = new Set<string>();
   for (const timeline of await archive.timelines()) {
     let isDamaged = false;
-    const bases = await timeline.bases(() => isDamaged = true), base = bases.at(-1);
+    const bases = await timeline.bases(() => isDamaged = true);
+    const base = bases.at(-1);
     const { chunks, heartbeats, missingIndex } = await timeline.log(base?.index ?? 0);
     if (base === undefined || isDamaged) used.add(timeline.name.cluster);
     if (base === undefined && chunks.length === 0 && !isDamaged) continue;

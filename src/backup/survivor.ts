@@ -69,7 +69,8 @@ export async function completeLog(
     (index === start.index ? start.term : entries[index - start.index - 1]?.term) === term;
   let state = stored;
   for (const entry of entries) if (entry.index <= log.commit) await state.apply(entry);
-  let archivedCount = 0, shortfall: string | undefined;
+  let archivedCount = 0;
+  let shortfall: string | undefined;
   const target = { kind: "newest", tolerates: archived?.tolerates } as const;
   const recording = archived && chooseRecording(archived.recordings, target).recording;
   let archiveEnd = recording?.end;

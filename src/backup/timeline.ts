@@ -78,7 +78,8 @@ export class Timeline {
 
   /** The complete bases, oldest first. Damaged manifests are reported and skipped. */
   async bases(onDamage?: (error: Error) => void): Promise<Manifest[]> {
-    const first = await this.firstBase(), found: Manifest[] = [];
+    const first = await this.firstBase();
+    const found: Manifest[] = [];
     const listed = (await this.list("base/")).map(({ name }) => name).filter(isManifestName);
     const newest = [first?.name ?? "", ...listed].filter(isManifestName).sort().at(-1);
     const pointed = first === undefined || newest === undefined ? [] : await basesFrom(this.parts.objects, newest);

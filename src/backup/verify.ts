@@ -128,7 +128,8 @@ async function replayToNext(
 ): Promise<boolean> {
   try {
     const goal = next === undefined ? { kind: "newest" } as const : { kind: "index", index: next.index } as const;
-    const replayed = await advance(recording, base, state, goal, onProgress), { ending, damage } = replayed;
+    const replayed = await advance(recording, base, state, goal, onProgress);
+    const { ending, damage } = replayed;
     for (const text of damage) report("problem", text);
     if (ending === undefined) return true;
     const here = lastState(replayed);

@@ -48,7 +48,8 @@ export function unite(spans: readonly KeySpan[]): KeySpan[] {
 
 /** Whether the united `spans` contain every key of `span`. No key is empty, so "\0" is the first one. */
 export function contains(spans: readonly KeySpan[], { start, end }: KeySpan): boolean {
-  const first = start.length === 0 ? new Uint8Array(1) : start, found = spans[firstReaching(spans, first)];
+  const first = start.length === 0 ? new Uint8Array(1) : start;
+  const found = spans[firstReaching(spans, first)];
   if (found === undefined || compareBytes(found.start, first) > 0) return false;
   return found.end === undefined || (end !== undefined && compareBytes(end, found.end) <= 0);
 }

@@ -43,7 +43,10 @@ export class MergeSort {
 
   /** Begins to merge the two runs, unless they are in order already. Returns the number of comparisons. */
   #beginMerge(): number {
-    const items = this.sorted, first = this.#first, middle = this.#middle, width = this.#width;
+    const items = this.sorted;
+    const first = this.#first;
+    const middle = this.#middle;
+    const width = this.#width;
     if (middle >= items.length) return 0;
     this.#isMerging = this.#order(items[middle - 1], items[middle]) > 0;
     if (this.#isMerging) { for (let i = 0; i < width; i++) first[i] = items[middle - width + i]; }
@@ -53,9 +56,16 @@ export class MergeSort {
 
   /** Continues the merge, and returns the number of comparisons. */
   #merge(budget: number): number {
-    const items = this.sorted, first = this.#first, order = this.#order, middle = this.#middle, width = this.#width;
+    const items = this.sorted;
+    const first = this.#first;
+    const order = this.#order;
+    const middle = this.#middle;
+    const width = this.#width;
     const end = Math.min(middle + width, items.length);
-    let left = this.#firstCount, right = middle + this.#secondCount, place = right - width + left, count = 0;
+    let left = this.#firstCount;
+    let right = middle + this.#secondCount;
+    let place = right - width + left;
+    let count = 0;
     for (; left < width && right < end && count < budget; count++) {
       items[place++] = order(first[left], items[right]) <= 0 ? first[left++] : items[right++];
     }
@@ -68,10 +78,13 @@ export class MergeSort {
   }
 
   #chooseNextRuns(): void {
-    const width = 2 * this.#width, start = this.#middle - this.#width, end = start + width;
+    const width = 2 * this.#width;
+    const start = this.#middle - this.#width;
+    const end = start + width;
     // If the merged run is the second of a wider pair, that pair is merged next. The array's last run also moves up a
     // level, even without a partner. Otherwise the run's partner is still unsorted, and is begun at width 1.
-    const isSecond = (start & width) !== 0, isLast = end >= this.sorted.length;
+    const isSecond = (start & width) !== 0;
+    const isLast = end >= this.sorted.length;
     this.#width = isSecond || isLast ? width : 1;
     this.#middle = isSecond ? start : isLast ? end : end + 1;
   }

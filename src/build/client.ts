@@ -83,7 +83,9 @@ async function buildSharedTypes(commonJs: string): Promise<void> {
 
 /** `keelson/descriptors` is built separately, so that no other module can import its dependency. */
 async function buildDescriptors(commonJs: string): Promise<void> {
-  const entry = join(ROOT, "src/gen/descriptors.ts"), outdir = join(OUTPUT, "descriptors"), external = [PROTOBUF];
+  const entry = join(ROOT, "src/gen/descriptors.ts");
+  const outdir = join(OUTPUT, "descriptors");
+  const external = [PROTOBUF];
   const { outputs } = await Bun.build({ entrypoints: [entry], target: "browser", external });
   await Bun.write(join(OUTPUT, `${DESCRIPTORS}.js`), await outputs[0].text());
   const bundle = await bundleCommonJs(entry, { external, banner: 'require("../globals.js");' });
@@ -96,7 +98,8 @@ async function buildDescriptors(commonJs: string): Promise<void> {
  * Node.js can `import` CommonJS. The repository's package.json has the same conditions.
  */
 function conditionsOf(module: string): object {
-  const esm = `./${module}.js`, cjs = `./cjs/${module}.js`;
+  const esm = `./${module}.js`;
+  const cjs = `./cjs/${module}.js`;
   // The descriptors are plain data, so a program may load both builds. Their build is chosen by `import` or `require`,
   // not by the runtime, to match the protobuf library on which they depend.
   const byRuntime = module === DESCRIPTORS ? {} : { bun: esm, deno: esm, module: esm, node: cjs };

@@ -39,7 +39,8 @@ export async function buildConsole(): Promise<BuiltConsole> {
     define: { "process.env.NODE_ENV": '"production"' },
     naming: { entry: "[name].[ext]", chunk: "[name]-[hash].[ext]", asset: "[name]-[hash].[ext]" },
   });
-  const files: PackedFile[] = [], texts = new Map<string, string>();
+  const files: PackedFile[] = [];
+  const texts = new Map<string, string>();
   for (const output of outputs) {
     const name = basename(output.path);
     const type = TYPES[extname(name)];
@@ -49,7 +50,8 @@ export async function buildConsole(): Promise<BuiltConsole> {
   }
   const sizeOf = (some: readonly PackedFile[]): number => some.reduce((sum, { gzip }) => sum + gzip.length, 0);
   const needed = neededAtFirst(texts);
-  const firstScreen = sizeOf(files.filter(({ name }) => needed.has(name))), total = sizeOf(files);
+  const firstScreen = sizeOf(files.filter(({ name }) => needed.has(name)));
+  const total = sizeOf(files);
   check("its first screen", firstScreen, SIZES_MAX.firstScreen);
   check("all of it", total, SIZES_MAX.total);
   return { files, sizes: { firstScreen, total } };

@@ -65,7 +65,8 @@ export interface BuildOptions {
  * Resolves to the sizes of the console in it.
  */
 export async function buildExecutable(runtime: Buffer, output: string, options: BuildOptions): Promise<ConsoleSizes> {
-  const { compilation, commit, bun = [process.execPath], target, flags = [] } = options, sealed = `${output}.runtime`;
+  const { compilation, commit, bun = [process.execPath], target, flags = [] } = options;
+  const sealed = `${output}.runtime`;
   sealRuntime(runtime);
   await writeFile(sealed, runtime, { mode: 0o755 });
   // The server finds the embedded console by this file name (server/console_page).

@@ -113,7 +113,8 @@ export class Caller {
     turn?: Turn,
   ): Promise<Response> {
     const bytes = this.#encode(method, request);
-    const { signal } = options, need = needOf(method, request, options);
+    const { signal } = options;
+    const need = needOf(method, request, options);
     const isWrite = need !== "connection" || (method.isRepeatable && WRITES.includes(method.path));
     if (isWrite) turn ??= this.writes.enter();
     let doubt: EtcdError | undefined;
@@ -179,7 +180,8 @@ export class Caller {
     make: (transport: Transport, headers: Headers, patienceMs: number | undefined) => Promise<Result>,
   ): Promise<Result> {
     const isRepeatable = need === "connection";
-    let shown: Headers = [], refusals = 0;
+    let shown: Headers = [];
+    let refusals = 0;
     return this.#endpoints.attempt({
       headers: async (timeoutMs) => shown = await this.#login.headers(options.signal, timeoutMs),
       call(transport, headers, patienceMs) {
@@ -313,7 +315,8 @@ function needOf({ isRepeatable, path }: Method<unknown, unknown>, request: unkno
   if (isRepeatable) return "connection";
   let isLocal = LOCAL.test(path);
   if (path === KV.txn.path) {
-    const { success, failure } = request as Init<TxnRequest>, operations = [...success ?? [], ...failure ?? []];
+    const { success, failure } = request as Init<TxnRequest>;
+    const operations = [...success ?? [], ...failure ?? []];
     isLocal = operations.every((operation) => operation.request_range?.serializable);
     if (isLocal && operations.length > 0) return "connection";
   }

@@ -134,7 +134,8 @@ export class Client implements Disposable, AsyncDisposable {
   /** Writes a key, and resolves to the revision of the new value. */
   async put(key: Bytes, value: Bytes, options: WriteOptions = {}): Promise<number> {
     checkPut(OPTIONS.put, options);
-    const request = { key: toBytes(key), value: toBytes(value, "value") }, choice = leaseChoiceOf(options) ?? 0n;
+    const request = { key: toBytes(key), value: toBytes(value, "value") };
+    const choice = leaseChoiceOf(options) ?? 0n;
     const granted = typeof choice === "object"
       ? grantOnce(this.#caller, choice.TTL, options).then(({ ID }) => ID)
       : choice;

@@ -65,7 +65,8 @@ export function conditionalWrite(
   policy: LeasePolicy,
 ): { compare: Init<Compare>[]; success: Init<RequestOp>[] } {
   for (const { current, value, lease } of writes) {
-    const own = current?.lease ?? 0n, wanted = value === undefined ? 0n : lease ?? own;
+    const own = current?.lease ?? 0n;
+    const wanted = value === undefined ? 0n : lease ?? own;
     assert(judgeLease(own, wanted, true, policy) === "write", "a key changes its lease only on request");
   }
   return writeIfUnchanged(writes);

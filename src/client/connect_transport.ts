@@ -85,7 +85,8 @@ export class ConnectTransport implements Transport {
     const abort = new AbortController();
     this.#open.set(abort, listener);
     const gate = new Gate();
-    const isStream = STREAMS.has(path), { isRepeatable = isStream } = listener;
+    const isStream = STREAMS.has(path);
+    const { isRepeatable = isStream } = listener;
     let request: Uint8Array = new Uint8Array(0);
     const run = async () => {
       let error: EtcdError | undefined;
@@ -129,7 +130,8 @@ export class ConnectTransport implements Transport {
       body: body as Uint8Array<ArrayBuffer>,
       signal,
     };
-    const url = this.#tunnelUrl(path), tunneled = url && await fetchThroughTunnel(url, request);
+    const url = this.#tunnelUrl(path);
+    const tunneled = url && await fetchThroughTunnel(url, request);
     signal.throwIfAborted();
     const once = isRepeatable ? {} : withoutResending(body);
     const response = tunneled ?? await this.#fetch(this.endpoint + path, { ...request, ...once });
@@ -207,7 +209,8 @@ class Gate {
 
 async function readWhole(response: Response, listener: CallListener): Promise<Uint8Array> {
   // React Native's responses have no stream.
-  const reader = response.body?.getReader?.(), pieces: Uint8Array[] = [];
+  const reader = response.body?.getReader?.();
+  const pieces: Uint8Array[] = [];
   if (reader === undefined) return new Uint8Array(await response.arrayBuffer());
   for (let next; !(next = await reader.read()).done; listener.onProgress?.()) pieces.push(next.value);
   return concatBytes(pieces);

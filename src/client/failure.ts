@@ -35,7 +35,8 @@ export function fetchFailure(
 
 /** Describes a failure, with advice. If the endpoint has responded before, its scheme and CORS are not blamed. */
 export function failureText(reason: unknown, endpoint: string, hasResponded: boolean): string {
-  const causes = causesOf(reason), all = textOf(causes);
+  const causes = causesOf(reason);
+  const all = textOf(causes);
   const cause = causes.findLast(({ message }) => message !== "");
   // OpenSSL's `message` includes a source location. `reason` is the readable part.
   const text = (cause as { reason?: unknown } | undefined)?.reason ?? cause?.message.trim() ?? reason;

@@ -26,7 +26,8 @@ interface Runtime {
 
 /** Opens a new pool. Returns undefined if the runtime has no API for that, as in browsers. */
 export function openPool(): FetchPool | undefined {
-  const runtime = globalThis as unknown as Runtime, { Bun, Deno } = runtime;
+  const runtime = globalThis as unknown as Runtime;
+  const { Bun, Deno } = runtime;
   if (Bun === undefined && Deno === undefined) return openAgent(runtime);
   const pool = Bun?.FetchSession ? new Bun.FetchSession() : Deno?.createHttpClient?.({});
   return pool && { options: Bun ? { session: pool } : { client: pool }, close: () => pool.close() };

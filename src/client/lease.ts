@@ -34,8 +34,10 @@ const FETCHED_REVOCATIONS_MAX = 16;
 export async function revokeAll(caller: Caller): Promise<void> {
   const leases = leasesOf(caller);
   if (leases.size === 0) return;
-  const last = caller.reopen(), timer = setTimeout(() => last.close(), REVOKE_MS_MAX);
-  const ids = [...leases.keys()], length = last.transport.isBidirectional ? ids.length : FETCHED_REVOCATIONS_MAX;
+  const last = caller.reopen();
+  const timer = setTimeout(() => last.close(), REVOKE_MS_MAX);
+  const ids = [...leases.keys()];
+  const length = last.transport.isBidirectional ? ids.length : FETCHED_REVOCATIONS_MAX;
   await Promise.all(Array.from({ length }, async () => {
     while (!last.closed.aborted && ids.length > 0) {
       const id = ids.pop()!;
@@ -59,7 +61,8 @@ async function revoke(caller: Caller, id: bigint, options?: CallOptions): Promis
   const leases = leasesOf(caller);
   if (!caller.closed.aborted) leases.set(id, "held");
   try {
-    const call = () => caller.call(LeaseService.revoke, { ID: id }, options), signal = options?.signal;
+    const call = () => caller.call(LeaseService.revoke, { ID: id }, options);
+    const signal = options?.signal;
     await caller.persist(call, signal, isThrottled).catch((error) => caller.fail(error, signal));
     leases.delete(id);
   } catch (error) {
@@ -164,7 +167,8 @@ export class Lease implements AsyncDisposable {
   }
 
   async #renew(): Promise<void> {
-    const { signal } = this.#ended, askedMs = performance.now();
+    const { signal } = this.#ended;
+    const askedMs = performance.now();
     try {
       const { TTL } = await renew(this.#caller, this.id, { signal, requiresLeader: true });
       if (TTL <= 0n) this.#end(gone());

@@ -91,7 +91,8 @@ export class Observed<Value = Entry>
     options: CallOptions,
     reading?: Reading<Value>,
   ): Promise<Observed<Value>> {
-    const observed = new Observed(caller, range, options, reading), first = await readFirst(caller, range, options);
+    const observed = new Observed(caller, range, options, reading);
+    const first = await readFirst(caller, range, options);
     await observed.#replace(first);
     observed.#follow(first).catch(async (error) => {
       if (observed.#closing.signal.aborted) return;
@@ -111,7 +112,9 @@ export class Observed<Value = Entry>
   }
 
   async #follow(read: RangeResponse): Promise<never> {
-    const caller = this.#caller, range = this.#range, signal = this.#signal;
+    const caller = this.#caller;
+    const range = this.#range;
+    const signal = this.#signal;
     for (;;) {
       const create = { ...range, ...HOW_TO_WATCH, start_revision: this.#revision + 1n };
       const options = { ...watcherOptions(caller, range.key, read.header, { signal }), onLink: this.#onLink };
@@ -141,7 +144,8 @@ export class Observed<Value = Entry>
 
   /** A schema may be async, so all values are parsed before the map changes. */
   async #apply(events: readonly Partial<Event>[], revision: bigint, first?: (names: string[]) => void): Promise<void> {
-    const reading = this.#reading, entries = events.map(({ kv }) => new Entry(kv!));
+    const reading = this.#reading;
+    const entries = events.map(({ kv }) => new Entry(kv!));
     const names = entries.map(({ key }) => key.slice(reading?.prefix.length));
     const values = reading === undefined ? entries : await this.#caller.waitFor(
       Promise.all(entries.map((entry, i) => events[i].type === EVENT_DELETE || reading.parse(entry))),
@@ -177,7 +181,8 @@ export class Observed<Value = Entry>
    * map counts as current once it has that put and the same number of keys.
    */
   async #findGoal(catchUp: { goal?: RangeResponse }): Promise<void> {
-    const signal = this.#signal, newest = { limit: 1n, keys_only: true, sort_order: DESCEND, sort_target: SORT_BY_MOD };
+    const signal = this.#signal;
+    const newest = { limit: 1n, keys_only: true, sort_order: DESCEND, sort_target: SORT_BY_MOD };
     while (this.#catchUp === catchUp && catchUp.goal === undefined) {
       try {
         const request = { ...this.#range, ...newest, min_mod_revision: this.#revision + 1n };
@@ -190,7 +195,8 @@ export class Observed<Value = Entry>
   }
 
   #checkCaughtUp(): void {
-    const goal = this.#catchUp?.goal, revision = this.#revision;
+    const goal = this.#catchUp?.goal;
+    const revision = this.#revision;
     if (goal === undefined || revision < (goal.kvs[0]?.mod_revision ?? 0n)) return;
     const count = this.current.size + [...this.#errors.keys()].filter((name) => !this.current.has(name)).length;
     if (revision < goal.header!.revision && count !== Number(goal.count)) return;
@@ -267,13 +273,15 @@ export class Observed<Value = Entry>
   ): Promise<Snapshot<Value>> {
     if (typeof predicate !== "function") throw wrongType("the predicate", "a function", predicate);
     CALL.check(options);
-    const signal = options.signal ?? undefined, ends = [signal, this.#caller.closed, this.#closing.signal];
+    const signal = options.signal ?? undefined;
+    const ends = [signal, this.#caller.closed, this.#closing.signal];
     let wake = () => {};
     const unsubscribe = this.#subscribe(() => wake());
     try {
       for (;;) {
         throwIfAborted(...ends);
-        const now = this.#getSnapshot(), changed = new Promise<void>((resolve) => wake = resolve);
+        const now = this.#getSnapshot();
+        const changed = new Promise<void>((resolve) => wake = resolve);
         if (await unlessAborted(predicate(now), ...ends)) return now;
         await unlessAborted(changed, ...ends);
       }

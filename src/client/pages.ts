@@ -9,7 +9,9 @@ import { type Init, type KeyValue, KV, type RangeRequest } from "./messages/mod.
 import { type KeyRange, prefixRange, toBytes } from "./range.ts";
 
 /** Without `pageSize`, the first page has few keys, since values may be large. Later pages approach PAGE_SIZE bytes. */
-const FIRST_PAGE_COUNT = 32, PAGE_COUNT_MAX = 1024, PAGE_SIZE = 2 * 1024 * 1024;
+const FIRST_PAGE_COUNT = 32;
+const PAGE_COUNT_MAX = 1024;
+const PAGE_SIZE = 2 * 1024 * 1024;
 /** The number of keys that `children` requests per page. The next page skips the rest of the last folder seen. */
 const NAMES_PAGE_COUNT = 256;
 
@@ -46,7 +48,8 @@ class Pages {
 }
 
 export function scan(caller: Caller, range: KeyRange, options: ScanOptions): Scan {
-  const pages = new Pages(caller, options), { signal } = options;
+  const pages = new Pages(caller, options);
+  const { signal } = options;
   async function* entries(): AsyncGenerator<Entry, void, undefined> {
     for (let { key } = range, count = FIRST_PAGE_COUNT;;) {
       const kvs = await pages.read({ ...range, key, limit: BigInt(options.pageSize || count) });
@@ -70,10 +73,13 @@ export async function children(
   delimiter: string,
   options: ReadOptions,
 ): Promise<string[]> {
-  const pages = new Pages(caller, options), range = prefixRange(prefix), names = new Set<string>();
+  const pages = new Pages(caller, options);
+  const range = prefixRange(prefix);
+  const names = new Set<string>();
   for (let { key } = range; pages.hasMore;) {
     for (const kv of await pages.read({ ...range, key, limit: BigInt(NAMES_PAGE_COUNT), keys_only: true })) {
-      const rest = rawText(kv.key.subarray(prefix.length)), end = rest.indexOf(delimiter);
+      const rest = rawText(kv.key.subarray(prefix.length));
+      const end = rest.indexOf(delimiter);
       const name = end < 0 ? rest : rest.slice(0, end + delimiter.length);
       if (name === "" || names.has(name)) continue;
       names.add(name);

@@ -15,7 +15,10 @@ export type Bytes = string | Uint8Array;
 export type Keys = Bytes | { readonly key: Bytes } | { readonly from: Bytes; readonly to?: Bytes };
 
 /** `RangeRequest.sort_order` and `sort_target` of etcd's protocol. */
-export const ASCEND = 1, DESCEND = 2, SORT_BY_CREATE = 2, SORT_BY_MOD = 3;
+export const ASCEND = 1;
+export const DESCEND = 2;
+export const SORT_BY_CREATE = 2;
+export const SORT_BY_MOD = 3;
 
 /** A single zero byte is the lowest key. As `range_end`, it means that the range has no end. */
 const ZERO = new Uint8Array(1);
@@ -55,7 +58,8 @@ export function rangeOf(keys: Keys): KeyRange {
   }
   ("key" in keys ? ONE_KEY : RANGE).check(keys);
   if ("key" in keys) return { key: toBytes(keys.key as Bytes), range_end: NO_END };
-  const from = toBytes(keys.from), to = keys.to === undefined ? ZERO : toBytes(keys.to);
+  const from = toBytes(keys.from);
+  const to = keys.to === undefined ? ZERO : toBytes(keys.to);
   // The server would treat an empty `range_end` as the single key `from`.
   if (to.length === 0) throw new TypeError("the end of the range is empty: leave `to` out for all keys from `from` on");
   return { key: from.length === 0 ? ZERO : from, range_end: to };

@@ -154,7 +154,8 @@ export class Registration implements AsyncDisposable {
    * it, revoking it would briefly delete the key.
    */
   async #write(value: Uint8Array, options: QueuedOptions): Promise<void> {
-    const caller = this.#caller, released = this.#released.signal;
+    const caller = this.#caller;
+    const released = this.#released.signal;
     for (;;) {
       if (this.#lease.lost.aborted && !released.aborted) {
         this.#lease = await grant(caller, this.#lease.ttl, options);
@@ -162,7 +163,8 @@ export class Registration implements AsyncDisposable {
       }
       if (released.aborted) throw new EtcdError("FAILED_PRECONDITION", "the registration was released");
       // Record the value before sending, because the put's watch event may arrive before its outcome is known.
-      const before = this.#unsure, request = { key: this.#key, value, lease: this.#lease.id };
+      const before = this.#unsure;
+      const request = { key: this.#key, value, lease: this.#lease.id };
       let isUnsure = false;
       this.#unsure = [value, ...before.filter((other) => other !== value)].slice(0, UNSURE_MAX);
       try {

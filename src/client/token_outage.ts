@@ -12,7 +12,8 @@ const OUTAGE_MS_MAX = 60_000;
 /** The time between two attempts counts only up to this limit, since the machine may have slept between them. */
 const STEP_MS_MAX = 30_000;
 /** The first and the longest pause between two attempts. */
-const PAUSE_MS = 250, PAUSE_MS_MAX = 4000;
+const PAUSE_MS = 250;
+const PAUSE_MS_MAX = 4000;
 
 /** The failed attempts of one handle since its last success. */
 export class TokenOutage {
@@ -29,7 +30,9 @@ export class TokenOutage {
 
   /** Records a failed attempt. Returns true if the token function has caused it, and may still recover in time. */
   tolerates(error: EtcdError): boolean {
-    const { reachedCount } = this.#login, ms = performance.now(), previous = this.#previous;
+    const { reachedCount } = this.#login;
+    const ms = performance.now();
+    const previous = this.#previous;
     this.#previous = this.#login.blamesFunction(error) ? { ms, reachedCount } : undefined;
     if (this.#previous === undefined) return false;
     if (previous && previous.reachedCount < reachedCount) this.#countedMs += Math.min(ms - previous.ms, STEP_MS_MAX);

@@ -24,7 +24,8 @@ export class Turns extends Lines {
     write: (options: QueuedOptions, leave: () => void) => Promise<Result>,
     name: string = "",
   ): Promise<Result> {
-    const calledMs = performance.now(), signal = options?.signal;
+    const calledMs = performance.now();
+    const signal = options?.signal;
     const leave = this.isTaken(name)
       ? await this.enter(name, signal).catch((error) => this.#caller.fail(error, signal))
       : this.join(name);

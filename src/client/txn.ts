@@ -203,8 +203,10 @@ export class Txn {
    */
   async commit(options?: CallOptions): Promise<TxnResult> {
     CALL.check(options);
-    const compare = [...this.#conditions], branches = [[...this.#then], [...this.#else]];
-    const caller = this.#caller, pending = branches.flat().flatMap(({ built }) => built ?? []);
+    const compare = [...this.#conditions];
+    const branches = [[...this.#then], [...this.#else]];
+    const caller = this.#caller;
+    const pending = branches.flat().flatMap(({ built }) => built ?? []);
     const turn = pending.length > 0 ? await caller.writes.reserve(Promise.all(pending)) : undefined;
     for (const built of turn ? [] : pending) await caller.waitFor(built, options?.signal);
     const [success, failure] = branches.map((parts) =>

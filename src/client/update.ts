@@ -59,12 +59,15 @@ export class Updates {
     options: CallOptions,
   ): Promise<Entry | undefined> {
     if (typeof change !== "function") throw wrongType("the update", "a function", change, "to set a value, use put");
-    const caller = this.#caller, { signal } = options, beganMs = performance.now();
+    const caller = this.#caller;
+    const { signal } = options;
+    const beganMs = performance.now();
     const step: OptionalUpdater = (current) => {
       this.#reachedMs = performance.now();
       return caller.waitFor(change(current), signal);
     };
-    let leave = () => {}, timer: ReturnType<typeof setTimeout> | undefined;
+    let leave = () => {};
+    let timer: ReturnType<typeof setTimeout> | undefined;
     try {
       leave = await this.#lines.enter(latin1(key), signal, caller.closed);
       timer = setTimeout(leave, TURN_MS_MAX);

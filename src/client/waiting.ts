@@ -29,7 +29,8 @@ export function listen(signal: AbortSignal | undefined, onAbort: () => void): vo
   if (!signal) return;
   const shared = listeners.get(signal);
   if (shared) return void shared.all.add(onAbort);
-  const all = new Set([onAbort]), tell = () => all.forEach((listener) => listener());
+  const all = new Set([onAbort]);
+  const tell = () => all.forEach((listener) => listener());
   listeners.set(signal, { all, tell });
   signal.addEventListener("abort", tell);
 }

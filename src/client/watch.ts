@@ -242,7 +242,8 @@ export class Watch implements AsyncIterableIterator<WatchEvent, void, undefined>
 
   /** Reads all watched keys for a reset event. `return` cancels the read, so that it need not wait out an outage. */
   #readAgain(): Promise<Pick<RangeResponse, "kvs" | "header">> {
-    const returned = this.#returned.signal, signal = anyOf(returned, this.#options.signal);
+    const returned = this.#returned.signal;
+    const signal = anyOf(returned, this.#options.signal);
     return readWithRetries(this.#caller, this.#range, { signal }).catch((error) =>
       returned.aborted ? { kvs: [], header: undefined } : Promise.reject(error)
     );

@@ -58,7 +58,8 @@ export async function placeMember(
   if (autopilot === undefined) return;
   const machine = machineOf();
   const { peers, address, scheme, size } = autopilot;
-  const given = advertisedAddress(settings, autopilot) ?? address, first = addressText(peers[0]);
+  const given = advertisedAddress(settings, autopilot) ?? address;
+  const first = addressText(peers[0]);
   const local = address === undefined ? "0.0.0.0" : await localHost(address, machine);
   const dataDir = settings.string("data-dir") || await defaultDirectory(settings, autopilot, local, membersIn);
   const isAlone = size === 1 && peers.length === 1 && addressText(given ?? peers[0]) === first;
@@ -106,7 +107,8 @@ async function defaultDirectory(
 ): Promise<string> {
   if (settings.isSet("name")) return `${settings.string("name")}.etcd`;
   if (address === undefined) return DEFAULT_DATA_DIRECTORY;
-  const named = `${nameOf(address)}.etcd`, isDefaultUsed = existsSync(`${DEFAULT_DATA_DIRECTORY}/autopilot.json`);
+  const named = `${nameOf(address)}.etcd`;
+  const isDefaultUsed = existsSync(`${DEFAULT_DATA_DIRECTORY}/autopilot.json`);
   const isInNamed = existsSync(`${named}/member`) || existsSync(`${named}/autopilot.json`);
   // A recovered or restored directory has no autopilot.json. Nor has one that a plain `keelson` has left behind, but
   // that one records another address.

@@ -35,7 +35,8 @@ export function connectionProblem(error: EtcdError, endpoint: string, { tls }: C
   for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
     codes.push(cause.message, String((cause as NodeJS.ErrnoException).code ?? ""));
   }
-  const text = codes.join(" "), isSecure = speaksTls(endpoint, tls !== undefined);
+  const text = codes.join(" ");
+  const isSecure = speaksTls(endpoint, tls !== undefined);
   if (/NO_APPLICATION_PROTOCOL/.test(text)) {
     const detail =
       "does not offer gRPC: it may be an HTTP-only port (--listen-client-http-urls) or a member's peer port.";

@@ -112,7 +112,8 @@ const STATUS_ONCE = { ...Maintenance.status, isRepeatable: false };
  * login. A login would need a quorum.
  */
 function leaderlessState(endpoint: string, conditions: readonly Condition[]): EndpointState {
-  const conflict = conditions.find(isConflict), lost = find(conditions, "QUORUM_LOST")?.text;
+  const conflict = conditions.find(isConflict);
+  const lost = find(conditions, "QUORUM_LOST")?.text;
   const cause = conflict ? sentenceOf(conflict) : lost ?? "the quorum is lost, or an election is in progress";
   return {
     state: "leaderless",
@@ -131,13 +132,16 @@ export async function readConditions(
   settings: ClientSettings,
 ): Promise<{ memberId?: unknown; conditions: Condition[] }> {
   const page = await readPage(settings, endpoint, QUICK_REPORT);
-  const body = "problem" in page ? page.body ?? "" : page.text, report = parseObject(body);
+  const body = "problem" in page ? page.body ?? "" : page.text;
+  const report = parseObject(body);
   return { memberId: report?.memberId, conditions: asConditions(report?.conditions) ?? fromReadiness(body) };
 }
 
 /** Describes an endpoint whose `conditions` keep it from serving clients. Returns undefined if none of them does. */
 function waitingState(endpoint: string, conditions: readonly Condition[]): EndpointState | undefined {
-  const obstacles = obstaclesIn(conditions), [first] = obstacles, reason = obstacleText(conditions);
+  const obstacles = obstaclesIn(conditions);
+  const [first] = obstacles;
+  const reason = obstacleText(conditions);
   if (first === undefined) return undefined;
   if (find(obstacles, ...OUT_OF_SERVICE)) {
     const cause = first.code === "DISK_TOO_SLOW" ? "because its disk is stalled or too slow" : "for lack of space";

@@ -23,7 +23,9 @@ export function firstLine(error: EtcdError): string {
 
 /** Returns the error as the first problem, followed by each endpoint's problem if the error alone says too little. */
 export async function problemsOf(error: EtcdError, settings: ClientSettings): Promise<Problem[]> {
-  const { endpoints } = settings, text = firstLine(error), isTimeout = error.status === "DEADLINE_EXCEEDED";
+  const { endpoints } = settings;
+  const text = firstLine(error);
+  const isTimeout = error.status === "DEADLINE_EXCEEDED";
   const diagnosed = async () => [{ text }, ...await diagnose(settings)];
   // After a learner's refusal the client has tried the other endpoints too, so report why those have failed.
   if (error.reason === "RPC_NOT_SUPPORTED_FOR_LEARNER" && endpoints.length > 1) return await diagnosed();

@@ -30,7 +30,8 @@ export class AgeClock {
 
   /** `lastRunMs` is the last time at which an earlier process is known to have run. Both are times since 1970. */
   nowMs(lastRunMs: number): number {
-    const steadyMs = this.#clock.monotonicMs(), offsetMs = Math.min(this.#offsetMs, this.#clock.wallMs() - steadyMs);
+    const steadyMs = this.#clock.monotonicMs();
+    const offsetMs = Math.min(this.#offsetMs, this.#clock.wallMs() - steadyMs);
     // A later step back counts only while it lasts. Otherwise one false reading would stop the removal for good.
     if (!this.isSettling) return steadyMs + offsetMs;
     this.#offsetMs = offsetMs;

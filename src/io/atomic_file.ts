@@ -32,6 +32,7 @@ export async function writeAtomically(
 export async function readSmallFile(disk: Disk, path: string): Promise<Uint8Array | undefined> {
   const stat = await disk.stat(path);
   if (stat === undefined) return undefined;
-  const file = await disk.open(path), bytes = new Uint8Array(stat.size);
+  const file = await disk.open(path);
+  const bytes = new Uint8Array(stat.size);
   return bytes.subarray(0, await file.read(bytes, 0).finally(() => file.close()));
 }

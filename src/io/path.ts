@@ -36,6 +36,7 @@ export function parentOf(path: string, syntax: PathSyntax = installed): string {
 }
 
 function split(path: string, syntax: PathSyntax): { root: string; names: string[] } {
-  const slashed = path.replace(syntax.separator, "/"), [root] = syntax.root.exec(slashed)!;
+  const slashed = path.replace(syntax.separator, "/");
+  const [root] = syntax.root.exec(slashed)!;
   return { root, names: slashed.slice(root.length).split("/") };
 }

@@ -28,8 +28,10 @@ export interface ConditionSources {
 export function conditionsOf(sources: ConditionSources): Condition[] {
   const { common, database, space, integrity, serving, disk: { stalledMs } } = sources;
   const { raft, replica, memberId, options, impairments, keyspace: { quota, auth, store } } = common;
-  const { quarantine } = integrity, { trouble } = serving.leaseDuties.record;
-  const entryCount = raft.commitIndex - replica.appliedIndex, isCurrent = !impairments.has("STARTING");
+  const { quarantine } = integrity;
+  const { trouble } = serving.leaseDuties.record;
+  const entryCount = raft.commitIndex - replica.appliedIndex;
+  const isCurrent = !impairments.has("STARTING");
   const prefixes = space.monitor.largestPrefixes.slice(0, PREFIXES_NAMED_MAX);
   const detailed = [
     raft.leader === 0n && conditionOf("NO_LEADER"),

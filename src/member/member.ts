@@ -242,7 +242,8 @@ export class Member implements MemberDatabase {
   /** The revisions that the cluster has recorded around a time in milliseconds since 1970. */
   async revisionAt(ms: number): Promise<RevisionAtResponse> {
     const { serving, cluster: { peerClient } } = this.#parts;
-    const own = serving.revisionAt(ms), others = this.members.filter(({ id }) => id !== this.id);
+    const own = serving.revisionAt(ms);
+    const others = this.members.filter(({ id }) => id !== this.id);
     return bestRecords(own, await Promise.all(others.map(({ id }) => peerClient.revisionAt(id, ms))));
   }
 

@@ -69,7 +69,8 @@ export class AppendQueue {
    * makes needless. Otherwise each append and heartbeat during a stall would leave a message in memory.
    */
   addMessage(message: Message): void {
-    const { messages } = this.last, { type, to, term, index } = message;
+    const { messages } = this.last;
+    const { type, to, term, index } = message;
     for (let i = 0; i < messages.length; i++) {
       const earlier = messages[i];
       if (earlier.type !== type || earlier.to !== to || earlier.snapshot !== undefined) continue;

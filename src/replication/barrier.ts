@@ -62,7 +62,8 @@ export class Barrier<Proposal extends StagedProposal> {
    * an election timeout counts as well.
    */
   review(nowMs: number, link: LeaderLink, proposals: readonly Proposal[], wasInterrupted: boolean): void {
-    const { newBarrier, options: { tickMs, electionTicks } } = this.#parts, timeoutMs = electionTicks * tickMs;
+    const { newBarrier, options: { tickMs, electionTicks } } = this.#parts;
+    const timeoutMs = electionTicks * tickMs;
     assert(link.checksEpochs, "a barrier proves nothing unless the leader checks epochs");
     // Newer writes have not waited while probing, so an interruption may have lost them too.
     if (this.#state === "idle" || (this.#state === "probing" && wasInterrupted)) {

@@ -26,7 +26,8 @@ export class LogMemory {
   compact(): void {
     const { raft, replica, snapshotCatchUpEntries, logSizeMax, logHold, heldSizeMax, onCompacting } = this.#parts;
     const { log, progress } = raft;
-    const sizeMax = logSizeMax(), isLarge = log.size > sizeMax;
+    const sizeMax = logSizeMax();
+    const isLarge = log.size > sizeMax;
     // A member without peers keeps no applied entries. A new member begins with a snapshot in any case.
     const index = replica.appliedIndex - (progress.members.length > 1 ? snapshotCatchUpEntries : 0);
     if (!isLarge && index - log.offset <= LOG_COMPACTION_SLACK) return;

@@ -135,7 +135,9 @@ export class LogWriter {
    * stop.
    */
   whenDurable<State extends Indexed>(state: State): Promise<Durable<State>> {
-    const { raft, replica } = this.#parts, { index } = state, durable = new Durable(state);
+    const { raft, replica } = this.#parts;
+    const { index } = state;
+    const durable = new Durable(state);
     assert(index <= replica.appliedIndex, "only applied entries are awaited, since others may be replaced");
     if (index <= raft.durableIndex || this.#isComplete) return Promise.resolve(durable);
     if (this.#isStopped) return Promise.reject(stopped());
@@ -195,7 +197,8 @@ export class LogWriter {
    * index must stay, because a restart would otherwise ignore the record, whose segments may already be purged.
    */
   #takeAppend(): Append {
-    const append = this.#queue.shift(), { term, commit } = this.#logged;
+    const append = this.#queue.shift();
+    const { term, commit } = this.#logged;
     assert(append.entries.length === 0 || append.entries[0].index > commit, "no write replaces a committed entry");
     if (append.hardState === undefined) return append;
     assert(append.hardState.term >= term, "the term in the WAL never decreases");

@@ -76,8 +76,11 @@ export class Proposer {
   }
 
   #link(): LeaderLink {
-    const { raft, honorsFences } = this.#parts, { term } = raft, isLeader = raft.role === "leader";
-    const isFenced = isLeader || honorsFences(raft.leader), checksEpochs = isFenced && raft.leaderChecksEpochs;
+    const { raft, honorsFences } = this.#parts;
+    const { term } = raft;
+    const isLeader = raft.role === "leader";
+    const isFenced = isLeader || honorsFences(raft.leader);
+    const checksEpochs = isFenced && raft.leaderChecksEpochs;
     const windowSize = isLeader ? Infinity : FORWARD_WINDOW_SIZE;
     return { term, isFenced, checksEpochs, windowSize, propose: this.#propose };
   }

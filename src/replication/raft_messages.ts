@@ -61,7 +61,8 @@ export class RaftMessages {
 
   /** Passes a snapshot to Raft. If Raft accepts it, the log's offset moves. Otherwise its database is discarded. */
   #offerSnapshot(message: Message): void {
-    const { raft, discardSnapshot } = this.#parts, { offset } = raft.log;
+    const { raft, discardSnapshot } = this.#parts;
+    const { offset } = raft.log;
     raft.step(message);
     if (raft.log.offset === offset) discardSnapshot(message.snapshot!);
   }

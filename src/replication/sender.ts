@@ -98,7 +98,8 @@ export abstract class Sender<Proposal extends StagedProposal> {
     if (this.#attempts.mustWait(link.term, link.isFenced, this.version, this.pending) || this.#isWindowFull(link)) {
       return link.checksEpochs ? undefined : this.#limitWait(nowMs);
     }
-    let areAllHeld = false, arePassableHeld = false;
+    let areAllHeld = false;
+    let arePassableHeld = false;
     for (const proposal of this.#takeQueue()) {
       if (proposal.stage !== "queued") continue;
       const mayBePassed = this.mayBePassed(proposal);
@@ -201,8 +202,8 @@ export abstract class Sender<Proposal extends StagedProposal> {
    * applied after a newer one.
    */
   #limitWait(nowMs: number): void {
-    const { tickMs, electionTicks } = this.#parts.options,
-      sinceMs = this.#blockedSinceMs = Math.min(this.#blockedSinceMs, nowMs);
+    const { tickMs, electionTicks } = this.#parts.options;
+    const sinceMs = this.#blockedSinceMs = Math.min(this.#blockedSinceMs, nowMs);
     if (nowMs - sinceMs < electionTicks * tickMs) return;
     this.read(() => {
       if (this.#blockedSinceMs === sinceMs) this.#attempts.onInterrupted();

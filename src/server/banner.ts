@@ -35,7 +35,8 @@ interface Connection {
 }
 
 function connectionOf(config: Config, hasAuthentication: boolean): Connection {
-  const urls = config.listenClientUrls, secure = urls.find(({ scheme }) => isSecureScheme(scheme));
+  const urls = config.listenClientUrls;
+  const secure = urls.find(({ scheme }) => isSecureScheme(scheme));
   const endpoint = (url: MemberUrl): TypedFlags => ({ endpoints: reachableUrl(url, config) });
   if (secure !== undefined && config.secretFile !== "") {
     return { flags: { ...endpoint(secure), "secret-file": resolve(config.secretFile) }, certificate: "secret" };

@@ -130,7 +130,8 @@ export async function awaitQuorum(parts: QuorumWatchParts, ready: Promise<unknow
   const { clock, log, member } = parts;
   let warningDueMs = clock.monotonicMs() + FIRST_WARNING_MS;
   const warn = (message: string): void => {
-    const lost = lostQuorum(parts), nowMs = clock.monotonicMs();
+    const lost = lostQuorum(parts);
+    const nowMs = clock.monotonicMs();
     if (lost === undefined || nowMs < warningDueMs) return;
     log.warn(message, { "local-member-id": idText(member.id), reason: fill(SHORTFALL, lost.facts) });
     warningDueMs = nowMs + WARNING_INTERVAL_MS;

@@ -92,7 +92,8 @@ export async function startServer(
   beforeServing: () => void,
 ): Promise<RunningServer> {
   const { promise: failure, resolve: onFailure } = Promise.withResolvers<Error>();
-  const tasks = new TaskGroup(systemClock), startMs = systemClock.monotonicMs();
+  const tasks = new TaskGroup(systemClock);
+  const startMs = systemClock.monotonicMs();
   const authentication = await AuthenticationSetup.open({ tasks, log, config, environment: process.env });
   const audit = config.audit && await openAuditTrail(config.audit, systemClock, log);
   const onHandshakeRefused = audit && auditHandshake.bind(undefined, audit);
@@ -187,7 +188,8 @@ export async function startServer(
         // Without a guest role, unauthenticated callers are refused anyway, so their limit is not worth reporting.
         const guestLimit = budget.limits.hasGuests ? budget.guests.recentLimit(systemClock.monotonicMs()) : undefined;
         const state = { isReady, expiries: expiries(), failing, isShortOf: budget.isShortOf, guestLimit };
-        const fronts = front instanceof Fronts ? front : undefined, frontStall = fronts?.supervisor.stall;
+        const fronts = front instanceof Fronts ? front : undefined;
+        const frontStall = fronts?.supervisor.stall;
         const certificates = fronts?.certificates ?? security.client?.clientCertificates.expiring(Date.now());
         // Both ports may use the same files.
         const files = [...security.peer.fileConditions, ...security.client?.fileConditions ?? []];
@@ -447,8 +449,10 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
   log.info("ready to serve client requests", undefined, "notable");
   const { impairments, leadership } = member;
   const tellOutage = (): void => {
-    const { outage, turnsAway } = impairments, { message = "", details } = outage ? ApiError[outage.error] : {};
-    const admitsCommands = outage?.admitsCommands, unableMs = leadership.leaderlessTicks * config.heartbeatIntervalMs;
+    const { outage, turnsAway } = impairments;
+    const { message = "", details } = outage ? ApiError[outage.error] : {};
+    const admitsCommands = outage?.admitsCommands;
+    const unableMs = leadership.leaderlessTicks * config.heartbeatIntervalMs;
     front.setOutage(outage && { message, details, unableMs, turnsAway, admitsCommands });
   };
   impairments.onOutage(tellOutage);

@@ -300,7 +300,8 @@ export class Database {
   async #renameIntoPlace(path: string, file: File, state: BoltDatabase | undefined, size: number): Promise<void> {
     await this.#disk.rename(path, this.path);
     file.onRenamed?.(this.path);
-    const previous = this.#file, previousSize = this.#size;
+    const previous = this.#file;
+    const previousSize = this.#size;
     this.#file = new SharedFile(file);
     this.#state = state;
     this.#size = size;

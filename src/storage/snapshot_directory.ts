@@ -135,7 +135,8 @@ export class SnapshotDirectory {
   async receiveRepair<Result>(request: () => Promise<Result>): Promise<[Result, File]> {
     this.#isRepairExpected = true;
     try {
-      const result = await request(), path = this.#received.get("repair");
+      const result = await request();
+      const path = this.#received.get("repair");
       if (path === undefined) throw new Error("the database for the repair has not arrived");
       return [result, await this.#disk.open(path)];
     } finally {

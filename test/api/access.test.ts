@@ -86,7 +86,8 @@ describe("whoever shows nothing", () => {
 });
 
 test("a user or role is refused if the database file cannot store its name", async () => {
-  const root = await logIn(server, "root"), name = "é".repeat(16_384);
+  const root = await logIn(server, "root");
+  const name = "é".repeat(16_384);
   const addUser = (name: string) => server.errorOf(Auth.method.userAdd, { name, options: { noPassword: true } }, root);
   const addRole = (name: string) => server.errorOf(Auth.method.roleAdd, { name }, root);
   for (const add of [addUser, addRole]) {
@@ -238,7 +239,8 @@ describe("a watch", () => {
     return watch;
   }
 
-  const REVOKE_B = { role: "ann", key: utf8("b") }, GRANT_B = { name: "ann", perm: permissionOf("r b") };
+  const REVOKE_B = { role: "ann", key: utf8("b") };
+  const GRANT_B = { name: "ann", perm: permissionOf("r b") };
   const write = (key: string, value: string) =>
     server.call(KV.method.put, { key: utf8(key), value: utf8(value) }, root);
 

@@ -6,7 +6,8 @@ import { SimulatedClock } from "../harness/simulated_clock.ts";
 // Clients suspect a member half a second after a heartbeat was due.
 test("a heartbeat whose read has failed is sent a tick later, and not an interval later", async () => {
   const clock = new SimulatedClock();
-  let readCount = 0, sentCount = 0;
+  let readCount = 0;
+  let sentCount = 0;
   const read = () => ++readCount === 1 ? Promise.reject(new Error("the leader has changed")) : Promise.resolve();
   const stream = { isClosed: false, queuedSize: 0, send: () => ++sentCount > 0 };
   new FrequentHeartbeats(clock, read).add(stream as never, EMPTY_BYTES);

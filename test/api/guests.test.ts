@@ -23,9 +23,12 @@ import { SimulatedClock } from "../harness/simulated_clock.ts";
 import { enableAccess, logIn, permissionOf, plainReason, withToken } from "../harness/users.ts";
 
 const NO_USER = "3 etcdserver: user name is empty";
-const PUBLIC = permissionOf("rw p/-p0"), KEY = { key: utf8("p/1") };
+const PUBLIC = permissionOf("rw p/-p0");
+const KEY = { key: utf8("p/1") };
 
-let server: TestMember, clock: SimulatedClock, root: Shown;
+let server: TestMember;
+let clock: SimulatedClock;
+let root: Shown;
 afterEach(() => server.stop());
 
 async function start(member: Partial<MemberOptions> = {}) {
@@ -83,17 +86,19 @@ test("a proxy's certificate gives its clients nothing, whichever name it has", a
 
 test("the memory that a denied write asks for does not depend on the keys that it may not read", async () => {
   await start();
-  const ann = await logIn(server, "ann"), secret = { key: utf8("secret"), prevKv: true };
+  const ann = await logIn(server, "ann");
+  const secret = { key: utf8("secret"), prevKv: true };
   const remove = { ...secret, rangeEnd: utf8("t") };
   const probe = async (shown?: Shown) => {
-    const sizes: number[] = [], budget = { tryReserve: (size: number) => sizes.push(size) > 0, release() {} };
+    const sizes: number[] = [];
+    const budget = { tryReserve: (size: number) => sizes.push(size) > 0, release() {} };
     const requests: [DescMethod, MessageInitShape<DescMessage>][] = [[KV.method.put, secret], [
       KV.method.deleteRange,
       remove,
     ], [KV.method.txn, { success: [{ request: { case: "requestDeleteRange", value: remove } }] }]];
     for (const [rpc, request] of requests) {
-      const method = server.methods.get(pathOf(rpc)) as UnaryMethod,
-        bytes = toBinary(rpc.input, create(rpc.input, request));
+      const method = server.methods.get(pathOf(rpc)) as UnaryMethod;
+      const bytes = toBinary(rpc.input, create(rpc.input, request));
       await clock.run(Promise.allSettled([callUnary(method, bytes, { ...shown, budget })]));
     }
     return sizes;

@@ -182,7 +182,8 @@ test("a team's leases count neither for another team nor for the folder of a gro
 test("WhoAmI has the roles of all groups, and the caller may read each", async () => {
   server = await TestMember.start({ clock, member: { providerTokens: provider() } });
   await enableAccess(server, { "oidc-group:a": ["r a"], "oidc-group:b": ["r b"] });
-  const bob = withToken("x.bob.a b"), { roles } = await server.call(Inspect.method.whoAmI, {}, bob);
+  const bob = withToken("x.bob.a b");
+  const { roles } = await server.call(Inspect.method.whoAmI, {}, bob);
   expect(roles).toEqual(["oidc-group:a", "oidc-group:b"]);
   for (const role of roles) await server.call(Auth.method.roleGet, { role }, bob);
 });
@@ -251,7 +252,8 @@ test("a watch follows its person when a user of that name is added or deleted, e
 });
 
 describe("a new watcher on a stream whose token has expired", () => {
-  const key = newIssuerKey("key"), create = { requestUnion: { case: "createRequest", value: A } } as const;
+  const key = newIssuerKey("key");
+  const create = { requestUnion: { case: "createRequest", value: A } } as const;
   let providerTokens: IssuedTokens;
   /** Verifies the token at once, because the simulated clock does not wait for the runtime's cryptography. */
   async function tokenOf(sub: string): Promise<string> {
@@ -274,8 +276,8 @@ describe("a new watcher on a stream whose token has expired", () => {
   }
 
   beforeEach(() => {
-    const current = readKeySet(keySetOf(key)),
-      keys = { current, hasFailed: false, isNew: () => false, refresh: async () => current };
+    const current = readKeySet(keySetOf(key));
+    const keys = { current, hasFailed: false, isNew: () => false, refresh: async () => current };
     const names = { usernameClaim: "sub", usernamePrefix: "oidc:", groupsClaim: "groups", groupsPrefix: "oidc-group:" };
     const rules = { issuer: ISSUER, audiences: ["keelson"], ...names };
     providerTokens = new IssuedTokens(rules, keys, clock, new RecordingLog());
@@ -311,7 +313,8 @@ describe("a new watcher on a stream whose token has expired", () => {
 test("the observer of an election outlives its token, and learns why it loses its permission", async () => {
   server = await TestMember.start({ clock, member: { providerTokens: provider() } });
   await enableAccess(server, { "oidc-group:staff": ["r e/-e0"] });
-  const root = await logIn(server, "root"), name = utf8("e");
+  const root = await logIn(server, "root");
+  const name = utf8("e");
   const observer = server.stream(Election.method.observe, { name }, withToken("x.bob.staff"));
   for (const value of ["first", "second"].map(utf8)) {
     const { ID: lease } = await server.call(Lease.method.leaseGrant, { TTL: 600n }, root);

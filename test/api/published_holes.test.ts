@@ -189,7 +189,9 @@ test("a name that is no user's takes as much work to refuse as a wrong password,
 });
 
 test("a permission for the first key of a range permits nothing with the whole range", async () => {
-  const server = await TestMember.start(), key = utf8("a"), rangeEnd = utf8("c");
+  const server = await TestMember.start();
+  const key = utf8("a");
+  const rangeEnd = utf8("c");
   await enableAccess(server, { reader: ["r a"], writer: ["w a"], both: ["r a", "w A-c"] });
   const [reader, writer, both] = [
     await logIn(server, "reader"),

@@ -17,11 +17,15 @@ import { Code, metadataFromPairs, PROXY_METADATA } from "../../src/transport/rpc
 import { type Shown, TestMember } from "../harness/member.ts";
 import { enableAccess, logIn, plainReason, withToken } from "../harness/users.ts";
 
-const NO_USER = "etcdserver: user name is empty", INVALID = "etcdserver: invalid auth token";
+const NO_USER = "etcdserver: user name is empty";
+const INVALID = "etcdserver: invalid auth token";
 const DENIED = "etcdserver: permission denied";
-const TOKEN_TTL_MS = 10_000, key = utf8("a"), A = { key };
+const TOKEN_TTL_MS = 10_000;
+const key = utf8("a");
+const A = { key };
 const CREATE = { requestUnion: { case: "createRequest", value: A } } as const;
-const NAMELESS = { certificate: utf8("") }, ROOT = { certificate: utf8("root") };
+const NAMELESS = { certificate: utf8("") };
+const ROOT = { certificate: utf8("root") };
 const PROXIED = { metadata: metadataFromPairs([[PROXY_METADATA, "true"]]) };
 
 type Canceled = { readonly cancelReason?: string };
@@ -90,7 +94,8 @@ describe.each<[string, () => Shown | Promise<Shown>, string]>([
 ])("a caller with %s", (_, show, refusal) => {
   test("causes no entry by any method, and uses no lease", async () => {
     await start();
-    const shown = await show(), before = server.member.raftStatus.commitIndex;
+    const shown = await show();
+    const before = server.member.raftStatus.commitIndex;
     const errors = Object.entries(await askAll(shown));
     expect(server.member.raftStatus.commitIndex - before).toBe(0);
     for (const [path, error] of errors) if (path.includes(".Lease/")) expect([path, error]).toEqual([path, refusal]);
@@ -173,7 +178,8 @@ test("no method gives a confined guest more after `auth disable`", async () => {
   await start({ guestRole: "guest", confinesGuests: true });
   await server.call(Lease.method.leaseGrant, { ID: 7n, TTL: 600n }, ROOT);
   await server.call(KV.method.put, { key, lease: 7n }, ROOT);
-  const before = await askAll({}), oldToken = await logIn(server, "root");
+  const before = await askAll({});
+  const oldToken = await logIn(server, "root");
   expect(Object.keys(before).filter((path) => before[path] === "").sort())
     .toEqual(["/etcdserverpb.Auth/AuthStatus", "/keelson.v1.Inspect/WhoAmI"]);
   await server.call(Auth.method.authDisable, {}, ROOT);

@@ -60,7 +60,8 @@ async function verify(world: BackupWorld): Promise<Finding[]> {
 async function judge(world: BackupWorld): Promise<string> {
   const results = [];
   for (const tolerates of TOLERANCES) results.push(await restore(world, { kind: "newest", tolerates }));
-  const [whole, early, readable] = results, findings = await verify(world);
+  const [whole, early, readable] = results;
+  const findings = await verify(world);
   const textsOf = (wanted: string) => findings.filter(({ kind }) => kind === wanted).map(({ text }) => text).join("\n");
   if (early === undefined) expect(textsOf("problem")).not.toBe("");
   if (whole === undefined) expect(textsOf("problem") + textsOf("early")).not.toBe("");
@@ -68,7 +69,8 @@ async function judge(world: BackupWorld): Promise<string> {
     expect(results).toEqual([undefined, undefined, undefined]);
     return "refused";
   }
-  const { kind } = readable.ending, newest = (await world.recordings()).at(-1)!;
+  const { kind } = readable.ending;
+  const newest = (await world.recordings()).at(-1)!;
   // Only the most tolerant target falls back from a timeline without a readable base to the one before it.
   if (readable.hasSkipped) {
     expect(readable.caveats.join()).toContain("has no readable base");
@@ -96,7 +98,8 @@ test.each([1, 2, 3])("a copy restores a true state or is refused, and verify agr
   const seen = new Set<string>();
   for (const [number, order] of ordersOf(FOLDERS).entries()) {
     const world = await BackupWorld.start(100 * seed + number, { baseIntervalMs: 15_000, intervalMs: 2000 });
-    const { random, objects } = world, copy = new Map<string, Uint8Array>();
+    const { random, objects } = world;
+    const copy = new Map<string, Uint8Array>();
     await world.pass(4 + random.below(14), 1);
     // Damage makes the archiver begin a second timeline, during the copy or before it.
     const damaged = random.chance(0.4) ? world.names(".zst").at(-1)! : "";
@@ -109,11 +112,11 @@ test.each([1, 2, 3])("a copy restores a true state or is refused, and verify agr
       for (const name of names) copy.set(name, objects.contents.get(name) ?? intact!);
       await world.pass(random.below(6), 1);
     }
-    const all = [...copy],
-      without = (count: number) => {
-        const removed = Array.from({ length: count }, () => random.below(all.length));
-        return all.filter((_, at) => !removed.includes(at));
-      };
+    const all = [...copy];
+    const without = (count: number) => {
+      const removed = Array.from({ length: count }, () => random.below(all.length));
+      return all.filter((_, at) => !removed.includes(at));
+    };
     // An uninterrupted copy needs no flag, unless a timeline began meanwhile.
     const plain = await withCopy(world, all, () => judge(world));
     if (intact === undefined) expect(["whole", "early"]).toContain(plain);
@@ -130,7 +133,8 @@ test.each([1, 2, 3])("a copy restores a true state or is refused, and verify agr
 test("requests and listed names grow linearly, whatever is missing or unlisted", async () => {
   const world = await BackupWorld.start(4, { intervalMs: 1, baseIntervalMs: 1e9 });
   await world.pass(200, 1);
-  const all = [...world.objects.contents], chunks = world.names(".log");
+  const all = [...world.objects.contents];
+  const chunks = world.names(".log");
   expect(chunks.length).toBeGreaterThan(90);
   const halves = [chunks.slice(chunks.length / 2), chunks.filter((_, at) => at % 2 === 1)];
   for (const [half, isRemoved] of halves.flatMap((half) => [[half, true], [half, false]] as const)) {

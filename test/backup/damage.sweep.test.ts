@@ -177,7 +177,8 @@ test.each([["no key", 0], ["another key", 2]])(
 );
 
 test("an archiver with a key leaves an unencrypted archive alone, and advises a new one", async () => {
-  const world = await BackupWorld.start(8), { objects } = world;
+  const world = await BackupWorld.start(8);
+  const { objects } = world;
   await world.pass(5, 1);
   const before = new Map(objects.contents);
   world.archiver = world.makeArchiver({ objects: new SealedObjects(objects, new Uint8Array(32).fill(1)) });
@@ -188,7 +189,8 @@ test("an archiver with a key leaves an unencrypted archive alone, and advises a 
 });
 
 test("without its key, an encrypted archive is neither called damaged nor recommended for deletion", async () => {
-  const world = await BackupWorld.start(8), { objects } = world;
+  const world = await BackupWorld.start(8);
+  const { objects } = world;
   world.archiver = world.makeArchiver({ objects: new SealedObjects(objects, new Uint8Array(32).fill(1)) });
   await world.pass(5, 1);
   for (const wrong of [objects, new SealedObjects(objects, new Uint8Array(32).fill(2))]) {
@@ -231,8 +233,10 @@ test("a timeline of a million chunks can be listed", async () => {
 
 test("a base that expires while it is verified is no problem, and one that only lacks its pieces is", async () => {
   for (const isExpired of [true, false]) {
-    const world = await backedUp(1), findings: string[] = [];
-    const [recording] = await world.recordings(), [first] = recording.bases;
+    const world = await backedUp(1);
+    const findings: string[] = [];
+    const [recording] = await world.recordings();
+    const [first] = recording.bases;
     for (const { name } of first.pieces) world.objects.contents.delete(name);
     if (isExpired) world.objects.contents.delete(first.name);
     const onFinding = ({ kind }: { kind: string }) => void findings.push(kind);

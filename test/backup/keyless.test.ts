@@ -61,7 +61,8 @@ test.each<[string, boolean, (world: BackupWorld) => unknown]>([
 });
 
 test("an archiver warns of another cluster exactly while that one would stop a restore, live or not", async () => {
-  const world = await emptyWorld(), { contents } = world.objects;
+  const world = await emptyWorld();
+  const { contents } = world.objects;
   await put(world);
   await world.pass(20);
   expect(world.archiver.statistics.sharedWith).toEqual([]);
@@ -75,7 +76,8 @@ test("an archiver warns of another cluster exactly while that one would stop a r
 });
 
 test("an archiver warns of a clone of its cluster, whose later timeline a restore would choose", async () => {
-  const world = await emptyWorld(), id = world.server.member.clusterId.toString(16);
+  const world = await emptyWorld();
+  const id = world.server.member.clusterId.toString(16);
   const manifest = `${id}-000002-abcdef/base/${"1".repeat(16)}-${"1".repeat(16)}/base.json`;
   world.objects.contents.set(manifest, Uint8Array.of(1));
   await world.pass(200);

@@ -8,7 +8,8 @@ import { FaultyObjects } from "./faulty_objects.ts";
 import { BackupWorld } from "./support.ts";
 
 test.each([1, 2, 3])("a restore has everything, whatever the store omits from its listings (seed %d)", async (seed) => {
-  const world = await BackupWorld.start(seed, { baseIntervalMs: 15_000 }), { objects, random } = world;
+  const world = await BackupWorld.start(seed, { baseIntervalMs: 15_000 });
+  const { objects, random } = world;
   objects.isLocked = true;
   objects.failureRate = 0.08;
   for (let i = 0; i < 4; i++) {
@@ -26,9 +27,11 @@ test.each([1, 2, 3])("a restore has everything, whatever the store omits from it
 });
 
 test("a timeline that is not listed is still the newest, and is missed if its folder is deleted", async () => {
-  const world = await BackupWorld.start(4), { objects } = world;
+  const world = await BackupWorld.start(4);
+  const { objects } = world;
   await world.pass(9, 1);
-  const [piece] = world.names(".zst"), intact = objects.contents.get(piece)!;
+  const [piece] = world.names(".zst");
+  const intact = objects.contents.get(piece)!;
   objects.contents.delete(piece);
   await world.pass(30, 1);
   await world.archive(true);
@@ -51,11 +54,13 @@ test("a timeline that is not listed is still the newest, and is missed if its fo
 });
 
 test("a missing timeline that an older one has outlived draws only a warning", async () => {
-  const world = await BackupWorld.start(9), name = manifestName("1-000001-abcdef", 1, world.wallMs);
+  const world = await BackupWorld.start(9);
+  const name = manifestName("1-000001-abcdef", 1, world.wallMs);
   await world.pass(130);
   await storePointer(world.objects, timelinePointerName(2), { name, size: 1 });
   await world.expectNewest();
-  const [recording] = await world.recordings(), findings: Finding[] = [];
+  const [recording] = await world.recordings();
+  const findings: Finding[] = [];
   await world.server.clock.run(verifyRecording(recording, world.loadParts, (finding) => findings.push(finding)));
   expect(findings.filter(({ kind }) => kind !== "ok")).toEqual([
     { kind: "warning", text: expect.stringContaining(`delete ${timelinePointerName(2)} too`) },
@@ -65,21 +70,24 @@ test("a missing timeline that an older one has outlived draws only a warning", a
 test.each(["intact", "damaged"])(
   "a restore and verify notice a lost last chunk, if its pointer is %s",
   async (pointer) => {
-    const world = await BackupWorld.start(5), { contents } = world.objects;
+    const world = await BackupWorld.start(5);
+    const { contents } = world.objects;
     await world.pass(9, 1);
     await world.archive(true);
     if (pointer === "damaged") contents.set(world.names("/entries/").at(-1)!, new Uint8Array(3));
     await world.expectNewest();
     for (const name of [world.names(".log").at(-1)!, ...world.names("-alive-")]) contents.delete(name);
     await expect(world.restore({ kind: "newest" })).rejects.toThrow("the backup ends early");
-    const [recording] = await world.recordings(), kinds: string[] = [];
+    const [recording] = await world.recordings();
+    const kinds: string[] = [];
     await world.server.clock.run(verifyRecording(recording, world.loadParts, ({ kind }) => kinds.push(kind)));
     expect(kinds).toEqual(["ok", "early"]);
   },
 );
 
 test("an archiver reports a store that does not list what it wrote, and continues its timeline", async () => {
-  const log = new RecordingLog(), world = await BackupWorld.start(6, { log });
+  const log = new RecordingLog();
+  const world = await BackupWorld.start(6, { log });
   await world.pass(20, 1);
   expect(JSON.stringify(log)).not.toContain("does not list");
   world.objects.isUnlisted = (name) => name.includes("/log/");
@@ -118,7 +126,8 @@ test("old bases expire, and a restore finds the later ones, without any listing"
 });
 
 test("a timeline that began without pointers gets a base at once, which is found although only the old one is listed", async () => {
-  const world = await BackupWorld.start(8), { objects } = world;
+  const world = await BackupWorld.start(8);
+  const { objects } = world;
   await world.pass(20, 1);
   for (const name of [...world.names("/entries/"), ...world.names("timelines/")]) objects.contents.delete(name);
   const [old] = world.names("base.json");

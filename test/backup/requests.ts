@@ -39,7 +39,9 @@ export function counting(objects: Objects, counts: Counts): Objects {
 }
 
 async function measure(hours: number, isWriting: boolean): Promise<Counts> {
-  const world = await BackupWorld.start(1, DEFAULTS), { server } = world, counts = noRequests();
+  const world = await BackupWorld.start(1, DEFAULTS);
+  const { server } = world;
+  const counts = noRequests();
   const archivers = [true, false, false].map((isLeader, i) =>
     world.makeArchiver({
       objects: counting(world.objects, counts),
@@ -66,7 +68,8 @@ if (import.meta.main) {
   const hours = Number(process.argv[2] ?? 1);
   if (!(hours > 0)) throw new Error("HOURS must be a positive number");
   for (const isWriting of [false, true]) {
-    const counts = await measure(hours, isWriting), kinds = Object.keys(counts) as (keyof Counts)[];
+    const counts = await measure(hours, isWriting);
+    const kinds = Object.keys(counts) as (keyof Counts)[];
     const monthly = (kind: keyof Counts) => Math.round(counts[kind] * MONTH_HOURS / hours);
     const dollars = kinds.reduce((sum, kind) => sum + monthly(kind) * DOLLARS_PER_1000[kind] / 1000, 0);
     const columns = kinds.map((kind) => `${monthly(kind)} ${kind}`).join(", ");

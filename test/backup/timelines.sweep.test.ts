@@ -161,7 +161,9 @@ test("a timeline verifies at every step of its removal, also by a listing from b
   }
   await recreate(world);
   await world.pass(2, 1);
-  const [before] = await world.recordings(), { contents } = world.objects, steps: Map<string, Uint8Array>[] = [];
+  const [before] = await world.recordings();
+  const { contents } = world.objects;
+  const steps: Map<string, Uint8Array>[] = [];
   contents.delete = (name) => {
     const wasThere = Map.prototype.delete.call(contents, name);
     if (name.startsWith(before.timeline.name.folder)) steps.push(new Map(contents));
@@ -189,7 +191,9 @@ test("a damaged base is not taken for expired because the log before it is remov
   const world = await BackupWorld.start(6, { baseIntervalMs: 5000 });
   await world.pass(2, 3);
   await world.pass(15);
-  const [recording] = await world.recordings(), { contents } = world.objects, base = recording.bases.at(-1)!;
+  const [recording] = await world.recordings();
+  const { contents } = world.objects;
+  const base = recording.bases.at(-1)!;
   expect(recording.chunks.at(-1)!.last).toBeLessThanOrEqual(base.index);
   contents.delete(recording.chunks.at(-1)!.name);
   contents.set(base.pieces[0].name, new Uint8Array(100));
@@ -203,7 +207,8 @@ test("a damaged base is not taken for expired because the log before it is remov
 test.each([365, -365])("a clock that is %d days off at a start removes no base, then or later", async (days) => {
   const world = await BackupWorld.start(12, { baseIntervalMs: 5000, retentionMs: 100_000 });
   await world.pass(15, 1);
-  const bases = world.names("base.json"), offMs = days * 86_400_000;
+  const bases = world.names("base.json");
+  const offMs = days * 86_400_000;
   expect(bases.length).toBeGreaterThan(1);
   world.jumpClock(offMs);
   world.startArchiver();

@@ -13,7 +13,8 @@ test("an observation counts in the first bucket that holds it, its bound include
 });
 
 test("a slow observation leaves the recent quantile after the window's steps", () => {
-  const histogram = new Histogram([1, 100]), recent = new RecentQuantiles(3);
+  const histogram = new Histogram([1, 100]);
+  const recent = new RecentQuantiles(3);
   histogram.observe(100);
   const seen = [0, 1, 2].map(() => {
     recent.step(histogram);

@@ -94,10 +94,14 @@ test("any sequence of insertions and removals finds what a list finds", () => {
 });
 
 test("intervals that are added in order are found with a logarithmic number of comparisons", () => {
-  const tree = new IntervalTree<number>(), depth = 12, nameOf = (i: number) => String(i).padStart(4, "0");
+  const tree = new IntervalTree<number>();
+  const depth = 12;
+  const nameOf = (i: number) => String(i).padStart(4, "0");
   for (let i = 0; i < 2 ** depth; i++) tree.set(utf8(nameOf(i)), utf8(`${nameOf(i)}~`), i);
   for (let i = 0; i < 2 ** depth; i += 97) {
-    const key = utf8(`${nameOf(i)}x`), accesses = new AccessCounter(), found: number[] = [];
+    const key = utf8(`${nameOf(i)}x`);
+    const accesses = new AccessCounter();
+    const found: number[] = [];
     tree.stab(accesses.wrap(key), 0, key.length, found);
     expect(found).toEqual([i]);
     // At each level the key is compared with three bounds of a node, and with one bound of the skipped child.

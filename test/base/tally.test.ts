@@ -18,7 +18,8 @@ function takeAll(shares: readonly BudgetShare[]): number {
 }
 
 test("a client gets as many bytes over several threads as on one, and leaves as much for others", () => {
-  const several = threads(), one = new Budget(256 * MB);
+  const several = threads();
+  const one = new Budget(256 * MB);
   const shares = several.map((budget) => budget.share("10.0.0.1:1"));
   expect(takeAll(shares)).toBe(takeAll(several.map(() => one.share("10.0.0.1:1"))));
   const other = several[0].share("10.0.0.2:1");

@@ -17,7 +17,8 @@ const socket: Bun.SocketHandler<unknown> = {
       client.write(body.replaceAll("create_request", "created"));
       return;
     }
-    const kv = JSON.parse(body), header = { cluster_id: "1".repeat(20), member_id: "1".repeat(20), revision: "1" };
+    const kv = JSON.parse(body);
+    const header = { cluster_id: "1".repeat(20), member_id: "1".repeat(20), revision: "1" };
     const line = Buffer.from(JSON.stringify({ result: { header, events: [{ kv }] } }));
     if (atob(kv.key).startsWith("app/")) { for (const watcher of watchers) watcher.write(line); }
     client.write("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");

@@ -43,7 +43,8 @@ const OF_ETCD = {
   websocket: { protocol: "websocket" },
   tls: { protocol: "gateway", isDirect: true, isTls: true },
 } as const satisfies Record<string, Load>;
-const BARE: Load = { protocol: "gateway", isDirect: true }, BARE_TLS: Load = { ...BARE, isTls: true };
+const BARE: Load = { protocol: "gateway", isDirect: true };
+const BARE_TLS: Load = { ...BARE, isTls: true };
 
 const LOADS: Record<string, Load & { readonly title: string; readonly ofEtcd: keyof typeof OF_ETCD }> = {
   gateway: { title: "the gateway on HTTP/1.1", protocol: "gateway", ofEtcd: "gateway" },
@@ -76,21 +77,26 @@ export const BROWSER_GROUPS: Group[] = [{
   needs: ["browsers"],
   async run(first, scale, wanted) {
     const rows = Object.entries(LOADS).filter(([name]) => wanted(`browsers-${name}`));
-    const directory = dirname(first.dataDirectory), isEtcd = first.kind === "etcd";
+    const directory = dirname(first.dataDirectory);
+    const isEtcd = first.kind === "etcd";
     await first.stop("SIGKILL");
     await writeCertificates(directory);
     const loadOf = (load: typeof rows[0][1]): Load => isEtcd ? OF_ETCD[load.ofEtcd] : load;
     const bareOf = ({ isTls }: Load): Load => isTls ? BARE_TLS : BARE;
-    const loads = rows.map(([, load]) => loadOf(load)), bares = isEtcd ? [] : loads.map(bareOf);
-    const members = [...new Set(loads)], results = new Map<Load, Promise<Figures>>();
+    const loads = rows.map(([, load]) => loadOf(load));
+    const bares = isEtcd ? [] : loads.map(bareOf);
+    const members = [...new Set(loads)];
+    const results = new Map<Load, Promise<Figures>>();
     while (members.length + bares.length > 0) {
-      const isBare = members.length === 0, earlier = Promise.allSettled(results.values());
+      const isBare = members.length === 0;
+      const earlier = Promise.allSettled(results.values());
       const batch = (isBare ? [...new Set(bares.splice(0))] : members.splice(0, BATCH_SIZE)).map((load) => {
         return { load, opened: Promise.withResolvers<void>(), idling: Promise.withResolvers<void>() };
       });
       for (const [at, { load, opened, idling }] of batch.entries()) {
         const turn = Promise.all([earlier, batch[at - 1]?.idling.promise, ...batch.map((one) => one.opened.promise)]);
-        const port = first.port + 3 * results.size, source = `127.${1 + results.size}.0.1`;
+        const port = first.port + 3 * results.size;
+        const source = `127.${1 + results.size}.0.1`;
         const run = { load, port, source, onOpened: () => (opened.resolve(), turn), onIdle: idling.resolve };
         const started = isBare ? startBare(port, directory) : startMember(first, load, port, directory);
         const result = started.then(({ pid, stop }) =>
@@ -104,7 +110,8 @@ export const BROWSER_GROUPS: Group[] = [{
     await Promise.allSettled(results.values());
     const figures: Record<string, Figures> = {};
     for (const [name, load] of rows) {
-      const own = await results.get(loadOf(load))!, bare = await results.get(bareOf(load));
+      const own = await results.get(loadOf(load))!;
+      const bare = await results.get(bareOf(load));
       figures[`browsers-${name}`] = { ...own, ...bare && { overBare: own.event / bare.event } };
     }
     return figures;
@@ -187,7 +194,8 @@ async function startMember({ kind, command }: Server, load: Load, port: number, 
 }
 
 async function startBare(port: number, directory: string): Promise<Started> {
-  const started = Promise.withResolvers<number>(), stop = new AbortController();
+  const started = Promise.withResolvers<number>();
+  const stop = new AbortController();
   const ended = execute(process.execPath, [join(import.meta.dirname, "bare_gateway.ts"), String(port), directory], {
     signal: stop.signal,
     timeoutMs: TIMEOUT_MS,

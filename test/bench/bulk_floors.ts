@@ -12,8 +12,11 @@ import { updateCrc32c } from "../../src/base/crc32c.ts";
 import { installCrc32cInstruction } from "../../src/io/system/crc32c.ts";
 
 /** Each rate is measured with the bytes of all live values: 100,000 of 2 KB. */
-const KEYS = 100_000, VALUE_SIZE = 2000, SIZE = KEYS * VALUE_SIZE;
-const block = new Uint8Array(500_000).fill(1), BLOCKS = SIZE / block.length;
+const KEYS = 100_000;
+const VALUE_SIZE = 2000;
+const SIZE = KEYS * VALUE_SIZE;
+const block = new Uint8Array(500_000).fill(1);
+const BLOCKS = SIZE / block.length;
 
 async function cpuMs(count: number, work: (index: number) => unknown): Promise<number> {
   const before = process.cpuUsage();
@@ -39,7 +42,9 @@ async function socketMs(): Promise<number> {
 
 await installCrc32cInstruction();
 mkdirSync(".cache", { recursive: true });
-const file = openSync(".cache/floors", "w+"), memory = new Uint8Array(SIZE), sha256 = createHash("sha256");
+const file = openSync(".cache/floors", "w+");
+const memory = new Uint8Array(SIZE);
+const sha256 = createHash("sha256");
 rmSync(".cache/floors");
 const rates = {
   write: await cpuMs(BLOCKS, () => writeSync(file, block)) + await cpuMs(1, () => fdatasyncSync(file)),
@@ -56,7 +61,8 @@ closeSync(file);
 const { write, read, readEach, store, copy, crc, sha, socket } = rates;
 /** A put is received, kept in new memory, and written with a checksum to the WAL and to the database. */
 const put = socket + store + 2 * (copy + crc + write);
-const inOrder = read + crc + socket, scattered = readEach + crc + socket;
+const inOrder = read + crc + socket;
+const scattered = readEach + crc + socket;
 const floors = {
   "load, 100 keys a txn": 2 * put,
   "200 puts of 1 MB": put,

@@ -215,7 +215,9 @@ function withGets(server: Server, operation: () => Promise<Figures>): Promise<Fi
     };
     // The first call completes the connection's handshake, and is not counted.
     await get();
-    const running = operation(), failure = Promise.withResolvers<never>(), gets: Promise<number>[] = [];
+    const running = operation();
+    const failure = Promise.withResolvers<never>();
+    const gets: Promise<number>[] = [];
     const send = () => {
       gets.push(get());
       gets.at(-1)!.catch(failure.reject);

@@ -67,15 +67,18 @@ export const CLIENT_GROUPS: (Group | ClusterGroup)[] = [
 
 /** Both clusters run at once, each with the client of its version, so that a change in the machine's speed affects both. */
 async function idle(cluster: Cluster, transport: Transport, { observers, idleSeconds }: Scale): Promise<Figures> {
-  const directory = join(cluster.directory, "release"), firstPort = cluster.members[0].port + RELEASE_PORT_OFFSET;
+  const directory = join(cluster.directory, "release");
+  const firstPort = cluster.members[0].port + RELEASE_PORT_OFFSET;
   mkdirSync(directory);
   const earlier = placeCluster(TemporaryHost.at(directory, [RELEASE_0_4.path], firstPort), {});
-  const clusters = [cluster, earlier], checkouts = [PROJECT_DIRECTORY, join(RELEASE_0_4.path, "../..")];
+  const clusters = [cluster, earlier];
+  const checkouts = [PROJECT_DIRECTORY, join(RELEASE_0_4.path, "../..")];
   const programs = clusters.map(({ directory }) => new Process(join(directory, "observers.log")));
   try {
     await earlier.start();
     for (const [i, { directory, members }] of clusters.entries()) {
-      const module = await bundle(checkouts[i], transport, directory), urls = members.map(({ url }) => url);
+      const module = await bundle(checkouts[i], transport, directory);
+      const urls = members.map(({ url }) => url);
       programs[i].launch(["node", join(CLIENT_DIRECTORY, "observers.mjs"), module, `${observers}`, ...urls]);
     }
     for (const program of programs) await program.logs("all are observing", { timeoutMs: 120_000 });

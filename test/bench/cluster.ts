@@ -62,7 +62,8 @@ export async function agreedLeader(cluster: Cluster): Promise<Member> {
 
 /** Starts a proxy that delays each direction of a member's peer port. */
 function behindDelay(host: Host, delayMs: number): MemberPlan {
-  const proxyPort = host.takePort(), memberPort = host.takePort();
+  const proxyPort = host.takePort();
+  const memberPort = host.takePort();
   const forward = (from: Socket, to: Socket) =>
     from.on("data", (data) => setTimeout(() => to.write(data), delayMs))
       .on("close", () => setTimeout(() => to.destroy(), delayMs)).on("error", () => {});

@@ -23,13 +23,15 @@ const CALL_COUNT = 20_000;
 mkdirSync(join(RECORDER, ".."), { recursive: true });
 await buildExecutable(readFileSync(process.execPath), RECORDER, { compilation: "aot", flags: ["--aot-record-order"] });
 
-const host = await TemporaryHost.create([RECORDER]), recording = join(host.directory, "code.order");
+const host = await TemporaryHost.create([RECORDER]);
+const recording = join(host.directory, "code.order");
 try {
   const cluster = await Cluster.start(host, [{ wrapper: ["env", `BUN_AOT_ORDER_OUT=${recording}`] }, {}, {}], {
     tls: "mutual",
     flags: ["--http-keys", "--cors", ORIGIN],
   });
-  const [recorded, other] = cluster.members, target = { port: recorded.port, isTls: false };
+  const [recorded, other] = cluster.members;
+  const target = { port: recorded.port, isTls: false };
   for (const leader of [recorded, other]) {
     if (await cluster.leader() !== leader) await cluster.moveLeader(leader);
     const overTls = [...clientTlsFlags(cluster.directory), "--clients=20", "--total=2000"];

@@ -18,7 +18,8 @@ const kv = {
 };
 const put = toBinary(PutRequestSchema, create(PutRequestSchema, kv));
 const event = toBinary(WatchResponseSchema, create(WatchResponseSchema, { header, events: [{ kv }] }));
-const leases = Array.from({ length: 10_000 }, () => ({ ID })), blob = new Uint8Array(32 * 1024);
+const leases = Array.from({ length: 10_000 }, () => ({ ID }));
+const blob = new Uint8Array(32 * 1024);
 
 function convertRange(rowCount: number) {
   const stored = toBinary(RangeResponseSchema, create(RangeResponseSchema, { header, kvs: Array(rowCount).fill(kv) }));
@@ -43,7 +44,8 @@ const OPERATIONS: Record<string, () => unknown> = {
 const batch = new Array(20);
 
 function microsecondsOf(operation: () => unknown): number {
-  const before = process.cpuUsage(), endMs = performance.now() + ROUND_MS;
+  const before = process.cpuUsage();
+  const endMs = performance.now() + ROUND_MS;
   let count = 0;
   for (; performance.now() < endMs; count += batch.length) {
     for (let i = 0; i < batch.length; i++) batch[i] = operation();

@@ -30,8 +30,12 @@ import { authenticate, SERVER_TLS_FLAGS } from "./failover_rows.ts";
 import type { Figures } from "./measure.ts";
 
 /** The clients run for this time before the first event, before each other one, and after each. */
-const WARM_UP_MS = 5000, BEFORE_MS = 500, AFTER_MS = 2000;
-const PAUSE_COUNT = 20, PAUSE_MS = 250, BETWEEN_PAUSES_MS = 20;
+const WARM_UP_MS = 5000;
+const BEFORE_MS = 500;
+const AFTER_MS = 2000;
+const PAUSE_COUNT = 20;
+const PAUSE_MS = 250;
+const BETWEEN_PAUSES_MS = 20;
 const RESETS_MS = 400;
 const KINDS = ["put", "get", "event"];
 
@@ -50,7 +54,8 @@ async function slowDisk({ stall, wait }: Faults): Promise<void> {
   for (let i = 0; i < PAUSE_COUNT; i++) await stall(PAUSE_MS).then(() => wait(BETWEEN_PAUSES_MS));
 }
 
-const stalledDisk = ({ stall }: Faults) => stall(15_000), cutOff = ({ drop }: Faults) => drop(15_000);
+const stalledDisk = ({ stall }: Faults) => stall(15_000);
+const cutOff = ({ drop }: Faults) => drop(15_000);
 
 const EVENTS: Record<string, Event> = {
   "nothing": { title: "no fault", longestMs: 300, happen: ({ wait }) => wait(3000) },

@@ -41,7 +41,8 @@ const PAUSE_MS = 5;
 /** The writers run for this time before and after an event. */
 const MARGIN_MS = 1000;
 const FREEZE_MS = 4000;
-const ROLE_COUNT = 10, ROLE_PAUSE_MS = 100;
+const ROLE_COUNT = 10;
+const ROLE_PAUSE_MS = 100;
 /** The server log gives the time of an election. */
 const LOG_FLAGS = ["--log-level", "info"];
 /** Clients show no certificate. etcd's gateway and HAProxy's checks could not use one. */
@@ -139,7 +140,8 @@ export async function authenticate(cluster: Cluster): Promise<void> {
 }
 
 async function measure(cluster: Cluster, event: Event, ca: string | undefined): Promise<Figures> {
-  const leader = await agreedLeader(cluster), load = new Load();
+  const leader = await agreedLeader(cluster);
+  const load = new Load();
   const token = cluster.token && await logIn(leader, APPLICATION);
   for (const member of cluster.members.filter((member) => member !== leader || !event.stopsLeader)) {
     const url = ca === undefined ? member.url : member.secureUrl;
@@ -174,9 +176,11 @@ function electionAfter({ members }: Cluster, sinceMs: number): number {
 
 /** etcd does not serve Connect, so its writers use the JSON gateway. */
 async function behindHaproxy(cluster: Cluster): Promise<Figures> {
-  const { members } = cluster, { endpoint, process: haproxy } = await cluster.startBalancer(MANUAL_HAPROXY);
+  const { members } = cluster;
+  const { endpoint, process: haproxy } = await cluster.startBalancer(MANUAL_HAPROXY);
   const isUp = (n: number) => !haproxy.logLines().findLast((line) => line.includes(`/db${n} is `))?.includes("is DOWN");
-  const load = new Load(), protocol = members[0].kind === "etcd" ? jsonGateway : connect;
+  const load = new Load();
+  const protocol = members[0].kind === "etcd" ? jsonGateway : connect;
   const caller = protocol({ url: `https://${endpoint}`, ca: caOf(cluster) });
   for (let i = 0; i < WRITERS_PER_MEMBER * members.length; i++) load.repeat("HAProxy", caller, put, PAUSE_MS);
   await load.during(async () => {

@@ -95,7 +95,8 @@ export const FLEET_GROUPS: ClusterGroup[] = [
     (cluster, { services }) => runServices(cluster, services, 15, ["follower", "leader", "rolling"]),
   ),
   group("fleet-leases", async (cluster, { leases }) => {
-    const leader = await agreedLeader(cluster), follower = cluster.members.find((member) => member !== leader);
+    const leader = await agreedLeader(cluster);
+    const follower = cluster.members.find((member) => member !== leader);
     const { measured, end } = await measureSteps(cluster, ["-count", String(leases), "-ttl", "30", "leases"], follower);
     return { ...measured, ...end };
   }),

@@ -106,7 +106,8 @@ function group(prefix: string, frontCount: number): Group {
 
 /** `rest`: microseconds of all other threads, and of the client. */
 async function measured(server: Server, count: number, load: () => Promise<void>): Promise<Figures> {
-  const startMs = performance.now(), before = process.cpuUsage();
+  const startMs = performance.now();
+  const before = process.cpuUsage();
   const figures = await withCpu(server, count, async () => {
     await load();
     return { throughput: 1000 * count / (performance.now() - startMs) };

@@ -29,7 +29,8 @@ const VALUE = new Uint8Array(256);
 /** No run receives this many bytes on one connection, so the windows are opened only once. */
 const WINDOW_MAX = 0x7fff_ffff;
 /** HPACK: a field that enters the table, and the newest entry of the table. */
-const INDEXING = 0x40, NEWEST_ENTRY = 0x80 | 62;
+const INDEXING = 0x40;
+const NEWEST_ENTRY = 0x80 | 62;
 const ANY_SERVER: TlsClient = {
   skipsVerification: true,
   settings: () => ({ versionMin: "1.2", versionMax: "1.3" }),
@@ -170,7 +171,8 @@ class LightConnection implements ByteStreamListener {
     const [first, other] = [this.#firstBlock, this.#block].map((block) =>
       frame(FrameType.HEADERS, Flag.END_HEADERS, 1, block)
     );
-    const out = new Uint8Array(openMax * (first.length + frames[0].length)), view = new DataView(out.buffer);
+    const out = new Uint8Array(openMax * (first.length + frames[0].length));
+    const view = new DataView(out.buffer);
     const add = (bytes: Uint8Array, at: number): number => {
       out.set(bytes, at);
       view.setUint32(at + 5, this.#nextId);
@@ -215,7 +217,8 @@ class LightConnection implements ByteStreamListener {
     const bytes = this.#rest.length === 0 ? received : concatBytes([this.#rest, received]);
     let at = 0;
     while (at + FRAME_HEADER_SIZE <= bytes.length) {
-      const end = at + FRAME_HEADER_SIZE + (bytes[at + 1] << 8 | bytes[at + 2]), type = bytes[at + 3];
+      const end = at + FRAME_HEADER_SIZE + (bytes[at + 1] << 8 | bytes[at + 2]);
+      const type = bytes[at + 3];
       if (end > bytes.length) break;
       if (type === FrameType.DATA) this.#countMessages(bytes, at + FRAME_HEADER_SIZE, end);
       else if (type === FrameType.HEADERS && bytes[at + 4] & Flag.END_STREAM) this.#endedCount++;

@@ -174,7 +174,8 @@ async function runAfresh(
   const command = kind === "etcd" ? flags.reference ?? etcdCommand() : subject;
   using cgroup = "memoryLimit" in group ? new MemoryCgroup(group.memoryLimit!) : undefined;
   const options = { kind, command: cgroup?.wrap(command, directory) ?? command, directory };
-  const words = options.command.split(/\s+/), host = TemporaryHost.at(directory, words, port);
+  const words = options.command.split(/\s+/);
+  const host = TemporaryHost.at(directory, words, port);
   const machines = "hasMachines" in group ? await Machines.create(host, 3) : undefined;
   const cluster = "runOnCluster" in group
     ? placeCluster(host, { kind, command: words }, { ...group, machines })

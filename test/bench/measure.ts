@@ -80,7 +80,8 @@ export async function withCpu(
 ): Promise<Figures> {
   const all = [servers].flat();
   const sum = (measure: (pid: number) => number) => all.reduce((sum, { pid }) => sum + measure(pid), 0);
-  const cpuBefore = sum(cpuMicroseconds), mainBefore = sum(mainThreadMicroseconds);
+  const cpuBefore = sum(cpuMicroseconds);
+  const mainBefore = sum(mainThreadMicroseconds);
   const figures = await load();
   const cpu = (sum(cpuMicroseconds) - cpuBefore) / count;
   if (all[0]!.kind === "etcd") return { ...figures, cpu };

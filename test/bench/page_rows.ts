@@ -20,7 +20,8 @@ import { cpuMicroseconds, type Figures } from "./measure.ts";
 const TIMEOUT_MS = 5 * 60_000;
 /** etcd begins all handshakes at once, and drops those that take 10 s. On a slow machine that would leave no reference. */
 const ETCD_HANDSHAKES_MAX = 300;
-const GUEST_ROLE = "public", ROOT_PASSWORD = "bench";
+const GUEST_ROLE = "public";
+const ROOT_PASSWORD = "bench";
 
 interface Load {
   /** The protocol's name in test/interop/browsers/crowd.go. */
@@ -72,7 +73,8 @@ export const PAGE_GROUPS: Group[] = [{
 /** Runs the load on a new server in the place of the given one. */
 async function measure({ kind, command, port, dataDirectory }: Server, load: Load, scale: Scale): Promise<Figures> {
   const directory = mkdtempSync(join(dirname(dataDirectory), "pages-"));
-  const endpoint = `127.0.0.1:${port}`, tlsEndpoint = `127.0.0.1:${port + 2}`;
+  const endpoint = `127.0.0.1:${port}`;
+  const tlsEndpoint = `127.0.0.1:${port + 2}`;
   const flags = load.isGuest ? ["--auth-guest-role", GUEST_ROLE] : [];
   if (load.isTls) {
     await writeCertificates(directory);

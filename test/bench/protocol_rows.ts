@@ -35,7 +35,8 @@ import type { Figures } from "./measure.ts";
 
 /** etcd refuses an origin without a port. */
 const ORIGIN = "https://app.example.com:8443";
-const ROOT = { name: "root", password: "bench" }, USER = "page:bench";
+const ROOT = { name: "root", password: "bench" };
+const USER = "page:bench";
 /**
  * Warm-ups, in multiples of `protocolSeconds`. Keelson's JIT compiler needs longest on a new member, and again for the first row of
  * each protocol. The other rows share most of their code with an earlier one.
@@ -117,7 +118,8 @@ async function onOneMember(
   { protocolSeconds: seconds }: Scale,
   wanted: (row: string) => boolean,
 ): Promise<Record<string, Figures>> {
-  const loads = LOADS.filter(({ name }) => wanted(name)), figures: Record<string, Figures> = {};
+  const loads = LOADS.filter(({ name }) => wanted(name));
+  const figures: Record<string, Figures> = {};
   const run = (load: Load, warmUp: number) => measure([server], [server.url], load, warmUp, seconds);
   if (server.kind === "etcd") {
     const byCall: Record<string, Figures> = {};
@@ -147,7 +149,8 @@ async function onSecureCluster(cluster: Cluster, { protocolSeconds: seconds }: S
   ];
   for (const command of commands) await cluster.etcdctl(...command.split(" "));
   cluster.login = `${ROOT.name}:${ROOT.password}`;
-  const leader = await agreedLeader(cluster), isEtcd = leader.kind === "etcd";
+  const leader = await agreedLeader(cluster);
+  const isEtcd = leader.kind === "etcd";
   // The leader is first in both clusters, so that it has the same number of connections.
   const members = [leader, ...cluster.members.filter((member) => member !== leader)];
   const flags = ["-cacert", join(cluster.directory, "ca.crt"), "-user", USER];

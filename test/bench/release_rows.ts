@@ -66,7 +66,8 @@ const WORKS: Record<string, Work> = {
   "release-watch": {
     title: "watch event",
     async prepare(server, scale) {
-      const put = await watchLightly(targetOf(server), WATCHERS), count = scale.singleTotal / 50;
+      const put = await watchLightly(targetOf(server), WATCHERS);
+      const count = scale.singleTotal / 50;
       return () => put(count).then(() => count * WATCHERS);
     },
   },
@@ -203,13 +204,16 @@ async function renewals(server: MemberProcess, scale: Scale): Promise<Slice> {
       Promise.all(Array.from({ length: LEASES }, () => client.call(Lease.method.leaseGrant, { TTL: LEASE_TTL }))),
     CALL_TIMEOUT_MS,
   );
-  const ids = grants.map(({ ID }) => ID), roundCount = Math.ceil(scale.rangeTotal / SLICES / LEASES);
+  const ids = grants.map(({ ID }) => ID);
+  const roundCount = Math.ceil(scale.rangeTotal / SLICES / LEASES);
   return () => renewLightly(targetOf(server), ids, roundCount).then(() => roundCount * LEASES);
 }
 
 /** Gets of one small value, on HTTP/1.1 connections that stay open. */
 async function connectGets(server: MemberProcess, encoding: "proto" | "json", scale: Scale): Promise<Slice> {
-  const key = bytes("connect"), value = new Uint8Array(256), request = create(RangeRequestSchema, { key });
+  const key = bytes("connect");
+  const value = new Uint8Array(256);
+  const request = create(RangeRequestSchema, { key });
   await server.withClient((client) => client.call(KV.method.put, { key, value }), CALL_TIMEOUT_MS);
   const url = server.url + pathOf(KV.method.range);
   const headers = { "content-type": `application/${encoding}`, "connect-protocol-version": "1" };

@@ -42,7 +42,8 @@ export const START_GROUPS: Group[] = [{
   isOursAlone: true,
   async run(server, _scale, _wanted, reference) {
     await server.stop();
-    const directory = dirname(server.dataDirectory), secretFile = join(directory, "secret");
+    const directory = dirname(server.dataDirectory);
+    const secretFile = join(directory, "secret");
     const ours = { cpu: server.command, release: reference ?? join(builtCheckoutOf(LAST_RELEASE), "dist", "keelson") };
     const [program, ...words] = server.command.split(/\s+/);
     writeFileSync(secretFile, (await executeOrThrow(program, [...words, "secret", "new"])).stdout, { mode: 0o600 });
@@ -108,7 +109,8 @@ async function fill(port: number): Promise<void> {
 }
 
 function urlFlags(scheme: string, port: number): string[] {
-  const client = `${scheme}://127.0.0.1:${port}`, peer = `${scheme}://127.0.0.1:${port + 1}`;
+  const client = `${scheme}://127.0.0.1:${port}`;
+  const peer = `${scheme}://127.0.0.1:${port + 1}`;
   return [
     ...["--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer],
     ...["--initial-advertise-peer-urls", peer, "--initial-cluster", `default=${peer}`],

@@ -40,7 +40,8 @@ export const TAKEOVER_GROUPS: Group[] = [{
   requirements: [MEMORY_CGROUP],
   async run(server, { takeoverMegabytes }, wanted) {
     await server.stop();
-    const aged = await agedDirectory(server, takeoverMegabytes), figures: Record<string, Figures> = {};
+    const aged = await agedDirectory(server, takeoverMegabytes);
+    const figures: Record<string, Figures> = {};
     for (const { name } of TAKEOVER_ROWS) {
       if (wanted(name)) figures[name] = await firstStart(server, aged, name === "takeover-limited");
     }
@@ -56,12 +57,14 @@ function like({ kind, port, dataDirectory }: Server, command: string, ...flags: 
 
 /** It takes minutes to make, so it is kept. An interrupted run continues at etcd's revision. */
 async function agedDirectory(server: Server, megabytes: number): Promise<string> {
-  const dataDirectory = join(CACHE_ROOT, "bench", `aged-${megabytes}`), donePath = `${dataDirectory}.done`;
+  const dataDirectory = join(CACHE_ROOT, "bench", `aged-${megabytes}`);
+  const donePath = `${dataDirectory}.done`;
   if (existsSync(donePath) && existsSync(dataDirectory)) return dataDirectory;
   mkdirSync(dataDirectory, { recursive: true, mode: 0o700 });
   const flags = ["--unsafe-no-fsync", "--snapshot-count", "50", "--snapshot-catchup-entries", "10", "--max-wals", "1"];
   const etcd = new Server({ ...like(server, etcdCommand(), ...flags), kind: "etcd", dataDirectory });
-  const loadCount = Math.ceil(megabytes * 1e6 / FILE_SIZE_PER_KEY / PUTS_PER_TXN), keyCount = loadCount * PUTS_PER_TXN;
+  const loadCount = Math.ceil(megabytes * 1e6 / FILE_SIZE_PER_KEY / PUTS_PER_TXN);
+  const keyCount = loadCount * PUTS_PER_TXN;
   const interval = Math.ceil(2 * loadCount / COMPACTION_COUNT);
   const values = VALUE_SIZES.map((size) => new Uint8Array(size).fill(0x76));
   try {
@@ -91,7 +94,8 @@ async function agedDirectory(server: Server, megabytes: number): Promise<string>
 
 /** Without a limit, it counts what the process reads. With one, it counts what the kernel reads from the disk for it. */
 async function firstStart(server: Server, aged: string, isLimited: boolean): Promise<Figures> {
-  const { dataDirectory } = server, path = join(dataDirectory, "member", "snap", "db");
+  const { dataDirectory } = server;
+  const path = join(dataDirectory, "member", "snap", "db");
   rmSync(dataDirectory, { recursive: true, force: true });
   cpSync(aged, dataDirectory, { recursive: true });
   await executeOrThrow("sync", ["--file-system", path], { timeoutMs: TIMEOUT_MS });
@@ -100,10 +104,12 @@ async function firstStart(server: Server, aged: string, isLimited: boolean): Pro
   const { size } = statSync(path);
   using cgroup = isLimited ? new MemoryCgroup(Math.max(MEMORY_LIMIT_MIN, Math.floor(size / 4))) : undefined;
   const command = cgroup?.wrap(server.command, dirname(dataDirectory)) ?? server.command;
-  const member = new Server({ ...like(server, command), dataDirectory }), startMs = performance.now();
+  const member = new Server({ ...like(server, command), dataDirectory });
+  const startMs = performance.now();
   try {
     await member.start();
-    const time = (performance.now() - startMs) / 1000, io = readFileSync(`/proc/${member.pid}/io`, "utf8");
+    const time = (performance.now() - startMs) / 1000;
+    const io = readFileSync(`/proc/${member.pid}/io`, "utf8");
     const readSize = Number((isLimited ? /^read_bytes: (\d+)/m : /^rchar: (\d+)/m).exec(io)![1]);
     // etcd maps its file, which `rchar` does not count.
     const read = isLimited || server.kind !== "etcd" ? readSize / size : NaN;

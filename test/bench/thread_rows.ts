@@ -56,7 +56,8 @@ function group(frontCount: number): ClusterGroup {
 
 async function measure(cluster: Cluster, scale: Scale, frontCount: number): Promise<Record<string, Figures>> {
   await enableAuth(cluster);
-  const leader = await agreedLeader(cluster), { pid } = leader;
+  const leader = await agreedLeader(cluster);
+  const { pid } = leader;
   const read = (): Figures => ({
     cpu: threadMicroseconds(pid),
     // Go moves its work among threads, so none of etcd's is a limit.

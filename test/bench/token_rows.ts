@@ -42,12 +42,13 @@ export const TOKEN_GROUPS: ClusterGroup[] = [{
 
 /** At the full scale, `idleSeconds` is the interval at which members publish the use of each token. */
 async function runOnCluster(cluster: Cluster, { tokens: count, idleSeconds }: Scale): Promise<Record<string, Figures>> {
-  const { members } = cluster,
-    leader = await agreedLeader(cluster),
-    follower = members.findIndex((one) => one !== leader);
+  const { members } = cluster;
+  const leader = await agreedLeader(cluster);
+  const follower = members.findIndex((one) => one !== leader);
   await cluster.etcdctl("user", "add", `${LOGIN.name}:${LOGIN.password}`);
   await cluster.etcdctl("auth", "enable");
-  const clients = await Promise.all(members.map(({ port }) => Client.open(port))), tokens: string[] = [];
+  const clients = await Promise.all(members.map(({ port }) => Client.open(port)));
+  const tokens: string[] = [];
   await forEach(count, async (i) => tokens[i] = (await clients[i % 3].call(Auth.method.authenticate, LOGIN)).token);
 
   const repeat = async (seconds: number, call: (i: number) => Promise<void>): Promise<number> => {
@@ -59,7 +60,8 @@ async function runOnCluster(cluster: Cluster, { tokens: count, idleSeconds }: Sc
   };
   const valid = (i: number) => get(clients[i % 3], tokens[i], Code.OK);
   const invalid = (i: number) => get(clients[follower], `0${tokens[i].slice(1)}`, Code.UNAUTHENTICATED);
-  const shortSeconds = idleSeconds / 3, figures: Record<string, Figures> = {};
+  const shortSeconds = idleSeconds / 3;
+  const figures: Record<string, Figures> = {};
   await Bun.sleep(shortSeconds * 1000);
   figures["tokens-idle"] = await measure(cluster, members, () => repeat(shortSeconds, async () => {}));
   figures["tokens-invalid"] = await measure(
@@ -90,9 +92,12 @@ async function forEach(count: number, call: (i: number) => Promise<unknown>): Pr
 /** `load` resolves to the number of its calls. The CPU time is that of `measured`. */
 async function measure(cluster: Cluster, measured: readonly Member[], load: () => Promise<number>): Promise<Figures> {
   const microseconds = () => measured.reduce((sum, { pid }) => sum + cpuMicroseconds(pid), 0);
-  const before = await peerBytes(cluster), cpuBefore = microseconds(), startMs = performance.now();
+  const before = await peerBytes(cluster);
+  const cpuBefore = microseconds();
+  const startMs = performance.now();
   const callCount = await load();
-  const used = microseconds() - cpuBefore, tookMs = performance.now() - startMs;
+  const used = microseconds() - cpuBefore;
+  const tookMs = performance.now() - startMs;
   let size = 0;
   for (const [connection, total] of await peerBytes(cluster)) size += total - (before.get(connection) ?? 0);
   return { traffic: size / tookMs, cpu: used / callCount, others: used / tookMs / measured.length };

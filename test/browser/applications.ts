@@ -16,7 +16,8 @@ import { check, sees, Trial } from "./console/trial.ts";
 const CHECKS_MS_MAX = 300_000;
 
 const react = librariesFromNpm("react-dom@19.3.1");
-const trial = await Trial.start("MAP nowhere.test 127.0.0.1"), directory = trial.newDirectory();
+const trial = await Trial.start("MAP nowhere.test 127.0.0.1");
+const directory = trial.newDirectory();
 const identity = await (await Authority.create("authority")).issue("server", { names: ["127.0.0.1"] });
 const [certificate, key] = [join(directory, "server.crt"), join(directory, "server.key")];
 writeFileSync(certificate, identity.certificate);
@@ -160,7 +161,8 @@ await trial.run(
     const example = new Process(join(directory, "example.log")).launch([process.execPath, "docs/example/main.ts"]);
     try {
       await example.logs("The console is at");
-      const [, address, member] = /Open (\S+member=(\S+))/.exec(example.log())!, page = await trial.newPage();
+      const [, address, member] = /Open (\S+member=(\S+))/.exec(example.log())!;
+      const page = await trial.newPage();
       await using own = connect(member);
       await page.goto(address);
       await sees(page, /says: Hello/);

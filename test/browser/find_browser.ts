@@ -8,7 +8,8 @@ const PROGRAMS = {
 
 /** The path of a browser, which `variable` may name. Ends the process where there is none. */
 export function findBrowser(variable: keyof typeof PROGRAMS = "CHROMIUM"): string {
-  const named = process.env[variable], programs = PROGRAMS[variable];
+  const named = process.env[variable];
+  const programs = PROGRAMS[variable];
   const path = (named === undefined ? programs : [named]).map((name) => Bun.which(name)).find((path) => path !== null);
   if (path !== undefined) return path;
   console.error(

@@ -20,7 +20,8 @@ function declareUsers(path: string, names: readonly string[]): void {
 test.each(["AOT", "JIT"] as const)(
   "the %s executable starts each kind of thread, and serves the console",
   async (kind) => {
-    const host = await TemporaryHost.create([BUILDS[kind]()]), usersFile = join(host.directory, "users.yaml");
+    const host = await TemporaryHost.create([BUILDS[kind]()]);
+    const usersFile = join(host.directory, "users.yaml");
     try {
       writeFileSync(join(host.directory, "password"), "word", { mode: 0o600 });
       declareUsers(usersFile, ["root"]);

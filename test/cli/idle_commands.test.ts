@@ -37,7 +37,9 @@ test("an abbreviation of config says how to call it", async () => {
 });
 
 test("etcdctl checks and restores a snapshot, with the flags where 3.5 took them", async () => {
-  const root = mkdtempSync(join(tmpdir(), "ctl-")), file = join(root, "saved.db"), target = join(root, "restored");
+  const root = mkdtempSync(join(tmpdir(), "ctl-"));
+  const file = join(root, "saved.db");
+  const target = join(root, "restored");
   const etcdctl = (...args: string[]) => runTool(args, { program: "etcdctl", environment: { ETCDCTL_API: "3" } });
   try {
     writeFileSync(file, gunzipSync(Buffer.from(recorded.snapshot, "base64")));

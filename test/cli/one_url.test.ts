@@ -9,7 +9,8 @@ import { join } from "node:path";
 import { startServer } from "../http/support.ts";
 import { runTool } from "./tool.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "one-url-")), [full, serving] = [await startServer(), await startServer()];
+const directory = mkdtempSync(join(tmpdir(), "one-url-"));
+const [full, serving] = [await startServer(), await startServer()];
 full.server.setOutage({ message: "no space", details: undefined, unableMs: 0, turnsAway: true, admitsCommands: true });
 
 let connectionCount = 0;

@@ -54,7 +54,8 @@ test("without it a terminal shows what to try, and readable lines", async () => 
 }, 120_000);
 
 test("a start on a terminal shows only readiness and what needs attention, and later records as usual", async () => {
-  const lines = await linesOf(BUILT, "--unsafe-no-fsync"), text = lines.join("\n");
+  const lines = await linesOf(BUILT, "--unsafe-no-fsync");
+  const text = lines.join("\n");
   const start = lines.slice(0, lines.findIndex((line) => line.includes("compatible with etcd")));
   expect(start.filter((line) => line.includes("INFO"))).toEqual([
     expect.stringContaining("ready to serve client requests"),

@@ -38,7 +38,8 @@ export async function runTool(args: readonly string[], options: ToolOptions = {}
   const { program = "etcdutl", environment = {}, isTerminal = false } = options;
   const root = findTool(program, args);
   if (root === undefined) throw new Error(`${program} ${args[0]} is no tool`);
-  let out = "", error = "";
+  let out = "";
+  let error = "";
   const logged: LoggedLine[] = [];
   const add = (level: LogLevel) => (message: string, fields?: LogFields) =>
     void logged.push({ level, message, fields });

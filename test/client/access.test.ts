@@ -60,11 +60,13 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
 
   test(`${name}, a map and a waiting lock outlast a token function that throws, and then returns a stale token`, async () => {
     const logIn = async () => (await root.call(Auth.authenticate, { name: "alice", password: "wonder" })).token;
-    const first = await logIn(), held = await root.lock("app/lock");
+    const first = await logIn();
+    const held = await root.lock("app/lock");
     let count = 0;
     const token = () => ++count === 2 ? Promise.reject(new Error("offline")) : count < 6 ? first : logIn();
     await using alice = open(server.url, { token });
-    const map = await alice.observe("app/"), waiting = alice.lock("app/lock");
+    const map = await alice.observe("app/");
+    const waiting = alice.lock("app/lock");
     await map.until((now) => [...now.keys()].filter((key) => key.startsWith("app/lock/")).length === 2);
     await open(server.url, { token: first }).logout();
     await root.put("app/theme", name);

@@ -119,7 +119,8 @@ test("entries compare, spread and clone by their contents", async () => {
   expect({ ...a }).toMatchObject({ key: "data/a", bytes: Uint8Array.of(0x31), version: 1, lease: 0n });
   expect(structuredClone(a)).toEqual({ ...a } as never);
   expect(structuredClone(a).bytes.buffer.byteLength).toBe(1);
-  using one = await etcd.observe("data/a"), other = await etcd.observe("data/b");
+  using one = await etcd.observe("data/a");
+  using other = await etcd.observe("data/b");
   expect(isDeepStrictEqual(one, other)).toBe(false);
 });
 

@@ -15,11 +15,13 @@ const SOON_MS = 14_000;
 
 /** Node.js 20 runs no TypeScript. */
 const bundle = await (await Bun.build({ entrypoints: [join(ROOT, "src/client/mod.ts")] })).outputs[0].text();
-const server = await startServer(), direct = connectGrpc(server.url);
+const server = await startServer();
+const direct = connectGrpc(server.url);
 afterAll(() => direct.close().then(() => server.stop()));
 
 async function startSite() {
-  const member = await CuttingProxy.start(server.port), balancer = await CuttingProxy.start(member.port);
+  const member = await CuttingProxy.start(server.port);
+  const balancer = await CuttingProxy.start(member.port);
   member.onFreeze = () => balancer.targetPort = server.port;
   return { member, balancer, [Symbol.dispose]: () => [balancer, member].forEach((proxy) => proxy.close()) };
 }

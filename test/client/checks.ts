@@ -156,7 +156,8 @@ const losesNoEvent: Check = async (etcd, setup) => {
 const writesNothingTwice: Check = async (etcd, setup) => {
   const writer = setup.open(setup.proxyUrl);
   const confirmed = new Set<string>();
-  let count = 0, isCutting = true;
+  let count = 0;
+  let isCutting = true;
   const write = async () => {
     while (isCutting) {
       const key = `${setup.prefix}twice/${count++}`;
@@ -184,7 +185,9 @@ const writesNothingTwice: Check = async (etcd, setup) => {
 const locksForOne: Check = async (etcd, setup) => {
   const { library: { version }, prefix, open, proxyUrl } = setup;
   const holder = `${prefix}holder`;
-  let turns = 0, fencingToken = 0, isCutting = true;
+  let turns = 0;
+  let fencingToken = 0;
+  let isCutting = true;
   const compete = async (name: string) => {
     const own = open(proxyUrl);
     while (isCutting) {
@@ -309,7 +312,8 @@ const keepsLeases: Check = async (etcd, { messages, prefix }) => {
 const elects: Check = async (etcd, { prefix }) => {
   const election = etcd.election(`${prefix}office`);
   const leaders = election.observe();
-  const first = leaders.next(), terms = election.observe({ hasVacancies: true });
+  const first = leaders.next();
+  const terms = election.observe({ hasVacancies: true });
   equal("no leader", [await election.leader(), (await terms.next()).value], [undefined, undefined]);
   const held = await election.campaign("me");
   equal("first", (await first).value!.text(), "me");
@@ -325,9 +329,11 @@ const elects: Check = async (etcd, { prefix }) => {
 };
 
 const losesDeletedKeys: Check = async (etcd, { prefix }) => {
-  const election = etcd.election(`${prefix}forced`), lease = await etcd.lease(60);
+  const election = etcd.election(`${prefix}forced`);
+  const lease = await etcd.lease(60);
   for (const options of [{}, { lease }]) {
-    const first = await election.campaign("one", options), second = election.campaign("two", options);
+    const first = await election.campaign("one", options);
+    const second = election.campaign("two", options);
     await etcd.delete(first.key);
     await until(() => first.lost.aborted, "the first leader is told");
     const next = await second;
@@ -349,8 +355,10 @@ const revokesOnClose: Check = async (etcd, { open, url, prefix }) => {
 };
 
 const endsLoopsOnClose: Check = async (etcd, setup) => {
-  const own = setup.open(setup.url), key = `${setup.prefix}loops`;
-  const lock = await own.lock(key), settings = await own.observe(key);
+  const own = setup.open(setup.url);
+  const key = `${setup.prefix}loops`;
+  const lock = await own.lock(key);
+  const settings = await own.observe(key);
   const waiting = refusal(setup, own.lock(key));
   const ended: boolean[] = [];
   for (const loop of [settings, own.watch(key, { signal: lock.lost }), own.election(key).observe()]) {
@@ -368,7 +376,8 @@ const endsLoopsOnClose: Check = async (etcd, setup) => {
 };
 
 const triesLocks: Check = async (etcd, { prefix }) => {
-  const name = `${prefix}tried`, lease = await etcd.lease(60);
+  const name = `${prefix}tried`;
+  const lease = await etcd.lease(60);
   for (const options of [{}, { lease }]) {
     const lock = await etcd.tryLock(name, options);
     equal("while held", [await etcd.tryLock(name), await etcd.tryLock(name, { lease })], [undefined, undefined]);
@@ -380,7 +389,8 @@ const triesLocks: Check = async (etcd, { prefix }) => {
 };
 
 const readsLargeLists: Check = async (etcd, { prefix }) => {
-  const root = `${prefix}tree/`, many = Array.from({ length: 300 }, (_, i) => `a/${1000 + i}`);
+  const root = `${prefix}tree/`;
+  const many = Array.from({ length: 300 }, (_, i) => `a/${1000 + i}`);
   const names = ["", "a", ...many, "a0", "b/c/d", "ü"];
   for (let i = 0; i < names.length; i += 100) {
     await etcd.txn().do((t) => names.slice(i, i + 100).forEach((name) => t.put(root + name, name))).commit();
@@ -390,7 +400,8 @@ const readsLargeLists: Check = async (etcd, { prefix }) => {
   equal("many children", (await etcd.children(`${root}a/`)).length, many.length);
   equal("another delimiter", await etcd.children(`${root}b`, { delimiter: "c/" }), ["/c/"]);
   for (const loop of ["scan", "watch"] as const) {
-    const stop = new AbortController(), { signal } = stop;
+    const stop = new AbortController();
+    const { signal } = stop;
     const items = loop === "scan"
       ? etcd.scan(root, { signal })
       : etcd.watch(root, { signal, fromRevision: (await etcd.get(root))!.modRevision });
@@ -398,7 +409,8 @@ const readsLargeLists: Check = async (etcd, { prefix }) => {
     stop.abort();
     equal(`a ${loop} after its signal`, await items.next().catch(({ code }) => code), "CANCELED");
   }
-  const scan = etcd.scan(root), seen = [];
+  const scan = etcd.scan(root);
+  const seen = [];
   for await (const entry of scan) if (seen.push(entry.text()) === 1) await etcd.deleteAll(root);
   equal("a scan, at one revision", seen, names);
   equal("that revision", await etcd.count(root, { revision: scan.revision }), names.length);
@@ -407,7 +419,8 @@ const readsLargeLists: Check = async (etcd, { prefix }) => {
 const tellsWhetherCurrent: Check = async (etcd, { open, proxyUrl, cut, prefix }) => {
   const key = `${prefix}current/`;
   await etcd.put(`${key}a`, "1");
-  const { subscribe, getSnapshot } = await open(proxyUrl).observe(key), first = getSnapshot();
+  const { subscribe, getSnapshot } = await open(proxyUrl).observe(key);
+  const first = getSnapshot();
   const states: boolean[] = [];
   subscribe(() => states.push(getSnapshot().isCurrent));
   equal("the same until a change", getSnapshot() === first, true);

@@ -20,7 +20,8 @@ async function listen(server: Pick<Server, "listen" | "address" | "close">): Pro
 }
 
 test("no more calls are under way than the server takes, and none is refused", async () => {
-  let open = 0, most = 0;
+  let open = 0;
+  let most = 0;
   const server = createHttp2Server({ settings: { maxConcurrentStreams: 3 } });
   server.on("stream", (stream: ServerHttp2Stream) => {
     most = Math.max(most, ++open);
@@ -72,7 +73,8 @@ test.each([
   ["a proxy whose member is down", { ":status": 502 }, "<html>Bad Gateway</html>"],
   ["a proxy that responds with 500", { ":status": 500 }, "<html>Internal Server Error</html>"],
 ])("a first write, and a watch that fails over, pass %s", async (_, headers, body) => {
-  const server = await startServer(), proxy = await CuttingProxy.start(server.port);
+  const server = await startServer();
+  const proxy = await CuttingProxy.start(server.port);
   servers.push({ close: () => server.stop() });
   const useless = await refusing(headers, body);
   await using watching = connect([proxy.url, useless, server.url]);

@@ -65,7 +65,8 @@ test("the example's service registers itself, follows its flags, and leaves when
   await etcd.put("flags/french", JSON.stringify({ isOn: true, description: "" }));
   await using service = Bun.spawn([process.execPath, join(root, "docs/example/service.ts"), server.url]);
   await service.stdout.getReader().read();
-  const key = `services/greeter/${service.pid}`, { url } = JSON.parse((await etcd.get(key))!.text());
+  const key = `services/greeter/${service.pid}`;
+  const { url } = JSON.parse((await etcd.get(key))!.text());
   expect(await (await fetch(url)).text()).toBe("Bonjour");
   service.kill();
   expect(await service.exited).toBe(0);

@@ -34,14 +34,17 @@ async function advance(ms: number): Promise<void> {
  */
 async function start(urlCount: number, isGrpc: boolean, options: CallerOptions = {}) {
   const cluster = { isUp: true, hasLeader: true, sendsHeartbeats: true, token: "1", silent: new Set<number>() };
-  const requests: string[] = [], lost: string[] = [];
+  const requests: string[] = [];
+  const lost: string[] = [];
   /** The values of the puts that were called and have neither been sent nor failed, by key. */
   const unsent = new Map<string, string[]>();
-  let connectionCount = 0, heartbeatMs = -Infinity;
+  let connectionCount = 0;
+  let heartbeatMs = -Infinity;
   const checkInvariants = (method: string, request: Uint8Array) => {
     if (method === "Check" && performance.now() < heartbeatMs + HEARTBEAT_MS) violations.push("a needless probe");
     if (method !== "Put") return;
-    const { key, value } = KV.put.request.decode(request), earliest = unsent.get(text(key))?.shift();
+    const { key, value } = KV.put.request.decode(request);
+    const earliest = unsent.get(text(key))?.shift();
     if (earliest !== text(value)) violations.push(`${text(value)} passes ${earliest}`);
   };
   const respond = (method: string, headers: Map<string, string>, request: Uint8Array) => {
@@ -114,7 +117,8 @@ describe.each([[1, true], [1, false], [3, true], [3, false]])("with %d URLs (gRP
   });
 
   test.each(["an outage", "a new login"])("writes keep their order through %s", async (cause) => {
-    const { etcd, cluster, values } = await start(urlCount, isGrpc, { user: "ann", password: "secret" }), puts = [];
+    const { etcd, cluster, values } = await start(urlCount, isGrpc, { user: "ann", password: "secret" });
+    const puts = [];
     if (cause === "an outage") cluster.isUp = false;
     else cluster.token = "2";
     for (let i = 0; i < 40; i++) {
@@ -137,7 +141,8 @@ describe.each([[1, true], [1, false], [3, true], [3, false]])("with %d URLs (gRP
   });
 
   test("without a quorum, what a member can serve or refuse does not wait, not even behind a held write", async () => {
-    const { etcd, cluster, values } = await start(urlCount, isGrpc), outcomes: unknown[] = [];
+    const { etcd, cluster, values } = await start(urlCount, isGrpc);
+    const outcomes: unknown[] = [];
     cluster.hasLeader = false;
     await advance(6000);
     await Promise.all([etcd.delete("k", { requiresLeader: true }).catch(() => {}), advance(1000)]);
@@ -216,7 +221,8 @@ test("a serializable transaction neither waits for a silent member's probe nor s
   await advance(6000);
   cluster.silent.add(0);
   await advance(3000);
-  const put = etcd.put("k", "1"), success = [{ request_range: { key: Uint8Array.of(1), serializable: true } }];
+  const put = etcd.put("k", "1");
+  const success = [{ request_range: { key: Uint8Array.of(1), serializable: true } }];
   await advance(1000);
   const txn = etcd.call(KV.txn, { success });
   await advance(LATENCY_MS);

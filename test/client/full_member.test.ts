@@ -55,7 +55,9 @@ function refusalOf(session: ClientHttp2Session, revisions: readonly number[]): P
 }
 
 test("a refusal that Go's client hides spares a stream with new watchers, and is not repeated for ever", async () => {
-  const server = await startServer(), session = connectHttp2(server.url), resumed = Array(100).fill(1);
+  const server = await startServer();
+  const session = connectHttp2(server.url);
+  const resumed = Array(100).fill(1);
   leave(server, 12_000);
   expect(await refusalOf(session, [0, ...resumed])).toBe("canceled");
   expect(await refusalOf(session, resumed)).toBe("14");

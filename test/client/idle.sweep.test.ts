@@ -24,7 +24,8 @@ test.concurrent("over gRPC, heartbeats keep no process alive", async () => {
 
 test.concurrent("the heartbeats of idle connections do not count as open calls", async () => {
   const limited = await startServer({ budget: new Budget(undefined, { clientCallsMax: 1 }) });
-  const transport = new GrpcTransport(limited.url), etcd = new Client([transport], {});
+  const transport = new GrpcTransport(limited.url);
+  const etcd = new Client([transport], {});
   try {
     await etcd.get("a");
     await new Promise<void>((resolve) => transport.listen(resolve));

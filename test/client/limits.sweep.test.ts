@@ -45,7 +45,8 @@ test("a rate limit refuses the first watch, and only delays one that joins a str
 test("a lock waits in its queue, and leaves it, through a rate limit", async () => {
   const { etcd, refused } = refusable(RATE_LIMIT);
   await using _ = etcd;
-  const lease = await etcd.lease(600), first = await other.lock("queue");
+  const lease = await etcd.lease(600);
+  const first = await other.lock("queue");
   refused.add("Range");
   const second = etcd.lock("queue", { lease });
   await until(() => refused.size === 0, "the read of the queue is refused");
@@ -81,9 +82,11 @@ test("over Connect, a tenant can use all of its watchers, and only one more is r
 test("a running watch that meets the limit of watchers when it reconnects waits for room", async () => {
   await other.call(Namespaces.create, { name: utf8("full"), prefix: utf8("full/"), limits: { watchers: 1n } });
   for (const open of [connect, connectGrpc]) {
-    const proxy = await CuttingProxy.start(server.port), rival = connect(server.url);
+    const proxy = await CuttingProxy.start(server.port);
+    const rival = connect(server.url);
     await using etcd = open(proxy.url);
-    const refused = spyOn(Watcher.prototype, "onCanceled"), map = await etcd.observe("full/");
+    const refused = spyOn(Watcher.prototype, "onCanceled");
+    const map = await etcd.observe("full/");
     const follows = async (value: string) => {
       await other.put("full/a", value);
       await until(() => map.isCurrent && map.get("full/a")?.text() === value, "the map follows");
@@ -115,7 +118,8 @@ test("release and close revoke through a rate limit", async () => {
 });
 
 test("close revokes many leases on few connections", async () => {
-  let count = 0, countMax = 0;
+  let count = 0;
+  let countMax = 0;
   const etcd = connect(server.url, {
     fetch(url, init) {
       if (!url.endsWith("/LeaseRevoke")) return fetch(url, init);

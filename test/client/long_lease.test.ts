@@ -2,7 +2,8 @@ import { afterEach, expect, jest, test } from "bun:test";
 import type { Caller } from "../../src/client/caller.ts";
 import { Lease } from "../../src/client/lease.ts";
 
-const DAY_MS = 86_400_000, TTL = 90 * 86_400;
+const DAY_MS = 86_400_000;
+const TTL = 90 * 86_400;
 
 afterEach(() => void jest.useRealTimers());
 

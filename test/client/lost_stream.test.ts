@@ -4,7 +4,8 @@ import { afterEach, beforeEach, expect, jest, test } from "bun:test";
 import { Watch } from "../../src/client/messages/mod.ts";
 import { Client, EtcdError, type Transport } from "../../src/client/mod.ts";
 
-const TICK_MS = 50, HEARTBEAT_MS = 2000;
+const TICK_MS = 50;
+const HEARTBEAT_MS = 2000;
 const NO_LEADER = new EtcdError("UNAVAILABLE", "etcdserver: no leader");
 const CREATED = Watch.watch.response.encode({ header: { revision: 1n }, created: true, watch_id: 1n });
 

@@ -17,12 +17,15 @@ for (let i = 0; i < 50; i++) await atOld.put("ahead", "");
 for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC": connectGrpc })) {
   test(`${name}, every handle notices that the store was replaced`, async () => {
     let proxy = await CuttingProxy.start(old.port);
-    const { port } = proxy, key = `${name}/theme`;
+    const { port } = proxy;
+    const key = `${name}/theme`;
     await using etcd = open(proxy.url);
     await etcd.put(key, "old");
-    const settings = await etcd.observe({ key }), watch = etcd.watch({ key });
+    const settings = await etcd.observe({ key });
+    const watch = etcd.watch({ key });
     await watch.begun;
-    const election = etcd.election(`${name} office`), leaders = election.observe();
+    const election = etcd.election(`${name} office`);
+    const leaders = election.observe();
     const leadership = await election.campaign("old", { ttl: 600 });
     await leaders.next();
     const nextLeader = leaders.next();
@@ -45,7 +48,8 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
 
   test(`${name}, a lock that could not be released does not block the next one`, async () => {
     let proxy = await CuttingProxy.start(old.port);
-    const { port } = proxy, key = `${name}/unreleased`;
+    const { port } = proxy;
+    const key = `${name}/unreleased`;
     await using etcd = open(proxy.url, { connectTimeoutMs: 0 });
     const first = await etcd.lock(key, { ttl: 600 });
     proxy.close();
@@ -59,9 +63,12 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
 
   test(`${name}, a lease that outlasts an outage keeps no lock that was released or given up meanwhile`, async () => {
     let proxy = await CuttingProxy.start(old.port);
-    const { port } = proxy, key = `${name}/shared lease`, givenUp = new AbortController();
+    const { port } = proxy;
+    const key = `${name}/shared lease`;
+    const givenUp = new AbortController();
     await using etcd = open(proxy.url, { connectTimeoutMs: 0 });
-    const lease = await etcd.lease(600), held = await etcd.lock(`${key}/held`, { lease });
+    const lease = await etcd.lease(600);
+    const held = await etcd.lock(`${key}/held`, { lease });
     const other = await atOld.lock(`${key}/awaited`);
     const waiting = etcd.lock(`${key}/awaited`, { lease, signal: givenUp.signal }).catch(({ code }) => code);
     await until(async () => (await atOld.list(key)).length === 3, "it waits in line");
@@ -82,7 +89,9 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
 
   test(`${name}, observers with waitsForReady wait for a server that is not up yet`, async () => {
     let proxy = await CuttingProxy.start(old.port);
-    const { port, url } = proxy, key = `${name}/not up`, options = { waitsForReady: true };
+    const { port, url } = proxy;
+    const key = `${name}/not up`;
+    const options = { waitsForReady: true };
     proxy.close();
     await atOld.election(key).campaign("leader");
     await using etcd = open(url, { connectTimeoutMs: 0 });
@@ -97,7 +106,8 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
   });
 
   test(`${name}, the error of a member that dies gives no advice about TLS`, async () => {
-    const proxy = await CuttingProxy.start(old.port), { url } = proxy;
+    const proxy = await CuttingProxy.start(old.port);
+    const { url } = proxy;
     await using etcd = open(url);
     await etcd.get("a");
     proxy.onRequest = (bytes) => bytes.includes("last words") && proxy.close();
@@ -108,7 +118,8 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
 
   test(`${name}, locks share one listener on their lease, since Node.js 20 warns of many`, async () => {
     await using etcd = open(old.url);
-    const lease = await etcd.lease(600), added = spyOn(lease.lost, "addEventListener");
+    const lease = await etcd.lease(600);
+    const added = spyOn(lease.lost, "addEventListener");
     const locks = await Promise.all([1, 2, 3].map((i) => etcd.lock(`${name}/many ${i}`, { lease })));
     // The renewal has been listening since the grant.
     expect(added).not.toHaveBeenCalled();
@@ -127,12 +138,14 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
 
   test(`${name}, handles outlast an outage that is longer than connectTimeoutMs`, async () => {
     let proxy = await CuttingProxy.start(old.port);
-    const { port } = proxy, key = `${name}/outage`;
+    const { port } = proxy;
+    const key = `${name}/outage`;
     await using etcd = open(proxy.url, { connectTimeoutMs: 0 });
     const holder = await atOld.lock(key);
     const waiting = etcd.lock(key, { ttl: 600 });
     await until(async () => (await atOld.list(key)).length === 2, "the second waits in line");
-    const settings = await etcd.observe({ key }), leaders = etcd.election(key).observe();
+    const settings = await etcd.observe({ key });
+    const leaders = etcd.election(key).observe();
     await leaders.next();
     proxy.close();
     const nextLeader = leaders.next();

@@ -9,7 +9,8 @@ import { Client, connect, type Transport, ValueError } from "../../src/client/mo
 import { until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
 
-const server = await startServer(), direct = connect(server.url);
+const server = await startServer();
+const direct = connect(server.url);
 afterAll(() => direct.close().then(() => server.stop()));
 
 const VALUES = ["a", "b", "a", "c", "c", "d", "e", "a"];
@@ -19,8 +20,10 @@ describe.each([["Connect", ConnectTransport], ["gRPC", GrpcTransport]] as const)
 
   /** A client, a key of its own, and the requests that have named that key. */
   function open() {
-    const key = `${protocol}/${++count}`, sent: { method: string; text: string }[] = [];
-    const transport: Transport = new Kind(server.url), openCall = transport.open.bind(transport);
+    const key = `${protocol}/${++count}`;
+    const sent: { method: string; text: string }[] = [];
+    const transport: Transport = new Kind(server.url);
+    const openCall = transport.open.bind(transport);
     transport.open = (path, headers, listener) => {
       const call = openCall(path, headers, listener);
       const send = (message: Uint8Array) => {
@@ -58,7 +61,8 @@ describe.each([["Connect", ConnectTransport], ["gRPC", GrpcTransport]] as const)
 
   test("a signal takes a proclamation out of the queue, and close ends all", async () => {
     await using own = open();
-    const held = await own.etcd.election(own.key).campaign(""), giveUp = new AbortController();
+    const held = await own.etcd.election(own.key).campaign("");
+    const giveUp = new AbortController();
     const outcomes = (calls: Promise<void>[]) => Promise.all(calls.map((call) => call.catch(({ code }) => code)));
     const first = outcomes([held.proclaim("a"), held.proclaim("b", { signal: giveUp.signal }), held.proclaim("c")]);
     giveUp.abort();
@@ -71,8 +75,10 @@ describe.each([["Connect", ConnectTransport], ["gRPC", GrpcTransport]] as const)
 
   test("the client's next write does not pass that of a handle", async () => {
     await using own = open();
-    const { etcd, key, sent } = own, view = etcd.view(key, v.string());
-    const held = await etcd.election(key).campaign(""), registration = await etcd.register(key, "");
+    const { etcd, key, sent } = own;
+    const view = etcd.view(key, v.string());
+    const held = await etcd.election(key).campaign("");
+    const registration = await etcd.register(key, "");
     await Promise.all([
       ...[view.put("-a", "<<1>>"), view.put("-a", "<<2>>"), view.delete("<<3>>")],
       ...[registration.put("<<4>>"), held.proclaim("<<5>>"), etcd.put(`${key}-b`, "<<6>>")],
@@ -82,7 +88,8 @@ describe.each([["Connect", ConnectTransport], ["gRPC", GrpcTransport]] as const)
 
   test("a slow schema holds back the later writes of that name, and no others", async () => {
     await using own = open();
-    const { etcd, key, sent } = own, slow = Promise.withResolvers<boolean>();
+    const { etcd, key, sent } = own;
+    const slow = Promise.withResolvers<boolean>();
     const isValid = (text: string) => text === "slow" ? slow.promise : text !== "bad";
     const view = etcd.view(key, v.pipeAsync(v.string(), v.checkAsync(isValid)));
     const calls = [
@@ -100,7 +107,8 @@ describe.each([["Connect", ConnectTransport], ["gRPC", GrpcTransport]] as const)
 
   test("each update of a key is one read and one write", async () => {
     await using own = open();
-    const { etcd, key, sent } = own, view = etcd.view(key, v.string());
+    const { etcd, key, sent } = own;
+    const view = etcd.view(key, v.string());
     await Promise.all(VALUES.map((value) => view.update("", (text = "") => text + value)));
     expect(sent.length).toBe(2 * VALUES.length);
     expect(await view.get("")).toBe(VALUES.join(""));

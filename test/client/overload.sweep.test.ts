@@ -67,7 +67,8 @@ test("a repeated grant leaves one lease", async () => {
       return url.endsWith("/LeaseGrant") && grantCount++ % 2 === 0 ? new Response("", { status: 502 }) : response;
     },
   });
-  const count = async () => (await etcd.call(Lease.leases, {})).leases.length, before = await count();
+  const count = async () => (await etcd.call(Lease.leases, {})).leases.length;
+  const before = await count();
   await etcd.put("put", "", { ttl: 600 });
   await etcd.update("update", () => "", { ttl: 600 });
   expect((await etcd.lease(600)).ttl).toBe(600);

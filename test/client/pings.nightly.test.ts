@@ -6,7 +6,8 @@ import { startServer } from "../http/support.ts";
 import { CuttingProxy } from "./cutting_proxy.ts";
 
 test("pings end a dead connection although its only call has given up", async () => {
-  const server = await startServer(), link = await CuttingProxy.start(server.port);
+  const server = await startServer();
+  const link = await CuttingProxy.start(server.port);
   const transport = new GrpcTransport(link.url, { pings: { timeoutMs: 100 } });
   await using etcd = new Client([transport], {});
   try {

@@ -23,10 +23,12 @@ test.each([
       return new Promise(() => {});
     },
   });
-  const registration = await etcd.register(key, "first", { ttl: 600 }), deadline = new AbortController();
+  const registration = await etcd.register(key, "first", { ttl: 600 });
+  const deadline = new AbortController();
   await registration.put("second");
   // It shares the registration's stream, so it shows what that has seen.
-  const seen = await etcd.observe({ key }), { promise } = held = Promise.withResolvers();
+  const seen = await etcd.observe({ key });
+  const { promise } = held = Promise.withResolvers();
   const put = registration.put(value, { signal: deadline.signal }).catch(({ applied }) => applied);
   const deliver = await promise;
   if (!isLate) await deliver().then(() => until(() => seen.get(key)!.version === 3, "its event has come"));

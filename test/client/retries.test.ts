@@ -97,7 +97,8 @@ const RULES: readonly (readonly [error: EtcdError, method: Method<object, object
 for (const [error, method, isRepeated] of RULES) {
   const name = method.path.slice(method.path.lastIndexOf("/") + 1);
   test(`${name} after "${error.message}" is ${isRepeated ? "made again, at the next endpoint" : "not made again"}`, async () => {
-    const first = failing(Infinity, error), second = failing(0, error);
+    const first = failing(Infinity, error);
+    const second = failing(0, error);
     const outcome = await new Caller([first, second], {}).call(method, {}).then(() => undefined, (reason) => reason);
     expect(outcome).toBe(isRepeated ? undefined : error);
     expect([first.calls.length, second.calls.length]).toEqual([1, isRepeated ? 1 : 0]);
@@ -105,7 +106,8 @@ for (const [error, method, isRepeated] of RULES) {
 }
 
 test("a call that was not repeated leaves its endpoint to those after it", async () => {
-  const first = failing(Infinity, unavailable), second = failing(0, unavailable);
+  const first = failing(Infinity, unavailable);
+  const second = failing(0, unavailable);
   const caller = new Caller([first, second], {});
   await expect(caller.call(KV.put, {})).rejects.toBe(unavailable);
   await caller.call(KV.put, {});
@@ -145,7 +147,8 @@ test("an unknown name is not tried again, but the other endpoints are", async ()
 test.each([["is lost", unavailable], ["has no leader", noLeader]])(
   "a write is not sent to an endpoint whose probe finds that it %s",
   async (_, response) => {
-    const first = new ScriptedEndpoint(() => response, false), second = new ScriptedEndpoint(() => DONE, false);
+    const first = new ScriptedEndpoint(() => response, false);
+    const second = new ScriptedEndpoint(() => DONE, false);
     first.probeResponse = response;
     await new Caller([first, second], {}).call(KV.put, {});
     expect([first.calls.length, second.calls.length]).toEqual([0, 1]);
@@ -173,7 +176,8 @@ test("if no endpoint has a leader, a write gets their own refusal", async () => 
 });
 
 test.concurrent("a write prefers a distant member to one without a leader", async () => {
-  const near = failing(Infinity, noLeader), distant = failing(0, noLeader);
+  const near = failing(Infinity, noLeader);
+  const distant = failing(0, noLeader);
   near.probeResponse = noLeader;
   distant.probeDelayMs = 700;
   await new Caller([near, distant], {}).call(KV.put, {});
@@ -191,7 +195,8 @@ test.concurrent.each([["keeps its connection through an election", 1200, 0], [
     let openedCount = 0;
     member.probeResponse = noLeader;
     member.another = () => (openedCount++, failing(0, noLeader));
-    const timer = setTimeout(() => member.probeResponse = DONE, outageMs), caller = new Caller([member], {});
+    const timer = setTimeout(() => member.probeResponse = DONE, outageMs);
+    const caller = new Caller([member], {});
     await Promise.all([caller.persist(() => caller.call(KV.range, {}), undefined), delay(2800)]);
     expect([openedCount, member.isClosed]).toEqual([newCount, newCount > 0]);
     clearTimeout(timer);
@@ -229,7 +234,8 @@ test("logs in once for all calls, and once more when the token is refused", asyn
 });
 
 test("a member that has forgotten the token is kept, and one that refuses a new token too is left", async () => {
-  const [first, second] = [new Guarded(), new Guarded()], caller = new Caller([first, second], PASSWORD);
+  const [first, second] = [new Guarded(), new Guarded()];
+  const caller = new Caller([first, second], PASSWORD);
   await caller.call(KV.put, {});
   first.valid++;
   await caller.call(KV.put, {});
@@ -277,7 +283,8 @@ test("a stream hears of a signal that is aborted already, and leaves nothing on 
   await expect(read(AbortSignal.abort())).rejects.toMatchObject({ code: "CANCELED" });
   const { signal } = new AbortController();
   let listeners = 0;
-  const add = signal.addEventListener.bind(signal), remove = signal.removeEventListener.bind(signal);
+  const add = signal.addEventListener.bind(signal);
+  const remove = signal.removeEventListener.bind(signal);
   signal.addEventListener = (...args: Parameters<typeof add>) => (listeners++, add(...args));
   signal.removeEventListener = (...args: Parameters<typeof remove>) => (listeners--, remove(...args));
   await read(signal);
@@ -309,7 +316,8 @@ test("only etcd's own refusal has the reason PERMISSION_DENIED, not a proxy's", 
 test(
   "with one URL, a write waits for a new connection if the member is known to have lost its leader",
   async () => {
-    const member = failing(1, noLeader), other = failing(0, noLeader);
+    const member = failing(1, noLeader);
+    const other = failing(0, noLeader);
     member.another = () => other;
     const caller = new Caller([member], {});
     member.probeResponse = noLeader;
@@ -323,8 +331,8 @@ test(
 );
 
 test("a member without a leader is not left for one that cannot be reached", async () => {
-  const lost = failing(Infinity, unsent),
-    leaderless = new ScriptedEndpoint((method) => method === "Range" ? DONE : noLeader);
+  const lost = failing(Infinity, unsent);
+  const leaderless = new ScriptedEndpoint((method) => method === "Range" ? DONE : noLeader);
   const caller = new Caller([lost, leaderless], {});
   await caller.call(KV.range, {});
   await expect(caller.call(KV.put, {}, { requiresLeader: true })).rejects.toBe(noLeader);

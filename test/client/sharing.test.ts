@@ -30,7 +30,8 @@ function open({ Watch = fetch, Change = fetch }: Record<string, Send> = {}, opti
 const refusal = (code: string, status: number): Send => () => Promise.resolve(Response.json({ code }, { status }));
 
 test("hundreds of watches come and go on one stream, in calls of limited size", async () => {
-  const { etcd, counts } = open(), key = (i: number) => `many/${i}/`.padEnd(300, "x");
+  const { etcd, counts } = open();
+  const key = (i: number) => `many/${i}/`.padEnd(300, "x");
   await using _ = etcd;
   await etcd.call(Namespaces.create, { name: utf8("many"), prefix: utf8("many/"), limits: { watchers: 201n } });
   const first = etcd.watch("many/");
@@ -47,7 +48,8 @@ test("hundreds of watches come and go on one stream, in calls of limited size", 
 });
 
 const asOldMember: Send = (url, init) => {
-  const { request } = KeelsonWatch.watch, { creates } = request.decode((init.body as Uint8Array).slice(PREFIX_SIZE));
+  const { request } = KeelsonWatch.watch;
+  const { creates } = request.decode((init.body as Uint8Array).slice(PREFIX_SIZE));
   return fetch(url, { ...init, body: enveloped(request.encode({ creates })) as Uint8Array<ArrayBuffer> });
 };
 
@@ -71,7 +73,8 @@ test.each([
   ["a stream is reopened if its change reaches a server without that RPC", { Change: page(404) }, 3],
   ["after a refusal a watch gets another stream", { Change: refusal("permission_denied", 403) }, 3],
 ])("%s, and no event is lost or repeated", async (name, sends, streamCount) => {
-  const { etcd, counts } = open(sends), seen: string[] = [];
+  const { etcd, counts } = open(sends);
+  const seen: string[] = [];
   await using _ = etcd;
   for (const own of ["a", "b", "c"]) {
     const watch = etcd.watch(name);

@@ -5,7 +5,8 @@ import { Endpoints } from "../../src/client/failover/mod.ts";
 import { KV } from "../../src/client/messages/mod.ts";
 import { callUnary, type Transport } from "../../src/client/transport.ts";
 
-const STEP_MS = 100, END_MS = 60_000;
+const STEP_MS = 100;
+const END_MS = 60_000;
 
 beforeEach(() => void jest.useFakeTimers());
 afterEach(() => void jest.useRealTimers());
@@ -13,7 +14,8 @@ afterEach(() => void jest.useRealTimers());
 /** Sends 40 writes at once. Probes wait behind them, except in a pool or on a new connection. */
 async function burst(isSpread: boolean, size: number, latencyMs: (index: number) => number) {
   const link = (): Transport => {
-    let count = 0, freeMs = 0;
+    let count = 0;
+    let freeMs = 0;
     return {
       endpoint: "member",
       isBidirectional: !isSpread,
@@ -33,7 +35,8 @@ async function burst(isSpread: boolean, size: number, latencyMs: (index: number)
       },
     };
   };
-  const endpoints = new Endpoints([link()]), counts = { completed: 0, failed: 0 };
+  const endpoints = new Endpoints([link()]);
+  const counts = { completed: 0, failed: 0 };
   for (let i = 0; i < 40; i++) {
     callUnary(endpoints.transport, KV.put.path, new Uint8Array(size), [], undefined)
       .then(() => counts.completed++, () => counts.failed++);

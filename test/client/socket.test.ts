@@ -5,7 +5,8 @@ import { descriptorCount, startStalledServer } from "../harness/stalled_server.t
 import { execute } from "../processes/execute.ts";
 
 test("dials to a dead machine that are given up do not accumulate descriptors, or outlast a client", async () => {
-  const server = await startStalledServer(), target = targetOf(`http://127.0.0.1:${server.port}`, undefined);
+  const server = await startStalledServer();
+  const target = targetOf(`http://127.0.0.1:${server.port}`, undefined);
   const opensWithin = (ms: number) =>
     new Promise<boolean>((resolve) => {
       const finish = (isOpen: boolean) => {

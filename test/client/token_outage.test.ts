@@ -61,7 +61,10 @@ class Member implements Transport {
   close(): void {}
 }
 
-let member: Member, caller: Caller, source: () => string | Promise<string>, callCount: number;
+let member: Member;
+let caller: Caller;
+let source: () => string | Promise<string>;
+let callCount: number;
 
 beforeEach(() => void jest.useFakeTimers());
 afterEach(() => (caller.close(), void jest.useRealTimers()));
@@ -79,7 +82,8 @@ function stateOf(work: Promise<unknown>): { text: string } {
   return state;
 }
 
-const healthy = () => member.valid, throwing = () => Promise.reject(new Error("signed out"));
+const healthy = () => member.valid;
+const throwing = () => Promise.reject(new Error("signed out"));
 const FAILED = "the token function failed: signed out";
 
 /** Starts a watch, and returns the state of its loop once it has begun. */

@@ -15,7 +15,8 @@ test("until resolves to the state that was accepted, at once if that is the pres
   using map = await etcd.observe("accepted/");
   const waiting = map.until((now) => now.get("accepted/a")?.text() === "yes");
   await etcd.put("accepted/a", "no");
-  const revision = await etcd.put("accepted/a", "yes"), accepted = await waiting;
+  const revision = await etcd.put("accepted/a", "yes");
+  const accepted = await waiting;
   expect(await map.until((now) => now.size)).toBe(accepted);
   await etcd.delete("accepted/a");
   await map.until((now) => now.size === 0);
@@ -33,7 +34,8 @@ test("until awaits its predicate, and sees a change that came meanwhile", async 
 
 test.each(["map", "client", "signal"] as const)("until rejects when the %s ends the observer", async (end) => {
   await using client = connect(server.url);
-  const abort = new AbortController(), map = await client.observe("ended/", { signal: abort.signal });
+  const abort = new AbortController();
+  const map = await client.observe("ended/", { signal: abort.signal });
   const waiting = outcomeOf(map.until(() => false));
   if (end === "signal") abort.abort();
   else ({ map, client })[end].close();
@@ -42,7 +44,8 @@ test.each(["map", "client", "signal"] as const)("until rejects when the %s ends 
 });
 
 test("until rejects only after close has released the locks", async () => {
-  const client = connect(server.url), map = await client.observe("released/");
+  const client = connect(server.url);
+  const map = await client.observe("released/");
   await client.lock("released");
   const waiting = outcomeOf(map.until(() => new Promise(() => {})));
   client.close();
@@ -72,7 +75,9 @@ async function loopOver(handle: AsyncIterable<unknown>): Promise<void> {
 }
 
 test.each(HANDLES)("the client's close ends a running loop over %s, and a later one throws", async (_, open) => {
-  const client = connect(server.url), used = await open(client), unused = await open(client);
+  const client = connect(server.url);
+  const used = await open(client);
+  const unused = await open(client);
   const running = loopOver(used);
   client.close();
   expect(await outcomeOf(loopOver(unused))).toMatchObject(CANCELED);

@@ -48,7 +48,8 @@ test("an observer reports a bad value and keeps the last good one, also across a
   let proxy = await CuttingProxy.start(server.port);
   await using own = connect(proxy.url);
   await etcd.txn().do((t) => t.put("seen/a", "1").put("seen/b", "{")).commit();
-  const reported: string[] = [], slow = v.pipeAsync(v.number(), v.checkAsync(() => Promise.resolve(true)));
+  const reported: string[] = [];
+  const slow = v.pipeAsync(v.number(), v.checkAsync(() => Promise.resolve(true)));
   const numbers = await own.view("seen/", slow).observe({ onError: ({ key }) => reported.push(key) });
   await etcd.put("seen/a", "typo");
   await until(() => reported.length === 2, "both are reported");
@@ -108,7 +109,8 @@ test("a signal and close() end the wait for an async schema", async () => {
   const hanging = v.checkAsync((n: number) => n === 0 || (onWait(), new Promise<boolean>(() => {})));
   const view = own.view("hanging/", v.pipeAsync(v.number(), hanging));
   await view.put("a", 0);
-  const observed = await view.observe(), loop = Array.fromAsync(observed);
+  const observed = await view.observe();
+  const loop = Array.fromAsync(observed);
   await new Promise<void>((resolve) => (onWait = resolve, etcd.put("hanging/a", "1")));
   const calls: ((options: { signal: AbortSignal }) => Promise<unknown>)[] = [
     (options) => view.get("a", options),

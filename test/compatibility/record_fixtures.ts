@@ -45,7 +45,8 @@ async function record(
   fill: (server: Server, output: string) => Promise<void>,
   ownFlags: (output: string) => readonly string[] = () => [],
 ): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "keelson-fixture-")), output = join(directory, "output");
+  const directory = mkdtempSync(join(tmpdir(), "keelson-fixture-"));
+  const output = join(directory, "output");
   mkdirSync(output);
   const [clientPort, peerPort] = await freePorts(2);
   const server = new Server({
@@ -88,8 +89,10 @@ async function recordLogins(server: Server, output: string): Promise<void> {
   const logOut = (token: string) => post(server, "keelson.v1.Auth/Logout", {}, token);
   const path = join(server.dataDirectory, "member", "tokens");
   await enableAuth(server);
-  const saved = await logIn(server, "root"), revoked = await logIn(server, "ann");
-  const savedLogout = await logIn(server, "root"), loggedLogout = await logIn(server, "root");
+  const saved = await logIn(server, "root");
+  const revoked = await logIn(server, "ann");
+  const savedLogout = await logIn(server, "root");
+  const loggedLogout = await logIn(server, "root");
   await server.restart();
   writeFileSync(join(output, "outdated.tokens"), readFileSync(path));
   await logOut(savedLogout);
@@ -179,7 +182,8 @@ async function recordArchives(server: Server, output: string): Promise<void> {
 }
 
 async function recordRetention(server: Server, output: string): Promise<void> {
-  const [store, work] = ["store", "work"].map((name) => join(output, "..", name)), path = join(work, "retention");
+  const [store, work] = ["store", "work"].map((name) => join(output, "..", name));
+  const path = join(work, "retention");
   const ranMs = () => existsSync(path) ? Number(readFileSync(path, "utf8").split(" ")[1]) : -1;
   for (const folder of [store, join(output, "work")]) mkdirSync(folder);
   for (const [retention, goalMs] of [[RETENTIONS[0], 0], [RETENTIONS[1], RETENTION_RAN_MS]] as const) {
@@ -200,7 +204,8 @@ async function waitForRevision(url: string, keyFlags: readonly string[], revisio
 
 /** Random writes, compactions, leases and users, and a last put. Returns the state. */
 async function populate(server: Server, seed: number): Promise<string> {
-  const state = programPath("state"), endpoint = ["--endpoint", server.endpoint];
+  const state = programPath("state");
+  const endpoint = ["--endpoint", server.endpoint];
   const auth = hasAuth ? ["--auth"] : [];
   await executeOrThrow(state, ["populate", ...endpoint, "--seed", String(seed), "--ops", "200", ...auth]);
   await executeOrThrow(programPath("etcdctl"), [

@@ -20,7 +20,8 @@ import {
 const [commit, executable] = process.argv.slice(2);
 if (executable === undefined) throw new Error("usage: record_managed.ts COMMIT EXECUTABLE");
 
-const directory = mkdtempSync(join(tmpdir(), "keelson-fixture-")), folder = join(directory, "output");
+const directory = mkdtempSync(join(tmpdir(), "keelson-fixture-"));
+const folder = join(directory, "output");
 const secret = ["--secret-file", join(folder, "secret")];
 const run = async (args: string[], input?: string) => (await executeOrThrow(executable, args, { input })).stdout;
 const call = (args: string[], input?: string) =>
@@ -65,7 +66,9 @@ try {
 
 /** A member restores its backup on an empty volume, and takes a write. When the old volume returns, it is held. */
 async function recordHold(): Promise<void> {
-  const store = join(directory, "store"), url = `file://${store}`, oldVolume = join(folder, "held");
+  const store = join(directory, "store");
+  const url = `file://${store}`;
+  const oldVolume = join(folder, "held");
   const runOn = async (volume: string, flags: string[], work: () => Promise<void>) => {
     const command = [executable, ...heldFlags(volume), "--backup-to", url, "--backup-interval", "500ms", ...flags];
     const member = new Process(join(directory, "held.log")).launch(command);

@@ -66,7 +66,8 @@ async function commandLines({ executable, directory }: Release): Promise<string[
     const global = flagsIn(await output(name === "etcdutl" ? ["--help"] : ["options"]));
     lines.push(...global.map((flag) => `flag ${name} ${flag}`));
     const visit = async (words: string[]) => {
-      const command = [name, ...words].join(" "), help = await output([...words, "--help"]);
+      const command = [name, ...words].join(" ");
+      const help = await output([...words, "--help"]);
       lines.push(`command ${command}`);
       for (const flag of flagsIn(help)) if (!global.includes(flag)) lines.push(`flag ${command} ${flag}`);
       if (words.length > 0 && !help.includes("[command]")) return;
@@ -113,7 +114,8 @@ async function servicesOf(checkout: string): Promise<DescService[]> {
 }
 
 function rpcLines(service: DescService): string[] {
-  const lines: string[] = [], seen = new Set<DescMessage | DescEnum>();
+  const lines: string[] = [];
+  const seen = new Set<DescMessage | DescEnum>();
   const visit = (type: DescMessage | DescEnum | undefined) => {
     if (type === undefined || seen.has(type)) return;
     seen.add(type);

@@ -6,7 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execute, executeOrThrow } from "../processes/execute.ts";
 
-const root = join(import.meta.dirname, "../.."), programs = join(import.meta.dirname, "programs");
+const root = join(import.meta.dirname, "../..");
+const programs = join(import.meta.dirname, "programs");
 const directory = mkdtempSync(join(tmpdir(), "keelson-types-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 

@@ -24,7 +24,8 @@ const files = globSync(`test/{${FOLDERS}}/**/*.test.ts`).sort()
   .filter((file) => !LEFT_OUT.includes(file));
 
 const directory = join(CACHE_ROOT, "compiled_tests");
-const reportPath = join(directory, "report.xml"), loadedPath = join(directory, "loaded.json");
+const reportPath = join(directory, "report.xml");
+const loadedPath = join(directory, "loaded.json");
 const PRELOAD = join(import.meta.dirname, "preload.ts");
 
 /** The compiler finds the same modules as the bundler: those that imports name by a constant path. */
@@ -36,7 +37,8 @@ async function compiledModules(): Promise<Set<string>> {
 }
 
 async function problemsOf(output: string): Promise<string[]> {
-  const report = readFileSync(reportPath, "utf8"), compiled = await compiledModules();
+  const report = readFileSync(reportPath, "utf8");
+  const compiled = await compiledModules();
   const loaded: string[] = JSON.parse(readFileSync(loadedPath, "utf8"));
   const tested = new Set(report.match(/(?<=<testcase [^>]* file=")[^"]+/g));
   // A package may have other entry points for the bundler than for the tests.

@@ -130,7 +130,8 @@ test.each([
   ["one on another port", "db2:81", "db2 http://db2:2380", "box default.etcd http://10.0.0.2:81"],
   ["the chart's only pod", "all --cluster-address p.all --name p", "p http://p.all:2380", "p p.etcd http://p.all:2380"],
 ])("with a single entry, %s keeps its name and its peer URL", async (_, args, recorded, expected) => {
-  const [name, url] = recorded.split(" "), membersIn = () => Promise.resolve([{ name, peerUrls: [url] }]);
+  const [name, url] = recorded.split(" ");
+  const membersIn = () => Promise.resolve([{ name, peerUrls: [url] }]);
   expect(summary(await configOf(`--cluster-size 1 --cluster-peers ${args}`, {}, membersIn))).toStartWith(
     `${expected} `,
   );
@@ -160,7 +161,8 @@ test.each([
   ["--cluster-size 3", [DB2], false],
   ["--cluster-size-file size", [DB2], false],
 ])("a single entry listens on all addresses, and is a list only at size 1: %s %j", async (size, members, isListed) => {
-  const args = `--cluster-peers db2 --cluster-address db2 ${size}`, host = "0.0.0.0";
+  const args = `--cluster-peers db2 --cluster-address db2 ${size}`;
+  const host = "0.0.0.0";
   const config = await configOf(args, {}, () => Promise.resolve(members));
   expect(config).toMatchObject({ autopilot: { isListed }, listenClientUrls: [{ host }], listenPeerUrls: [{ host }] });
 });
@@ -180,7 +182,8 @@ test.each([
   ["db2.etcd", ALONE, "default.etcd"],
   ["other", ALONE, "default.etcd"],
 ])("a member never switches its data directory: %s %s", async (paths, flags, expected) => {
-  const before = process.cwd(), folder = mkdtempSync(join(tmpdir(), "keelson-placement-"));
+  const before = process.cwd();
+  const folder = mkdtempSync(join(tmpdir(), "keelson-placement-"));
   for (const path of paths.split(" ")) mkdirSync(join(folder, path), { recursive: true });
   process.chdir(folder);
   const membersIn: MembersIn = (dataDir) => Promise.resolve(paths.includes(`${dataDir}/restored`) ? [DB2] : []);

@@ -33,7 +33,8 @@ test.each([
 });
 
 test("the size may come from the environment, or from a file as a number", () => {
-  const fromVariable = new Settings(), fromFile = new Settings();
+  const fromVariable = new Settings();
+  const fromFile = new Settings();
   readEnvironment({ KEELSON_VALUE_CACHE_BYTES: "64MB" }, fromVariable);
   readFileSettings("value-cache-bytes: 64000000", fromFile);
   expect([chosen(fromVariable)[0], chosen(fromFile)[0]]).toEqual([64e6, 64e6]);

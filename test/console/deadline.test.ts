@@ -2,7 +2,8 @@ import { expect, test } from "bun:test";
 import { Inspect, KV, Namespaces } from "../../src/client/messages/mod.ts";
 import { deadlineMs } from "../../src/console/deadline.ts";
 
-const key = Uint8Array.of(1), value = new Uint8Array(1_400_000);
+const key = Uint8Array.of(1);
+const value = new Uint8Array(1_400_000);
 /** The time in which `value` crosses a link of 1 Mbit/s. */
 const TRANSFER_MS = 11_200;
 

@@ -55,7 +55,8 @@ function tokenOf(claims: Record<string, unknown>): Promise<string> {
 
 /** The keys come from a file, so the member calls no provider. The interop cases `identity_*` use real providers. */
 async function withExample(text: string, check: (example: OidcExample) => Promise<void>): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "keelson-oidc-")), [port] = await freePorts(1);
+  const directory = mkdtempSync(join(tmpdir(), "keelson-oidc-"));
+  const [port] = await freePorts(1);
   writeFileSync(join(directory, "keys.json"), keySetOf(KEY));
   const flags = ["--auth-oidc-jwks=keys.json", "--bcrypt-cost=4"];
   const example = new OidcExample(text, { command: COMMAND, directory, port, flags, kubectl: "true" });
@@ -92,8 +93,10 @@ test("the page's command blocks one person of a group", () =>
 
 test("under the Keycloak recipe, that command blocks a person by the claim that the page names", () =>
   withExample("realms/main", async (example) => {
-    const claims = { ...EXAMPLES[1][1], email: ANN.email }, ann = await tokenOf(claims);
-    const section = sectionOf(OIDC_PAGE, "Block a person"), [, claim] = section.match(/Keycloak recipe uses `(\w+)`/)!;
+    const claims = { ...EXAMPLES[1][1], email: ANN.email };
+    const ann = await tokenOf(claims);
+    const section = sectionOf(OIDC_PAGE, "Block a person");
+    const [, claim] = section.match(/Keycloak recipe uses `(\w+)`/)!;
     expect(await example.read(ann)).toBe(INVOICES);
     await example.run(blocksOf(section, "sh")[0].replace(ANN.email, claims[claim as keyof typeof claims]));
     expect(await example.read(ann)).toContain("permission denied");

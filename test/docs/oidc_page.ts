@@ -39,7 +39,8 @@ export class OidcExample {
     this.#options = options;
     this.#before = commands.slice(0, start);
     // As the page says, an example replaces the first example's commands that contain "oidc".
-    const first = commandsOf(OIDC_EXAMPLES[0]).slice(1), own = commands.slice(start + 1).filter(isAboutOidc);
+    const first = commandsOf(OIDC_EXAMPLES[0]).slice(1);
+    const own = commands.slice(start + 1).filter(isAboutOidc);
     this.#after = first.filter((command) => !isAboutOidc(command)).toSpliced(first.findIndex(isAboutOidc), 0, ...own);
     this.member = new MemberProcess({
       ...options,

@@ -103,7 +103,8 @@ function clusterRecipe(): string {
 }
 
 function readPage(text: string, blockCount = Infinity): { commands: string[]; output: string[] } {
-  const commands: string[] = [], output: string[] = [];
+  const commands: string[] = [];
+  const output: string[] = [];
   for (const { language, code } of fencedBlocks(text)) {
     if (language === "text") output.push(...code.trimEnd().split("\n"));
     if (commands.length >= blockCount) continue;
@@ -140,7 +141,8 @@ function withPorts(text: string, { clientPort, peerPort }: PageOptions): string 
 
 /** The page's own PATH. A member, or a configuration, that is told no ports gets the page's. */
 function writePrograms(directory: string, { clientPort, peerPort, command, programs }: PageOptions): void {
-  const client = `$scheme://localhost:${clientPort}`, peer = `$scheme://localhost:${peerPort}`;
+  const client = `$scheme://localhost:${clientPort}`;
+  const peer = `$scheme://localhost:${peerPort}`;
   const ports = `case "$*" in *--secret-file*) scheme=https ;; *) scheme=http ;; esac
 case "\${1:--} $*" in
 *--listen-client-urls* | *--cluster-peers*) ;;

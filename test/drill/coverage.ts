@@ -5,9 +5,11 @@ import { pairsOf } from "./pairs.ts";
 import { type Plan, planOf } from "./plan.ts";
 
 /** The initial and the maximum number of seeds that are compared. */
-const POOL_SIZE = 1000, POOL_SIZE_MAX = 5000;
+const POOL_SIZE = 1000;
+const POOL_SIZE_MAX = 5000;
 /** The work of a founding and of an episode's verification, in steps. */
-const FOUNDING_COST = 3, EPISODE_COST = 1;
+const FOUNDING_COST = 3;
+const EPISODE_COST = 1;
 /** If this many lives should have met a pair and did not, the search gives the pair up and the report lists it. */
 const ATTEMPTS_MAX = 4;
 /** Most events take longer. */
@@ -56,7 +58,8 @@ export class Coverage {
 
 /** It expects events to overlap only without locks, and if they begin close together. A life may meet other pairs. */
 function forecast(plan: Plan, wanted: ReadonlySet<string>): Choice {
-  const { setup } = plan, pairs = new Set<string>();
+  const { setup } = plan;
+  const pairs = new Set<string>();
   let size = setup.size;
   const episodes = plan.episodes.filter((steps) => {
     let sizeNow = size;

@@ -20,7 +20,8 @@ import type { View } from "./workload.ts";
 const PLANS = Array.from({ length: 60 }, (_, seed) => planOf(seed));
 
 test("a seed always gives the same plan, and removing steps leaves the others as they are", () => {
-  const plan = planOf(7), shorter = withSteps(plan, [2, 9]);
+  const plan = planOf(7);
+  const shorter = withSteps(plan, [2, 9]);
   expect(planOf(7)).toEqual(plan);
   expect(stepNumbersOf(shorter)).toEqual([2, 9]);
   expect(shorter.episodes.flat()).toEqual([plan.episodes.flat()[1]!, plan.episodes.flat()[8]!]);
@@ -61,9 +62,11 @@ test("shrinking keeps exactly the steps that a failure needs", async () => {
 });
 
 test("pairs that were met are kept across runs, and impossible ones are not missed", () => {
-  const directory = mkdtempSync(join(tmpdir(), "keelson-pairs-")), path = join(directory, "pairs.txt");
+  const directory = mkdtempSync(join(tmpdir(), "keelson-pairs-"));
+  const path = join(directory, "pairs.txt");
   try {
-    const possible = possiblePairs(), setup = setupOf(new Set(["1 member", "small values"]), 1, 0.5);
+    const possible = possiblePairs();
+    const setup = setupOf(new Set(["1 member", "small values"]), 1, 0.5);
     const met = pairsOf([{ name: "wipe", size: 3, beganMs: 0, endedMs: 2 }, {
       name: "kill",
       size: undefined,
@@ -135,7 +138,8 @@ test.each([
   ["an exception during a fault", { text: "Out of bounds access", began: 29, failed: 31, starved: 0 }, "violation"],
 ])("%s is judged", (_what, { text, began, failed, starved }, verdict) => {
   let now = 10;
-  const story = new Story("/dev/null"), errors = new Errors(story, () => starved * 1000, () => now * 1000);
+  const story = new Story("/dev/null");
+  const errors = new Errors(story, () => starved * 1000, () => now * 1000);
   errors.forbid();
   now = failed;
   if (now > 30) errors.allow();
@@ -144,7 +148,8 @@ test.each([
 });
 
 test("the life chosen for a missing pair is one episode of its seed's plan, and a pair is not tried for ever", () => {
-  const coverage = new Coverage(1), missing = new Set(["pause + wipe"]);
+  const coverage = new Coverage(1);
+  const missing = new Set(["pause + wipe"]);
   const { plan, pairs } = coverage.choose(missing)!;
   expect(pairs).toEqual(missing);
   expect(plan.setup.features).toContain("no locks");

@@ -13,7 +13,8 @@ const USERS = [...TENANTS, GREEDY_TENANT];
 const EXISTS = /already exists/;
 
 export async function found(life: Life): Promise<void> {
-  const { site, story, operator, setup } = life, { features, size } = setup;
+  const { site, story, operator, setup } = life;
+  const { features, size } = setup;
   story.comment(describeSetup(setup));
   site.setSize(size);
   for (let index = 0; index < size; index++) site.members.push(await site.machine(index));

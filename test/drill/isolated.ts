@@ -12,7 +12,8 @@ const TICKS_PER_SECOND = 100;
 
 const { subject, seed, without, task, id, outcomePath } = await Bun.stdin.json() as PlacedOrder;
 const settings = { subject, guest: undefined, seed, port: id, isLong: false, rounds: undefined };
-const context = new Context(lifeNameOf(seed), settings), plan = planOf(seed, without);
+const context = new Context(lifeNameOf(seed), settings);
+const plan = planOf(seed, without);
 const { story, happened, verifiedCount, registers, setup, site } = "steps" in task
   ? await live(
     context,

@@ -69,7 +69,8 @@ export class Isolation {
     const namespaces = ["--net", "--mount", "--pid", "--mount-proc", "--kill-child"];
     const script = ["sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
     const command = [process.execPath, join(import.meta.dirname, "isolated.ts")];
-    const directory = mkdtempSync(join(tmpdir(), "keelson-drill-")), outcomePath = join(directory, "outcome.json");
+    const directory = mkdtempSync(join(tmpdir(), "keelson-drill-"));
+    const outcomePath = join(directory, "outcome.json");
     const child = spawn("unshare", [...namespaces, ...script, ...command], { stdio: ["pipe", "inherit", "inherit"] });
     this.#children.add(child);
     child.stdin.on("error", () => {});

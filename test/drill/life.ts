@@ -202,7 +202,9 @@ export class Life {
   async #play({ number, event, delayMs, seed }: Step): Promise<void> {
     await delay(delayMs);
     this.story.comment(`step ${number}: ${event.name}`);
-    const { members } = this.site, size = members.length, playing = { beganMs: performance.now() };
+    const { members } = this.site;
+    const size = members.length;
+    const playing = { beganMs: performance.now() };
     if (await this.#playing.run(playing, () => event.run(this, new Random(seed))) === "skipped") {
       return this.story.comment(`step ${number} is not possible at present`);
     }

@@ -99,8 +99,10 @@ const flags = readOptions({
   prepare: { type: "boolean" },
 });
 
-const beganMs = Date.now(), jobCount = numberOf("jobs", flags.jobs);
-const firstSeed = numberOf("seed", flags.seed), shrinkMinutes = numberOf("shrink", flags.shrink);
+const beganMs = Date.now();
+const jobCount = numberOf("jobs", flags.jobs);
+const firstSeed = numberOf("seed", flags.seed);
+const shrinkMinutes = numberOf("shrink", flags.shrink);
 const minutes = flags.minutes === undefined ? Infinity : numberOf("minutes", flags.minutes);
 const listedSeeds = flags.seeds?.split(",").map((seed) => numberOf("seeds", seed));
 const steps = flags.steps?.split(",").filter((step) => step !== "").map((step) => numberOf("steps", step));
@@ -118,7 +120,9 @@ const pairs = new MetPairs(join(CACHE_ROOT, "drill", `${pairsName}.txt`));
 const coverage = flags.pairs ? new Coverage(firstSeed) : undefined;
 /** The pairs that the running lives should meet, by seed. */
 const expected = new Map<number, ReadonlySet<string>>();
-const usedSeeds = new Set<number>(), kinds = new Set<string>(), inconclusiveSeeds: number[] = [];
+const usedSeeds = new Set<number>();
+const kinds = new Set<string>();
+const inconclusiveSeeds: number[] = [];
 const listed = listedPlans();
 
 if (flags.plan) {
@@ -190,7 +194,8 @@ function provide(): void {
 }
 
 async function drill(): Promise<number> {
-  let lifeCount = 0, brokenCount = 0;
+  let lifeCount = 0;
+  let brokenCount = 0;
   await Promise.all(Array.from({ length: jobCount }, async () => {
     for (let plan; !isolation.isInterrupted && (plan = nextPlan()) !== undefined; lifeCount++) {
       if (!await runAndReport(plan)) brokenCount++;
@@ -207,7 +212,9 @@ async function drill(): Promise<number> {
 
 /** Returns whether the life has reached a verdict. */
 async function runAndReport(plan: Plan): Promise<boolean> {
-  const { seed, setup } = plan, sinceMs = Date.now(), steps = stepNumbersOf(plan);
+  const { seed, setup } = plan;
+  const sinceMs = Date.now();
+  const steps = stepNumbersOf(plan);
   const endsAtMs = minutes === Infinity ? undefined : beganMs + minutes * 60_000;
   const outcome = await isolation.run({ subject, seed, without: plan.without, task: { steps, endsAtMs } });
   expected.delete(seed);

@@ -34,7 +34,8 @@ function pairOf(name: string, other: string): string {
 export function possiblePairs(): Set<string> {
   const pairs = new Set<string>();
   for (let seed = 0; seed < SETUP_COUNT; seed++) {
-    const setup = chooseSetup(seed), { size } = setup;
+    const setup = chooseSetup(seed);
+    const { size } = setup;
     const all = EVENTS.filter((event) => isPossibleAt(event, setup, size)).map(({ name }) => ({
       name,
       size,

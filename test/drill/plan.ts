@@ -27,7 +27,8 @@ export interface Plan {
 }
 
 export function planOf(seed: number, without: readonly Feature[] = []): Plan {
-  const random = randomFor(seed, "episodes"), setup = chooseSetup(seed, without);
+  const random = randomFor(seed, "episodes");
+  const setup = chooseSetup(seed, without);
   const possible = EVENTS.filter((event) => event.isPossible?.(setup) ?? true);
   // Each event draws a random number, and the highest wins. The exponent makes an event's chance proportional to its
   // weight.

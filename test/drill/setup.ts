@@ -1,7 +1,8 @@
 /** The deployment and the resources that a seed chooses. */
 import { pick, randomFor } from "./choices.ts";
 
-export const KIB = 1 << 10, MIB = 1 << 20;
+export const KIB = 1 << 10;
+export const MIB = 1 << 20;
 export const SMALL_TRANSACTION_SIZE = 16;
 
 /** A deployment has exactly one feature of each group. */
@@ -71,7 +72,8 @@ const VALUES = {
   "large values": { quotaSize: 32 * MIB, valueSizeMin: 20, valueSizeMax: MIB },
 } as const;
 const SMALL_MEMORY_QUOTA_SIZE = 512 * MIB;
-const FILL_MIN = 0.4, FILL_MAX = 0.85;
+const FILL_MIN = 0.4;
+const FILL_MAX = 0.85;
 /** From 85 % of the quota on, tenants of namespaces may be refused, so both limits are lower by this much. */
 const NAMESPACES_MARGIN = 0.11;
 /** The live data and three times the history stay below this part of the quota: a rollback and its undo also write. */
@@ -80,7 +82,8 @@ const HISTORY_MAX = 0.06;
 
 /** `without`: options that it must not draw. */
 export function chooseSetup(seed: number, without: readonly Feature[] = []): Setup {
-  const random = randomFor(seed, "setup"), size = pick(random, [1, 3, 3, 3, 3, 3, 5]);
+  const random = randomFor(seed, "setup");
+  const size = pick(random, [1, 3, 3, 3, 3, 3, 5]);
   const features = new Set<Feature>([
     ALTERNATIVES.size[(size - 1) / 2]!,
     pick(random, ALTERNATIVES.management),

@@ -25,8 +25,10 @@ export const SOAK_SETUP: Setup = setupOf(new Set(FEATURES), 3, 0.5);
 
 /** Certificates are renewed after 8 hours and expire after 24. */
 const CLOCK_HOURS = 36;
-const SAMPLE_COUNT = 360, HASTENED_SAMPLE_COUNT = SAMPLE_COUNT / 8;
-const VISITORS_PER_SAMPLE = 10, SAMPLES_PER_LEADER = 3;
+const SAMPLE_COUNT = 360;
+const HASTENED_SAMPLE_COUNT = SAMPLE_COUNT / 8;
+const VISITORS_PER_SAMPLE = 10;
+const SAMPLES_PER_LEADER = 3;
 const FAKETIME = fromDebian("faketime");
 
 /** By how much the median of the last quarter may exceed that of the second: a factor, and an amount for noise. */
@@ -52,7 +54,8 @@ export function hastenedClockLibrary(): string {
 }
 
 export async function soak(life: Life, minutes: number): Promise<void> {
-  const { site, story } = life, library = hastenedClockLibrary();
+  const { site, story } = life;
+  const library = hastenedClockLibrary();
   const setClock = (seconds: number) => {
     const path = join(site.deployment.config, CLOCK_FILE);
     writeFileSync(`${path}.new`, `+${Math.round(seconds)}`);
@@ -69,7 +72,8 @@ export async function soak(life: Life, minutes: number): Promise<void> {
     FAKETIME_FORCE_MONOTONIC_FIX: "0",
     NO_FAKE_STAT: "1",
   };
-  const partOfRun = (divisor: number) => `${Math.ceil(minutes * 60 / divisor)}s`, often = partOfRun(40);
+  const partOfRun = (divisor: number) => `${Math.ceil(minutes * 60 / divisor)}s`;
+  const often = partOfRun(40);
   site.extraFlags = [
     `--scrub-interval=${often}`,
     `--corrupt-check-time=${often}`,

@@ -24,7 +24,8 @@ export class LifeEnded extends Error {}
 
 export const STORY_FILE = "story.log";
 
-const OUTPUT_LINES_MAX = 20, LINE_LENGTH_MAX = 400;
+const OUTPUT_LINES_MAX = 20;
+const LINE_LENGTH_MAX = 400;
 
 export class Story {
   readonly lines: string[] = [];

@@ -142,7 +142,8 @@ export class Workload {
   }
 
   order<Name extends keyof Orders>(name: Name, fields: Orders[Name][0]): Promise<Orders[Name][1]> {
-    const id = ++this.#orderCount, outcome = Promise.withResolvers<unknown>();
+    const id = ++this.#orderCount;
+    const outcome = Promise.withResolvers<unknown>();
     this.#pending.set(id, outcome);
     const timeoutMs = patienceMs(name === "verify" || name === "audit" ? VERIFY_MS : OUTAGE_MS);
     this.#child.stdin!.write(`${JSON.stringify({ id, name, timeoutMs, ...fields })}\n`);

@@ -20,7 +20,8 @@ export async function freePorts(count: number): Promise<number[]> {
       ports.length = 0;
       await claimBlock();
     }
-    const port = unused.shift()!, probe = await listen(port);
+    const port = unused.shift()!;
+    const probe = await listen(port);
     if (probe === undefined) continue;
     await new Promise((resolve) => probe.close(resolve));
     ports.push(port);

@@ -335,7 +335,8 @@ export class SimulatedStream implements ByteStream {
 
   /** Sends TCP keep-alive probes, which detect a peer that is unreachable or has lost the connection's state. */
   #keepAlive(failureCount = 0): void {
-    const world = this.#world, { idleMs, intervalMs, probeCount } = SHORT_KEEP_ALIVE;
+    const world = this.#world;
+    const { idleMs, intervalMs, probeCount } = SHORT_KEEP_ALIVE;
     this.#keepAliveTimer = world.after(failureCount === 0 ? idleMs : intervalMs, () => {
       const there = world.link(this.process.name, this.remoteMachine);
       const back = world.link(this.remoteMachine, this.process.name);

@@ -2,7 +2,8 @@
 
 /** Generous, because only a test that fails waits for it. */
 const TIMEOUT_MS = 60_000;
-const POLL_MS_MIN = 2, POLL_MS_MAX = 20;
+const POLL_MS_MIN = 2;
+const POLL_MS_MAX = 20;
 
 export interface Waiting {
   /** Default: a minute. */

@@ -24,7 +24,9 @@ async function openPort(settings: string): Promise<string> {
   return (await lineWith('"url"')).url as string;
 }
 
-const UNARY = "/etcdserverpb.KV/Range", STREAM = "/v3electionpb.Election/Observe", BIDI = "/etcdserverpb.Watch/Watch";
+const UNARY = "/etcdserverpb.KV/Range";
+const STREAM = "/v3electionpb.Election/Observe";
+const BIDI = "/etcdserverpb.Watch/Watch";
 const EMPTY_ENVELOPE = "\0\0\0\0\0";
 
 const CALLS = [
@@ -66,7 +68,8 @@ describe.each(["core", "front"])("on a %s thread", (thread) => {
     test.each(MOMENTS)(
       "logs a TypeError with its stack, and exits at a failed assertion, if its handler %s",
       async (moment) => {
-        const url = await openPort(`${thread} ${route}`), order = `${moment} (${name}, ${thread})`;
+        const url = await openPort(`${thread} ${route}`);
+        const order = `${moment} (${name}, ${thread})`;
         await call(url, `compaction ${order}`);
         await call(url, `TypeError ${order}`);
         expect((await lineWith(`TypeError ${order}`)).stack).toMatch(/^TypeError: .*\n.*faulty_server\.ts/);

@@ -91,7 +91,8 @@ for await (const line of createInterface(process.stdin)) {
     defer: (callback) => void (clock === newestClock && systemClock.defer(callback)),
   };
   newestClock = clock;
-  const directPaths = new Set(route === "direct" ? [RANGE] : []), ringSize = thread === "front" ? 4096 : undefined;
+  const directPaths = new Set(route === "direct" ? [RANGE] : []);
+  const ringSize = thread === "front" ? 4096 : undefined;
   print({ url: (await startDoors(METHODS, { ...options, clock, directPaths, ringSize })).url });
 }
 exit(0);

@@ -51,7 +51,8 @@ const TXN_JSON =
   '{"compare":[{"key":"YQ==","version":"1.50e1","result":1}],"success":[{"requestTxn":{}}],"a":[null,-0.1]}';
 
 function jsonValues(chunks: Uint8Array[]): Uint8Array[] {
-  const values = new JsonValues(), found: Uint8Array[] = [];
+  const values = new JsonValues();
+  const found: Uint8Array[] = [];
   for (const chunk of chunks) {
     values.feed(chunk);
     for (let value; (value = values.next()) !== undefined;) found.push(value.slice());
@@ -116,7 +117,8 @@ const PARSERS: Record<string, Parser> = {
     samples: [`\x01\x82maskab${webSocketFrame(0x89, "p")}\x80\xfe\0\x03maskcde${webSocketFrame(0x88, "")}`],
     refusals: [],
     stream(chunks) {
-      const events: unknown[] = [], note = (kind: string) => (what: unknown) => void events.push([kind, what]);
+      const events: unknown[] = [];
+      const note = (kind: string) => (what: unknown) => void events.push([kind, what]);
       const listener = { message: note("message"), ping: note("ping"), close: note("close") };
       const reader = new FrameReader(listener, { tryHold: () => true } as unknown as Reservation);
       for (const chunk of chunks) reader.feed(chunk);
@@ -127,7 +129,8 @@ const PARSERS: Record<string, Parser> = {
     samples: [envelope("abcdefgh") + envelope("") + envelope("ijk", 1)],
     refusals: [ConnectError],
     stream(chunks) {
-      const reader = new EnvelopeReader(100), found = chunks.flatMap((chunk) => [...reader.read(chunk)]);
+      const reader = new EnvelopeReader(100);
+      const found = chunks.flatMap((chunk) => [...reader.read(chunk)]);
       reader.end();
       return found.map(({ flags, data }) => [flags, textOf(data)]);
     },
@@ -136,7 +139,8 @@ const PARSERS: Record<string, Parser> = {
     samples: ["YWJjYQ==YWI=\r\nYWJj+/+/"],
     refusals: [ConnectError],
     stream(chunks) {
-      const reader = new Base64Reader(), text = chunks.map((chunk) => textOf(reader.read(chunk))).join("");
+      const reader = new Base64Reader();
+      const text = chunks.map((chunk) => textOf(reader.read(chunk))).join("");
       reader.end();
       return text;
     },
@@ -150,7 +154,8 @@ const PARSERS: Record<string, Parser> = {
     samples: ['a\\n\\\\ud800\\uD83d\\udE00\\ud7ff\\udbff\\uDC00\xc3\xa9\\"'],
     refusals: [JsonSyntaxError, JsonMessageError],
     whole(_, text) {
-      const [value] = jsonValues([bytesOf(`{"name":"${text}"}`)]), { name } = JSON.parse(Buffer.from(value).toString());
+      const [value] = jsonValues([bytesOf(`{"name":"${text}"}`)]);
+      const { name } = JSON.parse(Buffer.from(value).toString());
       expect(messageFromJson(AuthenticateRequestSchema, value)).toMatchObject({ name: name.toWellFormed() });
     },
   },
@@ -212,7 +217,8 @@ const PARSERS: Record<string, Parser> = {
 /** Up to three times, replaces a few bytes by nothing, by a random byte, or by another part of the text. */
 function damaged(random: SimulatedRandom, text: string): string {
   for (let count = random.below(4); count > 0; count--) {
-    const at = random.below(text.length + 1), from = random.below(text.length);
+    const at = random.below(text.length + 1);
+    const from = random.below(text.length);
     const choices = ["", String.fromCharCode(random.below(256)), text.slice(from, from + 1 + random.below(12))];
     text = text.slice(0, at) + choices[random.below(3)] + text.slice(at + random.below(3));
   }
@@ -220,7 +226,8 @@ function damaged(random: SimulatedRandom, text: string): string {
 }
 
 function split(random: SimulatedRandom, bytes: Uint8Array): Uint8Array[] {
-  const chunks: Uint8Array[] = [], sizeMax = 1 + random.below(20);
+  const chunks: Uint8Array[] = [];
+  const sizeMax = 1 + random.below(20);
   for (let at = 0; at < bytes.length;) chunks.push(bytes.slice(at, at += 1 + random.below(sizeMax)));
   return chunks;
 }
@@ -236,9 +243,11 @@ function outcomeOf(parser: Parser, text: string, chunks: Uint8Array[]): { result
 
 for (const [name, parser] of Object.entries(PARSERS)) {
   test.each(seeds([1]))(`the parser of ${name} returns or refuses, with seed %d`, (seed) => {
-    const random = new SimulatedRandom(seed), { samples } = parser;
+    const random = new SimulatedRandom(seed);
+    const { samples } = parser;
     for (let i = 0; i < CASE_COUNT; i++) {
-      const text = samples[i] ?? damaged(random, samples[i % samples.length]), bytes = new Uint8Array(bytesOf(text));
+      const text = samples[i] ?? damaged(random, samples[i % samples.length]);
+      const bytes = new Uint8Array(bytesOf(text));
       const outcome = outcomeOf(parser, text, [bytes]);
       if (i < samples.length) expect(outcome).not.toHaveProperty("refusal");
       if ("stream" in parser) expect([text, outcomeOf(parser, text, split(random, bytes))]).toEqual([text, outcome]);

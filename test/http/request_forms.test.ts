@@ -58,7 +58,8 @@ test("a declined upgrade offer changes nothing for its request, or for the next 
 });
 
 test("a body that is not read stays with its client, and the connection serves the next request afterwards", async () => {
-  const size = 1 << 20, piece = new Uint8Array(16 * 1024);
+  const size = 1 << 20;
+  const piece = new Uint8Array(16 * 1024);
   const mayRead = Promise.withResolvers<void>();
   const sizes: number[] = [];
   const http1 = http1Of(appOf(async ({ req }) => {
@@ -66,7 +67,9 @@ test("a body that is not read stays with its client, and the connection serves t
     sizes.push((await req.arrayBuffer()).byteLength);
     return new Response("");
   }));
-  let listener!: ByteStreamListener, isPaused = false, sentSize = 0;
+  let listener!: ByteStreamListener;
+  let isPaused = false;
+  let sentSize = 0;
   const stream: ByteStream = {
     remoteAddress: "127.0.0.1:1",
     listen: (given) => listener = given,

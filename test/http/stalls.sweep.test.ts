@@ -11,7 +11,8 @@ const upgrade = (path: string): string =>
   `Sec-WebSocket-Key: a\r\n\r\n\x81${String.fromCharCode(0x80 | CREATE.length)}\0\0\0\0${CREATE}`;
 
 test("an unfinished request is ended, but not a silent watcher whose event waits for memory", async () => {
-  const budget = new Budget(16 << 20), shares: BudgetShare[] = [];
+  const budget = new Budget(16 << 20);
+  const shares: BudgetShare[] = [];
   const server = await startServer({ budget, adopt: (stream, share) => (shares.push(share), stream) });
   const open = async (request: string, response: string): Promise<RawConnection> => {
     const connection = new RawConnection(server.port);

@@ -25,7 +25,8 @@ export interface Azurite {
 
 /** Creates `container`. With an `identity`, it serves HTTPS, and accepts bearer tokens too. */
 export async function startAzurite(context: Context, container: string, identity?: Identity): Promise<Azurite> {
-  const port = context.takePort(), key = randomBytes(32).toString("base64");
+  const port = context.takePort();
+  const key = randomBytes(32).toString("base64");
   const file = (name: string, text: string): string => {
     writeFileSync(join(context.directory, name), text);
     return join(context.directory, name);

@@ -141,7 +141,8 @@ export function expectMatch(what: string, text: string, pattern: RegExp): void {
 /** Throws unless the two texts are equal, showing the first line that differs. */
 export function expectEqual(what: string, etcd: string, subject: string): void {
   if (etcd === subject) return;
-  const a = etcd.split("\n"), b = subject.split("\n");
+  const a = etcd.split("\n");
+  const b = subject.split("\n");
   const at = a.findIndex((line, index) => line !== b[index]);
   const line = at < 0 ? a.length : at;
   throw new Error(`${what}\n  line ${line + 1}\n  etcd:    ${a[line] ?? "(ends)"}\n  subject: ${b[line] ?? "(ends)"}`);

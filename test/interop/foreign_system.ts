@@ -62,7 +62,8 @@ export class ForeignSystem implements Requirement {
    * musl lacks is defined as zeros, in the place of libgcc_s: calling any of it crashes.
    */
   #adaptCppLibrary(): void {
-    const cpu = CPUS[this.#architecture], folder = join(this.#root, "usr/lib");
+    const cpu = CPUS[this.#architecture];
+    const folder = join(this.#root, "usr/lib");
     const [as, ld, nm] = ["as", "ld", "nm"].map((tool) =>
       fromDebian(`binutils-${cpu.replace("_", "-")}-linux-gnu`, `${cpu}-linux-gnu-${tool}`).path
     );

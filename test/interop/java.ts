@@ -12,7 +12,8 @@ export interface JavaProgram extends Requirement {
 
 /** `folder` is in `clients`. */
 export function javaProgram(folder: string, file: string): JavaProgram {
-  const sources = join(INTEROP_DIRECTORY, "clients", folder), jars = join(CACHE_ROOT, "programs", `maven-${folder}`);
+  const sources = join(INTEROP_DIRECTORY, "clients", folder);
+  const jars = join(CACHE_ROOT, "programs", `maven-${folder}`);
   const maven = ["mvn", "-B", "-q", `-Dmaven.repo.local=${jars}/repository`, `-DoutputDirectory=${jars}`];
   return {
     command: ["java", "-XX:TieredStopAtLevel=1", "-cp", `${jars}/*`, join(sources, file)],

@@ -26,7 +26,8 @@ export async function doMainJob(context: Context, [program, ...words]: readonly 
   writeFileSync(path("secret"), await tool("secret", "new"), { mode: 0o600 });
 
   const { flags, client, peer } = memberFlags(context, { clientScheme: "https", peerScheme: "https" });
-  const secret = `--secret-file=${path("secret")}`, backup = pathToFileURL(path("backup")).href;
+  const secret = `--secret-file=${path("secret")}`;
+  const backup = pathToFileURL(path("backup")).href;
   const metrics = `http://127.0.0.1:${context.takePort()}`;
   const connection = [secret, `--endpoints=${client}`, "--dial-timeout=60s", "--command-timeout=60s"];
   const ask = (...args: string[]): Promise<string> => tool(...args, ...connection);

@@ -24,7 +24,8 @@ interface Sample {
 
 /** Returns when `targetCount` targets have been scraped. Files in `settings` are relative to the case's directory. */
 export async function startPrometheus(context: Context, settings: object, targetCount: number) {
-  const path = (name: string): string => join(context.directory, name), port = context.takePort();
+  const path = (name: string): string => join(context.directory, name);
+  const port = context.takePort();
   writeFileSync(path("prometheus.yml"), JSON.stringify(settings));
   const flags = [`--config.file=${path("prometheus.yml")}`, `--storage.tsdb.path=${path("tsdb")}`];
   await context.adopt(new Process(path("prometheus.log")))

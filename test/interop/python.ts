@@ -4,7 +4,8 @@ import { CACHE_ROOT, type InstalledProgram, runSetup } from "../runner/mod.ts";
 
 /** The interpreter of a virtual environment with these packages, such as "requests==2.34.2". */
 export function pythonWith(name: string, ...packages: string[]): InstalledProgram {
-  const directory = join(CACHE_ROOT, "programs", `python-${name}`), path = join(directory, "bin/python");
+  const directory = join(CACHE_ROOT, "programs", `python-${name}`);
+  const path = join(directory, "bin/python");
   const provide = () =>
     installOnce(directory, packages.join(" "), () => {
       runSetup(["python3", "-m", "venv", directory]);

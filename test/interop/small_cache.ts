@@ -14,7 +14,8 @@ const LOOK_INTERVAL_MS = 100;
  */
 export async function withColdReads<T>(url: string, dataDirectory: string, work: Promise<T>): Promise<T> {
   let isOver = false;
-  let missesMax = 0, blockingMax = 0;
+  let missesMax = 0;
+  let blockingMax = 0;
   void work.catch(() => {}).then(() => isOver = true);
   while (!isOver) {
     // It fails while there is no file, and with a dd that is not GNU's. The member's reads are then merely faster.

@@ -3,7 +3,9 @@ import { dlopen } from "bun:ffi";
 import { ok } from "node:assert/strict";
 import { closeSync, readdirSync } from "node:fs";
 
-const PIDFD_OPEN = 434, PIDFD_GETFD = 438, AF_INET = 2;
+const PIDFD_OPEN = 434;
+const PIDFD_GETFD = 438;
+const AF_INET = 2;
 const LEVELS = { IP: 0, SO: 1, TCP: 6 };
 /** Every number below this is read at each level, so an option needs no name here to be compared. */
 const OPTION_COUNT = 128;
@@ -69,13 +71,15 @@ export function socketsOf(pid: number): SocketOptions[] {
     return options;
   };
 
-  const pidfd = libc.syscall(PIDFD_OPEN, pid, 0, 0), sockets: SocketOptions[] = [];
+  const pidfd = libc.syscall(PIDFD_OPEN, pid, 0, 0);
+  const sockets: SocketOptions[] = [];
   ok(pidfd >= 0, `cannot open process ${pid}`);
   for (const name of readdirSync(`/proc/${pid}/fd`)) {
     const fd = libc.syscall(PIDFD_GETFD, pidfd, Number(name), 0);
     // The process may have closed it meanwhile.
     if (fd < 0) continue;
-    const localPort = portOf(fd, libc.getsockname), remotePort = portOf(fd, libc.getpeername);
+    const localPort = portOf(fd, libc.getsockname);
+    const remotePort = portOf(fd, libc.getpeername);
     if (localPort !== undefined) {
       const options = optionsOf(fd);
       if (remotePort === undefined) options.backlog = read(fd, LEVELS.TCP, STATES.TCP.INFO, BACKLOG_OFFSET)!;

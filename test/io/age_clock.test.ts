@@ -6,7 +6,8 @@ const YEAR_MS = 365 * 86_400_000;
 
 /** Starts a process with a wall clock that is `aheadMs` ahead, an hour after the last one. */
 function start(aheadMs: number) {
-  const clock = new SimulatedClock(), lastRunMs = clock.wallMs() - 3_600_000;
+  const clock = new SimulatedClock();
+  const lastRunMs = clock.wallMs() - 3_600_000;
   clock.wallOffsetMs = aheadMs;
   const ages = new AgeClock(clock);
   return { clock, ageMs: () => ages.nowMs(lastRunMs) - lastRunMs };

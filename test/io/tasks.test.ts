@@ -4,7 +4,9 @@ import { TaskGroup } from "../../src/io/tasks.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
 
 test("a group's timers run until it stops, and none starts afterwards", async () => {
-  const clock = new SimulatedClock(), tasks = new TaskGroup(clock), seen: string[] = [];
+  const clock = new SimulatedClock();
+  const tasks = new TaskGroup(clock);
+  const seen: string[] = [];
   tasks.after(10, () => seen.push("once"));
   tasks.after(10, () => seen.push("canceled")).cancel();
   tasks.after(100, () => seen.push("late"));
@@ -20,7 +22,9 @@ test("a group's timers run until it stops, and none starts afterwards", async ()
 });
 
 test("a stop ends a task at its sleep, and calls the listeners in order", async () => {
-  const clock = new SimulatedClock(), tasks = new TaskGroup(clock), seen: string[] = [];
+  const clock = new SimulatedClock();
+  const tasks = new TaskGroup(clock);
+  const seen: string[] = [];
   tasks.onStop(() => seen.push("first"));
   tasks.run(async () => {
     try {

@@ -601,8 +601,10 @@ function readsAtOnce({ running }: ClusterMember): boolean {
 }
 
 test("a member that still catches up reports neither a lagging WAL nor that authentication is disabled", async () => {
-  const cluster = await SimulatedCluster.start(3, { guestRole: "guest" }), leader = await cluster.untilLeader();
-  const [late] = cluster.others(leader), codes = () => late.running.conditions.map(({ code }) => code);
+  const cluster = await SimulatedCluster.start(3, { guestRole: "guest" });
+  const leader = await cluster.untilLeader();
+  const [late] = cluster.others(leader);
+  const codes = () => late.running.conditions.map(({ code }) => code);
   await cluster.stop(late);
   await put(cluster, leader, "key", "value");
   cluster.network.filter = ({ type, from }) => type !== MessageType.APPEND || from !== leader.running.id;

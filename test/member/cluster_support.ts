@@ -17,7 +17,8 @@ export interface Put {
 export function beginPut({ running }: ClusterMember, key: string, value: string): Put {
   const put: Put = { key, value, answer: undefined };
   const body = toBinary(PutRequestSchema, create(PutRequestSchema, { key: utf8(key), value: utf8(value) }));
-  const { facade } = running, call = { isClosed: false };
+  const { facade } = running;
+  const call = { isClosed: false };
   const propose = (): void =>
     facade.propose(
       ANONYMOUS,

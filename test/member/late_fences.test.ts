@@ -5,8 +5,11 @@ import { SimulatedCluster } from "../harness/cluster.ts";
 import { beginPut, untilEqual } from "./cluster_support.ts";
 
 test("a barrier does not repeat a write that was sent before the leader's support for fences was known", async () => {
-  const cluster = await SimulatedCluster.start(3), leader = await cluster.untilLeader();
-  const [follower] = cluster.others(leader), { network, clock } = cluster, taken: Message[] = [];
+  const cluster = await SimulatedCluster.start(3);
+  const leader = await cluster.untilLeader();
+  const [follower] = cluster.others(leader);
+  const { network, clock } = cluster;
+  const taken: Message[] = [];
   await clock.advance(200);
   network.filter = (message) => message.type !== MessageType.PROPOSAL || !taken.push(message);
   network.ofUnknownRelease.add(leader.running.id);

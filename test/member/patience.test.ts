@@ -13,9 +13,12 @@ import { withToken } from "../harness/users.ts";
 import { untilEqual } from "./cluster_support.ts";
 import { servicesOf } from "../harness/services.ts";
 
-const HASTY = { isClosed: false }, PATIENT = { isClosed: false, deadlineMs: 1e12 };
+const HASTY = { isClosed: false };
+const PATIENT = { isClosed: false, deadlineMs: 1e12 };
 
-let cluster: SimulatedCluster, leader: ClusterMember, follower: ClusterMember;
+let cluster: SimulatedCluster;
+let leader: ClusterMember;
+let follower: ClusterMember;
 
 beforeEach(async () => {
   cluster = await SimulatedCluster.start(3);

@@ -20,11 +20,11 @@ const { APPEND, PROPOSAL, TIMEOUT_NOW } = MessageType;
 const QUOTA = 1_000_000;
 const UNKNOWN = "14 etcdserver: request timed out, possibly due to previous leader failure";
 
-let cluster: SimulatedCluster,
-  leader: ClusterMember,
-  follower: ClusterMember,
-  third: ClusterMember,
-  client: ClusterClient;
+let cluster: SimulatedCluster;
+let leader: ClusterMember;
+let follower: ClusterMember;
+let third: ClusterMember;
+let client: ClusterClient;
 
 beforeEach(async () => {
   cluster = await SimulatedCluster.start(3, {
@@ -53,7 +53,8 @@ function propose(caller: Caller, request: MessageInitShape<typeof PutRequestSche
 
 /** The key of each revision, as the follower has applied them. */
 function history(): string[] {
-  const { store } = follower.running.keyspace, keys: string[] = [];
+  const { store } = follower.running.keyspace;
+  const keys: string[] = [];
   for (let row = store.rowAtOrAfter(1); row < store.endRow; row++) keys.push(utf8Text(store.key(row)));
   return keys;
 }
@@ -98,7 +99,8 @@ describe("while the leader stays in office", () => {
   });
 
   test("a write that arrives after its repetition is not applied again", async () => {
-    const release = intercept(({ type }) => type === PROPOSAL), call = write("a");
+    const release = intercept(({ type }) => type === PROPOSAL);
+    const call = write("a");
     await cluster.clock.advance(50);
     const delayed = release();
     expect(await results(call)).toEqual(["done"]);
@@ -108,7 +110,8 @@ describe("while the leader stays in office", () => {
   });
 
   test("a write that arrives just before its barrier is not repeated", async () => {
-    const release = intercept(({ type }) => type === PROPOSAL), call = write("a");
+    const release = intercept(({ type }) => type === PROPOSAL);
+    const call = write("a");
     await cluster.clock.advance(1300);
     const delayed = release();
     deliver(delayed);
@@ -123,7 +126,8 @@ describe("while the leader stays in office", () => {
     const release = intercept(({ type }) => type === PROPOSAL);
     const call = client.begin(Auth.method.roleAdd, { name: "new" });
     await cluster.clock.advance(1300);
-    const [, barrier] = release(), { keyspace, statistics } = leader.running;
+    const [, barrier] = release();
+    const { keyspace, statistics } = leader.running;
     expect(decodeRaftRequest(barrier.entries[0].data)).toMatchObject({
       operation: RaftOperation.TXN,
       body: { length: 0 },
@@ -134,7 +138,8 @@ describe("while the leader stays in office", () => {
   });
 
   test("a write that the leader holds during a transfer is not appended after its barrier", async () => {
-    const release = intercept(({ type }) => type === TIMEOUT_NOW || type === PROPOSAL), call = write("a");
+    const release = intercept(({ type }) => type === TIMEOUT_NOW || type === PROPOSAL);
+    const call = write("a");
     await cluster.clock.advance(1300);
     leader.running.moveLeader(third.running.id, () => {});
     const [attempt, barrier] = release().filter(({ type }) => type === PROPOSAL);
@@ -197,7 +202,8 @@ describe("while the leader stays in office", () => {
     await cluster.until(() => valueAt(leader, "first") !== undefined);
     cluster.network.endpoints.get(follower.running.id)!.handler.reportUnreachable(leader.running.id);
     await cluster.clock.advance(10);
-    const call = write("a"), root = new ClusterClient(cluster, leader);
+    const call = write("a");
+    const root = new ClusterClient(cluster, leader);
     for (const name of ["r", "s"]) await addLargeRole(root, name);
     await root.call(Namespaces.method.create, { name: utf8("acme"), prefix: utf8("a"), limits: { readOnly: true } });
     cluster.network.filter = (message) => message.type !== APPEND || !cluster.clock.after(50, () => deliver([message]));
@@ -212,7 +218,8 @@ describe("while the leader stays in office", () => {
       proof: "jwt",
       identify: () => isExpired ? "invalid_auth_token" : ANONYMOUS.identify(),
     };
-    const release = intercept(({ type }) => type === PROPOSAL), outcome = propose(caller, { key: utf8("a") });
+    const release = intercept(({ type }) => type === PROPOSAL);
+    const outcome = propose(caller, { key: utf8("a") });
     await cluster.clock.advance(50);
     isExpired = true;
     release();
@@ -240,7 +247,8 @@ describe("while the leader stays in office", () => {
   test("a write that had to wait for a leader is dropped if its caller has gone", async () => {
     cluster.isolate(follower);
     await cluster.until(() => follower.running.raftStatus.leader === 0n);
-    const call = { isClosed: false }, body = toBinary(PutRequestSchema, create(PutRequestSchema, { key: utf8("a") }));
+    const call = { isClosed: false };
+    const body = toBinary(PutRequestSchema, create(PutRequestSchema, { key: utf8("a") }));
     const settled = new Promise((resolve) =>
       follower.running.facade.propose(ANONYMOUS, RaftOperation.PUT, body, (_, error) => resolve(error), undefined, call)
     );
@@ -372,7 +380,8 @@ describe("after a failover", () => {
   });
 
   test("a lost write is not overtaken through a former leader that no longer honors fences", async () => {
-    const release = intercept(({ type }) => type === PROPOSAL), lost = write("a");
+    const release = intercept(({ type }) => type === PROPOSAL);
+    const lost = write("a");
     await cluster.clock.advance(20);
     release();
     cluster.network.withoutFences.add(leader.running.id);
@@ -384,7 +393,8 @@ describe("after a failover", () => {
 
   test("a write that may be in a snapshot has an unknown outcome, without a wait for the timeout", async () => {
     const release = intercept(({ to, type }) => to === follower.running.id && type !== MessageType.HEARTBEAT);
-    const call = write("a"), beganMs = cluster.clock.nowMs;
+    const call = write("a");
+    const beganMs = cluster.clock.nowMs;
     await cluster.clock.advance(20);
     await moveLeader(leader, third);
     for (let i = 0; i < 200; i++) await put(cluster, third, "other", "value");
@@ -424,7 +434,8 @@ describe("after a failover", () => {
     await cluster.clock.advance(20);
     cluster.network.heal();
     await cluster.clock.advance(20);
-    const release = intercept(({ to }) => to === follower.running.id), later = write("b");
+    const release = intercept(({ to }) => to === follower.running.id);
+    const later = write("b");
     await cluster.until(() => valueAt(leader, "b") !== undefined, 200);
     cluster.network.endpoints.get(follower.running.id)!.handler.reportUnreachable(leader.running.id);
     await cluster.clock.advance(5);
@@ -449,7 +460,8 @@ describe("a write that waits for a leadership transfer", () => {
   test("is appended in its place if the transfer is aborted", async () => {
     intercept(({ type }) => type === TIMEOUT_NOW);
     leader.running.moveLeader(third.running.id, () => {});
-    const calls = [], keys = Array.from({ length: 1200 }, (_, i) => `${i}`);
+    const calls = [];
+    const keys = Array.from({ length: 1200 }, (_, i) => `${i}`);
     for (const key of keys) {
       calls.push(write(key));
       await cluster.clock.advance(1);
@@ -540,8 +552,8 @@ describe("after a change of users or roles", () => {
   test("an administrator's overlapping changes of its own role succeed in order, and delay no put", async () => {
     await root.call(Auth.method.userGrantRole, { user: "root", role: "ann" });
     await untilEqual(cluster);
-    const admin = Object.assign(new ClusterClient(cluster, follower), { token: root.token }),
-      perm = permissionOf("r z");
+    const admin = Object.assign(new ClusterClient(cluster, follower), { token: root.token });
+    const perm = permissionOf("r z");
     // A member's first write for a simple token needs a read too.
     await results(write("b"));
     const release = intercept(({ type }) => type === MessageType.READ_INDEX);
@@ -565,7 +577,8 @@ describe("after a change of users or roles", () => {
 
   test("a JWT is refused, since it is bound to its auth revision", async () => {
     const release = intercept(({ type }) => type === PROPOSAL);
-    const { auth } = follower.running.keyspace, claims = auth.requesterOf("ann");
+    const { auth } = follower.running.keyspace;
+    const claims = auth.requesterOf("ann");
     const identify = () => claims.authRevision < auth.revision ? "auth_old_revision" : claims;
     const outcome = propose({ proof: "jwt", credential: claims, identify }, { key: utf8("a") });
     await root.call(Auth.method.roleAdd, { name: "new" });
@@ -633,7 +646,8 @@ test("large writes that a broken connection has lost hold back no others", async
 
 test("the bytes that a follower keeps and forwards are limited", async () => {
   const release = intercept(({ type }) => type === PROPOSAL);
-  const body = new Uint8Array(2 ** 20), errors: unknown[] = [];
+  const body = new Uint8Array(2 ** 20);
+  const errors: unknown[] = [];
   for (let size = 0; size <= PROPOSALS_SIZE_MAX; size += body.length) {
     follower.running.facade.propose(ANONYMOUS, RaftOperation.PUT, body, (_, error) => errors.push(error));
     await cluster.clock.advance(1);

@@ -76,7 +76,8 @@ class Stall {
 
   #record(moment: string): void {
     if (!this.#isRecording) return;
-    const seed = this.images.length, disks = this.cluster.machines.map(({ disk }) => disk.copy({ seed }));
+    const seed = this.images.length;
+    const disks = this.cluster.machines.map(({ disk }) => disk.copy({ seed }));
     this.images.push({ moment: `${seed}, before ${moment}`, disks, putCount: this.#putCount });
   }
 }
@@ -119,7 +120,8 @@ const SCENARIOS: Readonly<Record<string, (stall: Stall) => Promise<void>>> = {
     await stall.write(12);
   },
   async "a received snapshot"(stall) {
-    const { cluster, member } = stall, { snapshotCount } = cluster.network;
+    const { cluster, member } = stall;
+    const { snapshotCount } = cluster.network;
     stall.begin();
     await stall.write(12);
     cluster.isolate(member);
@@ -135,7 +137,9 @@ const SCENARIOS: Readonly<Record<string, (stall: Stall) => Promise<void>>> = {
 };
 
 test.each(Object.keys(SCENARIOS))("a power loss at any moment of a stall with %s loses nothing", async (name) => {
-  const cluster = await SimulatedCluster.start(3, OPTIONS), { machines } = cluster, stall = new Stall(cluster);
+  const cluster = await SimulatedCluster.start(3, OPTIONS);
+  const { machines } = cluster;
+  const stall = new Stall(cluster);
   await stall.prepare();
   await SCENARIOS[name](stall);
   await stall.end();

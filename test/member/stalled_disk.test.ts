@@ -10,7 +10,8 @@ import { beginPut, beginRead, put, read, untilEqual, valueAt } from "./cluster_s
 
 /** Three members. `stall` stops the writes to the first one's WAL, and returns the function that resumes them. */
 async function start(role: "leader" | "follower", options: Partial<MemberOptions> = {}) {
-  const cluster = await SimulatedCluster.start(3, options), [slow, other] = cluster.machines;
+  const cluster = await SimulatedCluster.start(3, options);
+  const [slow, other] = cluster.machines;
   let stalled: Promise<void> | undefined;
   cluster.crash(slow, { seed: 1, latency: ({ path }) => path.includes("/wal") && stalled || Promise.resolve() });
   await cluster.restart(slow);
@@ -134,8 +135,10 @@ test("a member restarts at the commit index of its database, if the WAL has a lo
 });
 
 test("a received snapshot replaces the database only after a stalled checkpoint has ended", async () => {
-  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 }), leader = await cluster.untilLeader();
-  const [slow] = cluster.others(leader), { promise: stalled, resolve: resume } = Promise.withResolvers<void>();
+  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 });
+  const leader = await cluster.untilLeader();
+  const [slow] = cluster.others(leader);
+  const { promise: stalled, resolve: resume } = Promise.withResolvers<void>();
   let isStalling = false;
   const latency = ({ kind, path }: Operation) =>
     isStalling && kind === "rename" && path.endsWith("/tmp-db") ? stalled : Promise.resolve();
@@ -174,7 +177,8 @@ test("at the limit of its backlog it stops applying, sends its clients away, and
   const { cluster, slow, leader, stall } = await start("follower", { backlogSizeMax: 200_000 });
   let sentAwayCount = 0;
   slow.running.impairments.onOutage(() => sentAwayCount++);
-  const resume = stall(), value = "v".repeat(1000);
+  const resume = stall();
+  const value = "v".repeat(1000);
   await longestOf(cluster, leader, 150, value);
   expect([valueAt(slow, "key70"), valueAt(slow, "key90")]).toEqual([value, undefined]);
   await cluster.clock.advance(3500);
@@ -201,7 +205,8 @@ test("a membership change waits for the disk, so the member is behind until that
   const { cluster, slow, leader, stall } = await start("follower");
   const resume = stall();
   await cluster.add("learner", true, leader);
-  const waiting = beginPut(slow, "key", "value"), reading = beginRead(slow, "key");
+  const waiting = beginPut(slow, "key", "value");
+  const reading = beginRead(slow, "key");
   await cluster.until(() => slow.running.impairments.has("DISK_TOO_SLOW"), 4000);
   expect([slow.running.members.length, waiting.answer, reading.result]).toEqual([3, "timeout", "timeout"]);
   resume();
@@ -227,7 +232,8 @@ test("a member that falls behind ends a waiting removal, and lets a later read w
 });
 
 test("the only voter keeps its clients, however long an entry waits for its disk", async () => {
-  const cluster = await SimulatedCluster.start(1), [only] = cluster.machines;
+  const cluster = await SimulatedCluster.start(1);
+  const [only] = cluster.machines;
   const { promise: stalled, resolve: resume } = Promise.withResolvers<void>();
   let commitIndex = Infinity;
   // The disk stalls once the change is committed, so that the entry waits for its commit index to be durable.
@@ -266,8 +272,10 @@ test("it stays, and serves reads, if no successor could be elected without its v
 });
 
 test("however long its volume hangs, no periodic task begins a second operation on it", async () => {
-  const cluster = await SimulatedCluster.start(3), leader = await cluster.untilLeader();
-  const [slow] = cluster.others(leader), disk = slow.disk as unknown as Record<string, () => unknown>;
+  const cluster = await SimulatedCluster.start(3);
+  const leader = await cluster.untilLeader();
+  const [slow] = cluster.others(leader);
+  const disk = slow.disk as unknown as Record<string, () => unknown>;
   const begun: string[] = [];
   for (const name of ["open", "stat", "list", "remove", "rename", "space", "syncDirectory"]) {
     expect(disk[name]).toBeFunction();
@@ -283,7 +291,8 @@ test("however long its volume hangs, no periodic task begins a second operation 
 
 test("a put that waits for the backlog is refused as soon as the member turns its clients away", async () => {
   const { cluster, slow, leader, stall } = await start("follower", { backlogSizeMax: 20_000 });
-  const resume = stall(), client = new ClusterClient(cluster, slow);
+  const resume = stall();
+  const client = new ClusterClient(cluster, slow);
   await longestOf(cluster, leader, 20, "v".repeat(1000));
   const startMs = cluster.clock.nowMs;
   expect(await client.errorOf(KV.method.put, { key: utf8("key") })).toStartWith(
@@ -295,9 +304,13 @@ test("a put that waits for the backlog is refused as soon as the member turns it
 });
 
 test("a rewrite that catches up waits for a stalled WAL, so the member starts after a power loss", async () => {
-  const cluster = await SimulatedCluster.start(3, { snapshotCount: 10 }), first = await cluster.untilLeader();
-  const [slow] = cluster.others(first), newFile = Promise.withResolvers<void>(), never = new Promise<void>(() => {});
-  let isRewriting = false, isWalStalled = false;
+  const cluster = await SimulatedCluster.start(3, { snapshotCount: 10 });
+  const first = await cluster.untilLeader();
+  const [slow] = cluster.others(first);
+  const newFile = Promise.withResolvers<void>();
+  const never = new Promise<void>(() => {});
+  let isRewriting = false;
+  let isWalStalled = false;
   const latency = ({ path }: { path: string }) => {
     if (isWalStalled && path.includes("/wal")) return never;
     return isRewriting && path.endsWith("/tmp-db") ? newFile.promise : Promise.resolve();

@@ -76,7 +76,9 @@ function tracingTo(port: number, log: Logger) {
 }
 
 test("a collector that is away costs its spans, which the log says once", async () => {
-  const log = new RecordingLog(), [port] = await freePorts(1), tracing = await tracingTo(port, log);
+  const log = new RecordingLog();
+  const [port] = await freePorts(1);
+  const tracing = await tracingTo(port, log);
   // This is enough for two batches, and full batches do not wait for the timer.
   for (let i = 0; i < 2000; i++) tracing!.tracer.begin("/etcdserverpb.KV/Put", NONE, 1)!.end(Code.UNKNOWN, 2);
   await until(() => log.lines.length > 0);
@@ -89,7 +91,8 @@ test("a collector that is away costs its spans, which the log says once", async 
 });
 
 test("a stop waits for a second for a collector that does not respond", async () => {
-  const { server, port } = await startCollector(), tracing = await tracingTo(port, silentLogger);
+  const { server, port } = await startCollector();
+  const tracing = await tracingTo(port, silentLogger);
   server.removeAllListeners("stream").on("stream", (stream: ServerHttp2Stream) => stream.on("error", () => {}));
   tracing!.tracer.begin("/etcdserverpb.KV/Put", NONE, 1)!.end(Code.UNKNOWN, 2);
   // Timers fire in the order of their deadlines, however late.

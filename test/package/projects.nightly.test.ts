@@ -22,7 +22,8 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-let clientPacked: Promise<void> | undefined, wholePacked: Promise<string> | undefined;
+let clientPacked: Promise<void> | undefined;
+let wholePacked: Promise<string> | undefined;
 
 async function installClient(project: string): Promise<void> {
   await (clientPacked ??= makeClientPackage(directory, "0.1.0", new Date(0)));
@@ -44,7 +45,8 @@ async function packWhole(): Promise<string> {
  * them.
  */
 async function installWhole(project: string): Promise<void> {
-  const target = join(project, "node_modules/keelson"), tarball = await (wholePacked ??= packWhole());
+  const target = join(project, "node_modules/keelson");
+  const tarball = await (wholePacked ??= packWhole());
   mkdirSync(target, { recursive: true });
   await $`tar xzf ${tarball} -C ${target} --strip-components 1 --exclude node_modules`;
   symlinkSync(join(PROJECT_DIRECTORY, "node_modules"), join(target, "node_modules"));
@@ -52,7 +54,8 @@ async function installWhole(project: string): Promise<void> {
 
 /** Its tools are in the folder above it. */
 function createProject({ tools, compilerOptions }: Template, files: readonly string[]): string {
-  const parent = mkdtempSync(join(directory, "project-")), project = join(parent, "app");
+  const parent = mkdtempSync(join(directory, "project-"));
+  const project = join(parent, "app");
   symlinkSync(join(librariesFromNpm(...tools), "node_modules"), join(parent, "node_modules"));
   for (const file of files) cpSync(join(import.meta.dirname, "projects/files", `${file}.txt`), join(project, file));
   writeFileSync(join(project, "package.json"), '{ "jest": { "preset": "ts-jest" } }');

@@ -27,7 +27,9 @@ export async function execute(program: string, args: string[], options: ExecuteO
     env: { ...process.env, ...options.environment },
     stdio: "pipe",
   });
-  let stdout = "", stderr = "", partialLine = "";
+  let stdout = "";
+  let stderr = "";
+  let partialLine = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => {
     stdout += text;
     if (options.onLine === undefined) return;

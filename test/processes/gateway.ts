@@ -11,7 +11,8 @@ export async function gateway<Result>(
   token?: string,
   timeoutMs: number = TIMEOUT_MS,
 ): Promise<Result> {
-  const url = `${clientUrl}/v3/${path}`, beganMs = performance.now();
+  const url = `${clientUrl}/v3/${path}`;
+  const beganMs = performance.now();
   const response = await fetch(url, {
     method: "POST",
     headers: token === undefined ? {} : { authorization: token },

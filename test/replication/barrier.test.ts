@@ -8,7 +8,8 @@ function setUp(seed = 1) {
   const options = { entropy: seededEntropy(seed), tickMs: 100, electionTicks: 10 };
   let lastId = 0;
   const newBarrier = () => ({ id: ++lastId, data: Uint8Array.of(lastId) });
-  const barrier = new Barrier({ newBarrier, options }), sent: { id: number; epoch: number }[] = [];
+  const barrier = new Barrier({ newBarrier, options });
+  const sent: { id: number; epoch: number }[] = [];
   const proposal = { stage: "fenced", term: 2, attempt: 1, attemptMs: 0 } as StagedProposal;
   const propose: LeaderLink["propose"] = (data, fence) => sent.push({ id: data[0], epoch: fence!.epoch }) > 0;
   const review = (nowMs: number, wasInterrupted = false, term = 2) => {

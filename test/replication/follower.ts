@@ -41,7 +41,8 @@ export function message(type: MessageType, fields: Partial<Message> = {}): Messa
 
 /** An append of the entries [first, last] of a term. Each is longer than a sector, so that a write can be torn. */
 export function append(first: number, last: number, fields: Partial<Message> = {}, data = new Uint8Array(600)) {
-  const { term = 1 } = fields, logTerm = first === 1 ? 0 : term;
+  const { term = 1 } = fields;
+  const logTerm = first === 1 ? 0 : term;
   const entries = Array.from(
     { length: last - first + 1 },
     (_, i): Entry => ({ term, index: first + i, type: 0, data }),
@@ -52,14 +53,18 @@ export function append(first: number, last: number, fields: Partial<Message> = {
 export async function startFollower(
   { disk = new SimulatedDisk({ seed: 1 }), voters = [1n, 2n, 3n], parts = {} as Partial<DriverParts> } = {},
 ) {
-  const wal = await Wal.create(disk, { ...WAL, metadata: { memberId: 1n, clusterId: 9n } }), inbox = new Inbox();
-  const confState = { ...EMPTY_CONF_STATE, voters }, hardState = { term: 0, vote: 0n, commit: 0 };
+  const wal = await Wal.create(disk, { ...WAL, metadata: { memberId: 1n, clusterId: 9n } });
+  const inbox = new Inbox();
+  const confState = { ...EMPTY_CONF_STATE, voters };
+  const hardState = { term: 0, vote: 0n, commit: 0 };
   const raft = new Raft({
     ...{ id: 1n, log: new RaftLog(), hardState, confState, applied: 0, ...RAFT_EXTENSIONS },
     ...{ random: () => 0, electionTicks: 10, committedSizeMax: Infinity },
   });
-  const replica = { applied: { index: 0, term: 0 }, appliedIndex: 0, isInstalling: false }, sent: Message[] = [];
-  const statistics = { announcedCommitIndex: 0, repeatedProposalCount: 0 }, ignore = (): void => {};
+  const replica = { applied: { index: 0, term: 0 }, appliedIndex: 0, isInstalling: false };
+  const sent: Message[] = [];
+  const statistics = { announcedCommitIndex: 0, repeatedProposalCount: 0 };
+  const ignore = (): void => {};
   const options = { entropy: new Random(1), tickMs: 100, electionTicks: 10 };
   let written = Promise.withResolvers<void>();
   const driver = new Driver({

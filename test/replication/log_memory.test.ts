@@ -8,7 +8,8 @@ const ENTRIES = 5000;
 
 /** The entries that are left of ENTRIES applied ones. */
 async function keptBy(voters: bigint[], hold?: LogHold, entrySize = 10, limit = Infinity, durable = ENTRIES) {
-  const data = new Uint8Array(entrySize), options = { memoryLimit: () => limit } as MemberOptions;
+  const data = new Uint8Array(entrySize);
+  const options = { memoryLimit: () => limit } as MemberOptions;
   const parts = {
     snapshotCatchUpEntries: CATCH_UP,
     logHold: () => hold,

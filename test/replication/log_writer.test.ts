@@ -15,7 +15,8 @@ async function interruptedReplacements(lastIndex: number): Promise<SimulatedDisk
   const fault = ({ kind }: Operation): undefined => {
     if (kind === "sync") { for (let seed = 0; seed < 50; seed++) copies?.push(disk.copy({ seed })); }
   };
-  const disk: SimulatedDisk = new SimulatedDisk({ seed: 1, fault }), { receive, write } = await startFollower({ disk });
+  const disk: SimulatedDisk = new SimulatedDisk({ seed: 1, fault });
+  const { receive, write } = await startFollower({ disk });
   receive(append(1, lastIndex));
   await write();
   copies = [];
@@ -26,7 +27,8 @@ async function interruptedReplacements(lastIndex: number): Promise<SimulatedDisk
 
 /** The terms of the entries that a start finds, after the index of its snapshot. */
 async function found(disk: SimulatedDisk): Promise<string> {
-  const from = await findSnapshot(disk, "wal") ?? { index: 0, term: 0 }, committed: Entry[] = [];
+  const from = await findSnapshot(disk, "wal") ?? { index: 0, term: 0 };
+  const committed: Entry[] = [];
   const visitor = { metadata() {}, entry: (entry: Entry) => void committed.push(entry) };
   const { wal, tail } = await Wal.open(disk, { ...WAL, from }, visitor);
   await wal.close();
@@ -41,8 +43,11 @@ test.each([5, 12])("a crash leaves either the old log of %i entries or the recei
 
 /** The WAL has entries 1 and 2, and no commit index. From then on, `events` lists what it has finished. */
 async function followerWithTwoEntries() {
-  const events: string[] = [], follower = await startFollower({ parts: { onReplaced: () => events.push("install") } });
-  const { wal, driver: { log } } = follower, appendTo = wal.append.bind(wal), save = wal.saveSnapshot.bind(wal);
+  const events: string[] = [];
+  const follower = await startFollower({ parts: { onReplaced: () => events.push("install") } });
+  const { wal, driver: { log } } = follower;
+  const appendTo = wal.append.bind(wal);
+  const save = wal.saveSnapshot.bind(wal);
   follower.receive(append(1, 2));
   await follower.write();
   wal.append = (state, ...rest) =>
@@ -108,8 +113,8 @@ test("a stop reports that the WAL lacks applied entries that a received snapshot
 });
 
 test("a stop ends the waits for the WAL, and a state is durable again once the applied entries are written", async () => {
-  const { log, record, events } = await followerAheadOfWal(),
-    wait = () => log.whenDurable({ index: 3 }).catch(() => "no");
+  const { log, record, events } = await followerAheadOfWal();
+  const wait = () => log.whenDurable({ index: 3 }).catch(() => "no");
   const waiting = [wait(), record().then((error) => error && "no")];
   await log.stop();
   expect(await Promise.all([...waiting, wait()])).toEqual(["no", "no", "no"]);

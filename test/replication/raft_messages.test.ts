@@ -6,7 +6,8 @@ const { HEARTBEAT, HEARTBEAT_RESPONSE, READ_INDEX, VOTE } = MessageType;
 
 /** The positions of the steps to which the follower responds. */
 async function respondedTo(...steps: (Message | "tick")[]): Promise<number[]> {
-  const { driver, receive, write, sent } = await startFollower(), positions: number[] = [];
+  const { driver, receive, write, sent } = await startFollower();
+  const positions: number[] = [];
   for (const [position, step] of steps.entries()) {
     if (step === "tick") driver.tick();
     else receive(step);
@@ -31,8 +32,8 @@ test("votes are always sent", async () => {
 });
 
 test("of the heartbeat responses of one turn, only the last is sent", async () => {
-  const { receive, sent } = await startFollower(),
-    heartbeat = (i: number) => message(HEARTBEAT, { context: Uint8Array.of(i) });
+  const { receive, sent } = await startFollower();
+  const heartbeat = (i: number) => message(HEARTBEAT, { context: Uint8Array.of(i) });
   receive(heartbeat(0), message(READ_INDEX, { from: 3n, term: 0 }), heartbeat(2), heartbeat(3));
   expect(sent).toMatchObject([{ type: READ_INDEX }, { type: HEARTBEAT_RESPONSE, context: Uint8Array.of(3) }]);
 });

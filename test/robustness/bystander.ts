@@ -14,7 +14,8 @@ const PAUSE_MS = 5;
 const KEY = bytes("bystander");
 
 const client = await Client.open(Number(process.argv[2]));
-let lap: Lap = { callsMs: [] }, isAsked = false;
+let lap: Lap = { callsMs: [] };
+let isAsked = false;
 createInterface({ input: process.stdin }).on("line", () => isAsked = true).on("close", () => process.exit(0));
 
 for (let i = 0;; i++) {
@@ -34,7 +35,8 @@ for (let i = 0;; i++) {
 }
 
 async function timed<T>(call: () => Promise<T>): Promise<T> {
-  const beganMs = performance.now(), response = await call();
+  const beganMs = performance.now();
+  const response = await call();
   lap.callsMs.push(performance.now() - beganMs);
   return response;
 }

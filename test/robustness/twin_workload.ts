@@ -124,8 +124,11 @@ export class Workload {
    * The watchers use the connection that writes. One watches every key, and the others watch keys that do not change.
    */
   async #watchers(count: number): Promise<number> {
-    const method = Watch.method.watch, stream = this.#client.connection.open(pathOf(method));
-    let createdCount = 0, eventCount = 0, reason = "";
+    const method = Watch.method.watch;
+    const stream = this.#client.connection.open(pathOf(method));
+    let createdCount = 0;
+    let eventCount = 0;
+    let reason = "";
     stream.onMessage = (message) => {
       const { created, canceled, cancelReason, events } = fromBinary(method.output, message);
       if (canceled) reason = `a watcher was canceled: ${cancelReason}`;

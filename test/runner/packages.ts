@@ -72,7 +72,8 @@ export function librariesFromNpm(spec: string, ...others: string[]): string {
 
 /** apt gets package lists and a download folder of its own, so it needs no root and starts no service. */
 function unpackDebian(name: string, root: string): void {
-  const apt = join(root, "apt"), archives = join(apt, "archives");
+  const apt = join(root, "apt");
+  const archives = join(apt, "archives");
   for (const folder of ["lists", "archives"]) mkdirSync(join(apt, folder, "partial"), { recursive: true });
   const options = [`Dir::State::lists=${apt}/lists`, `Dir::Cache=${apt}`, "Debug::NoLocking=1"];
   const aptGet = ["apt-get", "--quiet", "--yes", ...options.flatMap((option) => ["-o", option])];

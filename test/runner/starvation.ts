@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 
 export const SAMPLE_MS = 200;
 /** A process is starved if it waits for a core for half of an election timeout. */
-const WINDOW_MS = 1000, STARVED_MS = 500;
+const WINDOW_MS = 1000;
+const STARVED_MS = 500;
 /** How long the election that follows a stall may take. */
 export const AFTERMATH_MS = 5000;
 /** The errors that a member causes if it stands still. */
@@ -56,7 +57,8 @@ export class Starvation {
 
   /** Call it every SAMPLE_MS. Returns the evidence if a process is starved now. */
   sample(pids: readonly number[]): string | undefined {
-    const atMs = performance.now(), waitedMs = new Map(pids.map((pid) => [pid, waitedMsOf(pid)]));
+    const atMs = performance.now();
+    const waitedMs = new Map(pids.map((pid) => [pid, waitedMsOf(pid)]));
     const samples = this.#samples;
     this.#samples = [...samples.filter((earlier) => atMs - earlier.atMs < WINDOW_MS - SAMPLE_MS), { atMs, waitedMs }];
     const lateMs = atMs - (samples.at(-1)?.atMs ?? atMs) - SAMPLE_MS;
@@ -73,10 +75,12 @@ export class Starvation {
 
 /** Samples these processes until the returned function is called, which returns the stalls. */
 export function recordStalls(pids: () => readonly number[]): () => Stall[] {
-  const starvation = new Starvation(), stalls: Stall[] = [];
+  const starvation = new Starvation();
+  const stalls: Stall[] = [];
   let beganMs = Date.now();
   const sample = () => {
-    const evidence = starvation.sample(pids()), endedMs = Date.now();
+    const evidence = starvation.sample(pids());
+    const endedMs = Date.now();
     if (evidence !== undefined) stalls.push({ beganMs, endedMs, evidence });
     beganMs = endedMs;
   };

@@ -38,7 +38,8 @@ export interface SeededFault {
 export function buildSeeded(directory: string, faults: readonly SeededFault[]): (fault: SeededFault) => string[] {
   const executable = buildVariant(directory, (sources) => {
     for (const { name, file, before, after } of faults) {
-      const path = join(sources, file), parts = readFileSync(path, "utf8").split(before);
+      const path = join(sources, file);
+      const parts = readFileSync(path, "utf8").split(before);
       if (parts.length !== 2) {
         throw new Error(`src/${file} has \`${before}\` ${parts.length - 1} times; update "${name}"`);
       }
@@ -51,7 +52,9 @@ export function buildSeeded(directory: string, faults: readonly SeededFault[]): 
 /** Builds an executable that runs the module `script` before its command. The module may import only from `src`. */
 export function buildWithPreload(directory: string, script: string): string {
   return buildVariant(directory, (sources) => {
-    const main = join(sources, "main.ts"), name = basename(script), text = readFileSync(main, "utf8");
+    const main = join(sources, "main.ts");
+    const name = basename(script);
+    const text = readFileSync(main, "utf8");
     writeFileSync(join(sources, name), readFileSync(script, "utf8").replace(/"(\.\.\/)+src\//g, '"./'));
     // The first import may restart the process, so the module comes second.
     writeFileSync(main, text.replace(/^import .*;$/m, `$& import "./${name}";`));

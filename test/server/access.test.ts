@@ -114,7 +114,8 @@ describe("an identity provider", () => {
 });
 
 test("the OIDC CA file expires with its last CA", async () => {
-  const root = await Authority.create("root"), file = join(directory, "oidc-ca.crt");
+  const root = await Authority.create("root");
+  const file = join(directory, "oidc-ca.crt");
   const unused = await root.subordinate("unused", { validUntil: new Date(Date.now() - 1000) });
   writeFileSync(file, unused.certificate + root.certificate);
   const flags = [

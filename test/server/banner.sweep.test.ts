@@ -10,12 +10,15 @@ import { Authority } from "../harness/certificates.ts";
 import { freePorts } from "../harness/free_ports.ts";
 import { builtExecutable } from "../runner/executable.ts";
 
-const KEELSON = builtExecutable(), TIMEOUT_MS = 120_000, PASSWORD = "open-sesame";
+const KEELSON = builtExecutable();
+const TIMEOUT_MS = 120_000;
+const PASSWORD = "open-sesame";
 const directory = mkdtempSync(join(tmpdir(), "keelson banner-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
 const authority = await Authority.create("CA");
-const server = await authority.issue("server", { names: ["127.0.0.1"] }), client = await authority.issue("client", {});
+const server = await authority.issue("server", { names: ["127.0.0.1"] });
+const client = await authority.issue("client", {});
 const files = {
   secret: shell(`${KEELSON} secret new`),
   ca: authority.certificate,
@@ -55,7 +58,8 @@ async function onTerminal(line: string, expected: RegExp, endSignal: NodeJS.Sign
 }
 
 async function startMember(scheme: string, flags: string, variables: string = "") {
-  const [port, peerPort] = await freePorts(2), url = `${scheme}://127.0.0.1:${port}`;
+  const [port, peerPort] = await freePorts(2);
+  const url = `${scheme}://127.0.0.1:${port}`;
   const peerUrl = `${flags.includes("secret") ? "https" : "http"}://127.0.0.1:${peerPort}`;
   const urls = `--listen-client-urls ${url} --advertise-client-urls ${url} --listen-peer-urls ${peerUrl}`;
   const member = await onTerminal(`${variables} ${KEELSON} --data-dir ${port} ${urls} ${flags}`, / greeting\r/);
@@ -116,7 +120,8 @@ test("settings from variables are printed as variables, without the password", a
 }, TIMEOUT_MS);
 
 test("the command that `dev` prints overrides an exported endpoint", async () => {
-  const [port] = await freePorts(1), variable = "ETCDCTL_ENDPOINTS=unix://none";
+  const [port] = await freePorts(1);
+  const variable = "ETCDCTL_ENDPOINTS=unix://none";
   await using dev = await onTerminal(`${variable} ${KEELSON} dev --empty --port ${port}`, /curl/, "SIGINT");
   expect(shell(`export ${variable}; ${/.*greeting hello/.exec(dev.text)![0]}`)).toBe("OK\n");
 }, TIMEOUT_MS);

@@ -7,7 +7,8 @@ import { builtExecutable } from "../runner/mod.ts";
 
 const TIMEOUT_MS = 240_000;
 
-const host = await TemporaryHost.create([builtExecutable()]), processes = new Cluster(host);
+const host = await TemporaryHost.create([builtExecutable()]);
+const processes = new Cluster(host);
 const place = (...names: string[]) => names.map((name) => processes.place({ name }));
 let members = place("a", "b", "c");
 const cluster = initialCluster(members);

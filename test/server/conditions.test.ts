@@ -54,7 +54,8 @@ test("a member says whom it waits for and why, now and then, and again when it l
 });
 
 test("an expired CA is a problem only if its bundle has no valid one, and it hides no other file", () => {
-  const clock = new SimulatedClock(), days = (count: number) => clock.wallMs() + count * 86_400_000;
+  const clock = new SimulatedClock();
+  const days = (count: number) => clock.wallMs() + count * 86_400_000;
   const member = {
     id: 1n,
     members: [],

@@ -7,7 +7,9 @@ import { Member } from "../../src/member/mod.ts";
 
 const start = Member.start;
 Member.start = async (options) => {
-  const member = await start(options), { impairments } = member, set = impairments.set.bind(impairments);
+  const member = await start(options);
+  const { impairments } = member;
+  const set = impairments.set.bind(impairments);
   let forced = "";
   impairments.set = (code, isOn) => set(code, isOn || code === forced);
   setInterval(() => {

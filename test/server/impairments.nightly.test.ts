@@ -22,7 +22,11 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const impairedExecutable = buildWithPreload(directory, SCRIPT);
 
 describe.each([0, 2])("with %d front threads", (frontCount) => {
-  let host: TemporaryHost, cluster: Cluster, subject: Member, tls: { ca: string }, token = "";
+  let host: TemporaryHost;
+  let cluster: Cluster;
+  let subject: Member;
+  let tls: { ca: string };
+  let token = "";
 
   beforeAll(async () => {
     host = await TemporaryHost.create([builtExecutable()]);
@@ -104,8 +108,8 @@ describe.each([0, 2])("with %d front threads", (frontCount) => {
   }
 
   test.each([...IMPAIRMENT_CODES])("%s has the effects of its row", async (code) => {
-    const { error, servesOnly, turnsAway, check, isUncounted = false } = IMPAIRMENTS[code],
-      { message } = ApiError[error];
+    const { error, servesOnly, turnsAway, check, isUncounted = false } = IMPAIRMENTS[code];
+    const { message } = ApiError[error];
     // A probe makes this read for real, and the forced impairment does not keep it from succeeding.
     const isReady = check === "" || check === "linearizable_read";
     expect(await observeWith(code, !isUncounted)).toEqual({

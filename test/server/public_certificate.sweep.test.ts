@@ -16,9 +16,12 @@ import { Process } from "../processes/process.ts";
 import { builtExecutable } from "../runner/mod.ts";
 
 const SERVING = "now serving peer/client/metrics";
-const BROWSER = ["-alpn", "h2,http/1.1"], GRPC = ["-alpn", "h2"];
+const BROWSER = ["-alpn", "h2,http/1.1"];
+const GRPC = ["-alpn", "h2"];
 const authority = await Authority.create("public CA");
-let directory: string, member: Process, port: number;
+let directory: string;
+let member: Process;
+let port: number;
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), "keelson-public-"));
@@ -40,7 +43,8 @@ async function issue(name: string, options: IdentityOptions = {}): Promise<void>
 }
 
 async function launch(...flags: string[]): Promise<void> {
-  const ports = await freePorts(2), [client, peer] = ports.map((port) => `https://localhost:${port}`);
+  const ports = await freePorts(2);
+  const [client, peer] = ports.map((port) => `https://localhost:${port}`);
   [port] = ports;
   member.launch([
     ...[builtExecutable(), "--name=derived", "--secret-file=secret", "--cert-file=public.crt", "--key-file=public.key"],

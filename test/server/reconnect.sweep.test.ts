@@ -17,7 +17,9 @@ import { builtExecutable } from "../runner/mod.ts";
 
 type Probe = readonly [method: string, path: string, type?: string, body?: string];
 
-const RANGE = pathOf(KV.method.range), JSON_KEY = '{"key":"YQ=="}', FRAMED_KEY = "\0\0\0\0\x03\n\x01a";
+const RANGE = pathOf(KV.method.range);
+const JSON_KEY = '{"key":"YQ=="}';
+const FRAMED_KEY = "\0\0\0\0\x03\n\x01a";
 const WATCH: Probe = ["GET", "/kv/a?watch"];
 const WEB: Probe = ["POST", RANGE, "application/grpc-web+proto", FRAMED_KEY];
 const MOVED: Probe[] = [WATCH, WEB, ["POST", RANGE, "application/json", JSON_KEY]];
@@ -78,7 +80,9 @@ async function sendsGoaway(
 
 test.each([0, 2])("with %d front threads, pages must reconnect only while the leader stays lost", async (count) => {
   const directory = mkdtempSync(join(tmpdir(), "keelson-reconnect-"));
-  const ports = await freePorts(4), [port] = ports, urls = ports.map((each) => `http://127.0.0.1:${each}`);
+  const ports = await freePorts(4);
+  const [port] = ports;
+  const urls = ports.map((each) => `http://127.0.0.1:${each}`);
   const members = [0, 1].map((index) => new Process(join(directory, `${index}.log`)));
   const launch = (index: number) =>
     members[index].launch([

@@ -33,7 +33,8 @@ ${line}
     method: "POST",
     body: JSON.stringify({ create_request: { key: btoa("key") } }),
   });
-  let isBusy = true, putCount = 0;
+  let isBusy = true;
+  let putCount = 0;
   const writers = Array.from({ length: 4 }, async () => {
     for (; isBusy; putCount++) await member.put("key", "value");
   });
@@ -52,7 +53,8 @@ ${line}
   isBusy = false;
   await Promise.all(writers);
 
-  let eventCount = 0, text = "";
+  let eventCount = 0;
+  let text = "";
   for await (const chunk of watch.body!.pipeThrough(new TextDecoderStream())) {
     text += chunk;
     eventCount = text.split('"mod_revision"').length - 1;

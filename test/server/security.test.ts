@@ -81,7 +81,8 @@ test("a peer certificate has an expiry only if a peer may verify it", async () =
         file
       ),
     ).size;
-  const securePeers = "--listen-peer-urls=https://127.0.0.1:1", made = join(directory, "fixtures", "peer");
+  const securePeers = "--listen-peer-urls=https://127.0.0.1:1";
+  const made = join(directory, "fixtures", "peer");
   expect(await countOf([securePeers, "--peer-auto-tls"], "https://b:2380")).toBe(0);
   const files = [`--peer-cert-file=${made}/cert.pem`, `--peer-key-file=${made}/key.pem`];
   expect(await countOf([securePeers, ...files])).toBe(1);

@@ -10,7 +10,9 @@ import { execute } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
 import { builtExecutable } from "../runner/mod.ts";
 
-let directory: string, member: Process, url: string;
+let directory: string;
+let member: Process;
+let url: string;
 
 afterEach(async () => {
   await member.stop("SIGTERM", 10_000);
@@ -44,7 +46,8 @@ async function curl(path: string, ...flags: string[]): Promise<string> {
 
 test.each([0, 1])("with %d front threads, a client certificate over HTTP is told why it is no login", async (count) => {
   await start(`--front-threads=${count}`);
-  const json = ["--json", '{"key":"YQ=="}'], certificate = ["--cert", "ann.crt", "--key", "ann.key"];
+  const json = ["--json", '{"key":"YQ=="}'];
+  const certificate = ["--cert", "ann.crt", "--key", "ann.key"];
   const calls = ["/v3/kv/put", "/etcdserverpb.KV/Range", "/etcdserverpb.Lease/LeaseGrant"];
   for (const [path, ...flags] of [["/kv/a"], ["/kv/a?watch"], ...calls.map((path) => [path, ...json])]) {
     expect(await curl(path, ...flags)).toContain('user name is empty"');

@@ -7,7 +7,8 @@ import { builtExecutable } from "../runner/executable.ts";
 
 const KEELSON = builtExecutable();
 
-let server: TestServer, environment: Record<string, string>;
+let server: TestServer;
+let environment: Record<string, string>;
 beforeAll(async () => {
   server = await startServer();
   environment = { ETCDCTL_ENDPOINTS: `127.0.0.1:${server.port}` };
@@ -20,7 +21,8 @@ async function keelson(...args: string[]): Promise<string> {
 
 /** Runs a command on a terminal, calls `then` once its output matches, and returns its exit code. */
 async function onTerminal(args: string[], expected: RegExp, then: (terminal: Bun.Terminal) => void) {
-  let text = "", isOver = false;
+  let text = "";
+  let isOver = false;
   const child = Bun.spawn([KEELSON, ...args], {
     env: { PATH: process.env.PATH, ...environment },
     terminal: {

@@ -85,7 +85,8 @@ const values = readOptions({
 });
 
 function positive(option: "seed" | "seeds" | "seed-start" | "jobs" | "mutants" | "tries", fallback: number): number {
-  const text = values[option], number = Number(text);
+  const text = values[option];
+  const number = Number(text);
   if (text === undefined) return fallback;
   if (!Number.isSafeInteger(number) || number < 1) refuse(`--${option} ${text} is not a positive integer`);
   return number;

@@ -23,7 +23,8 @@ const FAILURES_REPEATED_MAX = 20;
 /** True if every seed is clean, no expected failure exceeds its ceiling, and the seeds have met their minimums. */
 export async function runSeeds({ world, seeds, jobs, stopsAtFailure }: RunOptions): Promise<boolean> {
   const coverage = new Coverage();
-  const failures: string[] = [], expectedFailures: string[] = [];
+  const failures: string[] = [];
+  const expectedFailures: string[] = [];
   const sums = { seedCount: 0, operationCount: 0, faultCount: 0, simulatedMs: 0, processorMs: 0 };
   const startMs = performance.now();
   for await (const result of runInProcesses(world, seeds, jobs)) {

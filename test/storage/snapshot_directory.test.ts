@@ -79,7 +79,8 @@ test("the oldest files beyond those to be kept are purged", async () => {
 });
 
 test("a snapshot keeps its own database, whatever becomes of others at the same or an earlier index", async () => {
-  const { disk, directory, receive } = await start(), twin = { ...snapshot };
+  const { disk, directory, receive } = await start();
+  const twin = { ...snapshot };
   await receive({ ...snapshot, index: 7 });
   await receive(snapshot, 5);
   await receive(twin);

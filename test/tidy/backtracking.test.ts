@@ -13,7 +13,8 @@ test.each([/^\d+(?:\.\d*)?s/, /(?<!0)0+$/, /0+$/y, /\s+/g, /<a>([^<]*)<\/a>/])(
 );
 
 test("an expression that src builds is checked with the constants that it includes", () => {
-  const problems: string[] = [], callee = { name: "RegExp" };
+  const problems: string[] = [];
+  const callee = { name: "RegExp" };
   const rule = plugin.rules["linear-regexp"].create({
     filename: resolve("src/main.ts"),
     report: ({ message }) => problems.push(message),

@@ -19,8 +19,8 @@ test("the Helm chart and the Compose file deploy this version", () => {
 });
 
 test("npm, pnpm and Deno allow the same install scripts", () => {
-  const { allowScripts } = JSON.parse(read("package.json")),
-    { allow, deny } = JSON.parse(read("deno.json")).allowScripts;
+  const { allowScripts } = JSON.parse(read("package.json"));
+  const { allow, deny } = JSON.parse(read("deno.json")).allowScripts;
   expect(Bun.YAML.parse(read("pnpm-workspace.yaml"))).toEqual({ packages: ["."], allowBuilds: allowScripts });
   const inDeno = [...allow, ...deny].map((name: string) => [name.replace("npm:", ""), allow.includes(name)]);
   expect(Object.fromEntries(inDeno)).toEqual(allowScripts);

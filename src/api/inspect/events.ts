@@ -69,7 +69,8 @@ export class ClusterEvents {
   }
 
   #look(): void {
-    const before = this.#view, now = this.#view = this.#viewNow();
+    const before = this.#view;
+    const now = this.#view = this.#viewNow();
     for (const [id, member] of now.members) this.#compareMember(before.members.get(id), member);
     for (const [id, { name }] of before.members) if (!now.members.has(id)) this.#add(`${name} was removed`);
     if (now.leader === 0n) {

@@ -38,7 +38,8 @@ export class LongOperations {
       let sentMs = this.#clock.monotonicMs();
       for (let state = await this.#nextState(call, steps); state !== undefined;) {
         // Read one state ahead, to learn whether the current state is the last.
-        const next = await this.#nextState(call, steps), nowMs = this.#clock.monotonicMs();
+        const next = await this.#nextState(call, steps);
+        const nowMs = this.#clock.monotonicMs();
         if (next === undefined || isUrgent?.(state) || nowMs - sentMs >= INSPECTION_PROGRESS_MS) {
           sentMs = nowMs;
           yield { state, isDone: next === undefined };

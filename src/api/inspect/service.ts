@@ -30,7 +30,8 @@ const LOCAL_READ = { effect: "read", onLearner: true, whileBehind: true } as con
 
 const setUp = (host: InspectHost) => {
   const { member, clock, events, slowCalls } = host;
-  const operations = new LongOperations(member.facade, clock), overviews = new Overviews(member, clock, events);
+  const operations = new LongOperations(member.facade, clock);
+  const overviews = new Overviews(member, clock, events);
   return { member, headers: member.facade, pages: host, slowCalls, operations, overviews };
 };
 

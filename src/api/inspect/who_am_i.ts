@@ -25,7 +25,8 @@ export function whoAmI(
 ): MessageInitShape<typeof WhoAmIResponseSchema> {
   const { access } = member.facade;
   const users = access.checkUser(caller) === undefined ? usersOf(caller) : [];
-  const names = typeof users === "string" ? [] : users.map(({ username }) => username), [user = ""] = names;
+  const names = typeof users === "string" ? [] : users.map(({ username }) => username);
+  const [user = ""] = names;
   const isKnown = !access.restricts(caller) || user !== "";
   return {
     user,

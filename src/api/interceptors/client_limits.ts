@@ -66,7 +66,8 @@ function shareOf(method: ServiceMethod, call: Call, caller: Caller, tokens: Rene
   }
   // A login counts as a user's call, so that guests cannot use up the capacity that logins need.
   budget.noteUserCall();
-  const { credential } = caller, isStream = method.kind !== "unary";
+  const { credential } = caller;
+  const isStream = method.kind !== "unary";
   if (credential !== undefined && credential !== budget.credential) tokens.note(call, credential);
   // The calls that renew a key's TTL over `/kv` are never refused, so they are not counted either. Otherwise they could
   // use up the request rate that all clients share.

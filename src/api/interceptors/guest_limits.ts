@@ -8,7 +8,8 @@ import type { ServiceMethod } from "../service.ts";
 /**
  * How many watch streams may exceed the guest limits, and for how long, so that their clients can be told to log in.
  */
-export const GRACE_STREAMS_MAX = 32, GRACE_MS = 500;
+export const GRACE_STREAMS_MAX = 32;
+export const GRACE_MS = 500;
 
 /** This error has the code UNAVAILABLE, which makes clients reopen their watch stream. */
 const REOPEN = ownError("WATCH_CREDENTIALS_EXPIRED");

@@ -20,14 +20,17 @@ import type { ServiceMethod } from "../service.ts";
  * present state, or whose metadata is invalid. They then identify the caller.
  */
 export function withMetadataChecks(methods: readonly ServiceMethod[], member: Member, metrics: ApiMetrics): Method[] {
-  const { facade: { logins }, impairments } = member, streams = new OpenStreams(), needingLeader = new OpenStreams();
+  const { facade: { logins }, impairments } = member;
+  const streams = new OpenStreams();
+  const needingLeader = new OpenStreams();
   // Only open streams have to be ended. Later ones are refused.
   member.onLeaderLost(() => needingLeader.endAll(ApiError.NO_LEADER));
   impairments.onOutage((isNew) =>
     isNew && impairments.outage?.servesOnly && streams.endAll(ApiError[impairments.outage.error])
   );
   return methods.map((method): Method => {
-    const { path, mayBlock } = method, checkCaller = checkIdentified.bind(undefined, method, member);
+    const { path, mayBlock } = method;
+    const checkCaller = checkIdentified.bind(undefined, method, member);
     if (method.kind === "unary") {
       const handle = (call: UnaryCall, request: Uint8Array) => {
         checkServing(method, request, member);

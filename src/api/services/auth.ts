@@ -165,7 +165,8 @@ export const authService = implement(Auth, contextOf, {
       keys: perm && [{ use: "grant", key: perm.key, rangeEnd: perm.rangeEnd }],
     }),
     async handle(request, context) {
-      const { name, perm } = request, { facade: { access }, call, caller } = context;
+      const { name, perm } = request;
+      const { facade: { access }, call, caller } = context;
       // The grant is checked only for administrators. Other callers get etcd's error, and learn nothing about the role.
       if (perm !== undefined && access.checkAdmin(caller) === undefined) {
         const granted = { type: perm.permType, key: perm.key, rangeEnd: perm.rangeEnd };
@@ -239,7 +240,8 @@ function aboutUser({ name }: { readonly name: string }): AuditSubject {
  * after UNAVAILABLE with any other text it tries again.
  */
 function loginError(reason: LoginError): RpcError {
-  const error = fromLogin(reason), isTransient = error.code === Code.UNAVAILABLE || reason === "too_many_requests";
+  const error = fromLogin(reason);
+  const isTransient = error.code === Code.UNAVAILABLE || reason === "too_many_requests";
   return isTransient ? ownError("LOGIN_INTERRUPTED", { detail: error.message }) : error;
 }
 

@@ -56,7 +56,8 @@ const PROGRESS_REQUEST = toBinary(
 
 export const BARE_HEARTBEAT: Uint8Array = Uint8Array.of(WatchResponseField.heartbeat << 3 | 2, 0);
 /** One buffer for all small responses: a call copies a message before the next one is written. */
-const scratch = new WireWriter(4096), heartbeat = new WireWriter(32);
+const scratch = new WireWriter(4096);
+const heartbeat = new WireWriter(32);
 const reader = new WireReader(EMPTY_BYTES);
 
 /** The heartbeat timer that all streams share. It runs only while a stream is open. */
@@ -271,7 +272,9 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
    * Updates the watcher counts from a response. Returns its revision if it is a progress response for the whole stream.
    */
   #note(message: Uint8Array): number | undefined {
-    let isCreated = false, isCanceled = false, watchId = 0;
+    let isCreated = false;
+    let isCanceled = false;
+    let watchId = 0;
     reader.reset(message);
     for (let tag = reader.nextTag(); tag !== 0 && tag !== EVENTS_TAG; tag = reader.nextTag()) {
       if (tag >>> 3 === EtcdWatchResponseField.watchId) watchId = reader.int64();

@@ -36,7 +36,8 @@ export const electionService = implement(Election, ({ local }: DerivedHost) => (
     dropsEtcdCodes: true,
     handle: withLocalClient(async ({ leader, value }, client) => {
       if (leader === undefined) throw LEADER_MISSING;
-      const { key, rev } = leader, lease = await sessionLease(client, leader.lease);
+      const { key, rev } = leader;
+      const lease = await sessionLease(client, leader.lease);
       const txn = { compare: [createdAt(key, rev)], success: [put({ key, value, lease })] };
       const { header, succeeded } = await client.call(KV.method.txn, txn);
       if (!succeeded) throw NOT_LEADER;

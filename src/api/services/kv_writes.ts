@@ -122,7 +122,9 @@ function* assessTxn(
   const { namespaces } = facade;
   const objection = apiErrorOf(yield* objectionToTxn(txn, limits.txnOperationsMax));
   const isValid = objection === undefined;
-  const cost = txnCost(txn), count = operationCount(txn), isRead = isReadOnly(txn);
+  const cost = txnCost(txn);
+  const count = operationCount(txn);
+  const isRead = isReadOnly(txn);
   const resultSize = !isValid ? 0 : isRead ? TXN_OPERATION_COST * count : yield* facade.resultSizes.ofTxn(caller, txn);
   const plan = namespaces.mustPlan(cost > 0) ? yield* namespaces.planTxn(caller, txn, cost > 0) : undefined;
   return {

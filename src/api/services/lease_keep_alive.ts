@@ -27,7 +27,9 @@ interface KeepAliveContext extends CallContext<StreamCall> {
 export function keepAlive(onRequest: OnRequest<LeaseKeepAliveRequest>, context: KeepAliveContext): void {
   const { facade, metrics, call, caller } = context;
   let waitingCount = 0;
-  let isBlocked = false, isPaused = false, isHalfClosed = false;
+  let isBlocked = false;
+  let isPaused = false;
+  let isHalfClosed = false;
   // Keeps the responses in request order. Renewing an expired lease takes longer, and later responses wait here.
   let queue: { bytes: Uint8Array | undefined }[] = [];
 

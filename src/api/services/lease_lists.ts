@@ -68,7 +68,8 @@ export function replyWithTimeToLive(
 
 export function replyWithLeases(context: ListContext): void {
   replyInSteps(context, function* (writer) {
-    const listing = yield* context.facade.leases.list(context.caller), lease = new WireWriter(16);
+    const listing = yield* context.facade.leases.list(context.caller);
+    const lease = new WireWriter(16);
     if (typeof listing === "string") return listing;
     while (!listing.step(JOB_STEP_BUDGET)) yield;
     for (let i = 0; i < listing.count; i++) {
@@ -83,8 +84,10 @@ export function replyWithLeases(context: ListContext): void {
 
 /** If memory runs out, the partial response is dropped, and encoded again once enough memory is free. */
 function replyInSteps(context: ListContext, write: ListWriter, granted?: Reservation): void {
-  const { facade, call } = context, held = granted ?? new Reservation(call.budget, Use.RESULT);
-  const writer = new WireWriter(), steps = write(writer);
+  const { facade, call } = context;
+  const held = granted ?? new Reservation(call.budget, Use.RESULT);
+  const writer = new WireWriter();
+  const steps = write(writer);
   let size = 0;
   const step = (): JobState => {
     const next = call.isClosed ? undefined : steps.next();

@@ -83,7 +83,8 @@ export class LeaseQueue {
    * key keeps its value.
    */
   async acquire(lease: bigint, value?: Uint8Array): Promise<Acquired | undefined> {
-    const client = this.#client, key = concatBytes([this.#prefix, utf8(lease.toString(16))]);
+    const client = this.#client;
+    const key = concatBytes([this.#prefix, utf8(lease.toString(16))]);
     const { header: joined, succeeded: isNew, responses } = await client.call(KV.method.txn, {
       compare: [createdAt(key, 0n)],
       // A new key is the last of the queue, so it is at the head only if it is alone. Counting is cheaper than sorting.
@@ -91,7 +92,8 @@ export class LeaseQueue {
       failure: [put({ key, value, lease, ignoreValue: value === undefined }), read(this.head), read({ key })],
     });
     const [all, own] = responses.flatMap(({ response }) => response.case === "responseRange" ? [response.value] : []);
-    const modRevision = joined.revision, createRevision = isNew ? modRevision : own.kvs[0].createRevision;
+    const modRevision = joined.revision;
+    const createRevision = isNew ? modRevision : own.kvs[0].createRevision;
     const isHead = isNew ? all.count === 1n : all.kvs[0].createRevision === createRevision;
     const acquired = { key, createRevision, joined, header: joined };
     if (isHead && !isNew) return acquired;

@@ -35,7 +35,8 @@ export const maintenanceService = implement(Maintenance, setUp, {
     effect: ({ action }) => action === AlarmAction.GET ? "read" : "write",
     audit: ({ action, memberID }) => ({ about: { action: AlarmAction[action], member: idText(memberID) } }),
     handle(request, context) {
-      const { facade, caller } = context, isRead = request.action === AlarmAction.GET;
+      const { facade, caller } = context;
+      const isRead = request.action === AlarmAction.GET;
       if (isRead && isNameless(caller)) return readAlarms(request.alarm, context);
       const denied = isRead ? facade.access.checkUser(caller) : facade.access.checkAdmin(caller);
       if (denied !== undefined) throw fromApply(denied);
@@ -57,7 +58,8 @@ export const maintenanceService = implement(Maintenance, setUp, {
     whileBehind: true,
     omitsHeader: true,
     async handle(_, { member, clock, log }) {
-      const { statistics } = member, startMs = clock.monotonicMs();
+      const { statistics } = member;
+      const startMs = clock.monotonicMs();
       log.info("starting defragment");
       statistics.defragmentingCount++;
       try {

@@ -79,7 +79,8 @@ export const namespacesService = implement(Namespaces, setUp, {
     access: "admin",
     effect: "read",
     async handle(_, { namespaces }) {
-      const stored = await namespaces.list().catch(rethrow), measures = namespaces.measures();
+      const stored = await namespaces.list().catch(rethrow);
+      const measures = namespaces.measures();
       return {
         namespaces: stored.flatMap(({ namespace }) => namespace === undefined ? [] : [messageOf(namespace, measures)]),
         ignored: stored.flatMap(({ name, ignoredFor: reason }) => reason === undefined ? [] : [{ name, reason }]),
@@ -91,7 +92,8 @@ export const namespacesService = implement(Namespaces, setUp, {
     effect: "read",
     audit: ({ name }) => ({ about: { namespace: auditText(name) } }),
     async handle({ name, childrenAfter, childrenLimit }, { namespaces }) {
-      const namespace = await namespaces.get(name).catch(rethrow), measures = namespaces.measures();
+      const namespace = await namespaces.get(name).catch(rethrow);
+      const measures = namespaces.measures();
       const [children, hasMoreChildren] = pageOf(namespace.children(), measures, childrenAfter, childrenLimit);
       return { namespace: messageOf(namespace, measures), children, hasMoreChildren };
     },
@@ -119,7 +121,8 @@ export const namespacesService = implement(Namespaces, setUp, {
     async handle({ update = create(NamespaceUpdateRequestSchema), child, reset }, { namespaces, caller, call }) {
       const limits = updatedLimits(update);
       const changed = await namespaces.updateChild({ caller, call }, update.name, child, limits, reset).catch(rethrow);
-      const { namespace, warnings } = changed, measures = namespaces.measures();
+      const { namespace, warnings } = changed;
+      const measures = namespaces.measures();
       return { namespace: messageOf(namespace, measures), warnings, children: [childOf(changed.child, measures)] };
     },
   },
@@ -262,7 +265,8 @@ function pageOf(
   after: Uint8Array,
   wanted: number,
 ): [page: MessageInitShape<typeof NamespaceChildSchema>[], hasMore: boolean] {
-  const limit = Math.min(wanted || CHILDREN_PAGE_MAX, CHILDREN_PAGE_MAX), afterId = latin1(after);
+  const limit = Math.min(wanted || CHILDREN_PAGE_MAX, CHILDREN_PAGE_MAX);
+  const afterId = latin1(after);
   const found = tenants.filter(({ id }) => id > afterId).sort((a, b) => a.id < b.id ? -1 : 1);
   return [found.slice(0, limit).map((tenant) => childOf(tenant, measures)), found.length > limit];
 }

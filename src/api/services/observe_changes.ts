@@ -105,7 +105,8 @@ export class ObservedChanges extends BrowserWatch {
  * header's revision is not used, because it is the MVCC store's, which is ahead while a watcher catches up.
  */
 function eventsOf(response: Uint8Array): Pick<WatchBody, "headSize" | "completeRevision"> | undefined {
-  let headSize = 0, lastEvent = 0;
+  let headSize = 0;
+  let lastEvent = 0;
   reader.reset(response);
   for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
     if (tag === WatchResponseTag.events) lastEvent = reader.position;

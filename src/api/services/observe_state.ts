@@ -75,7 +75,8 @@ export class ObservedState {
 
   /** `knownRevision` is 0 for the first page. Later pages are read at the first page's revision. */
   #readPage(key: Uint8Array, knownRevision: number): void {
-    const { positions, isSelfContained } = this.#observation, isFirst = knownRevision === 0;
+    const { positions, isSelfContained } = this.#observation;
+    const isFirst = knownRevision === 0;
     const page = {
       key,
       revision: knownRevision,

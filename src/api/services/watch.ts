@@ -291,7 +291,8 @@ class WatchSession implements WatchOwner {
    * which may have memory, whereas it would treat the cancellation of a watcher as final.
    */
   #refuseStream(): void {
-    const nowMs = this.#host.clock.monotonicMs(), { budget, path } = this.#call;
+    const nowMs = this.#host.clock.monotonicMs();
+    const { budget, path } = this.#call;
     if (nowMs < this.#resumesUntilMs) {
       const known = retries.get(budget);
       const firstMs = known !== undefined && nowMs - known.lastMs < RETRYING_MS ? known.firstMs : nowMs;

@@ -14,7 +14,8 @@ import type { CallContext } from "../implementation.ts";
 import { decode, decoderOf } from "../request.ts";
 
 const STREAM_ID_SIZE = 16;
-const BY_TOKEN = "token=", BY_USER = "user=";
+const BY_TOKEN = "token=";
+const BY_USER = "user=";
 
 export interface ChangeableStream extends Call {
   /** Whether earlier requests have yet to be passed to the stream's watch handler. */
@@ -83,7 +84,8 @@ export class WatchChanges {
     if (found.stream.isBusy) return "busy";
     found.caller.current = caller;
     if (caller.proof === "simple token") {
-      const { stream } = found, token = caller.credential as string;
+      const { stream } = found;
+      const token = caller.credential as string;
       this.#member?.facade.logins.addUse(stream, { token, end: (certainty) => stream.abort(AFTER_LOGOUT[certainty]) });
     }
     found.sequence = sequence;

@@ -62,7 +62,8 @@ class PendingWrite<Request, Subject, Context extends WriteContext> {
   }
 
   #reserve(demand: Demand<Subject>, granted: Reservation | undefined): void {
-    const { facade, call, caller } = this.#context, { cost, resultSize, objection } = demand;
+    const { facade, call, caller } = this.#context;
+    const { cost, resultSize, objection } = demand;
 
     // 1. Space in the quota, on disk and in memory. A waiting write may cause a compaction, so only authenticated
     //    callers may wait.

@@ -44,7 +44,8 @@ export class PreparedWrite<OwnCall extends Call> {
 
   /** Proposes the write, or runs a transaction that only reads, and responds with the encoded result. */
   execute(this: PreparedWrite<UnaryCall>): void {
-    const memory = this.#memory, { operation, readOnlyTxn } = this.#demand;
+    const memory = this.#memory;
+    const { operation, readOnlyTxn } = this.#demand;
     if (memory !== undefined) {
       if (readOnlyTxn !== undefined) return this.#read(this.#context.call, readOnlyTxn, memory);
       memory.isOwed = true;
@@ -59,7 +60,9 @@ export class PreparedWrite<OwnCall extends Call> {
   }
 
   #read(call: UnaryCall, request: TxnRequest, memory: Reservation): void {
-    const { facade, caller } = this.#context, { bytes } = this.#demand, retry = this.#retry;
+    const { facade, caller } = this.#context;
+    const { bytes } = this.#demand;
+    const retry = this.#retry;
     this.#tenants?.end();
     facade.readTxn(caller, call, request, memory, (result) => {
       // A read-only transaction has changed nothing, so it can run again once more memory is reserved for its result.

@@ -111,11 +111,12 @@ export class Archiver {
 
   get statistics(): ArchiverMetrics {
     const end = this.#isOnDuty ? (this.#writer ?? this.#previous)?.end : undefined;
-    const run = this.#observer.last?.run, { clock, intervalMs } = this.#options;
+    const run = this.#observer.last?.run;
+    const { clock, intervalMs } = this.#options;
     const unstoredMs = run?.notes.ageAfter(end === undefined ? 0 : run.holdIndex) ?? 0;
     // The restorable time should advance even in an idle cluster, which gets a heartbeat at each check.
-    const stillMs = clock.monotonicMs() - this.#restorable.sinceMs,
-      isOverdue = stillMs > intervalMs + 2 * this.#checkMs;
+    const stillMs = clock.monotonicMs() - this.#restorable.sinceMs;
+    const isOverdue = stillMs > intervalMs + 2 * this.#checkMs;
     return {
       isOnDuty: this.#isOnDuty,
       timeline: end?.timeline.name.id ?? "",
@@ -443,7 +444,8 @@ export class Archiver {
       return;
     }
     const isOld = Math.abs(clock.wallMs() - base.ms) >= baseIntervalMs || base.name === this.#unpointedBase;
-    const poll = this.#observer.last!, nowMs = clock.monotonicMs();
+    const poll = this.#observer.last!;
+    const nowMs = clock.monotonicMs();
     const isDue = (isOld || logSize > Math.max(baseLogSize, base.size)) && nowMs >= this.#nextBaseMs;
     // A lack of space is not a failure, so there is no pause: every round measures the disk again.
     const lack = isDue ? await spaceLack(this.#options, poll) : undefined;
@@ -483,7 +485,8 @@ export class Archiver {
 
   #reviewLag(): void {
     const { clock, log } = this.#options;
-    const nowMs = clock.monotonicMs(), ms = this.statistics.restorableMs;
+    const nowMs = clock.monotonicMs();
+    const ms = this.statistics.restorableMs;
     if (ms !== this.#restorable.ms) this.#restorable = { ms, sinceMs: ms === 0 ? Infinity : nowMs };
     const { lagMs } = this.statistics;
     if (lagMs < BACKUP_LAG_WARNING_MS || nowMs - this.#warnedMs < BACKUP_LAG_WARNING_MS) return;

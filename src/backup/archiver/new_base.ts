@@ -41,7 +41,8 @@ export async function uploadBase(
   timeline: Timeline,
   origin: Omit<Origin, "ms"> & Partial<Origin>,
 ): Promise<NewBase> {
-  const { disk, source, workDirectory } = parts, path = copyPathOf(parts);
+  const { disk, source, workDirectory } = parts;
+  const path = copyPathOf(parts);
   await disk.makeDirectory(workDirectory);
   await disk.remove(path);
   // Opening the WAL fails if the data directory is another member's. Check that before anything large is copied.

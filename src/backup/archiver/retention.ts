@@ -29,7 +29,8 @@ export async function removeExpired(archive: Archive, live: Timeline, cutoffMs: 
  * that is dated before an earlier one was stored while the clock was behind, so it does not count as old.
  */
 async function trim(timeline: Timeline, cutoffMs: number, nowMs: number): Promise<void> {
-  const bases = await timeline.bases(), agingMs = agingTimesOf(bases.map(({ ms }) => ms), nowMs);
+  const bases = await timeline.bases();
+  const agingMs = agingTimesOf(bases.map(({ ms }) => ms), nowMs);
   const first = bases.findLast(({ ms }, i) => ms <= cutoffMs && ms === agingMs[i]);
   if (first === undefined || first === bases[0]) return;
   for (const piece of first.pieces) await timeline.readPiece(piece);
@@ -86,7 +87,8 @@ async function expire(timeline: Timeline, cutoffMs: number): Promise<void> {
   if (recordings.some(({ spans }) => spans.some(({ to }) => to[2] > cutoffMs))) return;
   // Removal may take hours. WAL chunks are removed newest first, and the newest base last, so that whatever remains can
   // always be restored.
-  const bases = recordings.flatMap(({ bases }) => bases), chunks = recordings.flatMap(({ chunks }) => chunks);
+  const bases = recordings.flatMap(({ bases }) => bases);
+  const chunks = recordings.flatMap(({ chunks }) => chunks);
   const pointers = [0, ...chunks.map(({ first }) => first)].map((index) => ({
     name: entryPointerName(timeline.name.folder, index),
   }));

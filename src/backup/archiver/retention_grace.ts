@@ -80,11 +80,13 @@ export class RetentionGrace {
 
   /** Records the retention and the running time, if that is due. */
   async save(): Promise<void> {
-    const { disk, workDirectory, retentionMs } = this.#parts, ownMs = this.#ownMs;
+    const { disk, workDirectory, retentionMs } = this.#parts;
+    const ownMs = this.#ownMs;
     if (ownMs < this.#saveDueMs) return;
     this.#saveDueMs = ownMs + Math.min(ownMs, SAVE_PAUSE_MS_MAX);
     try {
-      const earlier = this.#earlier ?? await this.#load(), isInEffect = this.#remainingMs === 0;
+      const earlier = this.#earlier ?? await this.#load();
+      const isInEffect = this.#remainingMs === 0;
       const numbers = [retentionMs, Math.floor(earlier.ranMs + ownMs), isInEffect ? retentionMs : earlier.retentionMs];
       await disk.makeDirectory(workDirectory);
       await writeAtomically(disk, this.#path, `${this.#path}.new`, utf8(`${numbers.join(" ")}\n`));
@@ -96,7 +98,8 @@ export class RetentionGrace {
   }
 
   get #mayReplaceLonger(): boolean {
-    const { isRetentionSet, retentionMs } = this.#parts, earlierMs = this.#earlier?.retentionMs ?? Infinity;
+    const { isRetentionSet, retentionMs } = this.#parts;
+    const earlierMs = this.#earlier?.retentionMs ?? Infinity;
     return isRetentionSet ? retentionMs * WRONG_UNIT_RATIO <= earlierMs : retentionMs < earlierMs;
   }
 

@@ -70,7 +70,8 @@ export class Scrubber {
 
   async #listLog(lastIndex: number): Promise<Read[]> {
     const timeline = this.#timeline;
-    const { chunks, unlisted } = await timeline.log(this.base.index), path = pathFrom(chunks, this.base.index);
+    const { chunks, unlisted } = await timeline.log(this.base.index);
+    const path = pathFrom(chunks, this.base.index);
     const omitted = unlisted.find(({ last }) => last <= lastIndex);
     if (omitted !== undefined) timeline.warnOfUnlisted(omitted.name);
     const reached = path.at(-1)?.last ?? this.base.index;

@@ -29,7 +29,8 @@ export class TimelineFollower {
     const found = await (this.lastName === "" ? timeline.log(this.index) : timeline.logAfter(this.lastName));
     this.lastName = found.lastName || this.lastName;
     this.index = found.chunks.reduce((index, { last }) => Math.max(index, last), this.index);
-    const chunk = found.chunks.at(-1), head = chunk && await unlessDamaged(timeline.readHead(chunk));
+    const chunk = found.chunks.at(-1);
+    const head = chunk && await unlessDamaged(timeline.readHead(chunk));
     this.restorableIndex = Math.max(this.restorableIndex, head?.current[0] ?? 0, found.heartbeats.at(-1)?.last ?? 0);
   }
 }

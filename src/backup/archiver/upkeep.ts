@@ -7,7 +7,8 @@ type Kind = "base" | "removal";
 
 /** Returns a warning if the disk is too full for the copy of the database that `uploadBase` makes. Never rejects. */
 export async function spaceLack(parts: ObserverParts, poll: Poll): Promise<Condition | undefined> {
-  const space = await freeSpace(parts.disk, parts.workDirectory), freeBytes = space.freeSize;
+  const space = await freeSpace(parts.disk, parts.workDirectory);
+  const freeBytes = space.freeSize;
   const neededBytes = poll.status.databaseSize + baseReserve(space, await freeSpace(parts.disk, parts.walDirectory));
   return freeBytes < neededBytes ? condition("BACKUP_LACKS_SPACE", { neededBytes, freeBytes }) : undefined;
 }

@@ -255,8 +255,8 @@ export class Writer {
     const { chunks } = await timeline.logAfter(`${timeline.name.folder}/log/${indexText(this.#checkedIndex + 1)}`);
     const other = chunks.findLast(({ name }) => !this.#own.has(name));
     if (other !== undefined) {
-      const head = await unlessDamaged(timeline.readHead(other)),
-        isStuck = head !== undefined && head.current[0] < head.first;
+      const head = await unlessDamaged(timeline.readHead(other));
+      const isStuck = head !== undefined && head.current[0] < head.first;
       throw new Discontinuity(isStuck ? "stuck" : "shared", `another archiver has stored ${other.name}`);
     }
     this.#checkedIndex = position.index;

@@ -71,7 +71,8 @@ function bytesOf(message: Uint8Array, field: number): Uint8Array {
  * Returns all values of a field. Malformed details yield none instead of throwing, so the RPC error is still reported.
  */
 function valuesOf(message: Uint8Array, field: number, wireType: number): (Uint8Array | number)[] {
-  const reader = new WireReader(message), values = [];
+  const reader = new WireReader(message);
+  const values = [];
   try {
     for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
       if (tag !== field * 8 + wireType) reader.skip(tag);

@@ -25,7 +25,8 @@ export class BufferPool {
   /** Returns a buffer of at least `size` bytes, which may hold the data of an earlier owner. */
   take(size: number): Uint8Array {
     if (!isPooled(size)) return new Uint8Array(size);
-    const capacity = 1 << classOf(size), buffer = this.#free[classOf(size)].pop();
+    const capacity = 1 << classOf(size);
+    const buffer = this.#free[classOf(size)].pop();
     if (buffer !== undefined) this.#freeSize -= capacity;
     // Buffers of other sizes make space for the new one. Otherwise an earlier workload could fill the pool for good.
     for (let i = this.#free.length - 1; this.#freeSize + capacity > POOL_SIZE_MAX;) {

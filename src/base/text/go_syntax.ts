@@ -35,7 +35,8 @@ export function goQuoted(bytes: Uint8Array): string {
 
 /** Returns one character as it appears between the quotes of Go's %q. */
 export function goEscaped(char: string): string {
-  const short = GO_ESCAPES.get(char), code = char.codePointAt(0)!;
+  const short = GO_ESCAPES.get(char);
+  const code = char.codePointAt(0)!;
   if (short !== undefined || PRINTABLE.test(char)) return short ?? char;
   if (code < 0x20 || code === 0x7f) return `\\x${code.toString(16).padStart(2, "0")}`;
   return code < 0x10000 ? `\\u${code.toString(16).padStart(4, "0")}` : `\\U${code.toString(16).padStart(8, "0")}`;

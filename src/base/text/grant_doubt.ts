@@ -39,7 +39,8 @@ export function mayBeOtherTenant(grant: PrefixGrant, other: string): boolean {
  * single role for `public/` or the like is not taken for a tenant.
  */
 export function grantDoubt(grant: PrefixGrant, all: readonly PrefixGrant[]): string | undefined {
-  const { role, prefix } = grant, { length } = prefix;
+  const { role, prefix } = grant;
+  const { length } = prefix;
   const inside = all.filter((one) =>
     one.prefix.length > length && one.prefix.startsWith(prefix) && (one.role !== role || one.isUndeclared)
   );
@@ -49,7 +50,8 @@ export function grantDoubt(grant: PrefixGrant, all: readonly PrefixGrant[]): str
   if (sibling !== undefined) return covers(sibling);
   // A template gives all tenants the same access. One reader above many writers, or the reverse, is usually meant.
   const alike = inside.filter((one) => one.type === grant.type && mayBeOtherTenant(grant, one.role));
-  const [first] = alike, second = alike.find((one) => one.role !== first.role && one.prefix !== first.prefix);
+  const [first] = alike;
+  const second = alike.find((one) => one.role !== first.role && one.prefix !== first.prefix);
   if (second !== undefined) return covers(first, second);
   const tenant = alike.find((one) =>
     one.prefix.slice(length).split(SEGMENT_END).some((segment) => segment && one.role.startsWith(`${segment}-`)) ||

@@ -21,14 +21,15 @@ export function withoutParameters(value = ""): string {
  * that appears in the value decides.
  */
 export function accepts(value: string | null | undefined, ...names: string[]): boolean {
-  const list = listOf(value),
-    [found] = names.flatMap((name) => list.find((each) => withoutParameters(each) === name) ?? []);
+  const list = listOf(value);
+  const [found] = names.flatMap((name) => list.find((each) => withoutParameters(each) === name) ?? []);
   return found !== undefined && !/;\s*q=0(?:\.0*)?\s*(?:;|$)/i.test(found);
 }
 
 /** The first cookie of that name that is not empty. As in Go, quotes around it are dropped. */
 export function cookieOf(value: string | undefined, name: string): string | undefined {
-  const start = `${name}=`, cookies = value?.split(";").map((cookie) => cookie.trim());
+  const start = `${name}=`;
+  const cookies = value?.split(";").map((cookie) => cookie.trim());
   return cookies?.find((cookie) => cookie.startsWith(start) && cookie !== start)?.slice(start.length).replace(
     /^"(.*)"$/,
     "$1",

@@ -19,10 +19,12 @@ export function parseObject(text: string): Record<string, unknown> | undefined {
  */
 export function indentedJson(text: string): string | undefined {
   if (parseJson(text) === undefined) return undefined;
-  let shown = "", depth = 0;
+  let shown = "";
+  let depth = 0;
   const parts = text.match(/(?<!\\)"(?:[^"\\]|\\.)*"|[[\]{},:]|[^\s[\]{},:"]+/g) ?? [];
   for (const [at, part] of parts.entries()) {
-    const isOpening = part === "{" || part === "[", isClosing = part === "}" || part === "]";
+    const isOpening = part === "{" || part === "[";
+    const isClosing = part === "}" || part === "]";
     if (isClosing) depth--;
     const before = parts[at - 1];
     const isEmpty = isClosing && (before === "{" || before === "[");

@@ -13,7 +13,8 @@ const ESCAPE = /([\udc80-\udcff])/u;
 export function rawText(bytes: Uint8Array): string {
   const plain = utf8Text(bytes);
   if (!plain.includes("\ufffd")) return plain;
-  let text = "", start = 0;
+  let text = "";
+  let start = 0;
   for (let at = 0; at < bytes.length;) {
     const size = characterSize(bytes, at);
     if (size === 0) {

@@ -15,13 +15,15 @@ const SETTING_LENGTH_MIN = 7;
 
 /** Whether `written` is the setting `name` or a typo of it, ignoring case and separators. */
 export function isNearMiss(written: string, name: string): boolean {
-  const a = lettersOf(written), b = lettersOf(name);
+  const a = lettersOf(written);
+  const b = lettersOf(name);
   return a === b || (b.replace(/^etcd|^keelson/, "").length >= SETTING_LENGTH_MIN && isTypo(a, b));
 }
 
 /** A quick test of whether `written` could be a misspelling of a setting whose name begins with `prefix`. */
 export function beginsNear(written: string, prefix: string): boolean {
-  const a = lettersOf(written), b = lettersOf(prefix);
+  const a = lettersOf(written);
+  const b = lettersOf(prefix);
   return [-1, 0, 1].some((extra) => isTypo(a.slice(0, b.length + extra), b));
 }
 

@@ -6,7 +6,8 @@ const CHART = join(import.meta.dirname, "../../../deploy/helm/keelson");
 
 /** The Helm chart as `helm package` would pack it, but reproducibly. Returns its path. */
 export async function makeChart(output: string, version: string, date: Date): Promise<string> {
-  const work = join(output, "chart"), path = join(output, `keelson-chart-${version}.tgz`);
+  const work = join(output, "chart");
+  const path = join(output, `keelson-chart-${version}.tgz`);
   await cp(CHART, join(work, "keelson"), { recursive: true, dereference: true });
   const archive = await packFolder(work, "keelson", join(work, "archive.tar"), date);
   await compress(archive);

@@ -50,7 +50,8 @@ const AT_FIXED_PATH = [
  */
 export async function buildOptionsFor({ name, npm }: Platform): Promise<BuildOptions> {
   if (npm.os !== "linux") return { compilation: "jit", target: name };
-  const runtime = npm.cpu === "x64" ? "bun-linux-x64" : "bun-linux-aarch64", program = join(CACHE, runtime);
+  const runtime = npm.cpu === "x64" ? "bun-linux-x64" : "bun-linux-aarch64";
+  const program = join(CACHE, runtime);
   await writeFile(program, await fetchRuntime(runtime), { mode: 0o755 });
   const emulator = npm.cpu === "x64" ? [] : ["qemu-aarch64-static", "-L", "/usr/aarch64-linux-gnu"];
   // With several threads, the compiler orders the fields of some objects differently from one run to the next.

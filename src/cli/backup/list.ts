@@ -46,7 +46,8 @@ export async function listBackups({ flags, console }: Invocation): Promise<void>
 /** Returns no timelines if there is no backup yet. Other errors reject, since they do not prove an empty backup. */
 async function summariesOf(opening: Promise<Archive>): ReturnType<typeof summarizeTimelines> {
   try {
-    const archive = await opening, timelines = await summarizeTimelines(archive);
+    const archive = await opening;
+    const timelines = await summarizeTimelines(archive);
     // This rejects if pointers prove that the backup is not empty.
     if (timelines.length === 0) await recordingsIn(archive);
     return timelines;

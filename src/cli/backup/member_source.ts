@@ -9,7 +9,8 @@ import { DIGEST_SIZE, SnapshotFile } from "../snapshot_file.ts";
 
 export function memberSource(session: Pick<Session, "caller" | "deadline">): BackupSource {
   const { caller } = session;
-  let { transport } = caller, moveCount = 0;
+  let { transport } = caller;
+  let moveCount = 0;
   /**
    * Identifies the current connection, to detect restarts: a member that restarts drops its connections, so the caller
    * reconnects or moves to another transport.

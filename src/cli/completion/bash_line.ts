@@ -18,7 +18,10 @@ export interface BashLine {
 /** Splits a line into words. `breaks` is bash's COMP_WORDBREAKS. */
 export function readBashLine(line: string, breaks: string): BashLine {
   const words: string[] = [];
-  let current = "", quote = "", keptLength = 0, isWord = false;
+  let current = "";
+  let quote = "";
+  let keptLength = 0;
+  let isWord = false;
   for (let at = 0; at < line.length; at++) {
     const char = line[at];
     if (quote === "'" ? char !== "'" : char === "\\" && at + 1 < line.length) {

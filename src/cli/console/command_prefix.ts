@@ -19,9 +19,11 @@ const REPEATED: readonly string[] = [
  * variable is also set.
  */
 export function commandPrefixOf(flags: FlagValues, environment: Console["environment"]): string {
-  const variables: string[] = [], words: string[] = [];
+  const variables: string[] = [];
+  const words: string[] = [];
   for (const name of REPEATED) {
-    const variable = variableName(CLIENT_FLAGS.find((flag) => flag.name === name)!), text = environment[variable];
+    const variable = variableName(CLIENT_FLAGS.find((flag) => flag.name === name)!);
+    const text = environment[variable];
     if (flags.isSet(name)) {
       const value = shownValue(name, String(flags.value(name)), "TOKEN");
       // Use the short form -d, because --discovery-srv as the first argument would start a member.

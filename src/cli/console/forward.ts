@@ -30,7 +30,8 @@ export interface ForwardOptions {
 export function forwardedMethods(options: ForwardOptions): Method[] {
   const methods: Method[] = [];
   for (const descriptor of serviceDescriptors.flatMap((service) => service.methods)) {
-    const kind = descriptor.methodKind, path = pathOf(descriptor);
+    const kind = descriptor.methodKind;
+    const path = pathOf(descriptor);
     if (kind === "unary") methods.push({ kind, path, handle: (call, bytes) => forwardUnary(call, bytes, options) });
     if (kind === "server_streaming") {
       methods.push({ kind, path, handle: (call, bytes) => forwardStream(call, bytes, options) });

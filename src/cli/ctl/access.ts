@@ -218,7 +218,8 @@ export async function revokePermission(invocation: Invocation): Promise<void> {
 
 /** Returns the key range of a permission. A `range_end` of one zero byte means all keys from `key` on. */
 function permittedRange([key, end]: readonly string[], flags: FlagValues): { key: Uint8Array; range_end: Uint8Array } {
-  const isPrefix = flags.boolean("prefix"), isFromKey = flags.boolean("from-key");
+  const isPrefix = flags.boolean("prefix");
+  const isFromKey = flags.boolean("from-key");
   if (isPrefix && isFromKey && (key === "" || end === undefined)) {
     throw badArguments("--from-key and --prefix flags are mutually exclusive");
   }

@@ -40,7 +40,8 @@ export async function bench(invocation: Invocation): Promise<number> {
   const kinds = args.length === 0 ? ["put", "get"] : args;
   const unknown = kinds.find((kind) => !Object.hasOwn(KINDS, kind));
   if (unknown !== undefined) throw badArguments(`there is no bench ${unknown}: choose ${BENCH_KINDS.join(", ")}`);
-  const clientCount = Number(flags.integer("clients")), durationMs = flags.duration("duration");
+  const clientCount = Number(flags.integer("clients"));
+  const durationMs = flags.duration("duration");
   if (clientCount < 1 || clientCount > BENCH_CLIENTS_MAX) {
     throw badArguments(`--clients must be from 1 to ${BENCH_CLIENTS_MAX}`);
   }

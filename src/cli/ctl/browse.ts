@@ -80,7 +80,8 @@ async function folderSizes(
 
 export async function history(invocation: Invocation): Promise<void> {
   const { arguments: [text], flags, console } = invocation;
-  const key = rawBytes(text), limit = Number(flags.integer("limit")) || Infinity;
+  const key = rawBytes(text);
+  const limit = Number(flags.integer("limit")) || Infinity;
   const isPrefix = flags.boolean("prefix");
   const session = isPrefix
     ? await openListing(invocation)
@@ -110,7 +111,8 @@ export async function history(invocation: Invocation): Promise<void> {
 
 async function keyChanges(session: Session, key: Uint8Array, limit: number): Promise<Changes> {
   const changes: Change[] = [];
-  let more = true, compact_revision = 0n;
+  let more = true;
+  let compact_revision = 0n;
   while (more && changes.length < limit) {
     const page = await session.call(Inspect.history, {
       key,
@@ -146,7 +148,8 @@ async function openListing(invocation: Invocation): Promise<Session> {
  * etcd. The Inspect service reads local state, so a linearizable read first makes the member apply all earlier writes.
  */
 async function openInspection(invocation: Invocation, key: Uint8Array, instead: string): Promise<Session> {
-  const first = await openListing(invocation), { endpoints } = first.settings;
+  const first = await openListing(invocation);
+  const { endpoints } = first.settings;
   const request = { key: key.length > 0 ? key : Uint8Array.of(0), count_only: true };
   const catchUp = (session: Session) =>
     session.checked(

@@ -57,7 +57,8 @@ async function healthOf(endpoint: string, session: Session): Promise<HealthCheck
   const beganMs = performance.now();
   const { caller } = session;
   const deadline = session.deadline();
-  let error = "", failure: EtcdError | undefined;
+  let error = "";
+  let failure: EtcdError | undefined;
   try {
     await caller.call(KV.range, { key: new TextEncoder().encode("health") }, deadline);
   } catch (reason) {

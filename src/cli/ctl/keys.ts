@@ -138,7 +138,8 @@ function refuseBoth(flags: FlagValues, one: string, other: string): void {
 
 /** Returns the key or range that the arguments, `--prefix` and `--from-key` select. */
 function rangeOf(args: readonly string[], flags: FlagValues): { key: Uint8Array; range_end?: Uint8Array } {
-  const isPrefix = flags.boolean("prefix"), isFromKey = flags.boolean("from-key");
+  const isPrefix = flags.boolean("prefix");
+  const isFromKey = flags.boolean("from-key");
   const key = rawBytes(args[0]);
   if (args.length > 1) {
     if (isPrefix || isFromKey) {
@@ -186,7 +187,8 @@ export async function putRequest(
   const value = isTyped ? await (await import("./input.ts")).readAll(console.input()) : rawBytes(args[1] ?? "");
   if (isTyped && value.length === 0) throw badArguments(usage);
   const lease = parseLeaseId(flags.string("lease"), "bad lease ID");
-  const prev_kv = flags.boolean("prev-kv"), ignore_lease = flags.boolean("ignore-lease");
+  const prev_kv = flags.boolean("prev-kv");
+  const ignore_lease = flags.boolean("ignore-lease");
   return { key: rawBytes(args[0]), value, lease, prev_kv, ignore_value, ignore_lease };
 }
 

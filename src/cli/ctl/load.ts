@@ -47,7 +47,8 @@ export async function runLoad(
   const measured = new Measured();
   const untilMs = performance.now() + durationMs;
   const intervalMs = rate === undefined ? 0 : 1000 / rate;
-  let sentCount = 0, dueMs = performance.now();
+  let sentCount = 0;
+  let dueMs = performance.now();
   const runClient = async (client: number) => {
     while (sentCount < requestCount && !signal.aborted) {
       sentCount++;

@@ -6,7 +6,8 @@ import { expectArguments } from "./numbers.ts";
 import { openSession } from "../../connection/mod.ts";
 
 /** The values of etcd's enums AlarmAction and DowngradeAction. */
-const GET = 0, DEACTIVATE = 2;
+const GET = 0;
+const DEACTIVATE = 2;
 const ACTIONS = ["validate", "enable", "cancel"] as const;
 
 export async function listAlarms(invocation: Invocation): Promise<void> {

@@ -41,7 +41,8 @@ const DELETE = 1;
 export async function makeMirror(invocation: Invocation): Promise<number> {
   const { arguments: args, flags, console } = invocation;
   if (args.length !== 1) throw badArguments("make-mirror takes one destination argument");
-  const prefix = flags.string("prefix"), newPrefix = flags.string("dest-prefix");
+  const prefix = flags.string("prefix");
+  const newPrefix = flags.string("dest-prefix");
   const hasNone = flags.boolean("no-dest-prefix");
   if (hasNone && newPrefix !== "") {
     throw badArguments("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
@@ -126,7 +127,8 @@ async function copyAll(
   onPage: () => void,
   signal: AbortSignal,
 ): Promise<bigint> {
-  let revision = 0n, from = key;
+  let revision = 0n;
+  let from = key;
   for (let limit = FIRST_PAGE;;) {
     const request = { key: from, range_end, revision, limit: BigInt(limit) };
     const { header, kvs, more } = await source.call(KV.range, request, { signal });
@@ -170,7 +172,8 @@ class Destination {
 
   /** Writes the changes in transactions that stay within --max-txn-ops and MIRROR_TXN_SIZE. */
   async write(changes: readonly Change[], signal: AbortSignal): Promise<void> {
-    let operations: Init<RequestOp>[] = [], size = 0;
+    let operations: Init<RequestOp>[] = [];
+    let size = 0;
     for (const { kv, isDeleted } of changes) {
       const key = concatBytes([this.#prefix.to, kv.key.subarray(this.#prefix.from.length)]);
       const ownSize = key.length + kv.value.length;

@@ -10,7 +10,8 @@ import { failed } from "../../terminal/command_line/mod.ts";
  * The number of recent revisions that are searched first, and the factor by which that window grows. This avoids
  * reading the whole history for a few changes.
  */
-const WINDOW_FIRST = 1000n, WINDOW_GROWTH = 16n;
+const WINDOW_FIRST = 1000n;
+const WINDOW_GROWTH = 16n;
 /** The interval between progress requests. They are repeated because a member ignores them while a watcher lags. */
 const PROGRESS_INTERVAL_MS = 20;
 const EVENT_DELETE = 1;
@@ -22,7 +23,8 @@ export async function prefixChanges(session: Session, prefix: Uint8Array, limit:
   const range = prefixRange(prefix);
   const upTo = (await session.call(KV.range, { ...range, count_only: true })).header!.revision;
   for (let window = limit === Infinity ? upTo : WINDOW_FIRST, compacted = 0n;;) {
-    const oldest = compacted || 1n, from = upTo - window > oldest ? upTo - window : oldest;
+    const oldest = compacted || 1n;
+    const from = upTo - window > oldest ? upTo - window : oldest;
     const found = await session.checked(replay(session, { ...range, start_revision: from }, upTo, limit + 1));
     if (typeof found === "bigint") {
       compacted = found;
@@ -45,7 +47,8 @@ async function replay(
   upTo: bigint,
   count: number,
 ): Promise<Change[] | bigint> {
-  const changes: Change[] = [], stalled = new AbortController();
+  const changes: Change[] = [];
+  const stalled = new AbortController();
   const deadline = setTimeout(
     () => stalled.abort(new DOMException("", "TimeoutError")),
     timerDelay(settings.commandTimeoutMs),
@@ -77,7 +80,8 @@ async function replay(
 async function withTimes(session: Session, changes: readonly Change[]): Promise<Change[]> {
   const times: bigint[] = [];
   const timeAt = async (index: number): Promise<bigint> => {
-    const { key, mod_revision } = changes[index].kv!, request = { key, before_revision: mod_revision + 1n, limit: 1n };
+    const { key, mod_revision } = changes[index].kv!;
+    const request = { key, before_revision: mod_revision + 1n, limit: 1n };
     return times[index] ??=
       (await session.caller.call(Inspect.history, request, session.deadline())).changes[0]?.time_ms ?? 0n;
   };

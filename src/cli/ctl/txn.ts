@@ -93,7 +93,8 @@ export function parseCompare(line: string): Init<Compare> {
   if (open < 0) throw invalidInput(`malformed comparison: ${line}`);
   const target = line.slice(0, open);
   const match = /^\s*("(?:[^"\\]|\\.)*"|`[^`]*`)\)\s*(\S+)\s+("(?:[^"\\]|\\.)*"|`[^`]*`)/.exec(line.slice(open + 1));
-  const key = match === null ? undefined : unquoted(match[1]), value = match === null ? undefined : unquoted(match[3]);
+  const key = match === null ? undefined : unquoted(match[1]);
+  const value = match === null ? undefined : unquoted(match[3]);
   if (match === null || key === undefined || value === undefined) {
     throw invalidInput(`malformed comparison: ${line}; expected a line like mod("key") > "0"`);
   }

@@ -43,7 +43,8 @@ export async function watch(invocation: Invocation): Promise<number> {
 /** Reads what to watch from the arguments, flags and environment. Throws a CommandError if they are invalid. */
 function wantedBy(args: readonly string[], flags: FlagValues, console: Console): Wanted {
   const { ETCDCTL_WATCH_KEY: named = "", ETCDCTL_WATCH_RANGE_END: namedEnd = "" } = console.environment;
-  const before = args.slice(0, flags.countBeforeDash), command = args.slice(before.length);
+  const before = args.slice(0, flags.countBeforeDash);
+  const command = args.slice(before.length);
   if (flags.countBeforeDash !== undefined && command.length === 0) {
     throw badArguments("bad number of arguments (found separator --, but no commands)");
   }

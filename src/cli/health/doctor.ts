@@ -94,7 +94,8 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
 async function unreachedFindings(error: EtcdError, settings: ClientSettings): Promise<Finding[]> {
   const [general, ...ofEndpoints] = await problemsOf(error, settings);
   const problems = ofEndpoints.length > 0 ? ofEndpoints : [general];
-  const problem = problems.map(({ text }) => text).join(" "), remedy = problems.find((one) => one.remedy)?.remedy;
+  const problem = problems.map(({ text }) => text).join(" ");
+  const remedy = problems.find((one) => one.remedy)?.remedy;
   const isVacant = settings.endpoints.every(isLoopbackEndpoint) && problems.every(({ isRefused }) => isRefused);
   const ports = (isVacant ? DEFAULT_PORTS : []).map(async (port) => ({
     about: `port ${port}`,

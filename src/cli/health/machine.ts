@@ -56,7 +56,9 @@ export function diskConditions(directory: string): Condition[] {
 function volumeConditions(directory: string): Condition[] {
   try {
     // The member may run as another user than this command, so the blocks that are reserved for root do not count.
-    const stats = statfsSync(directory), { type } = stats, { freeSize, totalSize } = spaceOf(stats, false);
+    const stats = statfsSync(directory);
+    const { type } = stats;
+    const { freeSize, totalSize } = spaceOf(stats, false);
     return [
       type === TMPFS && conditionOf("VOLUME_VOLATILE"),
       type in REMOTE_FILE_SYSTEMS && condition("VOLUME_REMOTE", { fileSystem: REMOTE_FILE_SYSTEMS[type] }),

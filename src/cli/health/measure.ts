@@ -86,7 +86,8 @@ export function backupOf(page: string): Measurements {
 /** Reads the state of the namespaces from a page of Prometheus metrics. */
 export function namespacesOf(page: string): Measurements {
   const valueOf = (name: string) => metricOf(page, `keelson_${name}`);
-  const count = valueOf("namespaces"), committedRatio = valueOf("namespaces_committed_ratio");
+  const count = valueOf("namespaces");
+  const committedRatio = valueOf("namespaces_committed_ratio");
   if (!Number.isNaN(count)) {
     return {
       namespaces: {

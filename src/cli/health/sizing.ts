@@ -36,8 +36,8 @@ export function memoryConditions(page: string): Condition[] {
     const cached = Math.min(cacheBytes, Math.max(0, dataBytes - unevictableBytes) * scale);
     return neededMemory(unevictableBytes * scale + cached) + frontCountOf(page) * FRONT_MEMORY_SIZE;
   };
-  const neededBytes = scaledMemory(1),
-    isProjected = dataBytes >= PROJECTED_DATA_SIZE_MIN && quotaBytes > dataBytes;
+  const neededBytes = scaledMemory(1);
+  const isProjected = dataBytes >= PROJECTED_DATA_SIZE_MIN && quotaBytes > dataBytes;
   const neededAtQuotaBytes = isProjected ? scaledMemory(quotaBytes / dataBytes) : undefined;
   const facts = { neededBytes, neededAtQuotaBytes, dataBytes, quotaBytes, limitBytes };
   if ((neededAtQuotaBytes ?? neededBytes) > limitBytes) return [condition("MEMORY_TOO_SMALL", facts)];
@@ -98,7 +98,8 @@ export async function takeoverConditions(directory: string): Promise<Condition[]
     const database = await BoltDatabase.open(file);
     if (database.checksums !== "absent") return [];
     const { storedSize, memorySize } = await needsOf(database);
-    const size = await file.size(), capacity = (await systemDisk.space(directory)).freeSize + size;
+    const size = await file.size();
+    const capacity = (await systemDisk.space(directory)).freeSize + size;
     const neededBytes = neededCapacity({ size, freshSize: storedSize, usedSize: storedSize, reserveSize: 0 });
     const memory = { resource: "memory", neededBytes: neededMemory(memorySize), availableBytes: memoryLimit() };
     const space = { resource: "disk space", neededBytes, availableBytes: capacity };

@@ -17,7 +17,8 @@ import { complete } from "./overview.ts";
 import { withMetrics } from "./measure.ts";
 
 /** Escape sequences that enter and leave the terminal's alternate screen, and hide and show the cursor. */
-const ENTER = "\x1b[?1049h\x1b[?25l", LEAVE = "\x1b[?25h\x1b[?1049l";
+const ENTER = "\x1b[?1049h\x1b[?25l";
+const LEAVE = "\x1b[?25h\x1b[?1049l";
 
 export async function showStatus(invocation: Invocation): Promise<number> {
   const { console, flags } = invocation;

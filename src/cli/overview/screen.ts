@@ -37,7 +37,8 @@ export function screenOf(survey: Survey, style: Style): string {
   });
   const revision = Math.max(0, ...survey.members.map(({ response }) => response?.revision ?? 0));
   const findings = findingsOf(survey).filter(({ code }) => code !== "CLUSTER_DOWN");
-  const verdict = isServing && !hasConflict ? style.good(text) : style.bad(text), { clusterId } = survey;
+  const verdict = isServing && !hasConflict ? style.good(text) : style.bad(text);
+  const { clusterId } = survey;
   return [
     ...clusterId === undefined
       ? [verdict]
@@ -64,7 +65,8 @@ export function findingLines({ severity, about, text, remedy }: Finding, style: 
 }
 
 function rowOf(member: SurveyedMember, newest: number): string[] {
-  const { id, isLearner, endpoint = "", response } = member, name = nameOf(member);
+  const { id, isLearner, endpoint = "", response } = member;
+  const name = nameOf(member);
   if (response === undefined) return ["x", name, "down", "", "", "", "", endpoint];
   const { leader, keelsonVersion, tookMs, appliedIndex, dataSize } = response;
   const version = keelsonVersion === null ? `etcd ${response.version}` : keelsonVersion ?? "?";
@@ -83,7 +85,9 @@ function rowOf(member: SurveyedMember, newest: number): string[] {
 }
 
 /** Escape sequences that move the cursor to the top left, and erase to the end of the line or of the screen. */
-const HOME = "\x1b[H", CLEAR_LINE = "\x1b[K", CLEAR_BELOW = "\x1b[J";
+const HOME = "\x1b[H";
+const CLEAR_LINE = "\x1b[K";
+const CLEAR_BELOW = "\x1b[J";
 
 /** Adds escape sequences that make `text` overwrite the terminal's contents without flicker. */
 export function inPlace(text: string): string {

@@ -16,8 +16,8 @@ export function shareConditions({ tenants: all, space }: Tenants, name?: Uint8Ar
   const stopped = tenants.filter(({ usage, limits }) =>
     Number(limits?.history_bytes) > 0 && usage!.history_bytes >= limits!.history_bytes
   );
-  const percent = Math.floor(100 * space.used / space.limit),
-    prefixes = listOf(stopped.map(({ prefix }) => keyText(prefix)));
+  const percent = Math.floor(100 * space.used / space.limit);
+  const prefixes = listOf(stopped.map(({ prefix }) => keyText(prefix)));
   return [
     ...refused.length > 0 ? [condition("SHARE_EXCEEDED", { percent, tenants: listOf(refused.map(tenantText)) })] : [],
     ...stopped.length > 0 ? [condition("HISTORY_FULL", { prefixes })] : [],

@@ -105,7 +105,8 @@ export async function survey(settings: ClientSettings): Promise<Survey> {
 
 /** Requests the member list from one endpoint. It is used after a proxy has responded, to find a real member. */
 async function listAt(endpoint: string, settings: ClientSettings): Promise<MemberList | Stray> {
-  const own = { ...settings, endpoints: [endpoint], dialTimeoutMs: 0 }, caller = openCaller(own);
+  const own = { ...settings, endpoints: [endpoint], dialTimeoutMs: 0 };
+  const caller = openCaller(own);
   try {
     const signal = timeoutSignal(settings.commandTimeoutMs);
     const response = await caller.call(Cluster.memberList, { linearizable: false }, { signal });
@@ -169,9 +170,11 @@ function strayFor(endpoint: string, conflict: Condition): Stray {
 }
 
 async function ask(settings: ClientSettings): Promise<EndpointStatus | Failure> {
-  const [endpoint] = settings.endpoints, caller = openCaller({ ...settings, dialTimeoutMs: 0 });
+  const [endpoint] = settings.endpoints;
+  const caller = openCaller({ ...settings, dialTimeoutMs: 0 });
   const timeout = timeoutSignal(settings.isCommandTimeoutSet ? settings.commandTimeoutMs : SURVEY_MS_MAX);
-  const explained = new AbortController(), signal = AbortSignal.any([timeout, explained.signal]);
+  const explained = new AbortController();
+  const signal = AbortSignal.any([timeout, explained.signal]);
   let conditions: Condition[] = [];
   // A member that does not serve yet blocks the RPCs below, but still reports its conditions. It may be about to serve,
   // so the RPCs get SURVEY_MS_MAX more. A longer --command-timeout does not apply, since it is meant for slow members.

@@ -55,7 +55,8 @@ export async function delayStop({ flags, console }: Invocation): Promise<void> {
   const { canSpare, text } = await awaitSpare(settings, async () => {
     const view = await readPeers(settings, settings.endpoints[0]);
     if (view === undefined) return { canSpare: true, text: "it does not serve" };
-    const { memberCount } = view, connectedCount = view.connections.connectedIds.length;
+    const { memberCount } = view;
+    const connectedCount = view.connections.connectedIds.length;
     return {
       canSpare: memberCount === 1 || connectedCount >= quorumOf(memberCount),
       text: `${connectedCount} of its ${memberCount - 1} peers are connected`,
@@ -79,7 +80,8 @@ async function awaitSpare(settings: ClientSettings, judge: () => Promise<Verdict
  * for less than `uptimeMsMin`: its pod is not ready yet, and Kubernetes 1.37 replaces all such pods at once.
  */
 async function judgeCluster(settings: ClientSettings, uptimeMsMin: number): Promise<Verdict> {
-  const problems: string[] = [], views = new Map<bigint, PeerView>();
+  const problems: string[] = [];
+  const views = new Map<bigint, PeerView>();
   await Promise.all(settings.endpoints.map(async (endpoint) => {
     if (!await mayExist(endpoint)) return;
     const page = await readPage(settings, endpoint, "/readyz");
@@ -91,7 +93,8 @@ async function judgeCluster(settings: ClientSettings, uptimeMsMin: number): Prom
     else if (Math.max(0, view.connections.uptimeMs ?? Infinity) < uptimeMsMin) note("has started too recently");
     else views.set(view.id, view);
   }));
-  const ready = [...views.values()], memberCount = Math.max(0, ...ready.map((view) => view.memberCount));
+  const ready = [...views.values()];
+  const memberCount = Math.max(0, ...ready.map((view) => view.memberCount));
   const counts = memberCount > 0 ? `${ready.length} of ${memberCount} members are ready` : "no member is ready";
   if (memberCount === 1 || toleranceOf(ready, memberCount).provenCount > 0) return { canSpare: true, text: counts };
   const cause = ready.length > quorumOf(memberCount) ? ", but too few of them reach each other's peer URLs" : "";

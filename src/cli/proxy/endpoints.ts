@@ -20,7 +20,8 @@ const DISCOVERY_DIAL_MS = 5000;
  * `caFlag` names the flag with the CA bundle that verifies them; without one, this machine's CAs do.
  */
 export async function discoverMembers(flags: FlagValues, caFlag: string, log: Logger): Promise<readonly Location[]> {
-  const domain = flags.string("discovery-srv"), suffix = flags.string("discovery-srv-name");
+  const domain = flags.string("discovery-srv");
+  const suffix = flags.string("discovery-srv-name");
   if (domain === "") return [];
   const found = await discover({ service: "etcd-client", domain, suffix });
   const fields = (locations: readonly Location[]) => ({ "srv-server": domain, endpoints: locations.map(locationUrl) });

@@ -68,7 +68,8 @@ export async function recover(invocation: Invocation): Promise<number> {
 
 /** Completes a run that was interrupted after it had swapped the WAL. */
 async function finish(run: Run, stopped: StoppedMember, invocation: Invocation): Promise<number> {
-  const { places } = run, { console } = invocation;
+  const { places } = run;
+  const { console } = invocation;
   if (places.layout.isWalInside) await removeHiddenSegments(places.walDirectory);
   if (!stopped.state.members.some(({ id }) => id === stopped.memberId)) {
     await releaseForRename(stopped);
@@ -101,7 +102,8 @@ async function recordOf(dataDirectory: string, { clusterId }: StoppedMember): Pr
 }
 
 async function archiveOf({ flags, console }: Invocation): Promise<Archive | undefined> {
-  const address = flags.string("archive"), { openArchive } = await archives();
+  const address = flags.string("archive");
+  const { openArchive } = await archives();
   if (address === "" && flags.boolean("to-last-readable")) throw badArguments("--to-last-readable needs --archive");
   return address === "" ? undefined : await openArchive(address, flags.string("backup-key-file"), console);
 }
@@ -113,7 +115,8 @@ async function recoverFrom(
 ): Promise<number> {
   const { flags, console } = invocation;
   const { backupEnds, chooseState, recordingsIn, loadParts } = await archives();
-  const cluster = idText(stopped.clusterId), opened = await archiveOf(invocation);
+  const cluster = idText(stopped.clusterId);
+  const opened = await archiveOf(invocation);
   const { history, supersededBy } = await recordOf(dataDirectory, stopped);
   await warnOfOmitted(opened, history, console);
   const isHeld = supersededBy !== undefined;
@@ -130,7 +133,8 @@ async function recoverFrom(
     appliedMs: stopped.timed?.ms,
     tolerates: flags.boolean("to-last-readable") ? "hole" as const : undefined,
   };
-  const ends = await backupEnds(opened), parts = await loadParts(flags, console);
+  const ends = await backupEnds(opened);
+  const parts = await loadParts(flags, console);
   const completed = await chooseState(
     { selected, isChosen: false, ends },
     (recordings) => completeLog(stopped, recordings.length === 0 ? undefined : { ...survivor, recordings }, parts),

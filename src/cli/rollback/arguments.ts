@@ -33,7 +33,8 @@ export function readWriteOptions(flags: FlagValues): WriteOptions {
 }
 
 function readChoice<const Choice extends string>(flags: FlagValues, name: string, choices: readonly Choice[]): Choice {
-  const text = flags.string(name), choice = choices.find((one) => one === text);
+  const text = flags.string(name);
+  const choice = choices.find((one) => one === text);
   if (choice !== undefined) return choice;
   throw badArguments(
     `--${name} takes ${choices.slice(0, -1).join(", ")} or ${choices.at(-1)}, not ${JSON.stringify(text)}`,

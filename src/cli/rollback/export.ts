@@ -66,10 +66,13 @@ async function save(
   origin: Origin,
   check: PrefixCheck,
 ): Promise<number> {
-  const { prefix } = head, line = new LiveLine(console);
+  const { prefix } = head;
+  const line = new LiveLine(console);
   using interruption = new Interruption(console);
   const what = `${prefixName(prefix)} at ${origin.description}`;
-  let readCount = 0, exportedCount = 0, leasedCount = 0;
+  let readCount = 0;
+  let exportedCount = 0;
+  let leasedCount = 0;
   async function* pages(): AsyncGenerator<Stored[]> {
     for await (const all of origin.source(interruption.signal)) {
       const page = all.filter(({ key }) => isManaged(prefix, key));

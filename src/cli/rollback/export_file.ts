@@ -52,7 +52,8 @@ export async function earlierExport(disk: Disk, path: string): Promise<Partial<E
   const file = await disk.open(path);
   try {
     if (await isBinary(file)) return await ifReadable(hasKeys(readExport(file))) ? await readExportHead(file) : {};
-    const head = new Uint8Array(HEAD_SIZE), size = await file.read(head, 0);
+    const head = new Uint8Array(HEAD_SIZE);
+    const size = await file.read(head, 0);
     const format = textFormatOf(path);
     const prefix = format !== undefined && size === HEAD_SIZE ? prefixInHead(format, utf8Text(head)) : undefined;
     if (prefix !== undefined) return { prefix };
@@ -89,9 +90,11 @@ export async function writeExport(
   head: ExportHead,
   pages: AsyncIterable<readonly Stored[]>,
 ): Promise<{ keyCount: number; size: number }> {
-  const partPath = `${path}.${randomUUID().slice(0, 8)}.part`, format = textFormatOf(path);
+  const partPath = `${path}.${randomUUID().slice(0, 8)}.part`;
+  const format = textFormatOf(path);
   const file = await disk.open(partPath, { write: true, create: true, exclusive: true });
-  let keyCount = 0, size: number;
+  let keyCount = 0;
+  let size: number;
   async function* counted(): AsyncGenerator<readonly Stored[]> {
     for await (const page of pages) {
       keyCount += page.length;
@@ -153,7 +156,8 @@ export async function openExport(file: File): Promise<OpenExport> {
       pages: () => readExport(file),
     };
   }
-  const reader = new TextReader(file.path, format, await readText(file)), foreign = parseForeign(reader);
+  const reader = new TextReader(file.path, format, await readText(file));
+  const foreign = parseForeign(reader);
   if (foreign !== undefined) return { prefix: new Uint8Array(0), foreign, pages: () => [foreign.keys] };
   const { prefix, keys } = parseText(reader);
   return { prefix, pages: () => [keys] };
@@ -161,8 +165,10 @@ export async function openExport(file: File): Promise<OpenExport> {
 
 /** Reads what a binary export records of its source. Rejects with a CommandError or DiskError. */
 export async function readExportHead(file: File): Promise<ExportHead> {
-  const frames = new FrameReader(file, EXPORT), payloads = frames.payloads();
-  const first = await payloads.next(), second = await payloads.next();
+  const frames = new FrameReader(file, EXPORT);
+  const payloads = frames.payloads();
+  const first = await payloads.next();
+  const second = await payloads.next();
   if (first.done) throw frames.damaged("is damaged: it has no header");
   const { key, revision } = frames.decode(RangeRequest, first.value);
   const header = second.done ? undefined : frames.decode(RangeResponse, second.value).header;

@@ -41,7 +41,9 @@ export function parseForeign(reader: TextReader): Foreign | undefined {
 
 function parseFlatMap(reader: TextReader): Foreign {
   const entries = reader.pairs(reader.root, "the file must map keys to values").map(([name, node]): Entry => {
-    const text = reader.text(name, "a key"), key = utf8(text), what = `the value of ${keyText(key)}`;
+    const text = reader.text(name, "a key");
+    const key = utf8(text);
+    const what = `the value of ${keyText(key)}`;
     if (text === "prefix" || text === "keys") {
       throw reader.error(
         name,
@@ -101,11 +103,13 @@ function int64(reader: TextReader, node: Node | undefined, what: string): bigint
 
 function parseConsul(reader: TextReader, items: readonly Node[]): Foreign {
   const rule = 'a list must be the output of `consul kv export`, whose entries have "key", "flags" and "value"';
-  const flagged: Uint8Array[] = [], scopes = new Set<string>();
+  const flagged: Uint8Array[] = [];
+  const scopes = new Set<string>();
   const keys = reader.inOrder(items.map((node): Entry => {
     const { key: name, flags, value, namespace, partition } = reader.fields(node, CONSUL_FIELDS, rule);
     if (name === undefined || value === undefined) throw reader.error(node, rule);
-    const key = utf8(reader.text(name, "a key")), what = `the value of ${keyText(key)}`;
+    const key = utf8(reader.text(name, "a key"));
+    const what = `the value of ${keyText(key)}`;
     if (flags === undefined) {
       throw reader.error(
         node,

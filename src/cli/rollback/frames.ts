@@ -59,7 +59,8 @@ export class FrameWriter {
 
 /** Groups items into the payloads of frames. */
 export function* inFrames<Item>(items: readonly Item[], sizeOf: (item: Item) => number): Generator<Item[]> {
-  let group: Item[] = [], size = 0;
+  let group: Item[] = [];
+  let size = 0;
   for (const item of items) {
     group.push(item);
     size += sizeOf(item);
@@ -86,7 +87,8 @@ export class FrameReader {
    * Yields each frame's payload after checking its CRC. The file is known to be complete only when the iteration ends.
    */
   async *payloads(): AsyncGenerator<Uint8Array> {
-    const fileSize = await this.#file.size(), wanted = magicOf(this.#kind);
+    const fileSize = await this.#file.size();
+    const wanted = magicOf(this.#kind);
     const magic = await this.read(Math.min(wanted.length, fileSize), fileSize);
     if (!equalBytes(magic, wanted)) throw this.#wrongKind(magic);
     for (let crc = 0;;) {

@@ -34,7 +34,8 @@ export async function importFile(invocation: Invocation): Promise<number> {
   let session: Session | undefined;
   try {
     file = await systemDisk.open(path);
-    const head = await openExport(file), { foreign } = head;
+    const head = await openExport(file);
+    const { foreign } = head;
     if (foreign !== undefined && newPrefix === undefined && flags.boolean("prune")) {
       throw badArguments(
         `${path} (${foreign.name}) names no prefix, so it is unclear which keys --prune should delete\n` +
@@ -83,7 +84,8 @@ export async function importFile(invocation: Invocation): Promise<number> {
 
 /** Returns a warning if putting `prefix` before the keys gives names that the user is unlikely to want. */
 function joinDoubts(prefix: Uint8Array, keys: readonly Stored[]): string[] {
-  const endsInSlash = prefix.at(-1) === SLASH, endsInWord = /[a-z\d]$/i.test(latin1(prefix));
+  const endsInSlash = prefix.at(-1) === SLASH;
+  const endsInWord = /[a-z\d]$/i.test(latin1(prefix));
   // Detect keys that already include the end of the prefix. For the prefix /prod/app/, those begin with prod/app/ or
   // app/, with or without a leading slash.
   const tails = latin1(prefix).split("/").map((_, i, parts) => parts.slice(i).join("/")).filter(Boolean);
@@ -97,7 +99,8 @@ function joinDoubts(prefix: Uint8Array, keys: readonly Stored[]): string[] {
 /** The longest common prefix of the sorted keys. The import reads no other keys, and needs no permission for them. */
 function commonPrefix(keys: readonly Stored[]): Uint8Array {
   if (keys.length === 0) return new Uint8Array(0);
-  const first = keys[0].key, last = keys.at(-1)!.key;
+  const first = keys[0].key;
+  const last = keys.at(-1)!.key;
   let size = 0;
   while (size < first.length && first[size] === last[size]) size++;
   return first.subarray(0, size);

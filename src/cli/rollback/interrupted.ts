@@ -19,7 +19,8 @@ const EXAMINED_MAX = 100;
  * The search ends at a finished plan. Rejects with RollbackError and EtcdError.
  */
 export async function interruptedPlans(cluster: Cluster, current: PlanFile, signal: AbortSignal): Promise<string[]> {
-  const found: string[] = [], prefix = bytesFromLatin1(current.head.prefix);
+  const found: string[] = [];
+  const prefix = bytesFromLatin1(current.head.prefix);
   for (const path of await newestPlans(dirname(current.path))) {
     const head = await ifReadable(PlanFile.readHead(systemDisk, path));
     if (head?.cluster !== current.head.cluster || head.prefix !== current.head.prefix) continue;
@@ -36,7 +37,8 @@ export async function interruptedPlans(cluster: Cluster, current: PlanFile, sign
 async function newestPlans(directory: string): Promise<string[]> {
   const plans: { path: string; ms: number }[] = [];
   for (const name of await ifReadable(systemDisk.list(directory)) ?? []) {
-    const path = join(directory, name), stat = name.endsWith(".plan") ? await lstat(path).catch(() => {}) : undefined;
+    const path = join(directory, name);
+    const stat = name.endsWith(".plan") ? await lstat(path).catch(() => {}) : undefined;
     if (stat?.isFile() && stat.uid === (process.getuid?.() ?? stat.uid)) plans.push({ path, ms: stat.mtimeMs });
   }
   return plans.sort((a, b) => b.ms - a.ms).slice(0, EXAMINED_MAX).map(({ path }) => path);

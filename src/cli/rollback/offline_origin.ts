@@ -48,7 +48,8 @@ export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, t
     const ends = await backupEnds(archive);
     const found = await selectedState(flags, { selected, ends, target, parts }, onProgress);
     const { state, recording, ms } = found;
-    const { cluster } = recording.timeline.name, { timelines } = ends;
+    const { cluster } = recording.timeline.name;
+    const { timelines } = ends;
     const own = timelines.filter(({ history }) => history.clusterId === cluster);
     const relatives = timelines.filter((other) => own.some((one) => areRelated(one, other)));
     const given = ["from", "backup-key-file", "work-dir"].filter((name) => flags.isSet(name));

@@ -76,7 +76,8 @@ export async function originDoubt(
   name: string,
   { cluster, relatives = [], memberIds = [] }: Origin,
 ): Promise<string | undefined> {
-  const header = await currentHeader(session.caller, prefix), own = header.cluster_id.toString(16);
+  const header = await currentHeader(session.caller, prefix);
+  const own = header.cluster_id.toString(16);
   if (memberIds.length === 0) return relatives.includes(own) ? undefined : clusterDoubt(name, cluster, own);
   if (memberIds.includes(header.member_id)) return undefined;
   const { members } = await session.caller.call(Cluster.memberList, { linearizable: false }, session.deadline());

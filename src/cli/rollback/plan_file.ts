@@ -24,7 +24,8 @@ const PLAN: FileKind = {
 };
 
 /** Event.type (frozen: on the wire). */
-const PUT = 0, DELETE = 1;
+const PUT = 0;
+const DELETE = 1;
 
 /** Bytes that are copied at once. */
 const COPY_SIZE = 1024 * 1024;
@@ -96,7 +97,8 @@ export class PlanFile implements Spool {
     try {
       if (!await file.tryLock()) throw failed(`${path} is in use by another command`);
       const frames = new FrameReader(file, PLAN);
-      let head: PlanHead | undefined, count = 0;
+      let head: PlanHead | undefined;
+      let count = 0;
       for await (const payload of frames.payloads()) {
         if (head === undefined) head = JSON.parse(utf8Text(payload));
         else count += frames.decode(WatchResponse, payload).events.length;
@@ -144,7 +146,8 @@ export class PlanFile implements Spool {
    * be hard-linked, so it is copied.
    */
   async keep(): Promise<void> {
-    const named = await createFirst(this.#disk, [this.path]), unnamed = this.#file;
+    const named = await createFirst(this.#disk, [this.path]);
+    const unnamed = this.#file;
     try {
       await named.tryLock();
       const buffer = new Uint8Array(COPY_SIZE);
@@ -164,7 +167,8 @@ export class PlanFile implements Spool {
 
   async *read(): AsyncGenerator<Change[]> {
     const frames = new FrameReader(this.#file, PLAN);
-    let index = 0, isHead = true;
+    let index = 0;
+    let isHead = true;
     for await (const payload of frames.payloads()) {
       if (!isHead) {
         yield frames.decode(WatchResponse, payload).events.map(({ type, kv, prev_kv }) => ({

@@ -37,7 +37,8 @@ interface Run {
  */
 export async function reconcile(invocation: Invocation, session: Session, task: Task): Promise<number> {
   const { flags, console } = invocation;
-  const line = new LiveLine(console), files = new PlanFiles(invocation, session);
+  const line = new LiveLine(console);
+  const files = new PlanFiles(invocation, session);
   const say = (text: string) => {
     line.clear();
     if (flags.string("write-out") === "json") console.error(text);
@@ -71,7 +72,8 @@ async function perform(run: Run): Promise<number> {
   for (const warning of warnings) console.error(`Warning: ${warning}\n`);
   const printJson = (outcome?: Outcome) => {
     if (flags.string("write-out") !== "json") return;
-    const { baseRevision, summary } = plan, planFile = outcome && files.path;
+    const { baseRevision, summary } = plan;
+    const planFile = outcome && files.path;
     console.out(`${JSON.stringify({ baseRevision, plan: summary, obstacles, doubts, warnings, outcome, planFile })}\n`);
   };
   if (obstacles.length > 0 || (doubts.length > 0 && !flags.boolean("dry-run"))) {
@@ -125,7 +127,8 @@ function continueWords({ path }: PlanFiles): string[] {
 
 async function preview({ invocation, task, files, signal, line, say }: Run): Promise<Plan> {
   const listedMax = invocation.flags.boolean("dry-run") ? Infinity : LISTED_KEYS_MAX;
-  let count = 0, lines = "";
+  let count = 0;
+  let lines = "";
   const list = (text: () => string) => void (count++ < listedMax && (lines += text()));
   const listeners: ReplanOptions = {
     signal,

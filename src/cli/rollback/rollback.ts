@@ -28,7 +28,9 @@ export async function rollBack(invocation: Invocation): Promise<number> {
 /** This function and `fromPlanFile` throw a CommandError for invalid flags before a connection is made. */
 function fromSource(invocation: Invocation): (session: Session) => Promise<number> {
   const { flags, console } = invocation;
-  const prefix = readSelection(flags), target = readTarget(flags), kind = originKind(flags);
+  const prefix = readSelection(flags);
+  const target = readTarget(flags);
+  const kind = originKind(flags);
   if (target.kind === "newest" && kind !== "snapshot" && !isLastReadable(target)) {
     throw badArguments('--to-time or --to-revision is required, for example --to-time "10m ago"');
   }

@@ -188,15 +188,16 @@ export function fileTask({ caller }: Session, { action, path, overwrites, leases
     overwriteWords: ["rollback", `--${action}`, path],
     isContinued: action === "continue",
     async plan(files, listeners, onTitle) {
-      const spool = await files.open(path), { head } = spool;
+      const spool = await files.open(path);
+      const { head } = spool;
       const earlier: EarlierPlan = { ...head, prefix: bytesFromLatin1(head.prefix), spool };
       const title = `${action === "undo" ? "Undoing" : "Continuing"}: ${head.title}`;
       onTitle(title);
       if (action === "continue" && !overwrites) {
         return await planRest(caller, earlier, { ...listeners, deletions: deletionsOf(caller) });
       }
-      const leases = action === "undo" ? given : head.leases,
-        baseRevision = await currentRevision(caller, earlier.prefix);
+      const leases = action === "undo" ? given : head.leases;
+      const baseRevision = await currentRevision(caller, earlier.prefix);
       return await files.create({ title, prefix: head.prefix, baseRevision, leases }, (spool) => {
         const options = { ...listeners, baseRevision, leases, spool };
         if (!overwrites) return planUndo(caller, earlier, options);

@@ -43,7 +43,8 @@ export async function writeText(
   pages: AsyncIterable<readonly Stored[]>,
 ): Promise<void> {
   const isJson = format === "JSON";
-  let size = 0, count = 0;
+  let size = 0;
+  let count = 0;
   const write = async (text: string): Promise<void> => {
     const bytes = utf8(text);
     if (size + bytes.length > TEXT_SIZE_MAX) {
@@ -53,7 +54,9 @@ export async function writeText(
     size += bytes.length;
   };
   const entry = (stored: Stored): string => {
-    const key = keyText(stored.key), value = valueOf(stored), isFirst = count++ === 0;
+    const key = keyText(stored.key);
+    const value = valueOf(stored);
+    const isFirst = count++ === 0;
     if (isJson) return `${isFirst ? "" : ","}\n    ${JSON.stringify(key)}: ${JSON.stringify(value)}`;
     return yamlOf({ keys: new Map([[key, value]]) }).replace(/^.*\n/, isFirst ? "keys:\n" : "");
   };
@@ -75,7 +78,8 @@ export function prefixInHead(format: TextFormat, head: string): Uint8Array | und
 }
 
 function valueOf({ value, lease }: Stored): string | Record<string, string> {
-  const text = strictText(value), isText = text !== undefined && !UNSAFE.test(text);
+  const text = strictText(value);
+  const isText = text !== undefined && !UNSAFE.test(text);
   if (isText && lease === 0n) return text;
   return {
     ...isText ? { text } : { base64: Buffer.from(value).toString("base64") },

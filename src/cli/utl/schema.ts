@@ -55,7 +55,9 @@ export function findKey(bytes: Uint8Array, start: number, size: number, place: K
   place.start = place.end = start;
   // etcd always encodes field 1 first. The empty row that a revision bump leaves has no key.
   if (size === 0 || bytes[start] !== 0x0a) return true;
-  let length = 0, shift = 0, at = start + 1;
+  let length = 0;
+  let shift = 0;
+  let at = start + 1;
   for (;; shift += 7) {
     if (at === end || shift > 28) return false;
     const byte = bytes[at++];

@@ -206,7 +206,8 @@ export async function readRemainder(database: BoltDatabase, directory: string): 
   if (from.index > index) {
     return unusable(`the WAL continues from entry ${from.index}, but the database ends at entry ${index}`);
   }
-  let memberId = 0n, problem: string | undefined;
+  let memberId = 0n;
+  let problem: string | undefined;
   /** The term that the WAL has at the last entry of the database. */
   let walTerm = from.index === index ? from.term : undefined;
   const entries: Entry[] = [];

@@ -65,11 +65,14 @@ interface Targets {
 
 /** Makes a call with retries. Even a write is retried if no server has received it. Rejects with the last EtcdError. */
 export async function attempt<Result>(endpoints: Targets, attempts: Attempts<Result>): Promise<Result> {
-  const { signal, turn, sinceMs = performance.now() } = attempts, { count: length, closed } = endpoints;
+  const { signal, turn, sinceMs = performance.now() } = attempts;
+  const { count: length, closed } = endpoints;
   const leftMs = () => attempts.waitsForReady ? Infinity : sinceMs + endpoints.connectTimeoutMs - performance.now();
-  const failures = new Map<Transport, EtcdError>(), hopeless = new Set<Transport>();
+  const failures = new Map<Transport, EtcdError>();
+  const hopeless = new Set<Transport>();
   for (let count = 1, unreached = 0, abandoned = 0, patienceMs = SUSPICION_MS;; count++) {
-    let headers: Headers, earlier: Promise<void> | undefined;
+    let headers: Headers;
+    let earlier: Promise<void> | undefined;
     try {
       do {
         closed.throwIfAborted();
@@ -85,7 +88,8 @@ export async function attempt<Result>(endpoints: Targets, attempts: Attempts<Res
       continue;
     }
     closed.throwIfAborted();
-    const { transport } = endpoints, sentMs = performance.now();
+    const { transport } = endpoints;
+    const sentMs = performance.now();
     try {
       turn?.pass();
       return await attempts.call(transport, headers, patienceMs);

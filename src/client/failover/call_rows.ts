@@ -33,7 +33,8 @@ export const sendAfterTwoElections: Row<WaitingCall> = ({ sinceMs }, { current, 
 
 /** Holds a write back from a silent member, which could neither execute nor refuse it, whatever its options are. */
 export const holdWhileSilent: Row<WaitingCall> = (call, view) => {
-  const { current, nowMs } = view, { sinceMs, wasQuiet } = current.suspicion!;
+  const { current, nowMs } = view;
+  const { sinceMs, wasQuiet } = current.suspicion!;
   const isSilent = !stateOf(current, sinceMs) && ((wasQuiet && !current.isTrusted) || isLate(current, nowMs));
   return isSilent ? probeNextEndpoint(call, view) ?? "wait" : undefined;
 };

@@ -84,14 +84,16 @@ export class Connection implements Transport, Link {
   }
 
   open(path: string, headers: Headers, listener: CallListener): TransportCall {
-    const supervisor = this.#supervisor, begin = (each: CallListener) => this.transport.open(path, headers, each);
+    const supervisor = this.#supervisor;
+    const begin = (each: CallListener) => this.transport.open(path, headers, each);
     if (!supervisor.hasChoice) return begin(listener);
     const sinceMs = this.usedMs = supervisor.now();
     // A new connection starts out trusted, because its handshake will show whether the member responds.
     if (this.isConnected === false) this.#trustFor(RECENT_MS);
     let isOvertaken = false;
     const noteProgress = () => {
-      const endedMs = open.sinceMs = supervisor.now(), latencyMs = endedMs - sinceMs;
+      const endedMs = open.sinceMs = supervisor.now();
+      const latencyMs = endedMs - sinceMs;
       this.#hear();
       if (open.hasResponded || isOvertaken || latencyMs < SUSPICION_MS || !PROMPT.test(path)) return;
       if (sinceMs < this.askedMs) this.aheadCount++;
@@ -165,7 +167,8 @@ export class Connection implements Transport, Link {
   }
 
   suspect(): void {
-    const sinceMs = this.usedMs = this.#supervisor.now(), usualMs = usualLatencyMs(this, sinceMs);
+    const sinceMs = this.usedMs = this.#supervisor.now();
+    const usualMs = usualLatencyMs(this, sinceMs);
     this.suspicion ??= { sinceMs, usualMs, wasQuiet: !this.isTrusted, trialCount: 0, trialMs: sinceMs };
     this.#trustedUntilMs = -Infinity;
     this.#supervisor.supervise(this);
@@ -184,7 +187,8 @@ export class Connection implements Transport, Link {
   async probe(onResult: () => void): Promise<void> {
     if (this.askedMs < Infinity) return;
     this.askedMs = this.#supervisor.now();
-    const result = await ask(this.transport, this), endedMs = this.#supervisor.now();
+    const result = await ask(this.transport, this);
+    const endedMs = this.#supervisor.now();
     const latencyMs = result.error ? 0 : endedMs - this.askedMs;
     this.lastProbe = { ...result, endedMs, latencyMs, usualMs: Math.min(latencyMs, this.lastProbe.latencyMs) };
     this.askedMs = Infinity;

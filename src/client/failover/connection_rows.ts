@@ -51,14 +51,16 @@ export const challengeByRival: Row<Suspect> = (link, view) => act("challenge", s
 
 /** Leaves an unreachable member for one that refuses probes, since that one still serves serializable reads. */
 export const leaveForRefusing: Row<Suspect> = (link, view) => {
-  const { sinceMs } = link.suspicion, others = othersOf(link, view);
+  const { sinceMs } = link.suspicion;
+  const others = othersOf(link, view);
   const isLost = stateOf(link, sinceMs) === "unreachable" && others.every((other) => stateOf(other, sinceMs));
   const refusing = isLost && others.find((other) => stateOf(other, sinceMs) === "refusing");
   return refusing ? act("leave", refusing, expiredCalls(link, view)) : undefined;
 };
 
 export const probeInTurn: Row<Suspect> = (link, view) => {
-  const { sinceMs, usualMs } = link.suspicion, links = [link, ...othersOf(link, view)];
+  const { sinceMs, usualMs } = link.suspicion;
+  const links = [link, ...othersOf(link, view)];
   return act("probe", nextToProbe(links, sinceMs, view.nowMs, Math.max(STEP_MS, 2 * usualMs), SUSPICION_MS));
 };
 

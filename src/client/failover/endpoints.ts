@@ -96,8 +96,10 @@ export class Endpoints implements Supervisor {
   /** Waits until a call may be sent to `transport`, or returns undefined if it may now. Rejects with an EtcdError. */
   reach(signal?: AbortSignal, isRepeatable = true, timeoutMs = 0, needsQuorum = true): Promise<void> | undefined {
     const need: Need = isRepeatable ? "connection" : needsQuorum ? "quorum" : "response";
-    const current = this.#current, waiters = this.#waiters;
-    const isConnected = current.isConnected !== false, isFollowing = isConnected && need === "connection";
+    const current = this.#current;
+    const waiters = this.#waiters;
+    const isConnected = current.isConnected !== false;
+    const isFollowing = isConnected && need === "connection";
     if (waiters.size === 0 && (isFollowing || (isConnected && !current.suspicion && current.isTrusted))) {
       return undefined;
     }
@@ -141,7 +143,9 @@ export class Endpoints implements Supervisor {
    * round-robin order, beginning `offset` places after the current endpoint.
    */
   #inTurn(offset: number): Connection[] {
-    const all = this.#endpoints, start = all.indexOf(this.#current) + offset, nowMs = this.now();
+    const all = this.#endpoints;
+    const start = all.indexOf(this.#current) + offset;
+    const nowMs = this.now();
     const rank = (link: Connection) => Math.max(RANKS[link.lastProbe.outcome], isLate(link, nowMs) ? RANKS.late : 0);
     return [...all.slice(start), ...all.slice(0, start)].sort((a, b) => rank(a) - rank(b));
   }
@@ -185,7 +189,8 @@ export class Endpoints implements Supervisor {
   };
 
   #view(): View<Connection> {
-    const { expectsHeartbeats } = this, links = [...this.#links];
+    const { expectsHeartbeats } = this;
+    const links = [...this.#links];
     return { nowMs: this.now(), current: this.#current, endpoints: this.#inTurn(0), links, expectsHeartbeats };
   }
 
@@ -204,7 +209,8 @@ export class Endpoints implements Supervisor {
   }
 
   #execute({ kind, link, calls = [] }: Action<Connection>, subject: Connection): void {
-    const nowMs = this.now(), suspicion = subject.suspicion!;
+    const nowMs = this.now();
+    const suspicion = subject.suspicion!;
     switch (kind) {
       case "listen":
         return link.listen();

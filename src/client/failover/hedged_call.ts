@@ -21,7 +21,8 @@ export function openHedged(
   listener: CallListener,
   onOvertaken: () => void,
 ): HedgedCall {
-  let request: Uint8Array, copy: TransportCall | undefined;
+  let request: Uint8Array;
+  let copy: TransportCall | undefined;
   const attempt = (isCopy: boolean): TransportCall => {
     const win = (): CallListener => {
       if (call.hedge && copy) {

@@ -20,7 +20,8 @@ export function slowestLatencyMs({ slowest }: Link, atMs: number): number {
  * with a stalled disk, may respond to only some calls.
  */
 export function isOverdue(link: Link, { nowMs, expectsHeartbeats }: View): boolean {
-  const slowMs = 2 * usualLatencyMs(link, nowMs), dueMs = Math.max(SUSPICION_MS, slowMs);
+  const slowMs = 2 * usualLatencyMs(link, nowMs);
+  const dueMs = Math.max(SUSPICION_MS, slowMs);
   const idleMs = expectsHeartbeats ? IDLE_MS + slowMs : Infinity;
   for (const { sinceMs, hasResponded, listener: { silenceMsMax = Infinity } } of link.calls) {
     const isDue = !hasResponded || nowMs >= sinceMs + silenceMsMax;
@@ -33,7 +34,8 @@ export function isOverdue(link: Link, { nowMs, expectsHeartbeats }: View): boole
  * Returns the calls to abandon when failover leaves `link`: unsent ones, and ones that have exceeded their patience.
  */
 export function expiredCalls(link: Link, { nowMs, endpoints }: View): OpenCall[] {
-  const longMs = longPatience(link), isBalanced = link.transport.isSpread && endpoints.length === 1;
+  const longMs = longPatience(link);
+  const isBalanced = link.transport.isSpread && endpoints.length === 1;
   return [...link.calls].filter((open) => {
     const { call, sinceMs, uploadMs, listener: { patienceMs = longMs(open), silenceMsMax } } = open;
     // Behind a load balancer, a stream that still gets heartbeats is kept. It must be connected to a different member
@@ -48,7 +50,8 @@ export function expiredCalls(link: Link, { nowMs, endpoints }: View): OpenCall[]
  * does not reveal itself may have lost it.
  */
 export function strayCalls(link: Link, { nowMs, endpoints }: View): OpenCall[] {
-  const longMs = longPatience(link), { isSpread } = link.transport;
+  const longMs = longPatience(link);
+  const { isSpread } = link.transport;
   return [...link.calls].filter((open) => {
     const { path, sinceMs, listener: { patienceMs = longMs(open), silenceMsMax = Infinity } } = open;
     const sentMs = Math.max(sinceMs, open.hedgedMs);

@@ -22,7 +22,9 @@ const ACCESS_REFUSALS: readonly StatusName[] = ["INVALID_ARGUMENT", "UNAUTHENTIC
  * before the probe make progress, which `owner.aheadCount` counts.
  */
 export async function ask(transport: Transport, owner = { role: "", aheadCount: 0 }): Promise<ProbeResult> {
-  const isNew = transport.isConnected === false, expiry = new AbortController(), { signal } = expiry;
+  const isNew = transport.isConnected === false;
+  const expiry = new AbortController();
+  const { signal } = expiry;
   let timer: ReturnType<typeof setTimeout> | undefined;
   const wait = (count = owner.aheadCount) => {
     timer = setTimeout(() => count < owner.aheadCount ? wait() : expiry.abort(), RECENT_MS);

@@ -114,7 +114,9 @@ function codesByLength() {
 /** Decodes a Huffman-coded string. Leftover bits must be padding: fewer than eight, and all ones. */
 function huffmanText(bytes: Uint8Array): string {
   codes ??= codesByLength();
-  let text = "", code = 0, length = 0;
+  let text = "";
+  let code = 0;
+  let length = 0;
   for (const byte of bytes) {
     for (let bit = 7; bit >= 0; bit--) {
       code = 2 * code + (byte >> bit & 1);

@@ -25,7 +25,8 @@ import { type Target, targetOf, type TlsOptions } from "./target.ts";
 
 const FIRST_SIZE = 64 * 1024;
 /** The encoded Health/Watch request for the service "heartbeats", and its SERVING response. */
-const HEARTBEATS = utf8("\n\nheartbeats"), SERVING = Uint8Array.of(8, 1);
+const HEARTBEATS = utf8("\n\nheartbeats");
+const SERVING = Uint8Array.of(8, 1);
 const GRPC_HEADERS: Headers = [["content-type", "application/grpc"], ["te", "trailers"], [
   "user-agent",
   "keelson-client",

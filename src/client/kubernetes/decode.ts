@@ -46,7 +46,9 @@ function readFields(type: string): Fields | undefined {
 export function kubernetesText(value: Uint8Array): string | undefined {
   if (utf8Text(value.subarray(0, MAGIC.length)) !== MAGIC) return undefined;
   try {
-    let apiVersion = "", kind = "", raw: Uint8Array = new Uint8Array(0);
+    let apiVersion = "";
+    let kind = "";
+    let raw: Uint8Array = new Uint8Array(0);
     for (const [number, reader] of fieldsIn(value.subarray(MAGIC.length))) {
       if (number === 2) raw = reader.view();
       if (number !== 1) continue;
@@ -90,7 +92,8 @@ function message(type: string, bytes: Uint8Array): { [name: string]: Value } {
     } else if (code.startsWith("*")) {
       ((shown[name] ??= []) as Value[]).push(valueOf(code.slice(1), reader));
     } else if (code.startsWith("%")) {
-      let key = "", value: Value = "";
+      let key = "";
+      let value: Value = "";
       for (const [number, entry] of fieldsIn(reader.view())) {
         if (number === 1) key = utf8Text(entry.view());
         else if (number === 2) value = valueOf(code.slice(1), entry);

@@ -101,7 +101,8 @@ async function compete(
 ): Promise<Held | undefined> {
   if (typeof name !== "string") throw wrongType("the name", "a string", name);
   HOLD.check(options);
-  const lease = options.lease ?? await grant(caller, options.ttl ?? TTL, options), ownsLease = lease !== options.lease;
+  const lease = options.lease ?? await grant(caller, options.ttl ?? TTL, options);
+  const ownsLease = lease !== options.lease;
   let held: Held | undefined;
   try {
     const candidacy = new Candidacy(caller, name, lease);

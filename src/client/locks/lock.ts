@@ -26,7 +26,8 @@ import { EVENT_DELETE, readWithRetries, waitForDelete, watcherOptions, watchResp
  * A holder starts to watch its key only after GUARD_DELAY_MS, so that a briefly held lock needs no watch. A watch that
  * fails is retried after GUARD_RETRY_MS.
  */
-const GUARD_DELAY_MS = 100, GUARD_RETRY_MS = 1000;
+const GUARD_DELAY_MS = 100;
+const GUARD_RETRY_MS = 1000;
 
 /** Builds the request that reads the oldest key under `name`, which is the holder's. */
 export function firstOf(name: string): Init<RangeRequest> & ReturnType<typeof prefixRange> {
@@ -104,7 +105,8 @@ export class Candidacy {
    * make another `tryLock` fail although no candidate holds the lock.
    */
   async #claim(options: CallOptions): Promise<boolean> {
-    const { key } = this, first = firstOf(this.#name);
+    const { key } = this;
+    const first = firstOf(this.#name);
     const { succeeded, header, responses } = await this.#caller.call(
       OWN_TXN,
       {
@@ -122,7 +124,9 @@ export class Candidacy {
   }
 
   async #guard(): Promise<void> {
-    const turn = this.#turn = new AbortController(), { signal } = turn, { lost } = this.lease;
+    const turn = this.#turn = new AbortController();
+    const { signal } = turn;
+    const { lost } = this.lease;
     const onLost = () => turn.abort(lost.reason);
     if (lost.aborted) onLost();
     listen(lost, onLost);
@@ -269,7 +273,8 @@ export async function* observeLeader(
   signal?: AbortSignal,
   options?: CallOptions & { readonly hasVacancies?: boolean },
 ): AsyncGenerator<RangeResponse, void, undefined> {
-  const range = prefixRange(toBytes(`${name}/`)), first = firstOf(name);
+  const range = prefixRange(toBytes(`${name}/`));
+  const first = firstOf(name);
   let shown: KeyValue | undefined;
   for (
     let response = await caller.call(KV.range, first, { ...options, signal }), isFirst = true;;

@@ -188,7 +188,8 @@ export class Schema<Message> {
     const start = writer.position;
     writer.varint(0);
     this.#write(writer, message as Values);
-    const size = writer.position - start - 1, extra = varintSize(size) - 1;
+    const size = writer.position - start - 1;
+    const extra = varintSize(size) - 1;
     if (extra > 0) {
       writer.reserve(extra);
       writer.bytes.copyWithin(start + 1 + extra, start + 1, writer.position);

@@ -75,7 +75,8 @@ class Execution {
   }
 
   async #writeConcurrently(isSelected: Selector): Promise<Failure | undefined> {
-    const abort = new AbortController(), inFlight = new Set<Promise<void>>();
+    const abort = new AbortController();
+    const inFlight = new Set<Promise<void>>();
     const signal = AbortSignal.any([abort.signal, ...this.#options.signal ? [this.#options.signal] : []]);
     let failure: Failure | undefined;
     const fail = (error: unknown, batch?: readonly Change[]): void => {
@@ -115,7 +116,8 @@ class Execution {
 
   /** Writes the puts in `all`. If a tenant's quota refuses them, retries with enough `deletes` to offset them. */
   async #writeWith(all: readonly Change[], deletes: Reserve): Promise<void> {
-    const writer = this.#writer, limits = new Set<TenantLimit>();
+    const writer = this.#writer;
+    const limits = new Set<TenantLimit>();
     const pending = (): Change[] => all.filter((put) => !writer.isSettled(put));
     for (let puts = pending(); puts.length > 0; puts = pending()) {
       const { conflicts } = writer.outcome;
@@ -138,7 +140,9 @@ class Execution {
    * at its quota.
    */
   async *#batches(isSelected: Selector): AsyncGenerator<Change[], void> {
-    let batch: Change[] = [], size = 0, tenant: string | undefined;
+    let batch: Change[] = [];
+    let size = 0;
+    let tenant: string | undefined;
     for await (const page of this.#plan.spool.read()) {
       let carried = batch.length;
       for (const change of page) {
@@ -178,8 +182,10 @@ class Reserve {
    */
   async balance(puts: readonly Change[], limits: ReadonlySet<TenantLimit>, writer: Writer): Promise<Change[]> {
     this.#read = this.#read.filter((change) => !writer.isSettled(change));
-    const batch: Change[] = [], growth = { bytes: 0, keys: 0 };
-    let size = 0, taken = 0;
+    const batch: Change[] = [];
+    const growth = { bytes: 0, keys: 0 };
+    let size = 0;
+    let taken = 0;
     const count = (change: Change): Change => {
       growth.bytes += growthOf(change);
       growth.keys += Number(change.after !== undefined) - Number(change.before !== undefined);

@@ -54,7 +54,8 @@ export async function checkPlan(
 ): Promise<Findings> {
   const { prefix, summary } = plan;
   if (plan.changeCount === 0) return { obstacles: [], doubts: [], guesses: [], warnings: [] };
-  const layout = await Layout.read(cluster, prefix), prefixCheck = await PrefixCheck.in(cluster, prefix);
+  const layout = await Layout.read(cluster, prefix);
+  const prefixCheck = await PrefixCheck.in(cluster, prefix);
   const totals = new Totals(prefix, layout ?? new Layout(prefix));
   for await (const page of plan.spool.read()) {
     for (const change of page) {
@@ -106,7 +107,8 @@ class Totals {
   /** Adds a change to the totals. It stops once they exceed PARTS_MAX, since the server then refuses the request. */
   add(change: Change): void {
     if (Math.max(this.#parts.size, this.#leases.size) > PARTS_MAX) return;
-    const { key, before, after } = change, id = this.#layout.partOf(key);
+    const { key, before, after } = change;
+    const id = this.#layout.partOf(key);
     const part = this.#parts.get(id) ?? emptyPart(new Uint8Array(key.subarray(this.#prefix.length)));
     this.#parts.set(id, part);
     part[`${kindOf(change)}s`]++;

@@ -34,8 +34,10 @@ export class Layout {
    */
   tenantOf(key: Uint8Array): string | undefined {
     if (this.#scopes.length === 0) return undefined;
-    const text = latin1(key), name = text.slice(this.#prefixSize);
-    const at = countUpTo(this.#scopes, name) - 1, scope = this.#scopes[at];
+    const text = latin1(key);
+    const name = text.slice(this.#prefixSize);
+    const at = countUpTo(this.#scopes, name) - 1;
+    const scope = this.#scopes[at];
     if (at < 0 || !name.startsWith(scope)) return undefined;
     const childEnd = this.#isEach[at] ? name.indexOf("/", scope.length) + 1 : 0;
     return text.slice(0, this.#prefixSize + (childEnd || scope.length));
@@ -48,7 +50,8 @@ export class Layout {
 }
 
 function countUpTo(sorted: readonly string[], text: string): number {
-  let low = 0, high = sorted.length;
+  let low = 0;
+  let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (sorted[middle] <= text) low = middle + 1;

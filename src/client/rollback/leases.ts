@@ -40,7 +40,8 @@ export class Leases {
       new Set(all.map(({ before, after }) => after?.lease === before?.lease ? 0n : after?.lease ?? 0n)),
       signal,
     );
-    const changes: Change[] = [], skipped: Skipped[] = [];
+    const changes: Change[] = [];
+    const skipped: Skipped[] = [];
     let detachedCount = 0;
     for (const change of all) {
       const { before, after } = change;

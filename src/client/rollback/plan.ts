@@ -106,10 +106,12 @@ export async function planOf(
   differences: (summary: Summary) => AsyncIterable<readonly Change[]>,
 ): Promise<Plan> {
   const { prefix, baseRevision, leases = SKIP_LEASED, spool = new MemorySpool() } = options;
-  const rule = new Leases(cluster, leases), summary = emptySummary();
+  const rule = new Leases(cluster, leases);
+  const summary = emptySummary();
   let last: Uint8Array | undefined;
   for await (const different of differences(summary)) {
-    const resolved = await rule.resolve(different, options.signal), { changes, skipped } = resolved;
+    const resolved = await rule.resolve(different, options.signal);
+    const { changes, skipped } = resolved;
     summary.unchanged += different.length - changes.length - skipped.length;
     count(resolved, summary);
     for (const change of changes) {

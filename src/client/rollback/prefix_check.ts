@@ -59,7 +59,8 @@ export class PrefixCheck {
 
   /** Records a key that the command changes or exports. */
   add(key: Uint8Array, { isDeleted = false } = {}): void {
-    const tenant = this.#layout?.tenantOf(key), folder = this.#folderOf(key);
+    const tenant = this.#layout?.tenantOf(key);
+    const folder = this.#folderOf(key);
     if (tenant !== undefined) this.#covered.add(tenant);
     if (folder === "") return;
     this.#nested ??= keyText(key);
@@ -69,7 +70,8 @@ export class PrefixCheck {
   /** Records the existing keys on either side of `PREFIX/`, for a command that affects all keys but lists none. */
   async addSiblings(read: RangeReader): Promise<this> {
     if (!this.isOpenEnded) return this;
-    const prefix = this.#prefix, folder = concatBytes([prefix, Uint8Array.of(SLASH)]);
+    const prefix = this.#prefix;
+    const folder = concatBytes([prefix, Uint8Array.of(SLASH)]);
     for (const [key, range_end] of [[prefix, folder], [prefixEnd(folder), prefixEnd(prefix)]]) {
       for (const kv of (await read({ key, range_end, keys_only: true, limit: SIBLING_KEYS_MAX })).kvs) this.add(kv.key);
     }
@@ -84,7 +86,8 @@ export class PrefixCheck {
   /** Returns a warning if the prefix reaches beyond one tenant or folder. */
   reachDoubt(isHarmless: boolean): string | undefined {
     if (this.#isTenant) return undefined;
-    const text = keyText(this.#prefix), ofTenants = this.tenantsDoubt();
+    const text = keyText(this.#prefix);
+    const ofTenants = this.tenantsDoubt();
     if (ofTenants !== undefined) return ofTenants;
     // The prefix may match this key by accident, as "/team1" matches "/team10/config".
     if (this.isOpenEnded && this.#nested !== undefined) {
@@ -96,7 +99,8 @@ export class PrefixCheck {
   /** Returns a warning if the prefix looks mistyped. Keys may really have such names. */
   spellingGuess(): string | undefined {
     if (this.#isTenant) return undefined;
-    const text = keyText(this.#prefix), name = latin1(this.#prefix);
+    const text = keyText(this.#prefix);
+    const name = latin1(this.#prefix);
     if (EMPTY_SEGMENT.test(name)) return `The prefix ${text} has an empty segment, as with an unset shell variable.`;
     return STRAY_SPACE.test(name) ? `The prefix "${text}" has white space around it, or around a segment.` : undefined;
   }
@@ -129,7 +133,8 @@ export class PrefixCheck {
 
   /** Returns a warning if the prefix covers several tenants. */
   tenantsDoubt(): string | undefined {
-    const text = keyText(this.#prefix), { size } = this.#covered;
+    const text = keyText(this.#prefix);
+    const { size } = this.#covered;
     if (this.#isTenant || size <= 1) return undefined;
     return `The prefix ${text} covers ${size} tenants: ${namesText(this.#covered)}`;
   }

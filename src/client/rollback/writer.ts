@@ -99,7 +99,8 @@ export class Writer {
    * further attempts.
    */
   async write(batch: readonly Change[], signal: AbortSignal | undefined): Promise<void> {
-    const { spool } = this.#options.plan, undecidedCount = this.#undecidedCount;
+    const { spool } = this.#options.plan;
+    const undecidedCount = this.#undecidedCount;
     await spool.setSent(batch, true);
     try {
       await this.#write(batch, signal);
@@ -148,7 +149,8 @@ export class Writer {
         return [];
       }
     } catch (error) {
-      const half = Math.ceil(batch.length / 2), size = batch.reduce((sum, change) => sum + requestSizeOf(change), 0);
+      const half = Math.ceil(batch.length / 2);
+      const size = batch.reduce((sum, change) => sum + requestSizeOf(change), 0);
       if (batch.length > 1 && hasReason(error, "TOO_MANY_OPERATIONS_IN_TXN_REQUEST")) {
         if (batch.length <= this.#keysMax) this.#keysMax = half;
       } else if (!isTooLarge(error)) throw error;

@@ -63,7 +63,8 @@ export class View<Input, Output = Input> {
 
   /** Checks `value` with the schema, writes it as JSON, and resolves to the revision of the write. */
   async put(name: string, value: Input, options?: WriteOptions): Promise<number> {
-    const key = this.#keyOf(name), { text, output } = this.#encoded(key, value);
+    const key = this.#keyOf(name);
+    const { text, output } = this.#encoded(key, value);
     return await this.#turns.send(key, options, (checked) => {
       accepted(checked);
       return this.#keys.put(key, text, options);
@@ -125,7 +126,8 @@ export class View<Input, Output = Input> {
   /** Resolves to a map of the values by name, which follows every change. A bad value does not end it. */
   observe(options: ViewObserveOptions = {}): Promise<Observed<Output>> {
     OBSERVE.check(options);
-    const { prefix } = this, { onError } = options;
+    const { prefix } = this;
+    const { onError } = options;
     const reading = { prefix, onError, parse: (entry: Entry) => parse(this.#schema, entry.key, () => entry.text()) };
     return Observed.open<Output>(this.#caller, rangeOf(prefix), options, reading);
   }

@@ -57,7 +57,8 @@ export class WatchRoutes {
   receive(response: WatchResponse, size: number): bigint | undefined {
     const { watch_id: id, created, canceled } = response;
     const refusal = canceled && cancellationOf(response.cancel_reason);
-    const isOldToken = refusal && isTokenError(refusal), isFull = refusal && refusal.reason === "TOO_MANY_STREAMS";
+    const isOldToken = refusal && isTokenError(refusal);
+    const isFull = refusal && refusal.reason === "TOO_MANY_STREAMS";
     if (created && this.#ids.size > 0 && (isFull || isOldToken && this.#keepsToken)) {
       const watcher = this.#asked.shift();
       if (watcher !== undefined) this.#onRejected(watcher);

@@ -24,7 +24,9 @@ const HEARTBEAT_OVERDUE_MS = 3000;
 const RELEASE_MS = 200;
 
 /** These keep a `Change` request within 64 KiB. A create takes less than CREATE_SIZE bytes in addition to its keys. */
-const CHANGE_CANCELS_MAX = 2048, CHANGE_CREATES_SIZE = 48 * 1024, CREATE_SIZE = 48;
+const CHANGE_CANCELS_MAX = 2048;
+const CHANGE_CREATES_SIZE = 48 * 1024;
+const CREATE_SIZE = 48;
 
 export interface WatchStream extends WatcherOwner {
   /** Requests a progress notification for all watchers. */
@@ -225,7 +227,8 @@ class ConnectWatchStream implements WatchStream, CallListener {
   }
 
   async #sendChange(): Promise<void> {
-    const change = this.#change = { ended: new AbortController(), sentMs: Infinity }, { signal } = change.ended;
+    const change = this.#change = { ended: new AbortController(), sentMs: Infinity };
+    const { signal } = change.ended;
     const cancels = this.#cancels.splice(0, CHANGE_CANCELS_MAX);
     // Send no creates until all cancellations are sent, since those may bring the client below its watcher limit.
     const creates = this.#cancels.length > 0 ? [] : this.#ask(CHANGE_CREATES_SIZE);

@@ -127,7 +127,8 @@ export class Watcher {
   }
 
   #check(premise: Premise, response: WatchResponse): void {
-    const { cluster_id: clusterId, revision } = response.header!, reached = this.#reached;
+    const { cluster_id: clusterId, revision } = response.header!;
+    const reached = this.#reached;
     const end = () => this.hasEnded || this.onCanceled({ ...response, canceled: true, compact_revision: this.next });
     if (clusterId !== 0n && this.#clusterId !== 0n && clusterId !== this.#clusterId) return void end();
     // If the read fails, assume that the store was replaced. The reader then reads all keys again, which is safe.

@@ -37,7 +37,8 @@ function progressOf({ revision, lastWrite, appliedIndex }: DataDisk): Facts {
 
 /** Continues a hold with the current name, address and commands, since the disk may have been moved meanwhile. */
 export function keepHold({ own, view: { commands } }: Sides, recorded = own.hold): Decision {
-  const { name, peerUrl } = own, bump = recorded?.facts.bumpRevision;
+  const { name, peerUrl } = own;
+  const bump = recorded?.facts.bumpRevision;
   const liftCommand = `${commands.resolve} --keep`;
   const keepCommand = isFreshRestore(own)
     ? liftCommand
@@ -85,7 +86,8 @@ export function noteConflicts({ own, copies, otherSide, held }: Sides): Decision
     serving && condition("OTHER_DATA_SERVED", locate(serving)),
     idle && condition("OTHER_DATA_KEPT", locate(idle)),
     ...held.map((disk): Condition => {
-      const one = holdOf(disk, disk.hold), { name, peerUrl } = disk;
+      const one = holdOf(disk, disk.hold);
+      const { name, peerUrl } = disk;
       return { ...one, code: "PEER_HELD", facts: { ...one.facts, name, peerUrl, hold: one.code } };
     }),
   ].flatMap((one) => one ? waitOn(one) : []);

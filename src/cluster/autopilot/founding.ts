@@ -61,7 +61,8 @@ function keepPromise({ peers, own }: View, plan: Plan): Decision {
 
 /** Returns the founding plan that the view allows, or a wait that says why it allows none. */
 function draftOf(view: View): Draft | Decision {
-  const { own, peers, silent, listed } = view, { size } = own;
+  const { own, peers, silent, listed } = view;
+  const { size } = own;
   const all = [own, ...peers].sort(byName);
   const missing = silent.map(({ address, reason }) => `${address} (${reason})`).sort();
   const started = all.filter(({ stage }) => stage !== "empty");

@@ -10,7 +10,8 @@ export function decideEmpty(view: View): Decision {
     stage !== "empty" && plan?.restores === false && plan.founders.some(({ disk }) => disk === own.disk)
   );
   if (founder !== undefined) {
-    const plan = founder.plan!, names = namesOf(plan.founders).join(", ");
+    const plan = founder.plan!;
+    const names = namesOf(plan.founders).join(", ");
     return { kind: "found", plan, reason: `founding the cluster: ${names} are empty and have agreed` };
   }
   const reports = peers.flatMap(({ cluster }) => cluster ?? []).sort((a, b) => b.appliedIndex - a.appliedIndex);
@@ -59,7 +60,8 @@ function clusterIds(reports: readonly ClusterReport[]): string[] {
  * holds the reports of the cluster to join, the newest first.
  */
 function waitToJoin(view: View, home: readonly ClusterReport[]): Decision {
-  const { own, peers } = view, [{ clusterId, members }] = home;
+  const { own, peers } = view;
+  const [{ clusterId, members }] = home;
   if (!home.some(({ hasLeader }) => hasLeader)) {
     return wait("JOINING_LEADERLESS", { clusterId, recoverCommand: view.commands.recover });
   }

@@ -26,8 +26,8 @@ export function replaceWiped(roster: Roster): Decision[] {
     const old = roster.seats.find((seat) => seat.name === "" ? seat.peerUrls.includes(peerUrl) : seat.name === name);
     if (!old?.isAway) return [];
     // A learner that is away is removed in time, so it is no obstacle.
-    const voters = roster.voters.filter((seat) => seat !== old),
-      learners = roster.learners.filter((one) => !one.isAway);
+    const voters = roster.voters.filter((seat) => seat !== old);
+    const learners = roster.learners.filter((one) => !one.isAway);
     const doubt = voters.length >= roster.view.own.size ? sizeDoubt(roster, { applicant: name }) : undefined;
     const why = `${name} has come back with an empty disk`;
     return doubt ?? obstacleTo({ ...roster, voters, learners }, applicant) ?? removal(roster, old, why);
@@ -35,7 +35,8 @@ export function replaceWiped(roster: Roster): Decision[] {
 }
 
 export function shrink(roster: Roster): Decision | undefined {
-  const { voters, view: { own } } = roster, { size } = own;
+  const { voters, view: { own } } = roster;
+  const { size } = own;
   if (voters.length <= size) return undefined;
   const doubt = sizeDoubt(roster, { size }) ?? listingDoubt(roster);
   if (doubt !== undefined) return doubt;
@@ -76,7 +77,8 @@ export function settleLearners(roster: Roster): Decision[] {
 }
 
 function settleLearner(roster: Roster, learner: Seat): Decision | undefined {
-  const { id, label, report, isUp, absentMs } = learner, isAbsent = absentMs >= AWAY_REPLACEMENT_MS;
+  const { id, label, report, isUp, absentMs } = learner;
+  const isAbsent = absentMs >= AWAY_REPLACEMENT_MS;
   if (isAbsent && hasVacancy(roster) && nextApplicant(roster) !== undefined) {
     return removal(roster, learner, "it is away or stalled, and another waits");
   }
@@ -93,7 +95,8 @@ function settleLearner(roster: Roster, learner: Seat): Decision | undefined {
 export function grow(roster: Roster): Decision | undefined {
   const { seats, voters, learners, view: { own: { size } } } = roster;
   if (!hasVacancy(roster) || learners.some(({ report }) => report !== undefined)) return undefined;
-  const applicant = nextApplicant(roster), voterCount = voters.length;
+  const applicant = nextApplicant(roster);
+  const voterCount = voters.length;
   if (applicant === undefined) return voterCount < size ? wait("VOTERS_TOO_FEW", { voterCount, size }) : undefined;
   const obstacle = obstacleTo(roster, applicant);
   if (obstacle !== undefined) return obstacle;
@@ -115,11 +118,13 @@ function nextApplicant(roster: Roster): Report | undefined {
 
 /** Returns a wait if the applicant cannot be added until the operator changes something. */
 function obstacleTo(roster: Roster, report: Report): Decision | undefined {
-  const { voters, learners, view: { own: { size }, learnersMax } } = roster, applicant = report.name;
+  const { voters, learners, view: { own: { size }, learnersMax } } = roster;
+  const applicant = report.name;
   if (!isWanted(roster, report)) return wait("APPLICANT_UNLISTED", { applicant, peerUrl: report.peerUrl });
   // Only the cluster sizes that the voters are configured for count, not the applicant's. If the voters disagree, the
   // cluster still grows to the smallest of their sizes, and waits there.
-  const sizes = reportsOf(voters).map((report) => report.size), count = voters.length;
+  const sizes = reportsOf(voters).map((report) => report.size);
+  const count = voters.length;
   if (count >= Math.min(...sizes) && count < size) return sizeDoubt(roster, { applicant });
   // The autopilot promotes or removes the learners that report to it.
   const unmanaged = learners.filter(({ report }) => report === undefined);

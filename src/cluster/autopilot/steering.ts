@@ -93,7 +93,8 @@ function noteAnomalies({ view, cluster, voters }: Roster): Decision[] {
 function noteLostQuorum({ voters, view }: Roster): Decision | undefined {
   const { own: { size }, peers, commands: { recover: recoverCommand } } = view;
   const away = voters.filter(({ isAway }) => isAway);
-  const voterCount = voters.length, neededCount = quorumOf(voterCount);
+  const voterCount = voters.length;
+  const neededCount = quorumOf(voterCount);
   if (away.length === 0 || voterCount - away.length >= neededCount) return undefined;
   const wiped = away.filter((seat) => peers.some(({ name, stage }) => name === seat.name && stage === "empty"));
   if (voterCount - wiped.length < neededCount) {

@@ -97,7 +97,8 @@ function ofUnlisted({ problem, remedy, conditions }: Stray): Condition {
  * needed and the cluster can remove it.
  */
 function ofSilent({ id, name, problem, conditions }: MemberHealth, cluster: ClusterHealth): Condition {
-  const { isServing, hasConflict } = summaryOf(cluster), memberId = id.toString(16);
+  const { isServing, hasConflict } = summaryOf(cluster);
+  const memberId = id.toString(16);
   const down = condition("MEMBER_DOWN", { problem, memberId });
   const [obstacle] = obstaclesIn(conditions);
   const own = obstacle ? find(conditions, ...OUT_OF_SERVICE) : find(conditions, "NO_LEADER");
@@ -172,7 +173,8 @@ function ofVersions(members: readonly MemberHealth[]): Condition | undefined {
 function ofBackup(members: readonly MemberHealth[]): Condition | false {
   const backups = members.flatMap(({ measured }) => measured?.backup ?? []);
   if (backups.length === 0) return false;
-  const lagMs = Math.max(...backups.map(({ lagMs }) => lagMs)), isLate = lagMs >= BACKUP_LAG_WARNING_MS;
+  const lagMs = Math.max(...backups.map(({ lagMs }) => lagMs));
+  const isLate = lagMs >= BACKUP_LAG_WARNING_MS;
   if (backups.some(({ isRestorable }) => isRestorable)) {
     return isLate && condition("BACKUP_LATE", { lagMs: wholeSeconds(lagMs) });
   }

@@ -160,8 +160,8 @@ function flawsOf({ members, strays = [], tenantConditions = [] }: ClusterHealth)
  * lagging member, the cluster may still have a leader, so "no_leader" is not reported.
  */
 function unlisted(strays: readonly Stray[]): Verdict {
-  const all = strays.flatMap(({ conditions }) => conditions),
-    isAside = find(all, "SPARE", "ENDPOINT_IS_PROXY", ...OUT_OF_SERVICE);
+  const all = strays.flatMap(({ conditions }) => conditions);
+  const isAside = find(all, "SPARE", "ENDPOINT_IS_PROXY", ...OUT_OF_SERVICE);
   return [
     find(all, "QUORUM_LOST") ? "quorum_lost" : isAside ? "unconfirmed" : "no_leader",
     "no endpoint can list the members",
@@ -171,7 +171,9 @@ function unlisted(strays: readonly Stray[]): Verdict {
 function countMembers(members: readonly MemberHealth[]): Verdict {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const missing = voters.filter(({ response }) => response === undefined).map(nameOf);
-  const voterCount = voters.length, upCount = voterCount - missing.length, neededCount = quorumOf(voterCount);
+  const voterCount = voters.length;
+  const upCount = voterCount - missing.length;
+  const neededCount = quorumOf(voterCount);
   const counts = `${upCount} of ${voterCount} members up`;
   const following = voters.filter(({ response }) => response !== undefined && response.leader !== 0n);
   if (following.length === 0) {

@@ -13,6 +13,7 @@ export interface Link {
 }
 
 export function linkTo(context: PeerContext, peerId: bigint, urls: readonly string[]): Link {
-  const metrics = context.statistics.of(peerId), status = new PeerStatus(context.clock, context.log, peerId, metrics);
+  const metrics = context.statistics.of(peerId);
+  const status = new PeerStatus(context.clock, context.log, peerId, metrics);
   return { context, peerId, status, metrics, picker: new UrlPicker(urls) };
 }

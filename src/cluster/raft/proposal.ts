@@ -61,7 +61,8 @@ export function forwardOwnProposal(state: State, entry: Entry, fence: Fence | un
     open.entries.push(entry);
     return "accepted";
   }
-  const message = newMessage(MessageType.PROPOSAL, state.leader), entries = [entry];
+  const message = newMessage(MessageType.PROPOSAL, state.leader);
+  const entries = [entry];
   message.from = state.id;
   if (fence !== undefined) {
     message.term = fence.term;

@@ -24,7 +24,8 @@ export async function clusterFromRecords(query: ClusterQuery): Promise<string> {
   for (const url of peerUrls) own.set(await placeOf(url.host, Number(url.port), network), url);
   const found = await discover({ service: "etcd-server", domain, suffix }, lookUp);
   const members: string[] = [];
-  let isListed = false, number = 0;
+  let isListed = false;
+  let number = 0;
   for (const location of found) {
     const url = await ownUrl(location, own, network, log);
     if (url === "unknown") continue;

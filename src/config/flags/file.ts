@@ -54,7 +54,8 @@ function readDocument(text: string, settings: Settings): void {
 
 /** Refuses or doubts a key that resembles a missing setting. Returns the key for the log, with similar names. */
 function checkUnknown({ prefix, written, value }: UnknownKey, settings: Settings): string {
-  const group = groupAt(prefix.slice(0, -1)), key = written.toLowerCase();
+  const group = groupAt(prefix.slice(0, -1));
+  const key = written.toLowerCase();
   const missing = (group ? Object.keys(group) : [...SECURITY_FLAGS, ...Object.keys(GROUPS)]).filter((name) => {
     const flagNames = Object.values(GROUPS[name] ?? [group?.[name] ?? name]).filter((flag) =>
       SECURITY_FLAGS.includes(flag)
@@ -100,7 +101,8 @@ interface UnknownKey {
 function readMapping(mapping: YamlValue, path: string, settings: Settings): UnknownKey[] {
   const entries = mapping.entries();
   if (entries === undefined) throw new Error(`${path || "the file"} must be a mapping of keys to values`);
-  const group = groupAt(path), unknown: UnknownKey[] = [];
+  const group = groupAt(path);
+  const unknown: UnknownKey[] = [];
   const prefix = path === "" ? "" : `${path}.`;
   const flagNameOf = (key: string): string => group === undefined ? key : Object.hasOwn(group, key) ? group[key] : "";
   // If two keys differ only in case, etcd takes the one that sorts last, which is the one in lower case.

@@ -23,7 +23,8 @@ const READS_MAX = 128;
 /** The statuses with which a member refuses a transaction that has too many operations, or too large a response. */
 const TOO_MUCH: readonly string[] = ["INVALID_ARGUMENT", "RESOURCE_EXHAUSTED"];
 /** Enum values of etcdserverpb.Compare. */
-const CREATE_REVISION = 1, LESS = 2;
+const CREATE_REVISION = 1;
+const LESS = 2;
 
 /**
  * Writes `value`, or deletes the key if that is undefined, provided that its mod revision is still `revision`. With 0,
@@ -170,9 +171,12 @@ async function restoreAll(source: Source): Promise<void> {
 
 /** Creates the keys page by page, to limit memory use. `skippedCount` counts those that were left out for a lease. */
 async function create(source: Source, leases: LeasePolicy) {
-  let total = 0, createdCount = 0, skippedCount = 0;
+  let total = 0;
+  let createdCount = 0;
+  let skippedCount = 0;
   for await (const page of source()) {
-    const plan = await planCreation(writer, page, leases), outcome = await applyPlan(writer, plan);
+    const plan = await planCreation(writer, page, leases);
+    const outcome = await applyPlan(writer, plan);
     total += page.length;
     createdCount += outcome.create;
     skippedCount += plan.summary.leaseSkipped + plan.summary.liveLeaseSkipped + outcome.leaseSkipped;

@@ -37,7 +37,8 @@ export interface DiffProps {
 
 /** Shows a line diff of two values, in the best format that suits both. Very large values are truncated first. */
 export function Diff(props: DiffProps) {
-  const before = shownPart(props.before), after = shownPart(props.after);
+  const before = shownPart(props.before);
+  const after = shownPart(props.after);
   const [isWhole, setWhole] = useState(false);
   const [isUncovered, setUncovered] = useState(false);
   const lines = useMemo(() => {

@@ -49,7 +49,8 @@ function originsOf(before: string[], after: string[]): number[] {
   // The diff has timed out, so match the lines by position.
   if (changes === undefined) return after.map((_, index) => index);
   const origins: number[] = [];
-  let next = 0, replacedCount = 0;
+  let next = 0;
+  let replacedCount = 0;
   for (const { added, removed, count } of changes) {
     for (let i = 0; i < count && !removed; i++) {
       origins.push(!added ? next + i : i < replacedCount ? next - replacedCount + i : -1);

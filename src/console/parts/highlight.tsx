@@ -15,7 +15,9 @@ export function highlighted(text: string, format: Format): ComponentChildren {
   let end = 0;
   for (const match of text.matchAll(pattern)) {
     const [all, first, second] = match;
-    let start = match.index, word = all, kind = "literal";
+    let start = match.index;
+    let word = all;
+    let kind = "literal";
     if (format === "JSON") {
       if (first !== undefined && second === undefined) continue;
       if (first !== undefined) [word, kind] = [first, "name"];

@@ -10,7 +10,8 @@ interface Notice {
 }
 
 /** A notice is shown this long, and longer by the time that it takes to read. */
-const SHOWN_MS = 12_000, MS_PER_CHARACTER = 60;
+const SHOWN_MS = 12_000;
+const MS_PER_CHARACTER = 60;
 
 /** The current notice. It expires only while the frame shows it, so its Undo outlasts the sign-in form. */
 export const shownNotice = signal<Notice | undefined>(undefined);

@@ -103,7 +103,8 @@ export function Rollback({ prefix }: { readonly prefix: Uint8Array }) {
   };
   const showChoice = () =>
     show(async (signal) => {
-      const { revision, caveat } = await momentOf(prefix, choice), source = historySource(etcd, prefix, revision);
+      const { revision, caveat } = await momentOf(prefix, choice);
+      const source = historySource(etcd, prefix, revision);
       const preview = await loadPreview(revision, (onChange) =>
         planRollback(etcd, source, { prefix, leases, signal, onChange }));
       return { preview, caveat };

@@ -32,7 +32,8 @@ function isWriting(event: KeyboardEvent): boolean {
   return target.isContentEditable || /^(?:INPUT|TEXTAREA|SELECT)$/.test(target.tagName);
 }
 
-let before = "", beforeMs = 0;
+let before = "";
+let beforeMs = 0;
 
 /** Whether the user has just pressed a key. If so, a newly opened screen takes the focus, for keyboard navigation. */
 export function isUsingKeyboard(): boolean {

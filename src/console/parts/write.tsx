@@ -22,7 +22,11 @@ export interface Written {
 /** The same key, or a click on the same spot, counts as a repetition this long after the last one or after a write. */
 const REPEAT_MS = 500;
 
-let gesture = "", gestureMs = 0, isRepeated = false, isWriting = false, isInKeyEvent = false;
+let gesture = "";
+let gestureMs = 0;
+let isRepeated = false;
+let isWriting = false;
+let isInKeyEvent = false;
 
 // Repetitions are recognized by the gesture and not by the control, because a write may put another control under the
 // pointer or the focus.
@@ -122,7 +126,8 @@ export function WriteForm({ class: className, run, canceled, children }: WriteFo
   const [isBusy, setBusy] = useState(false);
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
-    const form = event.currentTarget as HTMLFormElement, fields = new FormData(form);
+    const form = event.currentTarget as HTMLFormElement;
+    const fields = new FormData(form);
     const start = () => {
       setProblem("");
       setBusy(true);

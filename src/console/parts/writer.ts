@@ -4,7 +4,8 @@ import { EtcdError } from "../../client/mod.ts";
 import type { Cluster } from "../../client/rollback/mod.ts";
 import { etcd, learnWho } from "../session.ts";
 
-let canceled: AbortSignal, isReading = false;
+let canceled: AbortSignal;
+let isReading = false;
 
 /** Begins a write that `signal` cancels. The page runs one write at a time. */
 export function beginWrite(signal: AbortSignal): void {

@@ -180,7 +180,8 @@ interface ChangeViewProps {
 }
 
 function ChangeView({ name, changes, chosen, other }: ChangeViewProps) {
-  const change = changes[chosen], { kv, is_delete: isDelete, time_ms: timeMs } = change;
+  const change = changes[chosen];
+  const { kv, is_delete: isDelete, time_ms: timeMs } = change;
   const revision = String(kv!.mod_revision);
   const found = changes.findIndex(({ kv }) => String(kv!.mod_revision) === other);
   const otherIndex = found < 0 ? chosen + 1 : found;

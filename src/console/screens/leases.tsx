@@ -19,7 +19,8 @@ import { etcd, mayChange, permitted, who } from "../session.ts";
 const PAGE_LENGTH = 1000;
 const REFRESH_MS = 5000;
 /** Enum values of etcdserverpb.RangeRequest. */
-const ASCEND = 1, SORT_BY_CREATE = 2;
+const ASCEND = 1;
+const SORT_BY_CREATE = 2;
 
 /** Summarizes a lease's keys, as in "workers/1 and 2 more". */
 function keysText([first]: readonly Uint8Array[], keyCount: number): string {
@@ -46,7 +47,8 @@ const VIEWS = ["Leases", "Locks and elections"] as const;
 export function Leases() {
   const { get } = route.value;
   const [lease, lock, after] = [get("lease"), get("lock"), get("after")];
-  const isLocks = lock !== "" || get("view") === "locks", view = VIEWS[isLocks ? 1 : 0];
+  const isLocks = lock !== "" || get("view") === "locks";
+  const view = VIEWS[isLocks ? 1 : 0];
   const request = { after: leaseIdOf(after) ?? 0n, limit: BigInt(PAGE_LENGTH), only_locks: isLocks };
   const { value: page, problem } = useLoaded(
     (signal) => etcd.call(Inspect.listLeases, request, { signal }),
@@ -171,7 +173,8 @@ function LeaseView({ name }: { readonly name: string }) {
   const { value: lease, problem } = useLoaded((signal) => readLease(ID, signal), [], REFRESH_MS);
   if (lease === undefined) return <Problem text={problem} />;
   if (lease.TTL < 0n) return <Empty title="This lease does not exist. It may have expired or been revoked." />;
-  const isShared = lease.permittedCount !== undefined, keyCount = lease.permittedCount ?? lease.keys.length;
+  const isShared = lease.permittedCount !== undefined;
+  const keyCount = lease.permittedCount ?? lease.keys.length;
   const [ttl, grantedTtl, keys] = [Number(lease.TTL), Number(lease.grantedTTL), counted(keyCount, "key")];
   const shown = lease.keys.toSorted(compareBytes).slice(0, PAGE_LENGTH);
   const revoke = () =>
@@ -182,7 +185,8 @@ function LeaseView({ name }: { readonly name: string }) {
         : `${keys} will be deleted with it, and its holder will see it expire. The keys can be restored, but without a lease.`,
       action: lease.keys.length === 0 ? "Revoke" : `Revoke, and delete ${keys}`,
       run: async () => {
-        const { keys } = await readLease(ID, readSignal()), of = keysText(keys, keys.length);
+        const { keys } = await readLease(ID, readSignal());
+        const of = keysText(keys, keys.length);
         const known = new Set(lease.keys.map(keyText));
         if (keys.some((key) => !known.has(keyText(key)))) {
           throw new Error("The lease has gained keys, so it was not revoked.");

@@ -125,7 +125,8 @@ function Chart({ plan, series, cursor, onCursor }: ChartProps) {
   const lines = Object.keys(plan.lines).flatMap((wanted) => series.lines.filter(({ name }) => name === wanted));
   const format = formatOf(lines[0].name);
   useEffect(() => {
-    let close = () => {}, isClosed = false;
+    let close = () => {};
+    let isClosed = false;
     const drawn: ChartLine[] = lines.map(({ name, values }) => ({ label: plan.lines[name], values }));
     import("../parts/charts/chart.ts").then(({ drawChart }) => {
       if (isClosed) return;

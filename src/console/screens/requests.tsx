@@ -33,7 +33,9 @@ export function Requests() {
   const [chosen, setChosen] = useState<CallRow>();
   const [problem, setProblem] = useState("");
   useRunning((signal) => {
-    let number = 0, seen: CallRow[] = [], isDue = false;
+    let number = 0;
+    let seen: CallRow[] = [];
+    let isDue = false;
     const draw = () => {
       isDue = false;
       if (!signal.aborted) setCalls(seen);
@@ -113,7 +115,8 @@ function nameOf({ method }: SlowCall): string {
 function keysOf({ key, range_end: end }: SlowCall): string {
   if (key.length === 0) return "";
   if (end.length === 0) return keyText(key);
-  const isFirst = key.length === 1 && key[0] === 0, isLast = end.length === 1 && end[0] === 0;
+  const isFirst = key.length === 1 && key[0] === 0;
+  const isLast = end.length === 1 && end[0] === 0;
   if (isFirst && isLast) return "all keys";
   if (equalBytes(end, prefixEnd(key))) return `${keyText(key)}…`;
   return `${isFirst ? "the first key" : keyText(key)} … ${isLast ? "the last key" : keyText(end)}`;

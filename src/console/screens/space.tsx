@@ -15,7 +15,8 @@ import { href, route } from "../route.ts";
 import { etcd, explain, mayAdminister, who, writeCount } from "../session.ts";
 
 /** Enum values of etcdserverpb.AlarmRequest. */
-const DEACTIVATE = 2, NOSPACE = 1;
+const DEACTIVATE = 2;
+const NOSPACE = 1;
 
 const ROWS_MAX = 100n;
 

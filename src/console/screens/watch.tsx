@@ -45,7 +45,8 @@ function rowOf(event: Exclude<WatchEvent, { type: "reset" }>, number: number): E
 
 export function Watch() {
   const { get } = route.value;
-  const key = get("key"), prefix = get("prefix");
+  const key = get("key");
+  const prefix = get("prefix");
   const [events, setEvents] = useState<readonly EventRow[]>([]);
   const [total, setTotal] = useState(0);
   const [chosen, setChosen] = useState<EventRow>();
@@ -61,7 +62,8 @@ export function Watch() {
 
   useRunning(async (signal) => {
     const recent = new Recent<EventRow>(EVENTS_MAX, EVENTS_SIZE_MAX);
-    let number = 0, isDue = false;
+    let number = 0;
+    let isDue = false;
     const draw = () => {
       isDue = false;
       if (paused.current || signal.aborted) return;

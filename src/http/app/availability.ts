@@ -29,7 +29,8 @@ import { problemContent } from "../routes/mod.ts";
 /**
  * A connection opened during an outage is kept for about as long as the outage has lasted so far, within these limits.
  */
-const KEPT_MS_MIN = 500, KEPT_MS_MAX = 10_000;
+const KEPT_MS_MIN = 500;
+const KEPT_MS_MAX = 10_000;
 
 /** The error that tells clients why the member cannot serve, in a form that can cross threads. */
 export interface Outage extends Pick<RpcError, "message" | "details"> {
@@ -90,7 +91,8 @@ export class Availability {
   /** The middleware for every request of Connect, gRPC-Web and /kv. */
   readonly guard: MiddlewareHandler<HttpEnvironment> = async (context, next) => {
     const request = context.env;
-    const isKeys = request.path === KEYS_PATH, wantsLeader = request.headers.get("hasleader") === "true";
+    const isKeys = request.path === KEYS_PATH;
+    const wantsLeader = request.headers.get("hasleader") === "true";
     const connection = this.#movable.get(request.budget) ?? this.#add(request.budget);
     // A /kv request with `hasleader` gets 503, even a watch. An `EventSource` cannot send that header, so a proxy has
     // added it, and that proxy will try another member.
@@ -101,7 +103,8 @@ export class Availability {
     if (response instanceof StreamResponse && (response.path === OBSERVE_PATH || wantsLeader)) {
       response.endWatchAt(this.#serving.signal);
     }
-    const nowMs = this.#clock.monotonicMs(), { outlet } = request;
+    const nowMs = this.#clock.monotonicMs();
+    const { outlet } = request;
     if (isServed(response, request)) connection.servedMs = nowMs;
     else if (outlet.isTurningAway?.() || (this.#error && nowMs >= connection.keptUntilMs)) outlet.retireConnection();
   };

@@ -62,7 +62,9 @@ export function checkOrigin(
   log: Logger,
 ): MiddlewareHandler<HttpEnvironment> {
   return (context, next) => {
-    const request = context.env, { host, path } = request, origin = request.headers.get("origin");
+    const request = context.env;
+    const { host, path } = request;
+    const origin = request.headers.get("origin");
     if (!access.allowsHost(request)) {
       log.warn("rejecting HTTP request to prevent DNS rebinding attacks", { host });
       return Promise.resolve(textError(421, access.misdirectedText(host), REFUSAL_HEADERS));

@@ -22,7 +22,8 @@ const GZIP_LEVEL = 2;
 
 const HEADER = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
 const FINAL_BLOCK = Uint8Array.of(3, 0);
-const STORED_HEAD_SIZE = 5, TRAILER_SIZE = 8;
+const STORED_HEAD_SIZE = 5;
+const TRAILER_SIZE = 8;
 
 /** The block size of `gzipWithSize`. An uncompressed deflate block must be smaller than 64 KiB. */
 const SIZED_BLOCK_SIZE = 48 * 1024;
@@ -45,9 +46,12 @@ export function* gzipPieces(
   encodeBlock: (bytes: Uint8Array) => Uint8Array = deflateBlock,
 ): Generator<Piece> {
   const block = new Uint8Array(blockSize);
-  let filled = 0, size = 0, checksum = 0;
+  let filled = 0;
+  let size = 0;
+  let checksum = 0;
   function takeBlock(): Uint8Array {
-    const bytes = block.subarray(0, filled), head = size === 0 ? HEADER : EMPTY_BYTES;
+    const bytes = block.subarray(0, filled);
+    const head = size === 0 ? HEADER : EMPTY_BYTES;
     if (filled === 0) return head;
     checksum = crc32(bytes, checksum);
     size += filled;
@@ -81,7 +85,9 @@ export async function gzipWithSize(
   room: ConversionRoom,
   request: Pick<HttpRequest, "wait" | "isOver">,
 ): Promise<{ readonly size: number; readonly pieces: IterableIterator<Piece> }> {
-  let size = 0, restSize = sizeOf(message), isFull = false;
+  let size = 0;
+  let restSize = sizeOf(message);
+  let isFull = false;
   const held: Uint8Array[] = [];
   const rest = gzipPieces(messagePieces(message, SIZED_BLOCK_SIZE), SIZED_BLOCK_SIZE, (block) => {
     restSize -= block.length;

@@ -49,7 +49,8 @@ export async function collectPieces(
   request: Pick<HttpRequest, "wait" | "isOver">,
   mayHold: (size: number) => boolean = () => true,
 ): Promise<{ readonly pieces: Iterable<Piece>; readonly size: number | undefined }> {
-  const pieces: Piece[] = [], iterator = source[Symbol.iterator]();
+  const pieces: Piece[] = [];
+  const iterator = source[Symbol.iterator]();
   for (let size = 0;;) {
     await request.wait();
     if (request.isOver) throw CANCELED;

@@ -23,7 +23,8 @@ export function readBody(
 
 /** Reads the whole body. Rejects with `tooLarge()` as soon as it is known to exceed `room.limit`. */
 export async function readBytes(request: HttpRequest, room: RequestRoom, tooLarge: () => Error): Promise<Uint8Array> {
-  const { announcedSize, limit } = room, bytes = new GrowingBytes(announcedSize || limit);
+  const { announcedSize, limit } = room;
+  const bytes = new GrowingBytes(announcedSize || limit);
   if (announcedSize > limit) throw tooLarge();
   await readBody(request, room, (chunk) => {
     if (bytes.size + chunk.length > limit) throw tooLarge();

@@ -313,7 +313,9 @@ export class HttpStream implements StreamReceiver, OutletListener {
   /** Sends a large message in pieces. The client of a watch may pause within it for as long as it likes. */
   async #sendPieces(message: LocalMessage, size: number): Promise<void> {
     const room = this.#room = new ConversionRoom(this.#budget, this.#path);
-    let hasBegun = false, unsent: Holding | undefined, shared: ArrayBufferLike | undefined;
+    let hasBegun = false;
+    let unsent: Holding | undefined;
+    let shared: ArrayBufferLike | undefined;
     const onBlocked = (): void => {
       const keptSize = shared?.byteLength ?? STREAMED_MESSAGE_COST + (isPosition(message) ? 0 : size);
       unsent = room.exchange(shared ?? room, keptSize, () => this.#abort());

@@ -53,7 +53,8 @@ async function respondCounted(
   message: LocalMessage,
   format: UnaryFormat,
 ): Promise<Response> {
-  const size = sizeOf(message), room = new ConversionRoom(request.budget, path, request);
+  const size = sizeOf(message);
+  const room = new ConversionRoom(request.budget, path, request);
   if (size <= WHOLE_RESPONSE_SIZE_MAX) {
     const bytes = await gatherResponse(request, message, room);
     if (size <= (format.atOnceSizeMax ?? AT_ONCE_SIZE_MAX)) return wholeResponse(request, format.encode(bytes));

@@ -60,7 +60,8 @@ class LazyRequest {
   }
 
   #bodyStream(): ReadableStream<Uint8Array> {
-    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>(), writer = writable.getWriter();
+    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+    const writer = writable.getWriter();
     this.#request.body.read((chunk) => writer.write(chunk))
       .then(() => writer.close(), (reason) => writer.abort(reason))
       // The route has canceled the stream.
@@ -75,7 +76,8 @@ class LazyRequest {
       if (name === "method" || Object.hasOwn(prototype, name)) continue;
       Object.defineProperty(prototype, name, {
         get(this: LazyRequest): unknown {
-          const real = this.#real(), value: unknown = Reflect.get(real, name);
+          const real = this.#real();
+          const value: unknown = Reflect.get(real, name);
           return typeof value === "function" ? value.bind(real) : value;
         },
       });

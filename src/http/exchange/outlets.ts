@@ -10,7 +10,8 @@ import { HttpRequest, type RequestSource } from "./request.ts";
 import { ExchangeBody, NO_BODY } from "./request_body.ts";
 
 /** The memory that each transport holds for one streamed response. */
-const HTTP1_STREAM_COST = 2 * 1024, HTTP2_STREAM_COST = 512;
+const HTTP1_STREAM_COST = 2 * 1024;
+const HTTP2_STREAM_COST = 512;
 /**
  * The additional memory counted for a stream that has its HTTP/2 connection to itself, as a browser's has. A proxy's
  * streams share one connection.

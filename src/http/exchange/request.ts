@@ -70,10 +70,14 @@ export class HttpRequest implements Lifetime, OutletListener, Pacing {
   #onDrain: (() => void) | undefined = undefined;
 
   constructor(source: RequestSource) {
-    const { target, host } = source, queryStart = target.indexOf("?"), { headers } = this;
+    const { target, host } = source;
+    const queryStart = target.indexOf("?");
+    const { headers } = this;
     let fieldsCost = target.length;
     for (const field of source.fields) {
-      const name = field[0], value = field[1], earlier = headers.get(name);
+      const name = field[0];
+      const value = field[1];
+      const earlier = headers.get(name);
       headers.set(name, earlier === undefined ? value : earlier + (name === "cookie" ? "; " : ", ") + value);
       fieldsCost += FIELD_COST + name.length + value.length;
     }

@@ -123,7 +123,8 @@ export class ClientServer {
       refusedMax: Math.min(Math.max(4, budget.connections.limit / 200), 256),
       handshakesOf: budget.handshakesOf.bind(budget),
     };
-    const server = new ClientServer(budget, new UnusedCertificates(options.namesUser)), early = server.#early;
+    const server = new ClientServer(budget, new UnusedCertificates(options.namesUser));
+    const early = server.#early;
     server.#listeners = await openListeners(
       [[urls, isGrpcApart ? "grpc" : "grpc+http"], [httpUrls, "http"]],
       { network, limit, security },
@@ -140,11 +141,14 @@ export class ClientServer {
   }
 
   start(options: ClientServerOptions): void {
-    const { budget } = this, { settings, clock, adopt = (stream) => stream } = options;
-    const admitted = new WeakSet<BudgetShare>(), isTurningAway = (): boolean => this.#outage?.turnsAway === true;
+    const { budget } = this;
+    const { settings, clock, adopt = (stream) => stream } = options;
+    const admitted = new WeakSet<BudgetShare>();
+    const isTurningAway = (): boolean => this.#outage?.turnsAway === true;
     const turnsAway = (head: Uint8Array) => isTurningAway() && !(this.#outage!.admitsCommands && isFromCommand(head));
     logProblems(budget, options.log);
-    const stopSignal = this.#stop.signal, access = new AccessControl(settings);
+    const stopSignal = this.#stop.signal;
+    const access = new AccessControl(settings);
     for (const origin of access.unusablePatterns) {
       options.log.warn('ignored an origin of --cors; "*" may only begin a host, as in https://*.example.com', {
         origin,

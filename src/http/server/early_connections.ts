@@ -55,7 +55,8 @@ export class EarlyConnections implements Acceptor {
 
   serve(version: HttpVersion, stream: ByteStream, head: Uint8Array): void {
     if (this.#trials.size >= EARLY_CONNECTIONS_MAX) return stream.destroy();
-    const engines = this.#engines ??= this.#createEngines(), share = engines.budget.share(stream.remoteAddress);
+    const engines = this.#engines ??= this.#createEngines();
+    const share = engines.budget.share(stream.remoteAddress);
     const unread = this.#budget.unreadInputAt(stream.remoteAddress, () => stream.destroy());
     const trial = new TrialStream(version, stream, unread, () => this.#trials.delete(share));
     this.#trials.set(share, trial);
@@ -75,7 +76,8 @@ export class EarlyConnections implements Acceptor {
   }
 
   #createEngines(): Engines {
-    const clock = this.#clock, budget = new Budget();
+    const clock = this.#clock;
+    const budget = new Budget();
     const starting = new StartingApp((request) => {
       const trial = this.#trials.get(request.budget);
       if (trial === undefined) return;
@@ -85,7 +87,8 @@ export class EarlyConnections implements Acceptor {
       clock.after(RESPONDED_MS, () => trial.stream.destroy());
     });
     if (this.#report !== undefined) starting.report(this.#report);
-    const appOf = () => starting.app, application = exchangeApplication(http2Handler(appOf, clock));
+    const appOf = () => starting.app;
+    const application = exchangeApplication(http2Handler(appOf, clock));
     return {
       budget,
       starting,

@@ -69,7 +69,8 @@ export class OperationsServer {
 
   /** Opens every socket; connections wait until `start`. Throws ListenError, with nothing left open. */
   static async open({ network, urls, security, log }: OperationsUrls): Promise<OperationsServer> {
-    const limit = newestConnections(log), early = new EarlyConnections(systemClock);
+    const limit = newestConnections(log);
+    const early = new EarlyConnections(systemClock);
     return new OperationsServer(await openListeners([[urls, "http"]], { network, limit, security }, early), early);
   }
 
@@ -87,8 +88,8 @@ export class OperationsServer {
 
   start(options: OperationsOptions): void {
     if (this.#listeners.length === 0) return;
-    const app = createMetricsApp(options),
-      http1 = this.#http1 = createHttp1Server(() => app, new Budget(), options.clock);
+    const app = createMetricsApp(options);
+    const http1 = this.#http1 = createHttp1Server(() => app, new Budget(), options.clock);
     const acceptor: Acceptor = { serve: (_, stream, head) => http1.serve(stream, head) };
     for (const listener of this.#listeners) listener.accept(acceptor);
     this.#early.release(acceptor);

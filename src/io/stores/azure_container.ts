@@ -89,7 +89,8 @@ export class AzureContainer {
 
   list({ prefix, delimiter, startFrom }: ListingQuery, marker: string | undefined): Promise<ListingPage> {
     return attempt("listing", [], () => undefined as never, async () => {
-      const options = { prefix, startFrom }, from = { continuationToken: marker };
+      const options = { prefix, startFrom };
+      const from = { continuationToken: marker };
       const pages = delimiter === undefined
         ? this.#client.listBlobsFlat(options).byPage(from)
         : this.#client.listBlobsByHierarchy(delimiter, options).byPage(from);
@@ -118,7 +119,8 @@ export class AzureContainer {
   }
 
   async #send(request: WebResource): Promise<HttpOperationResponse> {
-    const url = new URL(request.url), body: Uint8Array | undefined = request.body;
+    const url = new URL(request.url);
+    const body: Uint8Array | undefined = request.body;
     const send = async (): Promise<HttpResponse> => {
       const bearer = this.#tokens && { authorization: `Bearer ${(await this.#tokens.get()).token}` };
       const headers = { ...request.headers.toJson(), ...bearer };

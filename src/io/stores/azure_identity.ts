@@ -51,7 +51,8 @@ export async function loadToken(env: Environment, transport: Transport): Promise
     const { token, expiresOnTimestamp } = (await current.run(loading, () => open().getToken(SCOPE)))!;
     return { token, expiration: new Date(expiresOnTimestamp) };
   } catch (error) {
-    const { failure } = loading, [reason] = (failure ?? error as Error).message.split(/\r?\n/);
+    const { failure } = loading;
+    const [reason] = (failure ?? error as Error).message.split(/\r?\n/);
     const isUnreached = failure instanceof NeverReached;
     // These failures mean that no identity is configured, so they are not retried. Outside Azure, the metadata service
     // is unreachable. A pod without credentials reaches its node's service, which may refuse it.
@@ -91,7 +92,8 @@ function sourceOf(env: Environment): [name: string, open: () => TokenCredential]
 }
 
 async function sendRequest(request: PipelineRequest): Promise<PipelineResponse> {
-  const loading = current.getStore()!, url = new URL(request.url);
+  const loading = current.getStore()!;
+  const url = new URL(request.url);
   const body = typeof request.body === "string" ? Buffer.from(request.body) : undefined;
   // The library asks for compression, and leaves the decompression to its own client.
   const headers = { ...request.headers.toJSON(), "accept-encoding": "identity" };

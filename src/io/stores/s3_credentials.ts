@@ -65,7 +65,8 @@ class Sources {
   }
 
   async load(): Promise<S3Credentials> {
-    const env = this.#env, profile = this.#settings.credentialProfile;
+    const env = this.#env;
+    const profile = this.#settings.credentialProfile;
     const keys = this.#fromVariables();
     if (keys !== undefined) return keys;
     if (env.AWS_WEB_IDENTITY_TOKEN_FILE && env.AWS_ROLE_ARN) {
@@ -90,7 +91,8 @@ class Sources {
     try {
       return await loading;
     } catch (error) {
-      const cause = this.#outage ?? error as Error, { name, message } = cause;
+      const cause = this.#outage ?? error as Error;
+      const { name, message } = cause;
       const reason = /^(?:CredentialsProvider|Objects)?Error$/.test(name) ? message : `${name}: ${message}`;
       const kind = cause instanceof ObjectsError ? cause.kind : "refused";
       const text = `no credentials for S3 from ${source}: ${reason}`;

@@ -75,7 +75,8 @@ export async function readS3Settings(env: Environment): Promise<S3Settings> {
 }
 
 function readEncryption(env: Environment): Record<string, string> {
-  const keyId = env.AWS_S3_SSE_KMS_KEY_ID, kind = env.AWS_S3_SERVER_SIDE_ENCRYPTION || (keyId && "aws:kms");
+  const keyId = env.AWS_S3_SSE_KMS_KEY_ID;
+  const kind = env.AWS_S3_SERVER_SIDE_ENCRYPTION || (keyId && "aws:kms");
   if (!kind) return {};
   if (!ENCRYPTION_KINDS.includes(kind)) {
     throw refused(`invalid AWS_S3_SERVER_SIDE_ENCRYPTION "${kind}": use ${ENCRYPTION_KINDS.join(", ")}`);

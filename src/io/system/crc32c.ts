@@ -49,7 +49,8 @@ async function install(): Promise<boolean> {
 
 /** The file is loaded through its descriptor and has no name by then, so no other user can replace it. */
 async function openTemporary(contents: Uint8Array): Promise<Library<keyof typeof SYMBOLS>> {
-  const path = `${tmpdir()}/keelson-crc32c-${crypto.randomUUID()}.so`, fd = openSync(path, "wx", 0o600);
+  const path = `${tmpdir()}/keelson-crc32c-${crypto.randomUUID()}.so`;
+  const fd = openSync(path, "wx", 0o600);
   try {
     unlinkSync(path);
     writeFileSync(fd, contents);

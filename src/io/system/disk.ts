@@ -277,7 +277,8 @@ class SystemFile implements File {
       if (this.#libc === undefined) {
         throw new DiskError("ENOTSUP", "lock", this.path, "this runtime has no file locks on this system");
       }
-      const outcome = lockFile(this.#libc, this.#fd), durableFd = this.#durableFd;
+      const outcome = lockFile(this.#libc, this.#fd);
+      const durableFd = this.#durableFd;
       if (typeof outcome === "number") throw errnoError(outcome, "lock", this.path);
       // Stop using the O_DSYNC descriptor. An SMB server might enforce the lock beyond its byte range, and so refuse
       // writes through any descriptor but the one that holds the lock.

@@ -12,16 +12,30 @@ const MACHINES = { x64: 62, arm64: 183 } as const;
 /** The largest page size of these CPUs. */
 const DATA_ADDRESS = 0x10000;
 /** The offsets of the parts. They leave space for four functions with short names. */
-const DYNAMIC = 0x120, HASH = 0x180, SYMBOLS = 0x1a0, NAMES = 0x220, CODE = 0x280;
+const DYNAMIC = 0x120;
+const HASH = 0x180;
+const SYMBOLS = 0x1a0;
+const NAMES = 0x220;
+const CODE = 0x280;
 /** Each function has a slot of this size, and its name one of `NAME_SIZE`. */
-const FUNCTION_SIZE = 0x100, NAME_SIZE = 16;
-const PT_LOAD = 1, PT_DYNAMIC = 2, PT_GNU_STACK = 0x6474e551, READ_EXECUTE = 5, READ_WRITE = 6;
-const DT_HASH = 4, DT_STRTAB = 5, DT_SYMTAB = 6, DT_STRSZ = 10, DT_SYMENT = 11;
+const FUNCTION_SIZE = 0x100;
+const NAME_SIZE = 16;
+const PT_LOAD = 1;
+const PT_DYNAMIC = 2;
+const PT_GNU_STACK = 0x6474e551;
+const READ_EXECUTE = 5;
+const READ_WRITE = 6;
+const DT_HASH = 4;
+const DT_STRTAB = 5;
+const DT_SYMTAB = 6;
+const DT_STRSZ = 10;
+const DT_SYMENT = 11;
 const GLOBAL_FUNCTION = 0x12;
 
 /** Returns a library that exports these functions. Their machine code must need no relocation. */
 export function sharedLibrary(cpu: keyof typeof MACHINES, functions: Readonly<Record<string, Uint8Array>>): Uint8Array {
-  const entries = Object.entries(functions), file = new Uint8Array(CODE + entries.length * FUNCTION_SIZE);
+  const entries = Object.entries(functions);
+  const file = new Uint8Array(CODE + entries.length * FUNCTION_SIZE);
   const segment = (type: number, flags: number, offset: number, address: number, size: number): Uint8Array =>
     pack("44888888", type, flags, offset, address, address, size, size, type === PT_LOAD ? DATA_ADDRESS : 8);
   file.set(concatBytes([
@@ -39,7 +53,8 @@ export function sharedLibrary(cpu: keyof typeof MACHINES, functions: Readonly<Re
   // The hash table has one bucket. Its chain leads from the last symbol down to symbol 0, which is reserved.
   file.set(pack("444", 1, entries.length + 1, entries.length), HASH);
   entries.forEach(([name, code], index) => {
-    const symbol = index + 1, address = CODE + index * FUNCTION_SIZE;
+    const symbol = index + 1;
+    const address = CODE + index * FUNCTION_SIZE;
     file.set(pack("4", index), HASH + 12 + 4 * symbol);
     file.set(pack("411288", symbol * NAME_SIZE, GLOBAL_FUNCTION, 0, 1, address, code.length), SYMBOLS + 24 * symbol);
     file.subarray(NAMES + symbol * NAME_SIZE).subarray(0, NAME_SIZE - 1).set(utf8(name));

@@ -88,11 +88,15 @@ const WRITABLE = 4;
 /** POLLIN */
 const READABLE = 1;
 /** IPPROTO_TCP and TCP_NOTSENT_LOWAT */
-const TCP = 6, UNSENT_LIMIT = 25;
+const TCP = 6;
+const UNSENT_LIMIT = 25;
 /** TCP_KEEPIDLE, TCP_KEEPINTVL and TCP_KEEPCNT */
-const KEEP_IDLE = 4, KEEP_INTERVAL = 5, KEEP_COUNT = 6;
+const KEEP_IDLE = 4;
+const KEEP_INTERVAL = 5;
+const KEEP_COUNT = 6;
 /** SOL_SOCKET and SO_KEEPALIVE */
-const SOCKET = 1, KEEP_ALIVE = 9;
+const SOCKET = 1;
+const KEEP_ALIVE = 9;
 /** struct sockaddr_un on Linux: short family, then the path, of which an abstract name begins with a zero byte. */
 const UNIX_PATH_SIZE = 108;
 
@@ -181,12 +185,14 @@ function linuxLibc(
   symbols: Library<keyof typeof LINUX_SYMBOLS>,
   readNumber: (address: unknown) => number,
 ): Libc {
-  const errnoAddress = symbols.__errno_location(), error = () => readNumber(errnoAddress);
+  const errnoAddress = symbols.__errno_location();
+  const error = () => readNumber(errnoAddress);
   const outcome = (result: unknown) => result === 0 ? 0 : error();
   // Read errno once to warm up this code. At the first call of a function, the runtime allocates and may make system
   // calls of its own, which would overwrite the errno of a real failure.
   outcome(-1);
-  const optionValue = new Int32Array(1), optionBytes = new Uint8Array(optionValue.buffer);
+  const optionValue = new Int32Array(1);
+  const optionBytes = new Uint8Array(optionValue.buffer);
   const setOption = (fd: number, level: number, option: number, value: number): number => {
     optionValue[0] = value;
     return outcome(symbols.setsockopt(fd, level, option, optionBytes, optionBytes.length));
@@ -212,7 +218,8 @@ function linuxLibc(
     flock: (fd, action) => outcome(symbols.flock(fd, FLOCK_OPERATIONS[action])),
     advise: (fd, advice, position, size) => void symbols.posix_fadvise(fd, position, size, ADVICE[advice]),
     lockDescription(fd, start) {
-      const lock = new Uint8Array(STRUCT_FLOCK_SIZE), view = new DataView(lock.buffer);
+      const lock = new Uint8Array(STRUCT_FLOCK_SIZE);
+      const view = new DataView(lock.buffer);
       view.setInt16(0, WRITE_LOCK, true);
       view.setBigInt64(8, start, true);
       return outcome(symbols.fcntl(fd, SET_DESCRIPTION_LOCK, lock));

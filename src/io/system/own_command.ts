@@ -40,9 +40,11 @@ export type TypedFlags = Readonly<Record<string, string | true>>;
  * line overrides that variable instead, except on Windows.
  */
 export function typedClientCommand(command: string, flags: TypedFlags): string {
-  const variables: string[] = [], words: string[] = [];
+  const variables: string[] = [];
+  const words: string[] = [];
   for (const [name, value] of Object.entries(flags)) {
-    const variable = `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`, text = String(value);
+    const variable = `ETCDCTL_${name.toUpperCase().replaceAll("-", "_")}`;
+    const text = String(value);
     const isExported = name !== "secret-file" && Boolean(process.env[variable]);
     if (!isExported && name === "endpoints" && /^(?:http:\/\/)?(?:localhost|127\.0\.0\.1):2379$/.test(text)) continue;
     if (isExported && process.platform !== "win32") variables.push(`${variable}=${typedWord(text)}`);

@@ -41,7 +41,8 @@ export function cpuLimit(): number {
  * them. They count memory that is never touched, and the runtime crashes when it reaches one of them.
  */
 export function reservableSize(read: Read = readOrEmpty): number {
-  const limits = read("/proc/self/limits"), sizes = `${read("/proc/self/status")}\n${read("/proc/meminfo")}`;
+  const limits = read("/proc/self/limits");
+  const sizes = `${read("/proc/self/status")}\n${read("/proc/meminfo")}`;
   const limitOf = (name: string): number =>
     Number(new RegExp(`^Max ${name} +(\\d+)`, "m").exec(limits)?.[1] ?? Infinity);
   const sizeOf = (name: string): number =>

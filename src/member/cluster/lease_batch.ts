@@ -16,7 +16,8 @@ export function encodeBatch(numbers: readonly (bigint | number)[]): Uint8Array {
 
 export function decodeBatch(body: Uint8Array): bigint[] | undefined {
   if (body.length % NUMBER_SIZE !== 0) return undefined;
-  const view = new DataView(body.buffer, body.byteOffset, body.length), numbers: bigint[] = [];
+  const view = new DataView(body.buffer, body.byteOffset, body.length);
+  const numbers: bigint[] = [];
   for (let at = 0; at < body.length; at += NUMBER_SIZE) numbers.push(view.getBigInt64(at));
   return numbers;
 }

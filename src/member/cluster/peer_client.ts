@@ -154,7 +154,8 @@ export class PeerClient {
     const response = await this.#ask(to, ENDPOINTS.database, PEER_DATABASE_MS_MAX, utf8(idText(this.#parts.memberId)));
     if (response === undefined) return "it did not respond";
     if (response.status === 404) return "it runs etcd, which cannot send its database for a repair";
-    const text = utf8Text(response.body.subarray(0, 200)).trim(), index = Number(text);
+    const text = utf8Text(response.body.subarray(0, 200)).trim();
+    const index = Number(text);
     return response.status === 200 && Number.isSafeInteger(index) && index > 0 ? index : `it responded "${text}"`;
   }
 

@@ -150,7 +150,8 @@ export class PeerService {
   }
 
   async respond(request: PeerRequest): Promise<PeerResponse> {
-    const path = pathOf(request), name = path.startsWith(SERVED.promote.path) ? "promote" : NAMES_BY_PATH.get(path);
+    const path = pathOf(request);
+    const name = path.startsWith(SERVED.promote.path) ? "promote" : NAMES_BY_PATH.get(path);
     if (name === undefined) return textResponse(404, "404 page not found");
     if (SERVED[name].method !== request.method) return textResponse(405, "Method Not Allowed");
     return await this.#handlers[name](request);

@@ -59,7 +59,8 @@ export class ProposalChecks {
   #step(): JobState {
     // A sender's short checks must finish faster than they arrive, or its queue would never become empty again.
     for (let count = 0; count < CHECKS_PER_STEP && this.#waiting.size > 0; count++) {
-      const check = this.#waiting.peek()!, { message } = check;
+      const check = this.#waiting.peek()!;
+      const { message } = check;
       if (!stepOf(check)) break;
       this.#waiting.shift();
       this.#waitingSize -= sizeOf(message);

@@ -51,7 +51,8 @@ export function usersNamed(auth: AuthStore, usernames: readonly string[]): strin
 
 /** Returns every user that the caller may act as, for display and accounting. A request runs as a single user. */
 export function usersOf(caller: Caller): Requester[] | AuthError {
-  const users: Requester[] = [], first = caller.identify((user) => (users.push(user), false));
+  const users: Requester[] = [];
+  const first = caller.identify((user) => (users.push(user), false));
   if (typeof first === "string") return first;
   return users.length > 0 ? users : [first];
 }
@@ -97,7 +98,8 @@ export function* repeatWhileOutdated<T>(
   begin: () => Steps<T | "auth_old_revision">,
 ): Steps<T | "auth_old_revision"> {
   for (let attempt = 1;; attempt++) {
-    const { revision } = auth, result = yield* begin();
+    const { revision } = auth;
+    const result = yield* begin();
     if (result !== "auth_old_revision" || auth.revision === revision || attempt === CHECK_ATTEMPTS_MAX) return result;
   }
 }

@@ -30,7 +30,8 @@ export class Impairments {
 
   /** Records whether another member leads, so that clients are better served elsewhere. */
   noteOthers(doServe: boolean): void {
-    const outage = this.active.find(({ isOutage }) => isOutage), isNew = outage !== this.outage;
+    const outage = this.active.find(({ isOutage }) => isOutage);
+    const isNew = outage !== this.outage;
     const turnsAway = outage?.turnsAway === "always" || (outage?.turnsAway !== undefined && doServe);
     this.#doOthersServe = doServe;
     if (!isNew && turnsAway === this.turnsAway) return;

@@ -74,7 +74,8 @@ export function neededMemory(unevictableSize: number): number {
  * leader then needs more than half of it for other purposes.
  */
 export function cacheSizeMax(options: MemberOptions, otherSize: number, tombstonesSize: number): number {
-  const limit = memoryLimitOf(options), sizeMax = Math.max(limit - RESERVE_SIZE, UNEVICTABLE_SHARE * stateSize(limit));
+  const limit = memoryLimitOf(options);
+  const sizeMax = Math.max(limit - RESERVE_SIZE, UNEVICTABLE_SHARE * stateSize(limit));
   const peakSize = Math.max(UNEVICTABLE_PEAK_FACTOR * otherSize, otherSize + tombstonesSize);
   const freeSize = Math.max(sizeMax - peakSize, stateSize(limit) * CACHE_SHARE_MIN);
   return Math.min(options.valueCacheSize ?? Infinity, freeSize);

@@ -80,7 +80,8 @@ export async function loadDatabase(
   target: DatabaseTarget,
   snapshot: WalSnapshot,
 ): Promise<LoadedDatabase> {
-  const { disk, log, clock } = options, { database } = directory;
+  const { disk, log, clock } = options;
+  const { database } = directory;
   const startMs = clock.monotonicMs();
   let found = await read(database.path, () => database.read());
   let meta = found === undefined ? EMPTY_META : await read(database.path, () => readMeta(found!));

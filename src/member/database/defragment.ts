@@ -7,7 +7,8 @@ export async function defragment(
   { log, directory, keyspace, nowMs }: Common,
   checkpointer: Checkpointer,
 ): Promise<void> {
-  const { path } = directory.database, startMs = nowMs();
+  const { path } = directory.database;
+  const startMs = nowMs();
   const before = databaseSizes(checkpointer.fileSize, keyspace.quota);
   log.info("defragmenting", { path, ...sizeFields(before) });
   await checkpointer.rewriteNow();

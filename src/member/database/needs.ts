@@ -18,7 +18,8 @@ export interface DatabaseNeeds {
 
 /** Reads the rows that follow the revision key `after`; by default all. Rejects with BoltError. */
 export async function needsOf(database: BoltDatabase, after?: Uint8Array): Promise<DatabaseNeeds> {
-  const needs = { storedSize: 0, memorySize: 0 }, view = new RecordView();
+  const needs = { storedSize: 0, memorySize: 0 };
+  const view = new RecordView();
   const visit: RowVisitor = (bytes, _keyStart, keySize, valueStart, valueSize) => {
     view.readKeyValue(bytes, valueStart, valueSize);
     needs.storedSize += ELEMENT_SIZE + keySize + valueSize;

@@ -29,7 +29,8 @@ export async function streamSnapshot(
   // A reader that stalls must not hold back compactions.
   pin.mayLapse = true;
   let isClosed = false;
-  const leases = new LeaseRows(state.leases), keys = KeyBucket.whole(store, state);
+  const leases = new LeaseRows(state.leases);
+  const keys = KeyBucket.whole(store, state);
   const turn = async (): Promise<void> => {
     await pace.turn();
     pace.check();

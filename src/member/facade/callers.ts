@@ -38,7 +38,8 @@ export class Callers {
   constructor(parts: CallersParts) {
     this.#parts = parts;
     this.#people = new People(parts);
-    const { guestRole } = parts.access, proof = guestRole === undefined ? "none" : "guest";
+    const { guestRole } = parts.access;
+    const proof = guestRole === undefined ? "none" : "guest";
     this.#guests = {
       reader: new UnidentifiedCaller(parts, proof, "user_empty", guestRole),
       other: new UnidentifiedCaller(parts, proof, "user_empty"),
@@ -63,7 +64,8 @@ export class Callers {
   #certified({ metadata, certificate }: Credentials): Caller | undefined {
     if (certificate === undefined) return undefined;
     if (metadata.get(GATEWAY_SIGN) !== undefined) return undefined;
-    const { certificateUser, guestRole } = this.#parts.access, username = certificateUser?.(certificate);
+    const { certificateUser, guestRole } = this.#parts.access;
+    const username = certificateUser?.(certificate);
     if (username && metadata.get(PROXY_METADATA) === undefined) return new CertifiedCaller(this.#parts, username);
     if (username === undefined || guestRole !== undefined) return undefined;
     // The certificate is a proxy's, or has an empty name. As in etcd, the caller gets "permission denied", which health
@@ -162,7 +164,8 @@ function withoutScheme(shown: string): string {
 
 /** The header in which grpc-gateway forwards `Accept`. etcd also recognizes gateway calls by it. */
 const GATEWAY_SIGN = "grpcgateway-accept";
-const BEARER = "Bearer ", ANY_BEARER = /^bearer /i;
+const BEARER = "Bearer ";
+const ANY_BEARER = /^bearer /i;
 /** A JWT has three dot-separated parts, which a simple token never has. */
 const SIGNED_TOKEN = /^[^.]*\.[^.]*\.[^.]*$/;
 
@@ -175,7 +178,9 @@ function whileDisabled({ access }: Pick<CallersParts, "access">): Requester | Au
 
 /** Implements `Caller.pin`: returns a caller that stays the same user even if its token expires. */
 function pinUser(parts: CallerParts, caller: Caller): Caller {
-  const user = caller.identify(), { proof, credential, isConfined } = caller, { keyspace } = parts.replica;
+  const user = caller.identify();
+  const { proof, credential, isConfined } = caller;
+  const { keyspace } = parts.replica;
   if (typeof user === "string" || user === NO_USER) return caller;
   const identify = () => keyspace.auth.isEnabled ? keyspace.auth.requesterOf(user.username) : whileDisabled(parts);
   return { proof, credential, isConfined, identify };

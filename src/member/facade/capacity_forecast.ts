@@ -68,7 +68,8 @@ export async function forecastCapacity(parts: CapacityParts, demand: Demand): Pr
 /** `historySize` is the bytes that automatic compaction can free now. If undefined, no compaction is assumed. */
 function judge(parts: CapacityParts, { loads, isMaintenance }: Demand, historySize: number | undefined): Verdict {
   const { keyspace: { quota, alarms }, gate, maintenance, capacity } = parts;
-  const total = sumOf(loads), putCount = putCountOf(total);
+  const total = sumOf(loads);
+  const putCount = putCountOf(total);
   const hasAlarm = alarms.isRaised(AlarmType.NOSPACE);
   if (hasAlarm && putCount === 0) return { obstacles: [], warnings: [] };
   if (hasAlarm && !isMaintenance) {
@@ -77,11 +78,14 @@ function judge(parts: CapacityParts, { loads, isMaintenance }: Demand, historySi
       warnings: [],
     };
   }
-  const compacts = historySize !== undefined, compactedSize = compacts ? historySize + total.replacedBytes : 0;
+  const compacts = historySize !== undefined;
+  const compactedSize = compacts ? historySize + total.replacedBytes : 0;
   // A compaction also removes the tombstones. They take disk space but no quota, so subtract them.
   const freedSize = compacts ? Math.max(0, compactedSize - (quota.grossSize - quota.used)) : undefined;
-  const tenants = gate.forecast(loads), others = tenants.othersRefused(freedSize);
-  const obstacles: string[] = [], warnings = warningsOf(tenants.ownRefused(freedSize), others === "some");
+  const tenants = gate.forecast(loads);
+  const others = tenants.othersRefused(freedSize);
+  const obstacles: string[] = [];
+  const warnings = warningsOf(tenants.ownRefused(freedSize), others === "some");
   // Deleting is how space is freed, so it is never an obstacle.
   if (putCount === 0) return { obstacles, warnings };
   const cost = chargedSizeOf(total) - (freedSize ?? 0) + EMPTY_PUT_COST * Math.min(putCount, PUTS_AT_ONCE);

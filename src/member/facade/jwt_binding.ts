@@ -25,13 +25,15 @@ export interface JwtBindingParts extends Pick<Common, "replica"> {
  * without one. Members can differ in it, because etcd 3.4 salted a password on each of them.
  */
 export function bindingOf({ crypto, replica, history }: JwtBindingParts, username: string): object {
-  const { clusterId, marks } = history(), hash = replica.keyspace.auth.user(username)?.password ?? EMPTY_BYTES;
+  const { clusterId, marks } = history();
+  const hash = replica.keyspace.auth.user(username)?.password ?? EMPTY_BYTES;
   return { clusterId, marks, password: base64(crypto.sha256(hash).subarray(0, DIGEST_SIZE)) };
 }
 
 /** Whether the token is for this incarnation. True for tokens of etcd and of releases before 0.7.0. */
 export function isBoundTo(incarnation: Incarnation, { binding }: TokenClaims): boolean {
   if (binding === undefined) return true;
-  const { clusterId, marks } = binding as Partial<Incarnation>, issuer = { clusterId, marks, ancestors: [] };
+  const { clusterId, marks } = binding as Partial<Incarnation>;
+  const issuer = { clusterId, marks, ancestors: [] };
   return isIncarnation(issuer) && isSameIncarnation(issuer, incarnation);
 }

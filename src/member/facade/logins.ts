@@ -117,7 +117,8 @@ export class Logins {
   }
 
   async #tryLogIn(username: string, password: string, client: PasswordClient): Promise<LoginResult> {
-    const { clock, log, replica, tokens } = this.#parts, beganMs = clock.monotonicMs();
+    const { clock, log, replica, tokens } = this.#parts;
+    const beganMs = clock.monotonicMs();
     const unreadable = await this.#whenReadable();
     if (unreadable !== undefined) return unreadable;
     // Record that this member has caught up, so that the first write with the new token needs no linearizable read.
@@ -178,7 +179,8 @@ export class Logins {
 
   /** Proposes a user's login through Raft. `secret` is the random part of a simple token, and empty for a JWT. */
   #propose(name: string, secret: string, call: Patience): Promise<Outcome | MemberError> {
-    const { requests, tokens } = this.#parts, schema = InternalAuthenticateRequestSchema;
+    const { requests, tokens } = this.#parts;
+    const schema = InternalAuthenticateRequestSchema;
     const fields = secret === "" ? {} : tokens.loginFields(name, secret);
     const request = create(schema, fields.secretDigest === undefined ? { name, simpleToken: secret } : {});
     const body = withLoginFields(toBinary(schema, request), fields);
@@ -190,7 +192,8 @@ export class Logins {
 
   /** Puts the token into the response: either `secret` plus the index from the outcome, or a newly signed JWT. */
   async #respond(username: string, secret: string, outcome: Outcome): Promise<LoginResult> {
-    const { replica, access: { signedTokens } } = this.#parts, schema = AuthenticateResponseSchema;
+    const { replica, access: { signedTokens } } = this.#parts;
+    const schema = AuthenticateResponseSchema;
     try {
       const token = signedTokens === undefined
         ? `${secret}.${fromBinary(schema, outcome.body[0] as Uint8Array).token.split(".")[1]}`

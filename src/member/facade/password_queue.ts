@@ -38,7 +38,8 @@ export class PasswordQueue {
   }
 
   #wait(client: PasswordClient): Promise<boolean> {
-    const { peer } = client, address = clientAddress(peer);
+    const { peer } = client;
+    const address = clientAddress(peer);
     const connections = this.#waiters.get(address) ?? new Map<string, Set<Waiter>>();
     const waiters = connections.get(peer) ?? new Set<Waiter>();
     this.#waiters.set(address, connections.set(peer, waiters));

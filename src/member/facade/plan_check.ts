@@ -43,7 +43,8 @@ export class PlanCheck {
   }
 
   async judge(caller: Caller, call: WaitingCall, totals: PlanTotals): Promise<Verdict> {
-    const { keyspace, gate, options } = this.#parts, { loads, largestPutSize } = totals;
+    const { keyspace, gate, options } = this.#parts;
+    const { loads, largestPutSize } = totals;
     // As in NamespaceGate, a caller without permission learns nothing of the limits.
     const denial = this.#denial(caller, totals);
     if (denial !== undefined) return { obstacles: [denial], warnings: [] };

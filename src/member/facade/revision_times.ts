@@ -121,14 +121,16 @@ export class RevisionTimes {
 
   /** Returns the newest revision known to be at least `ageMs` old, or 0. See `AgeClock` for a wrong wall clock. */
   revisionBefore(ageMs: number): number {
-    const nowMs = this.#parts.clock.monotonicMs(), wallMs = this.#ages.nowMs(this.#lastRunMs);
+    const nowMs = this.#parts.clock.monotonicMs();
+    const wallMs = this.#ages.nowMs(this.#lastRunMs);
     const isOld = (note?: Note): boolean =>
       nowMs - (note?.steadyMs ?? Infinity) >= ageMs || wallMs - (note?.latestMs ?? Infinity) >= ageMs;
     return Math.max(this.#notes.findLast(isOld)?.revision ?? 0, isOld(this.#started) ? this.#started!.revision : 0);
   }
 
   around(ms: number): RevisionsAround {
-    const { countMax = REVISION_TIMES_MAX } = this.#parts, now = this.#now();
+    const { countMax = REVISION_TIMES_MAX } = this.#parts;
+    const now = this.#now();
     if (ms >= now.ms) return { before: now, after: undefined, isExact: true };
     const started = this.#started !== undefined && this.#started.ms <= ms ? this.#started : undefined;
     let before = this.#notes.findLast((note) => note.ms !== UNKNOWN && note.ms <= ms);
@@ -154,7 +156,8 @@ export class RevisionTimes {
    * for a rollback to that time.
    */
   #followCorrection(): void {
-    const { ms, steadyMs } = this.#now(), offsetMs = ms - steadyMs!;
+    const { ms, steadyMs } = this.#now();
+    const offsetMs = ms - steadyMs!;
     const stepMs = offsetMs - (this.#started!.ms - this.#started!.steadyMs!);
     if (!this.#ages.isSettling || Math.abs(stepMs) < STEP_MS_MIN) return;
     const corrected = (note: Note): Note => ({ ...note, ms: Math.round(note.steadyMs! + offsetMs) });
@@ -245,7 +248,8 @@ async function readNotes(
 ): Promise<{ notes: RevisionTime[]; isWhole: boolean; stoppedMs: number }> {
   const bytes = await readSmallFile(disk, path) ?? EMPTY_BYTES;
   const notes = decode(bytes.subarray(0, REVISION_TIMES_MAX * NOTE_SIZE));
-  const rest = bytes.subarray(notes.length * NOTE_SIZE), [mark] = rest.length === NOTE_SIZE ? decode(rest, -1) : [];
+  const rest = bytes.subarray(notes.length * NOTE_SIZE);
+  const [mark] = rest.length === NOTE_SIZE ? decode(rest, -1) : [];
   return { notes, isWhole: rest.length === 0, stoppedMs: mark?.revision === 0 ? mark.ms : 0 };
 }
 

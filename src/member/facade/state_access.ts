@@ -66,7 +66,8 @@ export class StateAccess {
 
   /** Reads linearizably the user `name`, or the users of `role` if `name` is empty. */
   async readUsers(name: string, role: string, call: Patience): Promise<readonly User[] | MemberError> {
-    const unreadable = await this.#catchUp(call), { auth } = this.#replica.keyspace;
+    const unreadable = await this.#catchUp(call);
+    const { auth } = this.#replica.keyspace;
     return unreadable ?? (name === "" ? auth.holdersOf(role) : [name]).flatMap((each) => auth.user(each) ?? []);
   }
 

@@ -227,7 +227,8 @@ export class StateFacade {
    *   against their limits, and would now bypass them.
    */
   identifyAgain(caller: Caller, operation: number, body: Uint8Array, admitted: Requester): Requester | AuthError {
-    const requester = this.#identify(caller, operation, body), { auth } = this.#keyspace;
+    const requester = this.#identify(caller, operation, body);
+    const { auth } = this.#keyspace;
     // Operations on users and roles count against no namespace, so they need no check here. Applying checks their
     // permission.
     if (typeof requester === "string" || !auth.isEnabled || isAuthOperation(operation)) return requester;

@@ -245,7 +245,8 @@ export class StateReads {
       job.close();
       return held.end();
     }
-    const { keyspace } = this.#parts.replica, version = accessVersion(keyspace.auth, caller);
+    const { keyspace } = this.#parts.replica;
+    const version = accessVersion(keyspace.auth, caller);
     this.#runSteps(call, held, finishRange(job, held), (state) => {
       const denied = version === accessVersion(keyspace.auth, caller) ? undefined : this.#check(caller, request);
       if (state === "done" && !held.isOver && denied === undefined) return settle(job);
@@ -256,7 +257,8 @@ export class StateReads {
 
   *#txnSteps(caller: Caller, request: TxnRequest, held: Reservation): Steps<Outcome> {
     const { keyspace } = this.#parts.replica;
-    const { auth } = keyspace, version = accessVersion(auth, caller);
+    const { auth } = keyspace;
+    const version = accessVersion(auth, caller);
     const check = () => repeatWhileOutdated(auth, () => txnAccess(keyspace, caller, request));
     const denied = isRestricted(auth, caller) ? yield* check() : undefined;
     if (denied !== undefined) return failed(denied);

@@ -156,7 +156,8 @@ export class WatchRights {
   /** Schedules reviews after users or roles may have changed, or authentication was enabled or disabled. */
   onChanged(): void {
     const { replica: { keyspace: { auth } }, access: { keepsWatches, guestRole } } = this.#parts;
-    const changes = auth.takeChanges(), seen = auth.isEnabled ? auth.revision : -auth.revision;
+    const changes = auth.takeChanges();
+    const seen = auth.isEnabled ? auth.revision : -auth.revision;
     if (keepsWatches === true && guestRole === undefined || seen === this.#seen) return;
     this.#seen = seen;
     const guestRanges = auth.guestRanges(guestRole);
@@ -242,7 +243,8 @@ export class WatchRights {
   /** Checks one watcher's range. Token expiry is ignored, since the token was valid when the watcher was created. */
   #accessOf(open: Open, key: Uint8Array, rangeEnd: Uint8Array): "allowed" | "stale" | "denied" {
     const { auth } = this.#parts.replica.keyspace;
-    const { creators, usesPassword } = open, guest = guestOf(open);
+    const { creators, usesPassword } = open;
+    const guest = guestOf(open);
     if (!auth.isEnabled && open.hasConfinedUser) return "stale";
     if (!auth.isEnabled && !guest?.isConfined) return "allowed";
     // `keepsWatches` applies only to users, as in etcd. A guest always loses a key that is no longer public.

@@ -44,9 +44,11 @@ export class Inspection {
 
   /** Runs a query in steps, with the caller's read permissions. Rejects with CANCELED if the call ends first. */
   #run<T>(caller: Caller, call: WaitingCall, begin: (reader: Reader) => Steps<T>): Promise<T | ApplyError> {
-    const { replica } = this.#parts, reader = new Reader(replica, caller);
+    const { replica } = this.#parts;
+    const reader = new Reader(replica, caller);
     const steps = repeatWhileOutdated(replica.keyspace.auth, () => whileAllowed(reader, begin(reader)));
-    const { promise, resolve, reject } = Promise.withResolvers<T | ApplyError>(), job = jobOf(steps, resolve);
+    const { promise, resolve, reject } = Promise.withResolvers<T | ApplyError>();
+    const job = jobOf(steps, resolve);
     const step = (): JobState => call.isClosed ? (reject(CANCELED), "done") : job.step();
     beginJob({ step }, (job) => this.#parts.runJob(job, call.budget.time));
     return promise;

@@ -27,13 +27,17 @@ export interface LeasePage {
  * page visits all of them. A lease without keys may be another tenant's, so it needs permission for all keys.
  */
 export function* listLeases(reader: Reader, { after, limit, onlyLocks }: LeaseQuery): Steps<LeasePage> {
-  const { lessor } = reader, spans = reader.spans(), records = lessor.records();
+  const { lessor } = reader;
+  const spans = reader.spans();
+  const records = lessor.records();
   const listsAll = !onlyLocks && contains(spans, prefixSpan(EMPTY_BYTES));
   let visits = 0;
 
   function* describe(id: bigint): Steps<LeasePage["leases"][number]> {
-    const nextKeys = lessor.keyPortions(id), suffix = onlyLocks ? `/${id.toString(16)}` : "";
-    let keys: Uint8Array[] = [], keyCount = 0;
+    const nextKeys = lessor.keyPortions(id);
+    const suffix = onlyLocks ? `/${id.toString(16)}` : "";
+    let keys: Uint8Array[] = [];
+    let keyCount = 0;
     for (let portion; (portion = nextKeys(VISITS_PER_STEP)).length > 0;) {
       const found = portion.filter((key) => includes(spans, key) && (!onlyLocks || latin1(key).endsWith(suffix)));
       keyCount += found.length;
@@ -44,7 +48,8 @@ export function* listLeases(reader: Reader, { after, limit, onlyLocks }: LeaseQu
   }
 
   // Only the lowest IDs are kept. One more than the page holds shows that another page follows.
-  let ids: bigint[] = [], leaseCount = 0;
+  let ids: bigint[] = [];
+  let leaseCount = 0;
   const lowest = (): bigint[] => [...BigUint64Array.from(ids).sort().subarray(0, limit + 1)];
   for (let slot = 0; slot < records.endSlot; slot++) {
     if (++visits >= VISITS_PER_STEP) yield void (visits = 0);

@@ -118,7 +118,8 @@ export class ForkGuard {
     const isStopped = this.#missedWitness() !== undefined;
     if (!isStopped) this.#belowFloor.clear();
     for (const id of ids) {
-      const connection = transport?.activeSinceMs(id), last = this.#comparisons.get(id);
+      const connection = transport?.activeSinceMs(id);
+      const last = this.#comparisons.get(id);
       const isInDoubt = this.isForked(id) || (connection !== undefined && (isStopped || isLeftToRaft(last)));
       const isDue = isInDoubt && nowMs() - (last?.beganMs ?? 0) >= FORKED_RETRY_MS;
       if (isDue || (connection !== undefined && connection !== last?.connection)) this.#beginComparison(id);
@@ -230,7 +231,8 @@ export class ForkGuard {
   }
 
   #floorCondition(): Condition | undefined {
-    const { options, membership, memberId, keyspace, isActive } = this.#parts, witness = this.#missedWitness();
+    const { options, membership, memberId, keyspace, isActive } = this.#parts;
+    const witness = this.#missedWitness();
     if (witness === undefined) return undefined;
     const voters = membership.list().filter(({ isLearner }) => !isLearner);
     const below = voters.filter(({ id }) => id === memberId || (this.#belowFloor.has(id) && isActive(id)));
@@ -264,7 +266,8 @@ export class ForkGuard {
     comparison.beganMs = nowMs();
     const timeoutMs = electionTicks * tickMs;
     tasks.run(async () => {
-      const report = await this.#compareUntil(id, comparison.beganMs + timeoutMs), log = report?.log;
+      const report = await this.#compareUntil(id, comparison.beganMs + timeoutMs);
+      const log = report?.log;
       tasks.throwIfStopped();
       comparison.silentUntilMs = report !== undefined ? -Infinity : nowMs() + SILENT_TIMEOUTS * timeoutMs;
       comparison.silentCount = report !== undefined ? 0 : comparison.silentCount + 1;
@@ -291,7 +294,9 @@ export class ForkGuard {
   async #compare(id: bigint): Promise<Partial<OriginReport> | undefined> {
     // Read the witnesses before the request. Otherwise entries committed after the peer's response could make an
     // up-to-date peer appear to be below the floor.
-    const { witnesses } = this.#parts.data.floor, report = await this.#ask(id), log = report?.log;
+    const { witnesses } = this.#parts.data.floor;
+    const report = await this.#ask(id);
+    const log = report?.log;
     if (report !== undefined) this.#judge(id, report);
     if (log && witnesses.some((witness) => lacksCommitted(log, witness.log))) this.#belowFloor.add(id);
     else if (log) this.#belowFloor.delete(id);

@@ -85,7 +85,8 @@ export class QuarantineFile {
    */
   async keepCopy(): Promise<boolean> {
     const { options: { disk }, directory, log } = this.#parts;
-    const copy = await this.#copyNumber(), path = this.#pathOf(copy);
+    const copy = await this.#copyNumber();
+    const path = this.#pathOf(copy);
     if (copy !== this.record.copy) await this.update({ copy });
     try {
       if (copy === 0 || await disk.stat(path) !== undefined) return false;

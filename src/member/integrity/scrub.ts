@@ -63,7 +63,8 @@ async function checkPages(parts: ScrubParts, state: BoltDatabase): Promise<void>
       problem !== undefined || !state.compared!.matches((position + at) / CHUNK_SIZE, bytes, at)
     );
     if (damaged.length > 0) {
-      const start = position + damaged[0], end = position + Math.min(damaged.at(-1)! + CHUNK_SIZE, bytes.length);
+      const start = position + damaged[0];
+      const end = position + Math.min(damaged.at(-1)! + CHUNK_SIZE, bytes.length);
       // Verify the values before reporting: the report starts a rewrite, which could evict a value's only good copy.
       if (isPresent(parts, state)) await parts.damage.verifyBetween(start, end);
       const finding = `bytes ${start} to ${end}: ${problem ?? "a checksum does not match"}`;
@@ -75,7 +76,8 @@ async function checkPages(parts: ScrubParts, state: BoltDatabase): Promise<void>
 
 /** Verifies the large values of a file that etcd wrote, by the store's checksums. The file itself has none yet. */
 async function checkValues(parts: ScrubParts, state: BoltDatabase): Promise<void> {
-  const { store } = parts.keyspace, { locations } = store;
+  const { store } = parts.keyspace;
+  const { locations } = store;
   if (locations === undefined || locations.count === 0) return;
   const middleRow = locations.rowAt(randomBelow(parts, locations.count)) - 1;
   for (const [firstRow, lastRow] of [[middleRow, Infinity], [0, middleRow]]) {

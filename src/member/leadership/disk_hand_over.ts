@@ -43,7 +43,8 @@ export class DiskHandOver {
       return isDue ? this.#transferTo(target, disk.laggingTicks * tickMs) : undefined;
     }
     // Unless the successor has stored an entry that waits for this member's disk, a transfer would not commit it.
-    const index = Math.max(raft.commitIndex, raft.durableIndex), progress = raft.progress.progressOf(target)!;
+    const index = Math.max(raft.commitIndex, raft.durableIndex);
+    const progress = raft.progress.progressOf(target)!;
     if (this.#isAsking || disk.stalledMs === 0 || progress.match <= index || !progress.isRecentlyActive) return;
     this.#isAsking = true;
     void connectedIds(target).then((ids) => {

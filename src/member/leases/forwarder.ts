@@ -85,7 +85,8 @@ export class LeaseForwarder {
 
   #tick(): void {
     const { raft, memberId, tasks, electionTimeoutMs } = this.#parts;
-    const nowMs = tasks.monotonicMs(), expired: Forwarded[] = [];
+    const nowMs = tasks.monotonicMs();
+    const expired: Forwarded[] = [];
     for (const lane of this.#lanes) {
       for (const flight of lane.flights) if (nowMs - flight.sentMs >= electionTimeoutMs) lane.repeat(flight);
       lane.retain((forwarded) => {
@@ -119,7 +120,8 @@ export class LeaseForwarder {
       for (const lane of this.#lanes) lane.recall();
     }
     for (const kind of KINDS) {
-      const batches = this.#batches[kind], singles = this.#singles[kind];
+      const batches = this.#batches[kind];
+      const singles = this.#singles[kind];
       if (!this.#takesBatches) batches.take(Infinity).flat().forEach((forwarded) => singles.add(forwarded));
       if (batches.hasQueued && mayBeginBatch(batches)) {
         const batch = batches.take(BATCH_LEASES_MAX);
@@ -162,7 +164,8 @@ export class LeaseForwarder {
   }
 
   async #askSingly(leader: bigint, group: Group): Promise<boolean> {
-    const { peerClient } = this.#parts, { kind, id } = group[0].request;
+    const { peerClient } = this.#parts;
+    const { kind, id } = group[0].request;
     const time = await (kind === "renewal" ? peerClient.renewLease(leader, id) : peerClient.remainingTtl(leader, id));
     if (time === undefined) return false;
     for (const request of finish(group)) request.settle(time.ttl, undefined, time.grantedTtl);

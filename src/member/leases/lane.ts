@@ -41,7 +41,8 @@ export class Lane {
 
   add(forwarded: Forwarded): void {
     if (forwarded.isOver) return;
-    const { id } = forwarded.request, group = this.#queued.get(id);
+    const { id } = forwarded.request;
+    const group = this.#queued.get(id);
     if (group === undefined) this.#queued.set(id, [forwarded]);
     else group.push(forwarded);
   }

@@ -111,7 +111,8 @@ export class DiskHealth {
 
   #watchWal(): void {
     const { raft, impairments, leadership: { leaderCommitIndex }, options, diskPatienceTicks } = this.#parts;
-    const tick = ++this.#tickCount, { lastIndex } = raft.log;
+    const tick = ++this.#tickCount;
+    const { lastIndex } = raft.log;
     // Entries that this member lacks for want of a leader or of space, or at its start, are no sign of a slow disk.
     const isReceiving = raft.leader !== NO_MEMBER && !impairments.has("FALLING_BEHIND") && !impairments.has("STARTING");
     this.#commit.tick(leaderCommitIndex, lastIndex);

@@ -124,7 +124,8 @@ export class Requests {
   #isRecovering(nowMs: number): boolean {
     const { electionTimeoutMs, timeoutMs } = this.#parts;
     if (nowMs - this.#expiredMs > electionTimeoutMs) {
-      const resumedMs = this.#resumedMs ??= nowMs, progressMs = Math.max(resumedMs, this.#applied.sinceMs);
+      const resumedMs = this.#resumedMs ??= nowMs;
+      const progressMs = Math.max(resumedMs, this.#applied.sinceMs);
       if (nowMs < Math.min(progressMs + electionTimeoutMs, resumedMs + timeoutMs)) return true;
     }
     this.#expiredMs = nowMs;

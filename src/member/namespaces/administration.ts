@@ -165,11 +165,12 @@ export class NamespaceAdministration {
         childName = childName.subarray(prefix.length);
       }
       const before = definition.children.find(({ name }) => equalBytes(name, childName));
-      const kept = resets ? undefined : before,
-        own = { ...kept, name: childName, limits: { ...kept?.limits, ...given } };
+      const kept = resets ? undefined : before;
+      const own = { ...kept, name: childName, limits: { ...kept?.limits, ...given } };
       return putOf({ ...definition, children: [...definition.children.filter((one) => one !== before), own] });
     });
-    const changed = this.#changed(name), { namespace } = changed;
+    const changed = this.#changed(name);
+    const { namespace } = changed;
     const tenant = namespace.obtain(concatBytes([namespace.prefix, childName]));
     namespace.release(tenant);
     return { ...changed, child: tenant };

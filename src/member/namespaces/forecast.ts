@@ -33,7 +33,8 @@ export interface KeyedLoad extends Load {
 }
 
 export function sumOf(loads: readonly Load[]): Load {
-  const sum = { ...NO_LOAD }, names = Object.keys(sum) as (keyof Load)[];
+  const sum = { ...NO_LOAD };
+  const names = Object.keys(sum) as (keyof Load)[];
   for (const load of loads) for (const name of names) sum[name] += load[name];
   return sum;
 }
@@ -110,7 +111,8 @@ export class TenantForecast {
   limitRefusals(isMaintenance: boolean): string[] {
     return [...this.#loads].flatMap(([tenant, load]) => {
       // Check the last byte and the last key that are added, as if everything else had been written already.
-      const size = Math.min(1, load.addedBytes), keyCount = Math.min(1, load.creates);
+      const size = Math.min(1, load.addedBytes);
+      const keyCount = Math.min(1, load.creates);
       const last: Growth = { ...NO_GROWTH, size, keyCount, grossSize: size, grossKeyCount: keyCount };
       const net = {
         size: load.putBytes - load.replacedBytes - load.deletedBytes,
@@ -163,7 +165,8 @@ export class TenantForecast {
       usedSize,
       survey: this.#shares.survey(this.#directory.namespaces, this.#nowMs, usedSize),
       changeOf: (tenant) => {
-        const load = loads.get(tenant) ?? NO_LOAD, history = historySizeOf(load);
+        const load = loads.get(tenant) ?? NO_LOAD;
+        const history = historySizeOf(load);
         const compacted = compactedSize === undefined ? 0 : tenant.historySize + history;
         return { storedSize: chargedSizeOf(load) - compacted, transientSize: history - compacted };
       },

@@ -127,8 +127,10 @@ export class NamespaceGate {
   }
 
   measures(): Measures {
-    const { namespaces } = this.directory, nowMs = this.#parts.clock.monotonicMs();
-    const survey = this.#shares.survey(namespaces, nowMs), sharedCounts = this.#leases.countShared();
+    const { namespaces } = this.directory;
+    const nowMs = this.#parts.clock.monotonicMs();
+    const survey = this.#shares.survey(namespaces, nowMs);
+    const sharedCounts = this.#leases.countShared();
     return {
       nowMs,
       shareOf: (tenant) => survey.shareOf(tenant),
@@ -181,7 +183,8 @@ export class NamespaceGate {
     if (call.part?.isRenewal) return undefined;
     // A request that makes several range reads counts against the rate limit only for the first.
     if (call.part?.isFollowUp || this.permissions.isMaintenance(caller, call)) return undefined;
-    const nowMs = this.#nowMs(call), refusal = checkRate(tenant, nowMs);
+    const nowMs = this.#nowMs(call);
+    const refusal = checkRate(tenant, nowMs);
     if (refusal === undefined) tenant.countRequest(nowMs);
     return refusal;
   }
@@ -208,8 +211,10 @@ export class NamespaceGate {
     if (!this.permissions.may(caller, "write", key, EMPTY_BYTES)) return undefined;
     const tenant = namespace.obtain(key);
     assign(call, tenant);
-    const nowMs = this.#nowMs(call), isMaintenance = this.permissions.isMaintenance(caller, call);
-    const growth = this.#growthOf(put, tenant, nowMs), isCounted = followsGrant(call);
+    const nowMs = this.#nowMs(call);
+    const isMaintenance = this.permissions.isMaintenance(caller, call);
+    const growth = this.#growthOf(put, tenant, nowMs);
+    const isCounted = followsGrant(call);
     const refusal = isMaintenance ? checkQuota(tenant, growth) : this.#checkWrite(tenant, growth, nowMs) ??
       (isCounted || growth.size < 0 ? undefined : checkRate(tenant, nowMs));
     if (refusal !== undefined) {
@@ -273,7 +278,8 @@ export class NamespaceGate {
   admitAgain(caller: Caller, call: Patience, operation: number, body: Uint8Array): WriteVerdict {
     // The limits apply only to the calls of clients.
     if (this.directory.namespaces.length === 0 || !("budget" in call)) return undefined;
-    const txn = asTransaction(operation, body), plan = runThrough(this.planTxn(caller, txn, txnCost(txn) > 0));
+    const txn = asTransaction(operation, body);
+    const plan = runThrough(this.planTxn(caller, txn, txnCost(txn) > 0));
     return this.#admitPlan(caller, call as WaitingCall, plan, true);
   }
 
@@ -282,7 +288,8 @@ export class NamespaceGate {
     const reserved = plan.changesDefinitions ? this.#checkReserved(caller) : undefined;
     if (reserved !== undefined || !plan.isPermitted) return reserved;
     const { directory } = this;
-    const nowMs = this.#nowMs(call), isMaintenance = this.permissions.isMaintenance(caller, call);
+    const nowMs = this.#nowMs(call);
+    const isMaintenance = this.permissions.isMaintenance(caller, call);
     if (plan.readOnly !== undefined && !isMaintenance) return refuse(plan.readOnly, "readOnly");
     const tenants: Tenant[] = [];
     let write: AdmittedWrite | undefined;
@@ -329,7 +336,8 @@ export class NamespaceGate {
     // A grant that replaces the key's lease may bring the tenant to twice its limit on leases. The old lease still
     // counts, because it is revoked only after the put, and that can fail.
     const isSuccessor = isForPut && leases.has(this.#keyspace.lessor.leaseOf(key));
-    const limit = tenant.limits.leases * (isSuccessor ? 2 : 1), nowMs = this.#nowMs(call);
+    const limit = tenant.limits.leases * (isSuccessor ? 2 : 1);
+    const nowMs = this.#nowMs(call);
     const refusal = limit > 0 && tenant.leaseCount >= limit
       ? refuse(tenant, "leases")
       : this.#checkShare(tenant, LEASE_GROWTH, nowMs) ?? (isForPut ? checkRate(tenant, nowMs) : undefined);
@@ -383,7 +391,8 @@ export class NamespaceGate {
   }
 
   #checkShare(tenant: Tenant, growth: Growth, nowMs: number): NamespaceRefusal | undefined {
-    const { cost } = growth, onlyUpdates = growth !== LEASE_GROWTH && growth.size <= 0 && growth.keyCount <= 0;
+    const { cost } = growth;
+    const onlyUpdates = growth !== LEASE_GROWTH && growth.size <= 0 && growth.keyCount <= 0;
     if (onlyUpdates && this.#shares.compactsFor(cost)) return undefined;
     if (!this.#shares.refuses(this.directory.namespaces, tenant, cost, nowMs)) return undefined;
     if (nowMs - this.#shareWarnedMs >= SHARE_WARNING_MS) {

@@ -23,7 +23,8 @@ export class TenantSet {
   readonly leasesMax: number;
 
   constructor(limits: ReadonlyMap<string, number>) {
-    const ids = [...limits.keys()].sort(), values = [...limits.values()];
+    const ids = [...limits.keys()].sort();
+    const values = [...limits.values()];
     this.limits = limits;
     this.prefixes = ids.slice(0, NAMED_MAX).map(bytesFromLatin1);
     this.id = JSON.stringify(ids);
@@ -96,7 +97,8 @@ export class Grantors {
   }
 
   #tenantsOf(directory: Directory, spans: readonly KeySpan[]): TenantSet {
-    const { namespaces } = directory, known = this.#known.get(spans);
+    const { namespaces } = directory;
+    const known = this.#known.get(spans);
     if (known?.namespaces === namespaces) return known.tenants;
     const limits = new Map<string, number>();
     for (const { start } of spans) {

@@ -15,7 +15,8 @@ export class GrowthRate {
 
   /** Records the current size, and returns the recent growth rate in bytes per millisecond. */
   sample(size: number, nowMs: number): number {
-    const elapsedMs = Math.max(0, nowMs - this.#sampledMs), kept = Math.exp(-elapsedMs / WINDOW_MS);
+    const elapsedMs = Math.max(0, nowMs - this.#sampledMs);
+    const kept = Math.exp(-elapsedMs / WINDOW_MS);
     const isContinued = elapsedMs < WINDOW_MS;
     this.#growth = isContinued ? this.#growth * kept + Math.max(0, size - this.#size) : 0;
     this.#observedMs = isContinued ? this.#observedMs * kept + elapsedMs : 0;

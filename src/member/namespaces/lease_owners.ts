@@ -99,9 +99,11 @@ export class LeaseOwners {
   }
 
   delete(id: bigint): void {
-    const map = this.#mapOf(id), holding = map.get(id);
+    const map = this.#mapOf(id);
+    const holding = map.get(id);
     if (holding === undefined) return;
-    const { user, tenant } = holding, holdings = this.#byUser.get(user)!;
+    const { user, tenant } = holding;
+    const holdings = this.#byUser.get(user)!;
     if (--holding.count === 0) holdings.delete(tenant);
     if (holdings.size === 0) this.#byUser.delete(user);
     map.delete(id);

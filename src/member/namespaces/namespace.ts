@@ -57,7 +57,8 @@ export class Namespace implements TenantOwner {
    * names a child whose rows may have been counted in `rest`.
    */
   redefine(definition: NamespaceDefinition): boolean {
-    const { limits } = definition, children = this.#children!;
+    const { limits } = definition;
+    const children = this.#children!;
     const named = definition.children.map((child) => ({ ...child, prefix: concatBytes([this.prefix, child.name]) }));
     const find = (prefix: Uint8Array): Tenant | undefined => children.find(prefix, 0, prefix.length);
     if (this.#overflowSize > 0 && named.some(({ prefix }) => find(prefix) === undefined)) return false;

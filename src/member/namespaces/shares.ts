@@ -74,7 +74,8 @@ export class Division {
     const isCounting = namespaces.some((namespace) => namespace.isCounting);
     const needs: Need[] = [];
     for (const tenant of tenants) {
-      const { storedSize: stored, transientSize } = tenant, share = this.shareOf(tenant);
+      const { storedSize: stored, transientSize } = tenant;
+      const share = this.shareOf(tenant);
       const history = isCounting ? 0 : tenant.growthRate.sample(stored, nowMs) * historyMs;
       const size = Math.min(share - stored, history - transientSize);
       this.excessMax = Math.max(this.excessMax, stored - share);
@@ -108,7 +109,8 @@ interface Need {
 
 /** Finds the fraction of their shares to which all tenants can grow within `free` bytes (max-min fairness). */
 function levelOf(needs: readonly Need[], free: number): number {
-  let low = 0, high = 1;
+  let low = 0;
+  let high = 1;
   while (high - low > LEVEL_PRECISION) {
     const level = (low + high) / 2;
     let taken = 0;
@@ -153,12 +155,15 @@ export class Shares {
     const { quota, alarms, store } = this.#keyspace;
     if (quota.limit === Infinity) return false;
     this.#pace.observe(store.compactRevision, nowMs);
-    const ahead = outlook?.usedSize ?? 0, isPastEnd = this.#isPast(SHARE_END_RATIO, ahead + cost);
+    const ahead = outlook?.usedSize ?? 0;
+    const isPastEnd = this.#isPast(SHARE_END_RATIO, ahead + cost);
     const startRatio = this.#compactsForSpace ? SHARE_START_RATIO : SHARE_RESERVE_RATIO;
     if (!(isPastEnd || this.#isPast(startRatio, ahead)) || alarms.isRaised(AlarmType.NOSPACE)) return false;
     if (isPastEnd) return true;
-    const survey = outlook?.survey ?? this.#recentSurvey(namespaces, nowMs), share = survey.shareOf(tenant);
-    const change = outlook?.changeOf(tenant), transientSize = tenant.transientSize + (change?.transientSize ?? 0);
+    const survey = outlook?.survey ?? this.#recentSurvey(namespaces, nowMs);
+    const share = survey.shareOf(tenant);
+    const change = outlook?.changeOf(tenant);
+    const transientSize = tenant.transientSize + (change?.transientSize ?? 0);
     if (!this.#compactsForSpace && transientSize > survey.level * share) return true;
     const compactedSize = this.#compactsForSpace ? tenant.historySize + (change?.transientSize ?? 0) : 0;
     const excess = tenant.storedSize + (change?.storedSize ?? 0) + tenant.pendingCost - compactedSize - share;
@@ -193,7 +198,9 @@ export class Shares {
   }
 
   #recentSurvey(namespaces: readonly Namespace[], nowMs: number): Division {
-    const { quota } = this.#keyspace, last = this.#last, used = quota.used;
+    const { quota } = this.#keyspace;
+    const last = this.#last;
+    const used = quota.used;
     const isRecent = last?.namespaces === namespaces && nowMs - last.atMs < SURVEY_MS_MAX &&
       Math.abs(used - last.used) < SURVEY_CHANGE_RATIO * quota.limit;
     if (isRecent) return last.survey;

@@ -35,7 +35,9 @@ export function prefixDoubts(auth: AuthStore, { roles }: Declarations): string[]
   // Thousands of roles may share a prefix. If it is fine for a role without a name, it is fine for all of them.
   const isFine = new Map<string, boolean>();
   return declared.flatMap((grant) => {
-    const { role, prefix, type } = grant, quoted = JSON.stringify(prefix), id = `${type} ${prefix}`;
+    const { role, prefix, type } = grant;
+    const quoted = JSON.stringify(prefix);
+    const id = `${type} ${prefix}`;
     if (prefix === "") return `role ${role} has an empty prefix, which covers all keys`;
     if (prefix === "/") return `role ${role} has the prefix "/", as it would with an unset variable`;
     if (prefix !== prefix.trim()) return `role ${role} has spaces around its prefix ${quoted}`;

@@ -63,8 +63,10 @@ export function startAutoCompaction(retention: CompactionRetention, parts: AutoC
  * Until the samples cover a whole period, it asks `revisionBefore` instead.
  */
 function periodicPolicy(periodMs: number, { tasks, revision, revisionBefore }: AutoCompactionParts): Policy {
-  const intervalMs = Math.min(periodMs, HOUR_MS), startMs = tasks.monotonicMs();
-  const samples: number[] = [], samplesMax = Math.floor(periodMs / intervalMs * SAMPLES_PER_INTERVAL) + 1;
+  const intervalMs = Math.min(periodMs, HOUR_MS);
+  const startMs = tasks.monotonicMs();
+  const samples: number[] = [];
+  const samplesMax = Math.floor(periodMs / intervalMs * SAMPLES_PER_INTERVAL) + 1;
   return {
     intervalMs,
     checkMs: intervalMs / SAMPLES_PER_INTERVAL,

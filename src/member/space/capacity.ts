@@ -209,7 +209,8 @@ export class Capacity {
 
   /** Predicts why puts would be refused, if at all, after `added` is written and `compactedSize` bytes are freed. */
   refusalAfter(added: Sizes, compactedSize: number): Refusal | undefined {
-    const { sizes: { file, memory }, refusal } = this.#view, growth = added.stored - compactedSize;
+    const { sizes: { file, memory }, refusal } = this.#view;
+    const growth = added.stored - compactedSize;
     const keptShare = 1 - compactedSize / Math.max(1, file.usedSize + added.stored);
     const state = assess(
       {
@@ -278,8 +279,10 @@ export class Capacity {
   // --- measuring and acting
 
   #assess(nowMs: number): void {
-    const { log, raft, impairments, keyspace: { quota }, ledger } = this.#parts, before = this.#view;
-    const file = ledger(), { untilMs, neededSize } = this.#refusedSnapshot;
+    const { log, raft, impairments, keyspace: { quota }, ledger } = this.#parts;
+    const before = this.#view;
+    const file = ledger();
+    const { untilMs, neededSize } = this.#refusedSnapshot;
     this.backlog.awaitsRewrite = planOf(file).holdsPuts;
     const lacksSnapshot = nowMs < untilMs && this.#droppedAtIndex === raft.log.lastIndex;
     // After a refused snapshot, the next file that needs space is that snapshot rather than a rewrite.
@@ -292,7 +295,8 @@ export class Capacity {
     if (!isExhausted(state)) [this.#droppedAtIndex, this.#catchUpSize] = [-1, Infinity];
     this.#view = { ...before, ...state, sizes };
     this.peers.tick(nowMs);
-    const shortage = this.#shortage(), isSpared = isShort(state) && this.peers.canQuorumServe;
+    const shortage = this.#shortage();
+    const isSpared = isShort(state) && this.peers.canQuorumServe;
     // If only this member's clients write, it refuses their puts, and so is never sent one that it would have to drop.
     const isFallingBehind = this.#droppedAtIndex === raft.log.lastIndex ||
       (isSpared && shortage !== undefined && raft.role !== "leader");
@@ -327,7 +331,8 @@ export class Capacity {
   }
 
   #noteProgress(nowMs: number, hasShortage: boolean): void {
-    const { keyspace: { store }, writtenMs } = this.#parts, seen = this.#seen;
+    const { keyspace: { store }, writtenMs } = this.#parts;
+    const seen = this.#seen;
     const { compactRevision, storedSize } = store;
     const { walBacklogSize } = this.#seen = {
       compactRevision,
@@ -355,8 +360,10 @@ export class Capacity {
    * is another delete, it may be a mistake, so compacting it is left to the operator.
    */
   #finishCompaction(): void {
-    const { tasks, keyspace: { store } } = this.#parts, { revision, compactRevision } = store;
-    const wasStuck = this.#stuckRevision === compactRevision, next = compactRevision + 1;
+    const { tasks, keyspace: { store } } = this.#parts;
+    const { revision, compactRevision } = store;
+    const wasStuck = this.#stuckRevision === compactRevision;
+    const next = compactRevision + 1;
     this.#stuckRevision = undefined;
     // Admit no such write while there is a backlog: followers would drop the put, and every delete behind it.
     if (this.peers.hasQuorumSpace || this.backlog.isFull) return;
@@ -379,7 +386,8 @@ export class Capacity {
 
   /** Quota bytes that a new write cannot use: those of writes in flight, and the part that tenants leave to root. */
   get #reservedSize(): number {
-    const { keyspace: { quota }, proposals, tenantsCost } = this.#parts, cost = tenantsCost();
+    const { keyspace: { quota }, proposals, tenantsCost } = this.#parts;
+    const cost = tenantsCost();
     if (cost === undefined) return proposals.pendingSize;
     return Math.max(proposals.pendingSize, cost) + (1 - SHARE_END_RATIO) * quota.limit;
   }
@@ -398,8 +406,10 @@ export class Capacity {
   }
 
   #needs(): Need[] {
-    const { keyspace: { store, quota, alarms }, tenantsCost } = this.#parts, { file, memory } = this.#view.sizes;
-    const cost = this.#awaitedCost, isAwaited = cost > 0 || alarms.isRaised(AlarmType.NOSPACE);
+    const { keyspace: { store, quota, alarms }, tenantsCost } = this.#parts;
+    const { file, memory } = this.#view.sizes;
+    const cost = this.#awaitedCost;
+    const isAwaited = cost > 0 || alarms.isRaised(AlarmType.NOSPACE);
     // Tombstones count here, so that the file stays within the quota, as etcd's members and alerts expect.
     const needs: Need[] = [
       { resource: "quota", ...quotaUse(quota.grossSize + cost, quota.limit, tenantsCost() !== undefined), isAwaited },

@@ -74,7 +74,8 @@ export function assess(
   before: CapacityState,
   evidence: DiskEvidence = {},
 ): CapacityState {
-  const { capacity, reserveSize } = file, freeSize = freeSizeAfterAppend(file);
+  const { capacity, reserveSize } = file;
+  const freeSize = freeSizeAfterAppend(file);
   const isLow = capacity < neededCapacity(file);
   const isTooSmall = capacity < neededCapacity({ ...file, reserveSize: 0 });
   // An append may use the disk's reserve without making the disk full, provided that a rewrite fits now and later ones
@@ -86,7 +87,8 @@ export function assess(
   const measured = levelOf(isLow, isFull, freeSize < reserveSize / 2);
   const disk = evidence.isInflated && measured > before.disk ? before.disk : measured;
 
-  const sizeMax = unevictableSizeMax(memory), totalSize = memory.unevictableSize + memory.tombstonesSize;
+  const sizeMax = unevictableSizeMax(memory);
+  const totalSize = memory.unevictableSize + memory.tombstonesSize;
   const isPast = (ratio: number, level: Level): boolean =>
     memory.unevictableSize >= (ratio - (before.memory >= level ? MARGIN : 0)) * sizeMax;
   const exhaustedSize = before.memory >= Level.FULL ? before.exhaustedSize : totalSize + SLACK * sizeMax;
@@ -172,7 +174,8 @@ export function isTight(use: Use): boolean {
  * the next limit if that is higher, so that some history is always kept.
  */
 export function triggerOf({ limits }: Use, liveSize: number): number {
-  const last = limits.at(-1)!, limit = limits.find((size) => size > liveSize) ?? last;
+  const last = limits.at(-1)!;
+  const limit = limits.find((size) => size > liveSize) ?? last;
   return Math.max(QUOTA_COMPATIBLE_RATIO * last, (Math.min(liveSize, limit) + limit) / 2);
 }
 

@@ -25,7 +25,8 @@ const CODES = {
 } as const;
 
 export function capacityConditions({ disk, memory, sizes, refusal, isFallingBehind }: CapacityView): Condition[] {
-  const { capacity, keptSize } = sizes.file, neededBytes = Math.ceil(neededCapacity(sizes.file));
+  const { capacity, keptSize } = sizes.file;
+  const neededBytes = Math.ceil(neededCapacity(sizes.file));
   const ofDisk = { availableBytes: capacity, neededBytes, ...keptSize > 0 && { keptBytes: keptSize } };
   const ofMemory = {
     usedBytes: sizes.memory.unevictableSize,

@@ -52,8 +52,10 @@ export class HistorySurvey implements Job {
   }
 
   step(): JobState {
-    const store = this.#store, { history, decline } = this;
-    const storedMin = MARK_SHARE * store.storedSize, memoryMin = MARK_SHARE * store.unevictableSize;
+    const store = this.#store;
+    const { history, decline } = this;
+    const storedMin = MARK_SHARE * store.storedSize;
+    const memoryMin = MARK_SHARE * store.unevictableSize;
     for (let count = 0; count < ROWS_PER_STEP; count++) {
       const row = this.#row = store.nextRow(this.#row);
       if (row >= store.endRow) {
@@ -78,7 +80,8 @@ export class HistorySurvey implements Job {
 
   #add(row: number, sign: 1 | -1, ...sums: Sizes[]): void {
     this.#store.readHead(row, this.#view);
-    const memory = rowMemorySize(this.#view), stored = this.#store.storedSizeOf(row);
+    const memory = rowMemorySize(this.#view);
+    const stored = this.#store.storedSizeOf(row);
     for (const sum of sums) {
       sum.stored = Math.max(0, sum.stored + sign * stored);
       sum.memory = Math.max(0, sum.memory + sign * memory);
@@ -97,7 +100,8 @@ export class HistorySurvey implements Job {
   }
 
   #mark(revision: number, storedMin: number, memoryMin: number): void {
-    const { stored, memory } = this.history, last = this.marks.at(-1);
+    const { stored, memory } = this.history;
+    const last = this.marks.at(-1);
     const hasGrown = stored - (last?.stored ?? 0) >= storedMin || memory - (last?.memory ?? 0) >= memoryMin;
     if (hasGrown && revision > this.#compactRevision) this.marks.push({ revision, stored, memory });
   }

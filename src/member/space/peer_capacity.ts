@@ -55,7 +55,8 @@ export class PeerCapacity {
    * reused, unless this member has become, or ceased to be, short of space.
    */
   exchange(): Promise<void> {
-    const { membership, memberId, own, ask, nowMs } = this.#parts, { isShort } = own();
+    const { membership, memberId, own, ask, nowMs } = this.#parts;
+    const { isShort } = own();
     if (isShort === this.#last.isShort && nowMs() < this.#last.atMs + REPORT_INTERVAL_MS) return this.#last.done;
     const others = membership.list().filter(({ id }) => id !== memberId);
     const asked = others.map(({ id }) =>
@@ -85,7 +86,8 @@ export class PeerCapacity {
    * result is true even without a reachable quorum, which is left to Raft.
    */
   get hasQuorumSpace(): boolean {
-    const { raft, own, isActive } = this.#parts, { isShort } = own();
+    const { raft, own, isActive } = this.#parts;
+    const { isShort } = own();
     if (!isShort && this.#reports.size === 0) return true;
     if (!raft.confState.voters.some((id) => this.hasSpace(id) === false)) return true;
     return this.#isQuorum((id) => this.hasSpace(id) ?? (!isShort && isActive(id)));

@@ -91,7 +91,8 @@ export class Reclaimer {
   }
 
   #markFor(need: Need, { history, decline, tombstones, marks }: HistorySurvey): CompactionPoint | undefined {
-    const { peers, revisionBefore } = this.#parts, unit = UNITS[need.resource];
+    const { peers, revisionBefore } = this.#parts;
+    const unit = UNITS[need.resource];
     const liveSize = Math.max(0, need.used - history[unit]);
     const peakSize = this.#peakSizes[need.resource] = liveSize + decline[unit] + tombstones[unit];
     const size = sizeToReclaim(need, liveSize, peakSize, need.isAwaited);
@@ -105,7 +106,8 @@ export class Reclaimer {
   }
 
   async #compact({ resource, used, limits }: Need, mark: CompactionPoint): Promise<void> {
-    const { tasks, keyspace: { store } } = this.#parts, { revision, stored } = mark;
+    const { tasks, keyspace: { store } } = this.#parts;
+    const { revision, stored } = mark;
     assert(revision > store.compactRevision, "a compaction drops history that is still there");
     assert(used - mark[UNITS[resource]] < limits.at(-1)!, "a compaction brings its resource within the limit");
     const fields = {

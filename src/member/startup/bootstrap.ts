@@ -388,7 +388,8 @@ class Replay {
   }
 
   entry(entry: Entry): void {
-    const { clock, log } = this.#options, nowMs = clock.monotonicMs();
+    const { clock, log } = this.#options;
+    const nowMs = clock.monotonicMs();
     if (nowMs - this.#loggedMs >= PROGRESS_INTERVAL_MS) {
       this.#loggedMs = nowMs;
       log.info("replaying the WAL", { "index": entry.index, "applied-entries": this.count }, "notable");

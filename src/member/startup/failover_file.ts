@@ -87,7 +87,8 @@ export class FailoverFile {
   follow(log: RaftLog, metadata: WalMetadata): void {
     this.#log = log;
     this.#owner = ownerOf(metadata);
-    const ranges = this.storedRanges(metadata), { lastWrite } = this.#file.record;
+    const ranges = this.storedRanges(metadata);
+    const { lastWrite } = this.#file.record;
     const start = { term: log.term(log.offset), index: log.offset };
     const isWriteKnown = endOf(ranges) >= start.index && lastWrite.index < start.index;
     this.#committed = { ranges: endRangesAt(ranges, start), lastWrite: isWriteKnown ? lastWrite : start };

@@ -123,7 +123,8 @@ export class TokenExchange {
 
   /** Returns an upper bound on the commit index at `sinceMs`, or undefined unless a quorum has responded since. */
   quorumLastIndex(sinceMs: number): number | undefined {
-    const { membership, memberId, raft } = this.#parts, voters = votersOf(membership.list());
+    const { membership, memberId, raft } = this.#parts;
+    const voters = votersOf(membership.list());
     const indexes = voters.flatMap(({ id }) => {
       if (id === memberId) return raft.log.lastIndex;
       const peer = this.#peers.get(id);

@@ -102,7 +102,8 @@ export class TokenFile {
   }
 
   async #rewrite(): Promise<void> {
-    const { disk } = this.#parts.options, revocations = this.#revocations;
+    const { disk } = this.#parts.options;
+    const revocations = this.#revocations;
     this.#position = this.#size = 0;
     await writeAtomically(disk, this.#path, `${this.#path}.tmp`, async (file) => {
       await this.#writePages(file);

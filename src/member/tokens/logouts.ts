@@ -47,7 +47,8 @@ export class Logouts {
   }
 
   async end(key: string, loginIndex: number): Promise<Outcome | MemberError | LogoutObstacle> {
-    const { propose, keyspace } = this.#parts, obstacle = this.#obstacleTo(key);
+    const { propose, keyspace } = this.#parts;
+    const obstacle = this.#obstacleTo(key);
     if (obstacle !== undefined) return obstacle;
     const body = withLoginFields(EMPTY_BYTES, { endedToken: key, loginIndex });
     const result = await new Promise<Outcome | MemberError>((resolve) =>
@@ -74,7 +75,8 @@ export class Logouts {
   }
 
   async #awaitPeers(index: number): Promise<MemberError | undefined> {
-    const { clock, tasks } = this.#parts, endMs = clock.monotonicMs() + CONFIRMATION_MS_MAX;
+    const { clock, tasks } = this.#parts;
+    const endMs = clock.monotonicMs() + CONFIRMATION_MS_MAX;
     while (!tasks.isStopped) {
       await within(clock, CONFIRMATION_INTERVAL_MS, this.#exchange.fetchChanges());
       if (this.#exchange.haveAllApplied(index) || clock.monotonicMs() >= endMs) return undefined;

@@ -118,7 +118,8 @@ export class TokenTable implements TokenListener {
   }
 
   addLogin({ token, username, secretDigest, wallMs, ttlMs, isReplay, isWaitedFor }: AppliedLogin): void {
-    const nowMs = this.#clock.monotonicMs(), { revision, logoutIndex } = this.#keyspace.auth;
+    const nowMs = this.#clock.monotonicMs();
+    const { revision, logoutIndex } = this.#keyspace.auth;
     const key = secretDigest === undefined ? digestOf(this.#crypto, token) : token;
     const hashedKey = secretDigest === undefined ? hashedKeyOf(this.#crypto, token) : token;
     if (!Number.isFinite(wallMs) || !Number.isFinite(ttlMs)) {
@@ -165,7 +166,8 @@ export class TokenTable implements TokenListener {
 
   /** Renews a token, and returns its user. Undefined if it is expired, revoked or not recognized. */
   use(token: string): string | undefined {
-    const row = this.#byToken.get(token), nowMs = this.#clock.monotonicMs();
+    const row = this.#byToken.get(token);
+    const nowMs = this.#clock.monotonicMs();
     if (row === undefined || !this.#isValid(row, nowMs)) return undefined;
     row.expiresMs = nowMs + this.ttlMs;
     this.#markRenewed(row);
@@ -180,14 +182,16 @@ export class TokenTable implements TokenListener {
   /** Merges rows that were read from another table at `readMs` or later. The shorter of the tables' TTLs applies. */
   merge({ rows, ttlMs, logoutIndex: stated }: Rows, readMs: number): void {
     const logoutIndex = stated ?? 0;
-    const nowMs = this.#clock.monotonicMs(), baseMs = readMs - Math.max(0, ttlMs - this.ttlMs);
+    const nowMs = this.#clock.monotonicMs();
+    const baseMs = readMs - Math.max(0, ttlMs - this.ttlMs);
     assert(readMs <= nowMs, "a row gains no time on its way");
     const knowsLaterLogouts =
       logoutIndex >= Math.max(this.#forgottenLogoutIndex, this.#keyspace.auth.skippedLogoutIndex);
     for (const [key, username, remainingMs, authRevision] of rows) {
       // Skip a hashed login that comes from an older release, which would have ignored a logout of its token.
       if (stated === undefined && isHashedKey(key)) continue;
-      const row = this.#byKey.get(key), expiresMs = baseMs + Math.min(remainingMs, ttlMs);
+      const row = this.#byKey.get(key);
+      const expiresMs = baseMs + Math.min(remainingMs, ttlMs);
       if (row === undefined) {
         const mayBeValid = expiresMs > nowMs && knowsLaterLogouts && !this.#logouts.has(key);
         if (mayBeValid) this.#add(key, username, expiresMs, authRevision, logoutIndex);
@@ -206,7 +210,8 @@ export class TokenTable implements TokenListener {
 
   /** Returns the next batch of valid rows published at `position` or later. Position 0 begins the whole table. */
   read(position: number): Changes {
-    const nowMs = this.#clock.monotonicMs(), rows: SharedRow[] = [];
+    const nowMs = this.#clock.monotonicMs();
+    const rows: SharedRow[] = [];
     let next = Math.max(position, this.#firstPosition);
     for (; next < this.endPosition && rows.length < ROWS_PER_READ; next++) {
       const row = this.#publications[next - this.#firstPosition];

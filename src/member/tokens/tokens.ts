@@ -114,7 +114,8 @@ export class SimpleTokens {
 
   /** Returns Keelson's extra fields for a login entry. `secretDigest` is omitted while a peer needs the secret. */
   loginFields(user: string, secret: string): LoginFields {
-    const { clock, options } = this.#parts, stamp = { wallMs: clock.wallMs(), ttlMs: this.#table.ttlMs };
+    const { clock, options } = this.#parts;
+    const stamp = { wallMs: clock.wallMs(), ttlMs: this.#table.ttlMs };
     return this.#logouts.hasOlderPeer
       ? stamp
       : { ...stamp, user, secretDigest: secretDigestOf(options.crypto, secret) };
@@ -168,7 +169,8 @@ export class SimpleTokens {
     if (this.userOf(token) !== undefined) return undefined;
     const index = loginIndexOf(token);
     if (index === undefined) return undefined;
-    const { clock, replica } = this.#parts, nowMs = clock.monotonicMs();
+    const { clock, replica } = this.#parts;
+    const nowMs = clock.monotonicMs();
     const sinceMs = index > replica.appliedIndex ? nowMs : Math.max(nowMs - TABLE_AGE_MS_MAX, this.#lateLoginMs);
     return this.#isRuledOut(index, sinceMs) ? undefined : this.#decide(token, index, sinceMs, call);
   }
@@ -188,7 +190,8 @@ export class SimpleTokens {
 
   /** Handles an installed snapshot. If it contained logouts, calls whose tokens are no longer valid are ended. */
   onInstalled(): void {
-    const { auth } = this.#parts.keyspace, hasLogouts = auth.skippedLogoutIndex > this.#checkedLogoutIndex;
+    const { auth } = this.#parts.keyspace;
+    const hasLogouts = auth.skippedLogoutIndex > this.#checkedLogoutIndex;
     this.#checkedLogoutIndex = auth.skippedLogoutIndex;
     for (const { token, end } of hasLogouts && auth.isEnabled ? this.openCalls.all() : []) {
       if (this.userOf(token) === undefined) end?.("possible");
@@ -213,7 +216,8 @@ export class SimpleTokens {
    * members that join later.
    */
   async #revokeAll(): Promise<void> {
-    const { keyspace: { auth }, table, proposeAsRoot, log } = this.#parts, schema = AuthUserChangePasswordRequestSchema;
+    const { keyspace: { auth }, table, proposeAsRoot, log } = this.#parts;
+    const schema = AuthUserChangePasswordRequestSchema;
     for (const name of auth.isEnabled ? auth.userNames() : []) {
       const { password } = auth.user(name) ?? {};
       if (!password?.length) continue;
@@ -281,7 +285,8 @@ export class SimpleTokens {
 
   #whenAskedOrIssued(token: string, wait: Wait): Promise<void> | undefined {
     if (this.#isWaitOver(wait) || this.#waiterCount >= WAITERS_MAX) return undefined;
-    const key = hashedKeyOf(this.#parts.options.crypto, token), waiters = this.#waiters.get(key) ?? [];
+    const key = hashedKeyOf(this.#parts.options.crypto, token);
+    const waiters = this.#waiters.get(key) ?? [];
     this.#waiters.set(key, waiters);
     this.#waiterCount++;
     const resumed = new Promise<void>((resume) => waiters.push({ ...wait, token, resume }));

@@ -76,7 +76,8 @@ export class LogFile {
     // Without O_NONBLOCK this would wait for a named pipe to have a reader.
     const { O_WRONLY, O_APPEND, O_CREAT, O_NONBLOCK } = fs.constants;
     const descriptor = await promisify(fs.open)(this.#path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK, this.#mode);
-    const stat = await promisify(fs.fstat)(descriptor), old = this.#descriptor;
+    const stat = await promisify(fs.fstat)(descriptor);
+    const old = this.#descriptor;
     this.#writer.close();
     this.#writer = new StreamWriter(descriptor, stat);
     this.#descriptor = descriptor;

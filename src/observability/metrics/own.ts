@@ -9,7 +9,8 @@ import { counter, gauge, histogram, type Metric } from "../prometheus/mod.ts";
 
 export function ownMetrics(member: Member, budget: Budget): Metric[] {
   const { statistics, space, facade: { usage } } = member;
-  const { disk, sizes: { file }, refusal } = member.capacity, codes = member.conditions.map(({ code }) => code);
+  const { disk, sizes: { file }, refusal } = member.capacity;
+  const codes = member.conditions.map(({ code }) => code);
   return [
     gauge("keelson_build_info", "Always 1. The labels give the versions of Keelson and its runtime.", [{
       labels: { runtime: runtimeName(), version: KEELSON_VERSION },

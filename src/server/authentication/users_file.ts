@@ -42,7 +42,8 @@ export class UsersFile {
     if (text.length > PARSED_AT_ONCE_SIZE_MAX && this.#parsed?.text !== text) {
       this.#parsed = { text, result: await parseOnThread(text) };
     }
-    const document = this.#parse(text), passwords: (string | undefined)[] = [];
+    const document = this.#parse(text);
+    const passwords: (string | undefined)[] = [];
     for (let start = 0; start < document.users.length; start += PASSWORDS_PER_STEP) {
       if (start > 0) await pause();
       passwords.push(...this.#readPasswords(document.users.slice(start, start + PASSWORDS_PER_STEP)));

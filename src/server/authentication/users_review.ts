@@ -22,7 +22,8 @@ export class UsersReview {
   }
 
   get conditions(): Condition[] {
-    const doubts = this.#doubts, named = this.#grants.slice(0, NAMED_MAX);
+    const doubts = this.#doubts;
+    const named = this.#grants.slice(0, NAMED_MAX);
     const moreCount = ({ length }: readonly unknown[]) => length > NAMED_MAX ? length - NAMED_MAX : undefined;
     return [
       doubts.length > 0 &&
@@ -39,7 +40,8 @@ export class UsersReview {
   update(declared: Declarations, provisioner: Provisioner): void {
     const { authRevision } = provisioner;
     if (declared === this.#declared && authRevision === this.#authRevision) return;
-    const doubts = provisioner.prefixDoubts(declared), grants = provisioner.undeclaredGrants(declared);
+    const doubts = provisioner.prefixDoubts(declared);
+    const grants = provisioner.undeclaredGrants(declared);
     if (hasNew(doubts, this.#doubts)) {
       this.#log.warn("--auth-users-file has doubtful prefixes; they apply as written", { doubts });
     }

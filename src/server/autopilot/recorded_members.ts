@@ -20,7 +20,8 @@ export const recordedMembers: MembersIn = async (dataDir) => {
 };
 
 async function membersInDatabase(path: string): Promise<ClusterMember[]> {
-  const file = await systemDisk.open(path), members: ClusterMember[] = [];
+  const file = await systemDisk.open(path);
+  const members: ClusterMember[] = [];
   try {
     const bucket = await (await BoltDatabase.open(file)).bucket(utf8(Bucket.MEMBERS));
     // One step visits far more bytes than any member list has.

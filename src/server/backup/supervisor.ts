@@ -73,7 +73,8 @@ export class BackupSupervisor {
     readonly keyFile: string;
     readonly failureCount: number;
   } {
-    const silentMs = performance.now() - this.#toldMs, failureCount = this.#failuresBefore + this.#failures;
+    const silentMs = performance.now() - this.#toldMs;
+    const failureCount = this.#failuresBefore + this.#failures;
     const { address: location, keyFile } = this.#parts.settings;
     const statistics = { ...this.#statistics ?? NO_STATISTICS, location, keyFile, failureCount };
     return silentMs > OLD_ROUNDS * BACKUP_POLL_MS ? { ...statistics, lagMs: statistics.lagMs + silentMs } : statistics;

@@ -76,7 +76,8 @@ export class Fronts {
   }
 
   start(options: ClientServerOptions): void {
-    const { clock } = options, { plan, methods } = divide(options);
+    const { clock } = options;
+    const { plan, methods } = divide(options);
     logProblems(this.budget, options.log);
     for (const front of this.#fronts) {
       front.relay = new CoreRelay({ end: front.end, waker: systemWaker, clock, methods, budget: this.budget });

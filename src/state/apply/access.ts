@@ -146,7 +146,8 @@ export function* leaseAccess(
   if (auth.checkAdmin(requester) === undefined) return undefined;
   // `cover` remembers that these permitted key ranges include all keys of the lease. Without it, each put or renewal
   // would check every key of the lease again.
-  const ranges = auth.permittedRanges(requester, kind), cover = ranges && lessor.beginCover(id, ranges);
+  const ranges = auth.permittedRanges(requester, kind);
+  const cover = ranges && lessor.beginCover(id, ranges);
   if (cover?.isComplete) return undefined;
   const { revision } = auth;
   const check = kind === "read" ? auth.checkRead : auth.checkWrite;

@@ -89,7 +89,8 @@ function query<Schema extends DescMessage>(
  * does. If the entry has no prefix, the proposer issues a signed token instead.
  */
 function readLogin(request: Uint8Array, decode: Decode): AuthOperation {
-  const { name, simpleToken } = decode(InternalAuthenticateRequestSchema, request), fields = loginFieldsOf(request);
+  const { name, simpleToken } = decode(InternalAuthenticateRequestSchema, request);
+  const fields = loginFieldsOf(request);
   const { user: username = name, secretDigest: prefix = simpleToken, endedToken, loginIndex = 0 } = fields;
   return (auth, { index, isReplay, isWaitedFor, tokens }) => {
     if (endedToken !== undefined) {

@@ -52,7 +52,8 @@ export function loginFieldsOf(request: Uint8Array): LoginFields {
   const fields: LoginFields = {};
   for (const reader = new BinaryReader(request); reader.pos < reader.len;) {
     const [field, type] = reader.tag();
-    const number = NUMBER_FIELDS.get(field as never), text = TEXT_FIELDS.get(field as never);
+    const number = NUMBER_FIELDS.get(field as never);
+    const text = TEXT_FIELDS.get(field as never);
     if (number !== undefined && type === WireType.Bit64) fields[number] = reader.double();
     else if (text !== undefined && type === WireType.LengthDelimited) fields[text] = reader.string();
     else reader.skip(type, field);

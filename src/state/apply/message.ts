@@ -48,7 +48,9 @@ export function decodeCommitted<Desc extends DescMessage>(schema: Desc, bytes: U
   } catch (error) {
     if (!(error instanceof TextError)) throw error;
   }
-  const reader = new WireReader(bytes), others = new WireWriter(), texts: Record<string, string> = {};
+  const reader = new WireReader(bytes);
+  const others = new WireWriter();
+  const texts: Record<string, string> = {};
   for (let start = 0, tag = reader.nextTag(); tag !== 0; start = reader.position, tag = reader.nextTag()) {
     const field = schema.fields.find(({ number }) => wireTag(number, WIRE_BYTES) === tag);
     if (field?.fieldKind === "scalar" && field.scalar === ScalarType.STRING) {

@@ -186,11 +186,14 @@ export class CompactionJob {
 
   /** Copies the locations of surviving rows to a new list. The old list stays in use, and may grow, until the end. */
   #prune(budget: number): number {
-    const pruning = this.#pruning!, { source, kept } = pruning, { locations } = source;
+    const pruning = this.#pruning!;
+    const { source, kept } = pruning;
+    const { locations } = source;
     let left = budget;
     for (; pruning.index < locations.count; pruning.index++, left -= 0.2) {
       if (left < 0) return left;
-      const { index } = pruning, row = locations.rowAt(index);
+      const { index } = pruning;
+      const row = locations.rowAt(index);
       if (this.#state.history.find(row) >= 0) kept.add(row, locations.positionAt(index), locations.checksumAt(index));
     }
     source.locations = kept;

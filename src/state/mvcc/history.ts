@@ -256,8 +256,10 @@ export class History {
 
   /** Returns the CRC-32C of an evictable row's KeyValue. If a database file has the row, the saved one is reused. */
   checksumOf(row: number): number {
-    const position = this.get(row), { chunk } = this;
-    const bytes = this.slabs.buffers[chunk.slabAt(position)], offset = chunk.offsetAt(position);
+    const position = this.get(row);
+    const { chunk } = this;
+    const bytes = this.slabs.buffers[chunk.slabAt(position)];
+    const offset = chunk.offsetAt(position);
     if (chunk.isStub(position)) return stubWord(bytes, stubWordsAt(bytes, offset) + STUB_CHECKSUM_OFFSET);
     const locations = this.files.newest?.locations;
     const index = locations?.indexOf(row) ?? -1;
@@ -268,7 +270,8 @@ export class History {
 
   /** The size of a row's KeyValue, whether or not its value is in memory. */
   keyValueSize(chunk: HistoryChunk, position: number): number {
-    const bytes = this.slabs.buffers[chunk.slabAt(position)], offset = chunk.offsetAt(position);
+    const bytes = this.slabs.buffers[chunk.slabAt(position)];
+    const offset = chunk.offsetAt(position);
     return chunk.isStub(position) ? stubWord(bytes, stubWordsAt(bytes, offset)) : keyValueSizeAt(bytes, offset);
   }
 

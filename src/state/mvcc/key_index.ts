@@ -165,7 +165,8 @@ export class KeyIndex {
   /** Moves to the live key that has `rank` live keys before it. `rank` is less than `live`. */
   #seekLive(rank: number): void {
     assert(rank < this.live, "a rank is that of a live key");
-    let node = this.#root, left = rank;
+    let node = this.#root;
+    let left = rank;
     for (let depth = 0; depth < this.#height; depth++) {
       const inner = this.#path[depth] = node as Inner;
       let child = 0;

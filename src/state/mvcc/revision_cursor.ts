@@ -112,7 +112,8 @@ export class RevisionCursor {
       this.#scout.passedSize = this.passedSize;
       if (this.#isEvictable) rows.push(this.#row);
     }
-    const scout = this.#scout!, start = scout.passedSize;
+    const scout = this.#scout!;
+    const start = scout.passedSize;
     while (rows.length < VALUE_WINDOW_ROWS && scout.passedSize < start + VALUE_WINDOW_SIZE && scout.next()) {
       rows.push(scout.#row);
     }

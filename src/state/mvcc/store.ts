@@ -175,7 +175,8 @@ export class Store {
 
   /** Copies the bytes [start, end) of the full record. Throws CompactedError if the row is gone. */
   copyRecordPart(row: number, start: number, end: number, target: Uint8Array, offset: number): void {
-    const { history } = this.#state, position = history.find(row);
+    const { history } = this.#state;
+    const position = history.find(row);
     if (position < 0) throw new CompactedError();
     history.copyRecord(history.chunk, position, start, end, target, offset);
   }

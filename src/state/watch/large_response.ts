@@ -125,7 +125,8 @@ export class LargeResponse {
   nextFragment(header: Uint8Array, sizeMax: number): WatchBody {
     const { id, selection } = this.#recipient;
     let size = header.length + watchIdSize(id) + FRAGMENT_MARK_SIZE;
-    let count = 0, main = 0;
+    let count = 0;
+    let main = 0;
     const end = this.#rows.copy();
     for (; count < this.#left; end.next()) {
       if (!isSelected(this.#history, end.row!, selection)) continue;
@@ -161,9 +162,11 @@ export class LargeResponse {
     head.set(header);
     const headEnd = writeWatchId(id, head, header.length);
     if (isFragment) writeFragmentMark(head, headEnd);
-    let rows = first.copy(), left = count;
+    let rows = first.copy();
+    let left = count;
     // `spans` is the unsent part of the head, or of an event that did not fit. `spanStart` is an offset in `spans[0]`.
-    let spans: Span[] = [spanOf(head)], spanStart = 0;
+    let spans: Span[] = [spanOf(head)];
+    let spanStart = 0;
     const window = new ValueWindow(history, "scan");
     // The number of upcoming events whose values `window` keeps in memory, not counting the event in `spans`.
     let loadedCount = 0;

@@ -288,7 +288,8 @@ export class Outbox<R extends Recipient> {
       const item = this.#items.peek();
       if (item === undefined) return undefined;
       // Nearly every item is a Block. Testing for it once, and reading its fields as such, saves a tenth of an event's cost.
-      const isBlock = item instanceof Block, recipient = this.#recipients.peek();
+      const isBlock = item instanceof Block;
+      const recipient = this.#recipients.peek();
       if (isBlock && item.copy?.isComplete === false) return this.#await(item.copy.wait);
       // A client cannot discard the fragments that it has, so a response that has begun is completed.
       const isWithheld = recipient?.isSuspended === true && !(item instanceof LargeResponse && item.hasBegun);

@@ -176,7 +176,8 @@ export class WatchStream {
     // Replace the watcher by one with the same ID that starts at the first missed revision. `key` and `rangeEnd` point
     // into the hub's index of watched keys, so they are copied before the old watcher is dropped.
     const { id, selection, wantsFragments, wantsProgress } = watcher;
-    const start = key.slice(), range = hubRange(rangeEnd.slice());
+    const start = key.slice();
+    const range = hubRange(rangeEnd.slice());
     watcher.isAborted = true;
     this.#hub.dropWatcher(watcher);
     this.#hub.addWatcher(client, start, range, id, selection, wantsFragments, wantsProgress, missedFrom);
@@ -204,7 +205,8 @@ export class WatchStream {
    * get none, because a program that has not asked for progress may expect an event in every response.
    */
   prepareResumption(): boolean {
-    const revision = this.#syncedRevision, { watchers, outbox } = this.#client;
+    const revision = this.#syncedRevision;
+    const { watchers, outbox } = this.#client;
     if (revision === undefined) return false;
     for (const watcher of watchers.values()) {
       const isCompacted = (outbox.resumeRevisions!.get(watcher) ?? 0) < this.#hub.compactRevision;

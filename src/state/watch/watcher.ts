@@ -28,8 +28,14 @@ export const WatcherState = {
 export type WatcherState = typeof WatcherState[keyof typeof WatcherState];
 
 /** The layout of `Watcher.bits`: five flag bits, then 8 bits each for `state`, `level` and `selection`. */
-const WANTS_FRAGMENTS = 1, WANTS_PROGRESS = 2, IS_PROGRESS_DUE = 4, IS_ABORTED = 8, IS_SUSPENDED = 16;
-const STATE_SHIFT = 5, LEVEL_SHIFT = 13, SELECTION_SHIFT = 21;
+const WANTS_FRAGMENTS = 1;
+const WANTS_PROGRESS = 2;
+const IS_PROGRESS_DUE = 4;
+const IS_ABORTED = 8;
+const IS_SUSPENDED = 16;
+const STATE_SHIFT = 5;
+const LEVEL_SHIFT = 13;
+const SELECTION_SHIFT = 21;
 
 /**
  * One watcher. There may be very many, so it keeps nothing per event and allocates no further objects. Two things

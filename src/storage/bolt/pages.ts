@@ -96,7 +96,10 @@ export class PageReader {
 
   /** Loads the page into `node`, or returns false if that would have to wait for the disk. Throws BoltError. */
   tryOpen(page: number): boolean {
-    const source = this.#source, run = this.#run, { pageSize } = source, position = page * pageSize;
+    const source = this.#source;
+    const run = this.#run;
+    const { pageSize } = source;
+    const position = page * pageSize;
     requirePage(source, page);
     if (page === this.node.page) return true;
     if (position >= run.start && position + PAGE_HEADER_SIZE <= run.end) {
@@ -113,7 +116,9 @@ export class PageReader {
   /** Loads the page into `node`. Throws BoltError and DiskError. */
   async open(page: number): Promise<void> {
     if (this.tryOpen(page)) return;
-    const { pageSize } = this.#source, position = page * pageSize, isScattered = this.#isScattered(position);
+    const { pageSize } = this.#source;
+    const position = page * pageSize;
+    const isScattered = this.#isScattered(position);
     const read = (start: number, end: number): Promise<void> =>
       isScattered
         ? this.#readScattered(this.#scratchAt(start, end), position + start)
@@ -176,7 +181,8 @@ export class PageReader {
   /** Makes `#run` contain these bytes, with a blocking read if necessary. */
   #cover(position: number, size: number): void {
     if (position >= this.#run.start && position + size <= this.#run.end) return;
-    const source = this.#source, blockSize = source.compared === undefined ? source.pageSize : CHUNK_SIZE;
+    const source = this.#source;
+    const blockSize = source.compared === undefined ? source.pageSize : CHUNK_SIZE;
     const start = position - position % blockSize;
     const wantedEnd = position + Math.max(size, Math.min(this.#order.aheadSize(position), this.#runSizeMax));
     const run = runOf(start, Math.min(source.size, Math.ceil(wantedEnd / blockSize) * blockSize), this.#run.bytes);
@@ -190,7 +196,9 @@ export class PageReader {
 
   /** Replaces `#run` by a buffered part of the file that contains `position`. */
   async #advance(position: number, aheadSize: number): Promise<void> {
-    const source = this.#source, spare = this.#run.bytes, awaited = this.#ahead;
+    const source = this.#source;
+    const spare = this.#run.bytes;
+    const awaited = this.#ahead;
     const size = Math.ceil(Math.min(aheadSize, this.#runSizeMax) / CHUNK_SIZE) * CHUNK_SIZE;
     const load = async (start: number, buffer: Uint8Array): Promise<Run> => {
       const run = runOf(start, Math.min(start + size, source.size), buffer);
@@ -198,9 +206,9 @@ export class PageReader {
       return run;
     };
     [this.#run, this.#ahead, this.node.page] = [NO_RUN, undefined, 0];
-    const ahead = await awaited,
-      isRight = ahead !== undefined && !(ahead instanceof Error) &&
-        ahead.start <= position && position < ahead.end;
+    const ahead = await awaited;
+    const isRight = ahead !== undefined && !(ahead instanceof Error) &&
+      ahead.start <= position && position < ahead.end;
     const run = isRight ? ahead : await load(position - position % CHUNK_SIZE, EMPTY_BYTES);
     verifyChunks(source, run.bytes, run.start / CHUNK_SIZE, Math.ceil((run.end - run.start) / CHUNK_SIZE));
     this.#run = run;
@@ -213,12 +221,14 @@ export class PageReader {
    * all overflow pages. That takes two rounds of disk requests instead of two per node.
    */
   async #fetchExpected(page: number): Promise<void> {
-    const { file, pageSize, highWater, compared } = this.#source, first = this.expected.indexOf(page);
+    const { file, pageSize, highWater, compared } = this.#source;
+    const first = this.expected.indexOf(page);
     const pages = this.expected.subarray(first, first + FETCH_COUNT).filter((one) => one < highWater);
     this.expected = this.expected.subarray(first + FETCH_COUNT);
     if (file.advise === undefined) return;
     for (const one of pages) {
-      const position = one * pageSize, chunk = Math.floor(position / CHUNK_SIZE);
+      const position = one * pageSize;
+      const chunk = Math.floor(position / CHUNK_SIZE);
       if (compared === undefined || this.#pageChecksums.has(chunk)) file.advise("cache", position, pageSize);
       else file.advise("cache", chunk * CHUNK_SIZE, CHUNK_SIZE);
     }
@@ -232,12 +242,15 @@ export class PageReader {
 
   /** Reads and verifies whole pages without read-ahead. */
   async #readScattered(target: Uint8Array, position: number): Promise<void> {
-    const source = this.#source, { compared, pageSize } = source;
+    const source = this.#source;
+    const { compared, pageSize } = source;
     const checksumsOf = (bytes: Uint8Array): Uint32Array =>
       new Uint32Array(Math.floor(bytes.length / pageSize))
         .map((_, i) => updateCrc32c(0, bytes, i * pageSize, (i + 1) * pageSize));
     for (let done = 0; done < target.length;) {
-      const at = position + done, start = at - at % CHUNK_SIZE, known = this.#pageChecksums.get(start / CHUNK_SIZE);
+      const at = position + done;
+      const start = at - at % CHUNK_SIZE;
+      const known = this.#pageChecksums.get(start / CHUNK_SIZE);
       const part = compared === undefined ? target : target.subarray(done, start + CHUNK_SIZE - position);
       done += part.length;
       if (at < this.#chunk.start || at >= this.#chunk.end) {

@@ -20,7 +20,8 @@ export class StoredRows implements RowCursor {
   }
 
   next(): boolean {
-    const walk = this.#walk, { node } = walk;
+    const walk = this.#walk;
+    const { node } = walk;
     do {
       for (; this.#leftCount === 0; this.#leftCount = node.count) if (!walk.nextNow()) return false;
       const element = node.count - this.#leftCount--;

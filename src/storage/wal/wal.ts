@@ -557,7 +557,8 @@ async function readAndSync<T>(disk: Disk, options: WalOpenOptions, visitor: WalV
     for (const [position, { name, file }] of segments.entries()) {
       end = await reader.readSegment(file, `${directory}/${name.name}`, position === segments.length - 1);
     }
-    const tail = reader.finish(), { file } = segments[segments.length - 1];
+    const tail = reader.finish();
+    const { file } = segments[segments.length - 1];
     // If a sync failed before this start, the page cache may hold pages that never reached the disk and count as clean.
     // Later syncs do not write them; only writing them again does. The failed write had at most WAL_WRITE_SIZE_MAX
     // bytes.

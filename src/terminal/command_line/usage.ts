@@ -88,7 +88,8 @@ export function rowsText(rows: readonly (readonly [name: string, meaning: string
 
 /** Appends `text` to `head`, wrapped with a hanging indent as wide as `head`. */
 function wrapped(head: string, text: string): string {
-  let lines = "", line = head;
+  let lines = "";
+  let line = head;
   for (const word of text.split(" ")) {
     const isFirst = line.length <= head.length;
     if (!isFirst && line.length + 1 + word.length > LINE_WIDTH) {

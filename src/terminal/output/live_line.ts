@@ -6,7 +6,8 @@ const PROGRESS_INTERVAL_MS = 100;
 /** Goes to the start of the line and clears it. */
 const CLEAR = "\r\x1b[K";
 /** These turn line wrapping off and on. A wrapped line could not be redrawn, so a narrow terminal cuts it off. */
-const NO_WRAP = "\x1b[?7l", WRAP = "\x1b[?7h";
+const NO_WRAP = "\x1b[?7l";
+const WRAP = "\x1b[?7h";
 
 /** A status line that is redrawn while work is in progress. It prints nothing unless standard error is a terminal. */
 export class LiveLine {

@@ -10,7 +10,8 @@ import { hashRows, memberRows, type Rows, statusRows } from "./rows.ts";
 
 const EVENT_TYPES = ["PUT", "DELETE"];
 const ALARMS = ["NONE", "NOSPACE", "CORRUPT"];
-const READ = 0, WRITE = 1;
+const READ = 0;
+const WRITE = 1;
 
 function entry({ key, value }: KeyValue, { isHex, decode }: FormatOptions, isValueOnly = false): Pieces {
   const shownValue = isHex ? escaped(value) : decode?.(value) ?? value;

@@ -39,7 +39,8 @@ export class ArrivalQueue implements Job {
    * that the queue cannot grow beyond the limit on open connections.
    */
   add(remoteAddress: string, serve: () => void): () => void {
-    const address = clientAddress(remoteAddress), ofAddress = this.#waiting.get(address) ?? new Set();
+    const address = clientAddress(remoteAddress);
+    const ofAddress = this.#waiting.get(address) ?? new Set();
     if (ofAddress.size === 0) this.#newestAddress = address;
     this.#waiting.set(address, ofAddress.add(serve));
     return () => {
@@ -74,7 +75,8 @@ export class ArrivalQueue implements Job {
 
   step(): "running" | "done" {
     for (let count = 0; count < STEP_COUNT_MAX && this.#mayBegin; count++) {
-      const [oldestAddress] = this.#waiting.keys(), address = this.#newestAddress ?? oldestAddress;
+      const [oldestAddress] = this.#waiting.keys();
+      const address = this.#newestAddress ?? oldestAddress;
       this.#newestAddress = undefined;
       this.#serveFirstOf(address);
     }

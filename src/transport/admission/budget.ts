@@ -331,7 +331,8 @@ export class BudgetShare implements MemoryBudget {
     const { transitSpace } = this.#budget;
     // Small reservations may fill more of the transit pool than large ones, so that a connection full of large calls
     // still serves small calls.
-    const isSmall = this.isSmall(total), weight = isSmall ? 1 / 2 : 1;
+    const isSmall = this.isSmall(total);
+    const weight = isSmall ? 1 / 2 : 1;
     return hasRoom(transitSpace, weight * (this.#transit + size), weight * this.#ofClient(transitOf), size) &&
       weight * (this.#client.transit.used + size) <= this.#clientBytesMax * TRANSIT_FRACTION &&
       this.#clientHasRoom(size, isSmall ? Fraction.SMALL : Fraction.LARGE);
@@ -501,7 +502,8 @@ export class BudgetShare implements MemoryBudget {
   #admitCall(client: ClientAccount): Wait | undefined {
     const budget = this.#budget;
     if (!budget.limitsCalls) return undefined;
-    const { callCount } = client, { clientConnectionsMax, clientCallsMax } = budget.limits;
+    const { callCount } = client;
+    const { clientConnectionsMax, clientCallsMax } = budget.limits;
     // A connection counts once for each of its users. A login or a guest's call is not subject to a user's limit.
     const counted = this.#connection === undefined || this.#connection.#isShared ? this : this.#connection;
     if (client === counted.#client && !counted.#isUsed && !counted.#isClosed) {
@@ -515,9 +517,11 @@ export class BudgetShare implements MemoryBudget {
 
   /** Like `#admitCall`, but also applies the rate limit, and counts an admitted request against it. */
   admitRequest(clock: { monotonicMs(): number }, client: ClientAccount = this.#client): Wait | undefined {
-    const budget = this.#budget, wait = this.#admitCall(client);
+    const budget = this.#budget;
+    const wait = this.#admitCall(client);
     if (wait !== undefined || !budget.limitsRequests) return wait;
-    const { clientRequestsMax, requestsMax } = budget.limits, nowMs = clock.monotonicMs();
+    const { clientRequestsMax, requestsMax } = budget.limits;
+    const nowMs = clock.monotonicMs();
     budget.pruneAccounts(nowMs);
     const own = client.requests.level(nowMs);
     // As in `hasRoom`, a client gets at most two thirds of the rate that other clients leave unused.
@@ -584,7 +588,8 @@ export class BudgetShare implements MemoryBudget {
 
   /** Like `admitRequest`, but with the stricter limits for guests. */
   admitGuestRequest(nowMs: number, client: ClientAccount = this.#client): GuestLimit | Wait | undefined {
-    const budget = this.#budget, refusal = this.#admitGuestCall(client, nowMs);
+    const budget = this.#budget;
+    const refusal = this.#admitGuestCall(client, nowMs);
     if (refusal !== undefined || !budget.limitsRequests) return refusal;
     budget.pruneAccounts(nowMs);
     const { clientRequestsMax, requestsMax } = budget.limits;
@@ -638,7 +643,8 @@ export class BudgetShare implements MemoryBudget {
   }
 
   #clientHasRoom(more: number, fraction: number): boolean {
-    const { sharedPool } = this.#budget, held = this.#ofClient(chargedOf);
+    const { sharedPool } = this.#budget;
+    const held = this.#ofClient(chargedOf);
     return held + more <= fraction * (sharedPool.limit - sharedPool.used + held) &&
       this.#isWithinClientLimit(more, fraction);
   }

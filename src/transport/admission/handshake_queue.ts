@@ -154,7 +154,8 @@ export class HandshakeQueue {
   }
 
   #giveTurn(source: HandshakeSource): void {
-    const scheduler = Scheduler.of(this.#clock), lane = this.#lanes[source.lane];
+    const scheduler = Scheduler.of(this.#clock);
+    const lane = this.#lanes[source.lane];
     this.#deferIteration();
     if (scheduler.tryRun(source.time)) {
       if (this.#beginNext(source)) this.#turnsLeft--;
@@ -171,7 +172,8 @@ export class HandshakeQueue {
 
   /** Begins the source's next handshake. Returns false if it ended at once, usually because its client had left. */
   #beginNext(source: HandshakeSource): boolean {
-    let isOverdue = false, isPending = true;
+    let isOverdue = false;
+    let isPending = true;
     const forget = (): void => {
       timer.cancel();
       if (isOverdue) source.overdueCount--;

@@ -20,7 +20,8 @@ import { STALL_MS } from "./stall.ts";
  * A pool may use at least LEAST_FRACTION of the memory budget, however much the other pools hold, and at most
  * MOST_FRACTION of it. One client's unsent output likewise gets at least LEAST_FRACTION of the per-client memory limit.
  */
-const LEAST_FRACTION = 1 / 16, MOST_FRACTION = 1 / 2;
+const LEAST_FRACTION = 1 / 16;
+const MOST_FRACTION = 1 / 2;
 /** Eviction frees this fraction of the pool's space, so that the holders need not be sorted again for each write. */
 const FREED_FRACTION = 1 / 16;
 /**

@@ -26,7 +26,8 @@ export interface ExchangeConnection {
 }
 
 const SWITCHING_PROTOCOLS = 101;
-const LINE_END = utf8("\r\n"), LAST_CHUNK = utf8("0\r\n\r\n");
+const LINE_END = utf8("\r\n");
+const LAST_CHUNK = utf8("0\r\n\r\n");
 
 /** The last chunk header is cached, because one event is sent to many watchers in a row, in chunks of the same size. */
 let lastChunk = { size: 0, head: LINE_END };
@@ -167,7 +168,8 @@ export class Http1Exchange implements HttpExchange {
     if (this.#isClosed) return;
     assert(!this.#isResponded, "an exchange is responded to once");
     this.#isResponded = true;
-    const length = headers.findLast((field) => field[0] === "content-length")?.[1], { output } = this.#connection;
+    const length = headers.findLast((field) => field[0] === "content-length")?.[1];
+    const { output } = this.#connection;
     this.#framing = this.#framingOf(status, length);
     this.#left = this.#framing === "length" ? Number(length) : 0;
     const isReusable = this.#connection.beginResponse(this.#framing);

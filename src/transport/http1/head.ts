@@ -50,7 +50,9 @@ const HOST = /^[\w!$%&'()*+,\-.:;=[\]~]*$/;
 
 /** Parses a request line and its header fields. Throws MalformedError. */
 export function parseRequestHead(block: Uint8Array): RequestHead {
-  const lines = new Lines(block), { method, target, isVersion10 } = lines.next(requestLines), headers = lines.fields();
+  const lines = new Lines(block);
+  const { method, target, isVersion10 } = lines.next(requestLines);
+  const headers = lines.fields();
   const { path, authority } = splitTarget(target, hostOf(headers, isVersion10));
   const expectation = isVersion10 ? "" : onlyValue(headers, "expect")?.toLowerCase() ?? "";
   if (expectation !== "" && expectation !== "100-continue") throw new MalformedError("unknown expectation", 417);
@@ -67,7 +69,9 @@ export function checkRequestLine(block: Uint8Array): void {
 
 /** Parses the status line and header fields of a response to a GET or a POST. Throws MalformedError. */
 export function parseResponseHead(block: Uint8Array): ResponseHead {
-  const lines = new Lines(block), { status, isVersion10 } = lines.next(statusLines), headers = lines.fields();
+  const lines = new Lines(block);
+  const { status, isVersion10 } = lines.next(statusLines);
+  const headers = lines.fields();
   const isBodiless = status < 200 || status === 204 || status === 304;
   const told = isBodiless ? NO_BODY : framingOf(headers, isVersion10);
   const isUntilClose = !isBodiless && told.framing === "none";
@@ -123,7 +127,8 @@ class Lines {
   }
 
   next<Meaning>(cache: LineCache<Meaning>): Meaning {
-    const bytes = this.#bytes, start = this.#position;
+    const bytes = this.#bytes;
+    const start = this.#position;
     let end = start;
     while (bytes[end] !== CR && bytes[end] !== LF) end++;
     this.#position = end + (bytes[end] === CR ? 2 : 1);
@@ -132,7 +137,8 @@ class Lines {
 
   /** Parses the remaining lines as header fields, up to the empty line that ends the block. */
   fields(): HttpField[] {
-    const bytes = this.#bytes, fields: HttpField[] = [];
+    const bytes = this.#bytes;
+    const fields: HttpField[] = [];
     while (bytes[this.#position] !== CR && bytes[this.#position] !== LF) {
       fields.push(this.next(fields.length < INTERNED_FIELDS_MAX ? fieldLines : laterFieldLines));
     }

@@ -16,7 +16,10 @@ export class MalformedError extends Error {
   }
 }
 
-export const TAB = 9, LF = 10, CR = 13, SPACE = 32;
+export const TAB = 9;
+export const LF = 10;
+export const CR = 13;
+export const SPACE = 32;
 const DELETE = 127;
 
 /**
@@ -61,7 +64,8 @@ export class HeadReader {
    * taken. Throws MalformedError.
    */
   read(bytes: Uint8Array, at: number): number {
-    const limit = Math.min(bytes.length, at + HTTP1_HEAD_SIZE_MAX - this.#heldSize), end = this.#find(bytes, at, limit);
+    const limit = Math.min(bytes.length, at + HTTP1_HEAD_SIZE_MAX - this.#heldSize);
+    const end = this.#find(bytes, at, limit);
     if (end >= 0) return end;
     if (limit < bytes.length) throw new MalformedError("header block too large", 431);
     this.#hold(bytes.subarray(at));
@@ -82,7 +86,8 @@ export class HeadReader {
   }
 
   #find(bytes: Uint8Array, from: number, to: number): number {
-    let lineSize = this.#lineSize, isAfterCr = this.#isAfterCr;
+    let lineSize = this.#lineSize;
+    let isAfterCr = this.#isAfterCr;
     for (let i = from; i < to; i++) {
       const byte = bytes[i];
       if (byte === LF) {

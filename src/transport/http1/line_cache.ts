@@ -24,7 +24,8 @@ export class LineCache<Meaning> {
   get(bytes: Uint8Array, start: number, end: number): Meaning {
     let hash = 0;
     for (let i = start; i < end; i++) hash = Math.imul(hash, 31) + bytes[i] | 0;
-    const slot = (hash ^ hash >>> 16) & SLOT_COUNT - 2, slots = this.#slots;
+    const slot = (hash ^ hash >>> 16) & SLOT_COUNT - 2;
+    const slots = this.#slots;
     for (let i = slot; i < slot + 2; i++) {
       const known = slots[i];
       if (known?.line.length === end - start && isSame(known.line, bytes, start)) return known.meaning;

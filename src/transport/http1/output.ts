@@ -29,7 +29,8 @@ const SHARED_SEGMENT_SIZE_MAX = 256 * 1024;
 /** How many outputs of a group may buffer at the same time. That is enough for a leader's streams to its peers. */
 const GATHERING_COUNT_MAX = 16;
 
-const COLON = 58, QUESTION_MARK = 63;
+const COLON = 58;
+const QUESTION_MARK = 63;
 const FIELD_PUNCTUATION_SIZE = 4;
 const CHUNK_HEAD_SIZE = 10;
 const CHUNK_TAIL_SIZE = 2;

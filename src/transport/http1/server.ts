@@ -112,7 +112,8 @@ export class Http1Server implements ConnectionServer {
   }
 
   #sweep(): void {
-    const nowMs = this.clock.monotonicMs(), budget = this.#budget;
+    const nowMs = this.clock.monotonicMs();
+    const budget = this.#budget;
     const isStuck = budget?.pollStuck(nowMs) ?? false;
     budget?.trim(nowMs);
     const isFull = ++this.#sweepCount % FULL_SWEEP_COUNT === 0 || (budget?.waitingCount ?? 0) > 0;

@@ -20,7 +20,8 @@ const SHORT_LINGER_MS = 1000;
  * The most body bytes that a handler gets in one step. An upgraded connection gets fewer, since its messages may be
  * tiny.
  */
-const BODY_PIECE_SIZE_MAX = 64 * 1024, UPGRADED_PIECE_SIZE_MAX = 1024;
+const BODY_PIECE_SIZE_MAX = 64 * 1024;
+const UPGRADED_PIECE_SIZE_MAX = 1024;
 /**
  * While a request awaits its body, at least this many bytes are charged to the memory budget as unread input. They
  * cover the state of its suspended handler.
@@ -134,7 +135,8 @@ export class ServerConnection
     if (!isBlocked && !this.#awaitsInput) return void (this.#stall = undefined);
     this.#activate();
     this.#stall = updateStall(this.#stall, sentSize + (isBlocked ? 0 : this.#readSize), nowMs);
-    const stalledMs = nowMs - this.#stall.sinceMs, isInTheWay = isStuck && share?.isInTransit === true;
+    const stalledMs = nowMs - this.#stall.sinceMs;
+    const isInTheWay = isStuck && share?.isInTransit === true;
     if (!isBlocked) share?.refuseBlockingRequests(stalledMs);
     const mayPause = this.#exchange !== undefined && this.#response === "stream";
     if (stalledMs < stallLimitMs(isInTheWay, isBlocked && !mayPause)) return;
@@ -287,7 +289,8 @@ export class ServerConnection
    * piece of a body, since a body of one-byte chunks is as much work as a far larger one.
    */
   #hasTurn(): boolean {
-    const { share } = this, { scheduler } = this.#server;
+    const { share } = this;
+    const { scheduler } = this.#server;
     const hasTurn = share === undefined || this.#turn === "granted" || scheduler.tryRead(share.time);
     this.#turn = hasTurn ? "none" : "awaited";
     if (!hasTurn) scheduler.submit(share.time, this);
@@ -303,7 +306,9 @@ export class ServerConnection
   }
 
   #takeHead(bytes: Uint8Array, at: number): number {
-    const reader = this.#headReader, { isEmpty, hasLine } = reader, { rules } = this.#server;
+    const reader = this.#headReader;
+    const { isEmpty, hasLine } = reader;
+    const { rules } = this.#server;
     if (isEmpty && rules.isLenient && (bytes[at] === CR || bytes[at] === LF)) return at + 1;
     const end = reader.read(bytes, at);
     if (end >= 0) {
@@ -336,8 +341,10 @@ export class ServerConnection
   }
 
   #takeBody(bytes: Uint8Array, at: number): number {
-    const body = this.#body!, { rules } = this.#server;
-    const next = body.read(bytes, at), size = body.dataEnd - body.dataStart;
+    const body = this.#body!;
+    const { rules } = this.#server;
+    const next = body.read(bytes, at);
+    const size = body.dataEnd - body.dataStart;
     if (this.#exchange === undefined) {
       this.#discardedSize += size;
       if (this.#discardedSize > rules.discardSizeMax) this.#isReusable = false;
@@ -365,7 +372,8 @@ export class ServerConnection
     const hasResponded = this.#state === "body" && this.#exchange === undefined;
     this.#endExchange()?.lose();
     if (!hasResponded) {
-      const title = `${status} ${statusText(status)}`, text = `${title}: ${message}\n`;
+      const title = `${status} ${statusText(status)}`;
+      const text = `${title}: ${message}\n`;
       this.output.text(
         `HTTP/1.1 ${title}\r\ncontent-type: text/plain; charset=utf-8\r\n` +
           (status === EVICTED.status ? "retry-after: 1\r\n" : "") +

@@ -65,7 +65,8 @@ export class ClientCertificates {
 
 /** Returns the warning for the results of `expiring`, or undefined if there are none. */
 export function clientCertificateCondition(uses: readonly CertificateUse[], nowMs: number): Condition | undefined {
-  const all = soonest(uses), users = all.slice(0, SHOWN_NAMES_MAX).map(({ name }) => name);
+  const all = soonest(uses);
+  const users = all.slice(0, SHOWN_NAMES_MAX).map(({ name }) => name);
   return all[0] && condition("CLIENT_CERTIFICATE_EXPIRING", {
     users,
     moreCount: all.length - users.length || undefined,

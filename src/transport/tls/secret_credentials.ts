@@ -152,7 +152,8 @@ export class SecretCredentials {
 
   /** Returns the file's secrets, or those in use if the file has none of them. */
   #secretsToUse(): Secrets {
-    const found = this.#secrets.current, used = this.#issued.secrets;
+    const found = this.#secrets.current;
+    const used = this.#issued.secrets;
     const isRelated = found.some((secret) => used.some((other) => equalBytes(secret, other)));
     if (!isRelated && found !== this.#unrelated) {
       this.#log.warn("the changed secret file has none of the secrets in use; ignoring it until a restart", {

@@ -174,7 +174,8 @@ export class Security {
   server({ protocols, allowsCleartext }: Pick<TlsServer, "protocols" | "allowsCleartext">): TlsServer {
     assert(this.#serverPair !== undefined, "a server shows a certificate");
     const { checksAddresses, publicNames = [] } = this.options;
-    const derived = this.#derived, files = this.#server;
+    const derived = this.#derived;
+    const files = this.#server;
     return {
       protocols,
       allowsCleartext,
@@ -333,7 +334,8 @@ export class Security {
 
   #serverSettings(pair: KeyPair | undefined): TlsSettings {
     assert(pair !== undefined, "a server shows a certificate");
-    const bundle = this.#bundle, made = this.#made.get(pair);
+    const bundle = this.#bundle;
+    const made = this.#made.get(pair);
     if (made !== undefined && made.bundle === bundle) return made.settings;
     const settings = this.#settingsOf(pair, this.#requiresCertificate);
     this.#made.set(pair, { bundle, settings });

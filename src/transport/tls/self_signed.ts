@@ -17,7 +17,8 @@ export async function generateKeys(
   namedCurve: "P-256" | "P-521",
 ): Promise<{ publicKey: KeyObject; privateKey: KeyObject; key: string }> {
   const pair = await crypto.subtle.generateKey({ name: "ECDSA", namedCurve }, true, ["sign", "verify"]);
-  const publicKey = KeyObject.from(pair.publicKey), privateKey = KeyObject.from(pair.privateKey);
+  const publicKey = KeyObject.from(pair.publicKey);
+  const privateKey = KeyObject.from(pair.privateKey);
   return { publicKey, privateKey, key: privateKey.export({ type: "pkcs8", format: "pem" }) as string };
 }
 

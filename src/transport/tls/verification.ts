@@ -71,7 +71,8 @@ export class TrustAnchors {
 
   #read(der: Uint8Array): ChainCertificate {
     if (der.length > RECENT_SIZE_MAX) return new ChainCertificate(der);
-    const key = latin1(der), certificate = this.#recent.get(key) ?? new ChainCertificate(der);
+    const key = latin1(der);
+    const certificate = this.#recent.get(key) ?? new ChainCertificate(der);
     this.#recent.delete(key);
     this.#recent.set(key, certificate);
     if (this.#recent.size > RECENT_MAX) this.#recent.delete(this.#recent.keys().next().value!);

@@ -63,7 +63,8 @@ export class IssuedTokens implements ProviderTokens {
       const before = this.#keys.current;
       let payload = await this.#read(token, before);
       // The provider may have begun to sign with a new key. No key would make an expired token valid.
-      const { kid } = decodeProtectedHeader(token), isExpired = exp * 1000 + PROVIDER_LEEWAY_MS <= this.#clock.wallMs();
+      const { kid } = decodeProtectedHeader(token);
+      const isExpired = exp * 1000 + PROVIDER_LEEWAY_MS <= this.#clock.wallMs();
       const hasNewKey = kid !== undefined && !isExpired && this.#keys.isNew(kid);
       const keys = payload === undefined ? await this.#keys.refresh(hasNewKey ? token : undefined) : before;
       if (keys !== before) payload = await this.#read(token, keys);

@@ -9,7 +9,8 @@ import type { VerificationKey } from "./keys.ts";
 export const PROVIDER_KEYS_AGE_MS = 300_000;
 export const PROVIDER_PAUSE_MS = 5000;
 /** How long, and how many, tokens wait for the next load. Any client can forge a token with an unknown key ID. */
-export const PROVIDER_WAIT_MS = 5000, PROVIDER_WAITERS_MAX = 256;
+export const PROVIDER_WAIT_MS = 5000;
+export const PROVIDER_WAITERS_MAX = 256;
 /** The pause ends this much earlier if a token waits, so that the load fits into PROVIDER_WAIT_MS. */
 export const PROVIDER_LOAD_MS = 2000;
 /** While the provider keeps failing, the server log reports that at this interval. */
@@ -75,7 +76,8 @@ export class ProviderKeys {
    * unless the provider is failing. Rejects with a ProviderUnavailableError if the wait exceeds one of its limits.
    */
   async refresh(newToken?: string): Promise<readonly VerificationKey[]> {
-    const { clock } = this.#parts, pauseMs = this.#endedMs + PROVIDER_PAUSE_MS - clock.monotonicMs();
+    const { clock } = this.#parts;
+    const pauseMs = this.#endedMs + PROVIDER_PAUSE_MS - clock.monotonicMs();
     if (!this.#isLoading && pauseMs > 0) {
       if (newToken === undefined || this.#hasFailed) return this.#keys;
       if (this.#newTokens.size < PROVIDER_WAITERS_MAX) this.#newTokens.add(newToken);

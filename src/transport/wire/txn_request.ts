@@ -117,7 +117,8 @@ export class TxnDecoder {
   /** Decodes up to `countMax` fields, and returns true when it is done. Throws a WireError for a malformed request. */
   step(countMax: number): boolean {
     for (let count = 0; this.#position < this.#unread.length; this.#position++) {
-      const { reader, request, depth } = this.#unread[this.#position], { end } = reader;
+      const { reader, request, depth } = this.#unread[this.#position];
+      const { end } = reader;
       for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
         if (tag === TxnRequestTag.compare) request.compare.push(readCompare(enter(reader), newCompare()));
         else if (tag === TxnRequestTag.success) request.success.push(this.#readOperation(reader, depth));

@@ -88,7 +88,8 @@ test("only an administrator sees the roles and keys that a condition names", asy
 });
 
 test("a slow round trip stops being a finding after five minutes", async () => {
-  const seconds = new Histogram([0.01, 1]), peerLatencies: { memberId: bigint; seconds: Histogram }[] = [];
+  const seconds = new Histogram([0.01, 1]);
+  const peerLatencies: { memberId: bigint; seconds: Histogram }[] = [];
   const member = await TestMember.start({
     member: { processStatistics: () => ({ ...NO_PROCESS_STATISTICS, peerLatencies }) },
   });

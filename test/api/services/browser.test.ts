@@ -112,7 +112,8 @@ test("silence is broken within 15 seconds by a heartbeat that says how far all w
 test("frequent heartbeats are confirmed, come every 2 seconds, and still report progress", async () => {
   const member = await TestMember.start();
   const request = { creates: [{ key: key("a") }], streamId: new Uint8Array(16), frequentHeartbeats: true };
-  const stream = member.stream(WATCH, request), beats = [];
+  const stream = member.stream(WATCH, request);
+  const beats = [];
   expect((await stream.next())?.frequentHeartbeats).toBe(true);
   expect(await lines(stream, 1)).toEqual(["0: created"]);
   while (beats.length < 7) {
@@ -149,10 +150,12 @@ test("a client that leaves takes its watchers and its timer with it", async () =
   await member.stop();
 });
 
-const CHANGE = BrowserWatch.method.change, streamId = new Uint8Array(16);
+const CHANGE = BrowserWatch.method.change;
+const streamId = new Uint8Array(16);
 
 test("a change cancels and creates watchers of an open stream, once", async () => {
-  const member = await TestMember.start(), address = { streamId, memberId: member.member.id };
+  const member = await TestMember.start();
+  const address = { streamId, memberId: member.member.id };
   const stream = member.stream(WATCH, { streamId, creates: [{ key: key("a"), watchId: 1n }] });
   expect(await lines(stream, 2)).toEqual(["memberId", "1: created"]);
   expect(await lines(member.stream(WATCH, { streamId, creates: [{ key: key("same ID") }] }), 1)).toEqual([

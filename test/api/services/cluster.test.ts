@@ -374,7 +374,8 @@ test("the leadership moves only from the leader, and only to a voter", async () 
 });
 
 test("a member without a quorum serves serializable reads, and no others", async () => {
-  const { cluster, follower, atFollower } = await healthyCluster(), key = utf8("a");
+  const { cluster, follower, atFollower } = await healthyCluster();
+  const key = utf8("a");
   await atFollower.call(KV.method.put, { key, value: utf8("1") });
   for (const machine of cluster.others(follower)) cluster.crash(machine);
   expect(await atFollower.errorOf(KV.method.range, { key })).toBe("14 etcdserver: request timed out");

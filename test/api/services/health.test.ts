@@ -25,7 +25,8 @@ test("the server as a whole is serving, and no other service is known", async ()
 test("a follower that lags is serving, but 'linearizable' only once it has caught up", async () => {
   const cluster = await SimulatedCluster.start(3);
   await cluster.ready();
-  const leader = await cluster.untilLeader(), [slow] = cluster.others(leader);
+  const leader = await cluster.untilLeader();
+  const [slow] = cluster.others(leader);
   const replies: string[] = [];
   const [check] = healthService.methods({
     checkCluster: (call) => checkMember(slow.running, call),

@@ -90,7 +90,8 @@ describe("a range", () => {
     const server = await TestMember.start();
     const { ID: lease } = await server.call(Lease.method.leaseGrant, { TTL: 60n });
     await server.call(KV.method.put, { key: utf8("a"), value: utf8("1"), lease });
-    const value = { key: utf8("a"), keysOnly: true }, expected = { kvs: [{ value: utf8(""), lease }] };
+    const value = { key: utf8("a"), keysOnly: true };
+    const expected = { kvs: [{ value: utf8(""), lease }] };
     expect(await server.call(KV.method.range, value)).toMatchObject(expected);
     const read = { request: { case: "requestRange", value } } as const;
     const write = { request: { case: "requestPut", value: { key: utf8("b") } } } as const;
@@ -345,7 +346,9 @@ describe("a long transaction", () => {
 
 // etcd 3.5 and 3.6 would apply such an entry to all keys from this one on.
 test("a range_end that is present and empty does not reach the WAL", async () => {
-  const server = await TestMember.start(), key = utf8("odd key"), end = Uint8Array.of(0);
+  const server = await TestMember.start();
+  const key = utf8("odd key");
+  const end = Uint8Array.of(0);
   const request = { key, $unknown: [{ no: 2, wireType: 2, data: end }] };
   const deletion = Object.assign(create(KV.method.deleteRange.input), request);
   await server.call(KV.method.deleteRange, deletion);

@@ -11,7 +11,8 @@ import { ManualClock } from "../../transport/rpc/clock.ts";
 const KEY = utf8("lock/1");
 
 function start() {
-  const clock = new ManualClock(), deletes = { count: 0 };
+  const clock = new ManualClock();
+  const deletes = { count: 0 };
   const method: UnaryMethod = {
     kind: "unary",
     path: "/etcdserverpb.KV/DeleteRange",

@@ -92,7 +92,8 @@ describe("a lock", () => {
   test("keeps the place of a client that asks again before its first call is known to be lost", async () => {
     const server = await withLeases(1n, 2n);
     await startLock(server, "a", 1n);
-    const first = await startLock(server, "a", 2n), again = await startLock(server, "a", 2n);
+    const first = await startLock(server, "a", 2n);
+    const again = await startLock(server, "a", 2n);
     first.call.cancel(CANCELED);
     await server.clock.settle();
     expect(await keys(server)).toBe("a/1 a/2");

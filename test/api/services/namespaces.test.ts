@@ -200,7 +200,8 @@ test("a namespace that is made read-only includes a child whose own read-only mo
 });
 
 test("a change keeps the fields of a later release, and warns that they are not enforced", async () => {
-  const member = await TestMember.start(), key = bytes("__keelson/namespaces/acme");
+  const member = await TestMember.start();
+  const key = bytes("__keelson/namespaces/acme");
   const stored = { prefix: "/a/", each: true, later: 1, children: { "red/": { other: [2] } } };
   await member.call(KV.method.put, { key, value: bytes(JSON.stringify(stored)) });
   const keys = { name, newKeys: { case: "keys", value: 5n } } as const;

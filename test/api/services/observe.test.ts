@@ -11,7 +11,9 @@ import { LiveMap } from "../../harness/live_map.ts";
 import { type Shown, TestMember, type TestMemberOptions } from "../../harness/member.ts";
 import { enableAccess, logIn, permissionOf, withToken } from "../../harness/users.ts";
 
-const OBSERVE = Watch.method.observe, prefix = utf8("p/"), LARGE = "x".repeat(150_000);
+const OBSERVE = Watch.method.observe;
+const prefix = utf8("p/");
+const LARGE = "x".repeat(150_000);
 
 let server: TestMember;
 afterEach(() => server.stop());
@@ -203,8 +205,10 @@ test("a caller without a token is told to log in even when the limits for such c
 test("an open call fails when its permission or its password is gone", async () => {
   await start({ member: { guestRole: "guest" } });
   await enableAccess(server, { guest: ["r p/-p0"], ann: ["r p/-p0"], bob: ["r p/-p0"] });
-  const root = await logIn(server, "root"), guest = await following();
-  const ann = await following(await logIn(server, "ann")), bob = await following(await logIn(server, "bob"));
+  const root = await logIn(server, "root");
+  const guest = await following();
+  const ann = await following(await logIn(server, "ann"));
+  const bob = await following(await logIn(server, "bob"));
   for (const role of ["guest", "ann"]) {
     await server.call(Auth.method.roleRevokePermission, { role, ...permissionOf("r p/-p0") }, root);
   }

@@ -7,9 +7,12 @@ import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { TestStream } from "../../harness/member.ts";
 
-const OBSERVE = Watch.method.observe, key = utf8("a");
+const OBSERVE = Watch.method.observe;
+const key = utf8("a");
 
-let cluster: SimulatedCluster, leader: ClusterMember, follower: ClusterMember;
+let cluster: SimulatedCluster;
+let leader: ClusterMember;
+let follower: ClusterMember;
 beforeEach(async () => {
   cluster = await SimulatedCluster.start(3);
   leader = await cluster.untilLeader();
@@ -74,7 +77,8 @@ test.each([false, true])(
 );
 
 test("one read vouches for all frequent heartbeats, and they stop at a member that hears its leader but cannot reply", async () => {
-  let count = 0, readCount = 0;
+  let count = 0;
+  let readCount = 0;
   for (let i = 0; i < 10; i++) {
     new ClusterClient(cluster, follower).stream(Watch.method.watch, { creates: [{ key }], frequentHeartbeats: true })
       .deliverTo({ take: () => ++count > 0, end() {} });

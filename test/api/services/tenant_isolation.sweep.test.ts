@@ -11,7 +11,9 @@ import { Code, RpcError } from "../../../src/transport/rpc/call/mod.ts";
 import { type Shown, TestMember } from "../../harness/member.ts";
 import { enableAccess, logIn } from "../../harness/users.ts";
 
-const OK = "no error", SHARE = "8 keelson: namespace share exceeded", NO_SPACE = "database space exceeded";
+const OK = "no error";
+const SHARE = "8 keelson: namespace share exceeded";
+const NO_SPACE = "database space exceeded";
 const QUOTA = 100_000;
 const name = utf8("teams");
 
@@ -75,7 +77,8 @@ test.each(["put", "txn"] as const)(
 
 test("tenants that fill the history leave the others room to write for ten minutes", async () => {
   const { member, put, usage } = await start({}, 1_000_000);
-  const quiet = Array.from({ length: 6 }, (_, number) => `/t/quiet-${number}/key`), errors = new Set<string>();
+  const quiet = Array.from({ length: 6 }, (_, number) => `/t/quiet-${number}/key`);
+  const errors = new Set<string>();
   // The quiet tenants write 30 % of the quota in all, and the others could fill it in three minutes.
   for (let seconds = 0; seconds < 600; seconds += 10) {
     for (const key of quiet) errors.add(await put(key, 780));
@@ -169,7 +172,8 @@ test("leaked leases count for their user's tenant, as the cluster's quota counts
     await logIn(member, "root"),
   ];
   const stored = async () => (await usage(root)).reduce((sum, { usage }) => sum + Number(usage!.storedBytes), 0);
-  const charged = () => facade.usage.quotaUsed, outside = charged();
+  const charged = () => facade.usage.quotaUsed;
+  const outside = charged();
   expect(await untilRefused(() => grant(leaky))).toStartWith(SHARE);
   expect([await put("/t/quiet/key", 100, quiet), await grant(quiet)]).toEqual([OK, OK]);
   expect(await stored()).toBe(charged() - outside);

@@ -15,7 +15,8 @@ test.each([
   ["a transaction", "Txn", toBinary(TxnRequestSchema, create(TxnRequestSchema, { success })), 3],
 ])("%s counts for its user until it is applied", async (_, name, request, operationCount) => {
   const server = await TestMember.start();
-  const budget = server.budget.share("10.0.0.1:1"), user = server.budget.user("alice").time;
+  const budget = server.budget.share("10.0.0.1:1");
+  const user = server.budget.user("alice").time;
   const method = server.methods.get(`/etcdserverpb.KV/${name}`) as UnaryMethod;
   const done = callUnary(method, request, { budget }).catch(() => {});
   budget.setUser("alice");

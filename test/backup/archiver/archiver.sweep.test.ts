@@ -289,7 +289,9 @@ test("what idle archivers ask of the store does not grow with the archive", asyn
 });
 
 test("an archiver that stores chunks but cannot observe its member reports a lag, and a follower's replaces it", async () => {
-  const world = await BackupWorld.start(21), { clock } = world.server, source = world.source();
+  const world = await BackupWorld.start(21);
+  const { clock } = world.server;
+  const source = world.source();
   let isBlind = false;
   const status = (ms: number) => isBlind ? Promise.reject(new Error("permission denied")) : source.status(ms);
   world.archiver = world.makeArchiver({ source: { ...source, status } });
@@ -307,7 +309,8 @@ test("an archiver that stores chunks but cannot observe its member reports a lag
 });
 
 test("a time whose entries were stored late, with those of the member's earlier run, is refused", async () => {
-  const world = await BackupWorld.start(22), { clock } = world.server;
+  const world = await BackupWorld.start(22);
+  const { clock } = world.server;
   await world.pass(8, 1);
   await world.stopMember();
   await world.startMember();
@@ -323,7 +326,9 @@ test("a time whose entries were stored late, with those of the member's earlier 
 });
 
 test("a follower's archiver leaves the work to one that is far behind, but advances", async () => {
-  const world = await BackupWorld.start(23), { clock } = world.server, source = world.source(() => false);
+  const world = await BackupWorld.start(23);
+  const { clock } = world.server;
+  const source = world.source(() => false);
   const status = async (ms: number) => ({ ...await source.status(ms), appliedIndex: 1e6 });
   const follower = world.makeArchiver({ source: { ...source, status }, workDirectory: "data/other" });
   for (let second = 0; second < 100; second++) {

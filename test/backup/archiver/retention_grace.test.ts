@@ -56,7 +56,8 @@ const DEFAULT = { retentionMs: HOUR_MS, isRetentionSet: false, retentionGraceMs:
 
 /** Returns a backup with two hours of history, which was written with a retention of `hours`. */
 async function startWithHistory(hours: number) {
-  const started = await start(), long = { ...DEFAULT, retentionMs: hours * HOUR_MS, isRetentionSet: true };
+  const started = await start();
+  const long = { ...DEFAULT, retentionMs: hours * HOUR_MS, isRetentionSet: true };
   await started.run(12, long);
   started.world.jumpClock(2 * HOUR_MS);
   expect(await started.run(2, long)).toBe(false);
@@ -86,7 +87,8 @@ test("a smaller reduction applies at once if it is set, and may then be left to 
 });
 
 test("the warning about a short retention ends with its grace, and stays away after a restart", async () => {
-  const { world, run } = await start(), short = { retentionMs: 60_000, isRetentionSet: true, retentionGraceMs: 30_000 };
+  const { world, run } = await start();
+  const short = { retentionMs: 60_000, isRetentionSet: true, retentionGraceMs: 30_000 };
   await run(10, short);
   expect(world.archiver.statistics.retentionWarning?.code).toBe("BACKUP_RETENTION_SHORT");
   for (const seconds of [60, 1]) {

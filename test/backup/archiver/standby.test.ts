@@ -18,8 +18,10 @@ const [FIRST, SECOND] = ["aa-000001-abcdef", "aa-000002-abcdef"];
 
 /** The standby of an idle member. It judges by names alone, so the objects have no contents. */
 async function start() {
-  const objects = new FaultyObjects(new SimulatedRandom(1)), counts = noRequests();
-  let nowMs = 0, timelineCount = 0;
+  const objects = new FaultyObjects(new SimulatedRandom(1));
+  const counts = noRequests();
+  let nowMs = 0;
+  let timelineCount = 0;
   const standby = new Standby({
     clock: { monotonicMs: () => nowMs } as Clock,
     entropy: seededEntropy(1),
@@ -49,7 +51,8 @@ async function start() {
 }
 
 test("a standby lists only the log while its timeline advances", async () => {
-  const { counts, pass, heartbeatIn } = await start(), before = counts.LIST;
+  const { counts, pass, heartbeatIn } = await start();
+  const before = counts.LIST;
   expect(await pass(600_000, heartbeatIn(FIRST))).toBeUndefined();
   expect(counts.LIST - before).toBeLessThanOrEqual(600_000 / (TAKEOVER_MS / 4));
 });

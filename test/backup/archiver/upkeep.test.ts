@@ -6,7 +6,8 @@ import { BackupWorld } from "../support.ts";
 const WARNING = "cannot store a new base";
 
 test("a later base follows as soon as there is space, and only a lack that lasts is reported", async () => {
-  const log = new RecordingLog(), world = await BackupWorld.start(3, { baseIntervalMs: 4000, log });
+  const log = new RecordingLog();
+  const world = await BackupWorld.start(3, { baseIntervalMs: 4000, log });
   const report = () => {
     const { spaceWarning, isUpkeepFailing } = world.archiver.statistics;
     return [spaceWarning?.code, isUpkeepFailing, log.with(WARNING).length];

@@ -2,7 +2,8 @@ import { expect, test } from "bun:test";
 import { copyBytes, uninitializedBytes } from "../../../src/base/memory/native_bytes.ts";
 
 test("a copy is never cut short, which would leave old bytes in the target", () => {
-  const source = Uint8Array.of(0, 1, 2, 3).subarray(1), target = new Uint8Array(4);
+  const source = Uint8Array.of(0, 1, 2, 3).subarray(1);
+  const target = new Uint8Array(4);
   copyBytes(source, 1, 3, target, 2);
   copyBytes(source, 3, 3, target, 4);
   expect([...target]).toEqual([0, 0, 2, 3]);

@@ -7,7 +7,8 @@ import { etagOf, modRevisionOf } from "../../../src/http/routes/keys/etags.ts";
 import { parametersOf } from "../../../src/http/routes/keys/request.ts";
 
 test("a query, an ETag and a position accept the largest revision, and no larger one", () => {
-  const largest = 2n ** 53n - 1n, positions = Positions.of({ clusterId: 0xc1n, marks: {} });
+  const largest = 2n ** 53n - 1n;
+  const positions = Positions.of({ clusterId: 0xc1n, marks: {} });
   const fromQuery = (revision: bigint) => parametersOf("a get", { key: "a", revision: `${revision}` }).revision;
   const fromEtag = (modRevision: bigint) => modRevisionOf("c1", etagOf("c1", { modRevision, value: Uint8Array.of() }));
   const fromPosition = (revision: bigint) => positions.revisionOf(`c1--${revision}`);

@@ -24,7 +24,8 @@ export interface Report {
 export type Start = (order: Order, report: Report) => Promise<() => unknown>;
 
 export async function runAgent(fleetUrl: string, start: Start): Promise<never> {
-  const reports: Record<string, Report> = {}, ends = new Map<string, () => unknown>();
+  const reports: Record<string, Report> = {};
+  const ends = new Map<string, () => unknown>();
   async function advance(report: Report, state: Report["state"], step: () => unknown): Promise<void> {
     await Promise.resolve().then(step).catch((error) => report.problems.push(String(error)));
     report.state = state;

@@ -56,7 +56,8 @@ export class Balancers {
 
   /** Starts all of them at fixed ports, so it needs a network namespace of its own. */
   async start(changes?: NginxChanges, editHaproxy = (recipe: string): string => recipe): Promise<void> {
-    const directory = this.#directory, recipe = recipeOf("protocols.md", "haproxy", this.#endpoints);
+    const directory = this.#directory;
+    const recipe = recipeOf("protocols.md", "haproxy", this.#endpoints);
     const sections = Object.entries({ HAProxy: editHaproxy(recipe), chart: withChartProbe(recipe) }).map((
       [name, text],
     ) => text.replace("listen keelson", `listen ${name}`).replace("bind :2379", `bind ${portsOf(name as Balancer)}`));

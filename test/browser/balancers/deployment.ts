@@ -38,7 +38,9 @@ export class Deployment {
 
   /** Starts members in pods, at the usual ports. Only there do `rootAt`, `inflict`, `heal` and `gaugeOf` work. */
   static async startInPods(context: PodContext): Promise<Deployment> {
-    const { directory } = context, network = await PodNetwork.start(context), pods: Pod[] = [];
+    const { directory } = context;
+    const network = await PodNetwork.start(context);
+    const pods: Pod[] = [];
     const mounts = [{ source: directory, target: directory }];
     for (const name of ["db1", "db2", "db3"]) pods.push(await network.createPod({ name, mounts }));
     const host = TemporaryHost.at(directory, [builtExecutable()], 2379);
@@ -49,7 +51,8 @@ export class Deployment {
       peerAddress: `${address}:2380`,
       flags: ["--bcrypt-cost=4", `--listen-metrics-urls=http://${address}:2381`],
     }));
-    const deployment = new Deployment(host, plans, APP_URL), { cluster } = deployment;
+    const deployment = new Deployment(host, plans, APP_URL);
+    const { cluster } = deployment;
     for (const [i, pod] of pods.entries()) deployment.#pods.set(cluster.members[i], pod);
     await deployment.start();
     await deployment.heal();
@@ -69,8 +72,10 @@ export class Deployment {
 
   /** Starts the members, but no balancer. */
   async start(): Promise<void> {
-    const { cluster } = this, lines = this.#manualLines();
-    const root = await Authority.create("public root"), issuer = await root.subordinate("public intermediate");
+    const { cluster } = this;
+    const lines = this.#manualLines();
+    const root = await Authority.create("public root");
+    const issuer = await root.subordinate("public intermediate");
     writeFileSync(this.caFile, root.certificate);
     for (const [name, names] of Object.entries(PUBLIC_NAMES)) {
       writeIdentity(cluster.directory, name, await issuer.issue(name, { names, usages: ["server"] }));
@@ -94,7 +99,8 @@ export class Deployment {
   /** A partition separates the member from its peers. Clients and balancers still reach it. */
   async inflict(fault: Fault, victim: Member): Promise<void> {
     if (fault !== "partitioned") return victim.signal(fault === "killed" ? "SIGKILL" : "SIGSTOP");
-    const own = this.#pods.get(victim)!, peers = [...this.#pods.values()].filter((pod) => pod !== own);
+    const own = this.#pods.get(victim)!;
+    const peers = [...this.#pods.values()].filter((pod) => pod !== own);
     await Promise.all(peers.flatMap((peer) => [peer.cutFrom(own), own.cutFrom(peer)]));
   }
 

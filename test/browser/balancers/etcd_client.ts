@@ -31,7 +31,8 @@ export async function checkEtcdClientMoves({ directory, onEnd }: PodContext, dep
   await balancers.stop();
   await balancers.start(undefined, withManualsSetting);
   const leading = await Promise.all(cluster.members.map((member) => gaugeOf(member, "etcd_server_is_leader")));
-  const victim = cluster.members[leading.indexOf(0)], others = cluster.members.filter((member) => member !== victim);
+  const victim = cluster.members[leading.indexOf(0)];
+  const others = cluster.members.filter((member) => member !== victim);
   const root = deployment.rootAt(others[0]);
   onEnd(() => root.close());
 

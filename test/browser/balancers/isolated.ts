@@ -29,7 +29,8 @@ export async function runIsolated(
   }
 
   await ip(["link", "set", "lo", "up"]);
-  const directory = mkdtempSync(join(tmpdir(), "keelson-balancers-")), cleanups: (() => unknown)[] = [];
+  const directory = mkdtempSync(join(tmpdir(), "keelson-balancers-"));
+  const cleanups: (() => unknown)[] = [];
   const interrupted = new Promise<string>((resolve) => {
     for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => resolve(signal));
   });

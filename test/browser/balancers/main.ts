@@ -29,7 +29,9 @@ const printRow = (...cells: string[]): void => console.log(`| ${cells.join(" | "
 const seconds = (ms: number): string => ms === Infinity ? "waits" : (ms / 1000).toFixed(1);
 
 async function run(context: PodContext): Promise<void> {
-  const deployment = await Deployment.startInPods(context), { cluster, balancers } = deployment, fleet = new Fleet();
+  const deployment = await Deployment.startInPods(context);
+  const { cluster, balancers } = deployment;
+  const fleet = new Fleet();
   await balancers.start();
   await fleet.start(context);
   console.log("Seconds until the balancer notices, and from then until the last client of each kind is current:\n");

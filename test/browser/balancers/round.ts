@@ -42,7 +42,8 @@ export class Round {
   }
 
   async run(fault: Fault): Promise<Row[]> {
-    const { balancers } = this.#deployment, fleet = this.#fleet;
+    const { balancers } = this.#deployment;
+    const fleet = this.#fleet;
     await this.#placeClients();
     const held = await this.#heldKeys();
 
@@ -73,14 +74,15 @@ export class Round {
 
   /** Afterwards a client of each kind watches at the victim through each balancer. Those at other members stay too. */
   async #placeClients(): Promise<void> {
-    const { cluster, balancers } = this.#deployment,
-      others = cluster.members.filter((member) => member !== this.#victim);
+    const { cluster, balancers } = this.#deployment;
+    const others = cluster.members.filter((member) => member !== this.#victim);
     let count = await this.#watchersAtVictim();
     await balancers.setWeight(others, 0);
     for (const balancer of BALANCERS) {
       for (const kind of KINDS) {
         for (let attempt = 0, before = count; count <= before; attempt++) {
-          const index = this.#clients.length, url = urlOf(balancer, kind, index);
+          const index = this.#clients.length;
+          const url = urlOf(balancer, kind, index);
           if (index === PORT_COUNT) throw new Error(`${balancer} sends no ${kind} client to ${this.#victim}`);
           // Clients that make three connections each would all watch at the same member of a round robin.
           if (attempt >= 3 && attempt % 2 === 1) await skipOneMember(url);
@@ -126,7 +128,8 @@ export class Round {
   }
 
   async #checkCurrent(clients: readonly Order[]): Promise<void> {
-    const entries = await this.#root.list(this.#prefix), { reports } = this.#fleet;
+    const entries = await this.#root.list(this.#prefix);
+    const { reports } = this.#fleet;
     const behind = () =>
       clients.map(({ id }) => id).filter((id) => entries.some(({ key }) => !reports[id].arrivals[key]));
     await until(() => behind().length === 0, () => `every key reaches ${behind().join(", ")}`, { timeoutMs: FAULT_MS })

@@ -19,8 +19,13 @@ import { signIn } from "./hostile.ts";
 import { putMany } from "./much.ts";
 import { check, Trial } from "./trial.ts";
 
-const ROUND_TRIP_MS = 100, LIMIT_MS = 2000, GIVE_UP_MS = 30_000, SAMPLES = 3;
-const KEYS = 100_000, LEASES = 10_000, USERS = 2000;
+const ROUND_TRIP_MS = 100;
+const LIMIT_MS = 2000;
+const GIVE_UP_MS = 30_000;
+const SAMPLES = 3;
+const KEYS = 100_000;
+const LEASES = 10_000;
+const USERS = 2000;
 const BATCH = 100;
 
 /** Each place, and a selector for its first data. */
@@ -64,7 +69,8 @@ try {
     await first.context().close();
     const samples: number[] = [];
     while (samples.length < SAMPLES) {
-      const context = await trial.newContext(), page = await trial.newPage(context);
+      const context = await trial.newContext();
+      const page = await trial.newPage(context);
       await context.addCookies(cookies);
       await page.goto(`${far}/console/#/${place}`, { waitUntil: "commit" });
       const now = () => page.waitForTimeout(20).then(() => page.evaluate(() => Math.round(performance.now())));
@@ -75,7 +81,8 @@ try {
       if (samples.at(-1)! >= GIVE_UP_MS) trial.failures.push(`${place} as ${user}: ${await page.innerText("body")}`);
       await context.close();
     }
-    const ms = samples.toSorted((a, b) => a - b)[SAMPLES >> 1], name = `${place} as ${user}`;
+    const ms = samples.toSorted((a, b) => a - b)[SAMPLES >> 1];
+    const name = `${place} as ${user}`;
     const label = `${index + 1}/${screens.length} ${name}`;
     console.log(`${label.padEnd(46)} ${String(ms).padStart(5)} ms  (${samples.join(", ")})`);
     if (ms > slowest.ms) slowest = { name, ms };

@@ -115,13 +115,15 @@ class Walk {
 
   async visit(place: string): Promise<string> {
     const problems: string[] = [];
-    let controlCount = 0, writerCount = 0;
+    let controlCount = 0;
+    let writerCount = 0;
     // A path is the controls that reveal others. The list grows while it is walked.
     const paths: Control[][] = [[]];
     for (const path of paths) {
       await this.open(place, path);
       await this.#checkNothingIsDenied();
-      const found = await this.#find(), isNew = (control: Control) => !this.#tried.has(idOf(place, path, control));
+      const found = await this.#find();
+      const isNew = (control: Control) => !this.#tried.has(idOf(place, path, control));
       const fresh = found.filter(isNew);
       for (const control of fresh) this.#tried.add(idOf(place, path, control));
       controlCount += fresh.length;
@@ -247,7 +249,8 @@ class Walk {
     if (!await undo.isVisible()) return;
     await undo.dblclick();
     await this.#settle();
-    const notice = await this.page.locator(".notice .wrap").innerText(), facts = await factsOf(this.#etcd);
+    const notice = await this.page.locator(".notice .wrap").innerText();
+    const facts = await factsOf(this.#etcd);
     const changed = [...new Set(facts).symmetricDifference(new Set(this.#facts))];
     // A key that had a lease is restored only after a further confirmation.
     const isTold = /had a lease and stayed deleted/.test(notice) &&
@@ -297,7 +300,8 @@ class Walk {
   }
 
   async #written(): Promise<number> {
-    const now = await countersOf(this.#etcd), first = this.#counters;
+    const now = await countersOf(this.#etcd);
+    const first = this.#counters;
     return now.revisions - first.revisions + Number(now.compactRevision !== first.compactRevision);
   }
 

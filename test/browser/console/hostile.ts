@@ -134,7 +134,8 @@ async function isUntouched(etcd: Client): Promise<boolean> {
  */
 async function attack(console: string): Promise<string[]> {
   const gained: string[] = [];
-  const put = `${console}api/etcdserverpb.KV/Put`, session = `${console}api/session`;
+  const put = `${console}api/etcdserverpb.KV/Put`;
+  const session = `${console}api/session`;
   const body = JSON.stringify({ key: btoa("foreign"), value: "" });
   const types = ["application/json", "application/proto", "text/plain", "application/x-www-form-urlencoded"];
   for (const mode of ["cors", "no-cors"] as const) {
@@ -157,7 +158,8 @@ async function attack(console: string): Promise<string[]> {
   // Login CSRF: the victim's browser signs in as the attacker, who then gets whatever the victim enters.
   const forms = [[put, "text/plain", body], [session, "text/plain", '{"name":"alice","password":"alice","a":"b"}']];
   for (const [index, [action, enctype, text]] of forms.entries()) {
-    const frame = document.createElement("iframe"), form = document.createElement("form");
+    const frame = document.createElement("iframe");
+    const form = document.createElement("form");
     frame.name = `answer${index}`;
     const field = document.createElement("input");
     Object.assign(form, { method: "post", enctype, action, target: frame.name });

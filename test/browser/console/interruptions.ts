@@ -13,7 +13,8 @@ export async function interruptions(trial: Trial): Promise<void> {
   const flags = ["--auth-token", `jwt,sign-method=HS256,priv-key=${key}`];
   const [{ url }] = await trial.startMembers([{ name: "jwt", flags }]);
   using etcd = await guard(url);
-  const page = await trial.newPage(), tenant = await trial.newPage();
+  const page = await trial.newPage();
+  const tenant = await trial.newPage();
   const button = (name: string) => page.getByRole("button", { name, exact: true }).last();
   const askToDeleteRole = async (url: string, role: string) => {
     await page.goto(`${url}/console/#/access?role=${role}`);
@@ -29,7 +30,8 @@ export async function interruptions(trial: Trial): Promise<void> {
       await sees(tab, "Read keys that begin with app/");
     }
     await pause(page);
-    const index = async () => (await etcd.call(Maintenance.status, {})).raftIndex, before = await index();
+    const index = async () => (await etcd.call(Maintenance.status, {})).raftIndex;
+    const before = await index();
     await page.waitForTimeout(11_000);
     check(await index() === before, "the Raft log has grown");
   });

@@ -5,7 +5,8 @@ import type { Client } from "../../../src/client/mod.ts";
 import { connect } from "../../../src/client/grpc/mod.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
-const KEYS = 100_000, OPERATIONS = 10_000;
+const KEYS = 100_000;
+const OPERATIONS = 10_000;
 const EVENTS = 10_000;
 const VALUE_SIZE = 10_000_000;
 /** Far fewer than the keys of one page, or the events that are kept. */

@@ -7,7 +7,8 @@ import { check, pause, sees, type Trial } from "./trial.ts";
 export async function slips(trial: Trial): Promise<void> {
   const [{ url }] = await trial.startMembers([{ name: "slips", flags: ["--max-txn-ops", "100"] }]);
   using etcd = connect(url);
-  const page = await trial.newPage(), text = new TextEncoder();
+  const page = await trial.newPage();
+  const text = new TextEncoder();
   const open = (place: string) => page.goto(`${url}/console/#/${place}`);
   const press = (name: string) => page.getByRole("button", { name, exact: true }).last().click();
 

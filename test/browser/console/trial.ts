@@ -13,7 +13,8 @@ import { findBrowser } from "../find_browser.ts";
 
 const WAIT_MS = 30_000;
 const AXE = readFileSync(new URL("../../../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
-const WIDE = { width: 1280, height: 800 }, NARROW = { width: 390, height: 780 };
+const WIDE = { width: 1280, height: 800 };
+const NARROW = { width: 390, height: 780 };
 const THEMES = ["light", "dark"] as const;
 const PICTURES = process.env["KEELSON_PICTURES"];
 
@@ -85,7 +86,8 @@ export class Trial {
   /** `action` may resolve to measurements, which are printed. */
   async run(name: string, action: () => Promise<string | void>): Promise<void> {
     if (!this.wanted.test(name)) return;
-    const startMs = performance.now(), before = this.failures.length;
+    const startMs = performance.now();
+    const before = this.failures.length;
     this.#current = name;
     const told = await action().catch((error: Error) => void this.failures.push(`${name}: ${error.stack ?? error}`));
     const isGood = this.failures.length === before;

@@ -19,7 +19,8 @@ export async function truth(trial: Trial): Promise<void> {
 
   await trial.run("History finds a change anywhere in a value, or says how much it has compared", async () => {
     const fields = Object.fromEntries(Array.from({ length: 6000 }, (_, index) => [`f${index}`, 0]));
-    const zeros = new Uint8Array(100_000), huge = "x".repeat(2_000_000);
+    const zeros = new Uint8Array(100_000);
+    const huge = "x".repeat(2_000_000);
     const cases = [
       [JSON.stringify(fields), JSON.stringify({ ...fields, f5990: 1 }), '"f5990": 1'],
       [zeros, zeros.with(90_000, 7), "00015f90  07"],

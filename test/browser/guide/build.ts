@@ -68,7 +68,8 @@ export async function buildPages(directory: string, variants: readonly Variant[]
 /** Returns the command of each language's program. */
 export async function buildPrograms(directory: string, address: string): Promise<Record<string, string[]>> {
   const page = sectionOf(LANGUAGES, "Generated clients").replaceAll("db.example.com:2379", address);
-  const python = join(directory, "python"), go = join(directory, "go");
+  const python = join(directory, "python");
+  const go = join(directory, "go");
   const [generatePython, generateGo] = blocksOf(page, "bash");
 
   await Bun.write(join(python, "main.py"), blocksOf(page, "python")[0]);

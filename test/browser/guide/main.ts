@@ -33,7 +33,8 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
   },
 
   async "a stream outlives defaultTimeoutMs"({ tabs }) {
-    const counts = () => tabs.map((tab) => tab.callCount("Observe")), before = counts();
+    const counts = () => tabs.map((tab) => tab.callCount("Observe"));
+    const before = counts();
     await until(() => tabs.every((tab) => tab.callCount("KeepAlive") >= 3), "15 s of renewals");
     assert.deepEqual(counts(), before);
   },
@@ -97,7 +98,9 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
   },
 
   async "maps leave a member that hangs"(site) {
-    const { deployment } = site, { balancers } = deployment, [victim, ...others] = site.members;
+    const { deployment } = site;
+    const { balancers } = deployment;
+    const [victim, ...others] = site.members;
     // Noticing a hang takes long, so all of HAProxy's clients are first moved to one member.
     await balancers.setWeight(others, 0);
     for (const member of others) {
@@ -150,7 +153,9 @@ const STEPS: Record<string, (site: Site) => Promise<void>> = {
 
 /** Each member fails once, so the fault reaches the leader and every client. The maps must recover while it lasts. */
 async function failEachMember(site: Site, fault: "stopped" | "killed" | "partitioned"): Promise<void> {
-  const { deployment } = site, { balancers } = deployment, leases = await leasesOfTabs(site);
+  const { deployment } = site;
+  const { balancers } = deployment;
+  const leases = await leasesOfTabs(site);
   for (const victim of site.members) {
     const survivor = site.members.find((member) => member !== victim)!;
     await (fault === "stopped" ? victim.stop() : deployment.inflict(fault, victim));

@@ -29,7 +29,8 @@ export class Tab implements Observer {
 
   /** Each tab has a context, and so connections, of its own. */
   static async open(browser: Browser, name: string): Promise<Tab> {
-    const page = await browser.newPage({ ignoreHTTPSErrors: true }), tab = new Tab(page, name);
+    const page = await browser.newPage({ ignoreHTTPSErrors: true });
+    const tab = new Tab(page, name);
     await page.exposeFunction("report", (keys: Keys) => tab.shown.push(keys));
     await page.addInitScript(`new MutationObserver(() => report(Object.fromEntries(
       [...document.querySelectorAll("li")].map((item) => item.textContent.trim().split("="))

@@ -23,7 +23,8 @@ const VARIANTS: readonly Variant[] = [
   { name: "nginx", transport: "createConnectTransport", url: "/" },
 ];
 /** One transaction writes these keys. With the padding, it takes several messages. */
-const PARTS = [1, 2, 3, 4].map((number) => `app/part/${number}`), PADDING = " ".repeat(150_000);
+const PARTS = [1, 2, 3, 4].map((number) => `app/part/${number}`);
+const PADDING = " ".repeat(150_000);
 
 export class Site {
   readonly deployment: Deployment;

@@ -23,15 +23,18 @@ const CLIENT_HOSTS = ["127.0.0.1", "[::1]", "127.0.0.3"];
 
 const host = await TemporaryHost.create([builtExecutable()]);
 const [clientPort, peerPort, nginxPort] = [host.takePort(), host.takePort(), host.takePort()];
-const appUrl = `https://app.localhost:${nginxPort}`, dbUrl = `https://db.localhost:${clientPort}`;
+const appUrl = `https://app.localhost:${nginxPort}`;
+const dbUrl = `https://db.localhost:${clientPort}`;
 /** The direct page has an origin of its own, so that --cors cannot be what admits the page behind nginx. */
 const otherAppUrl = appUrl.replace("app.", "other.");
 const plans = CLIENT_HOSTS.map((name, i) => {
-  const endpoint = `${name}:${clientPort}`, url = `https://${endpoint}`;
+  const endpoint = `${name}:${clientPort}`;
+  const url = `https://${endpoint}`;
   const flags = ["--listen-client-urls", url, "--advertise-client-urls", url];
   return { endpoint, peerAddress: `127.0.0.${i + 1}:${peerPort}`, flags };
 });
-const deployment = new Deployment(host, plans, otherAppUrl), { cluster, balancers, caFile } = deployment;
+const deployment = new Deployment(host, plans, otherAppUrl);
+const { cluster, balancers, caFile } = deployment;
 const cleanups = [() => {
   // A process that is exiting cannot wait, but the signals are sent at once.
   void host.stopServers();

@@ -12,7 +12,8 @@ const AT_ONCE = { timeoutMs: 10_000, pollMs: 20 };
 /** Keys over plain HTTP, with `fetch` and `EventSource`. */
 export async function keys(site: Site): Promise<void> {
   // With this flag, only the check of /kv refuses a rebound host name, as for a browser on another machine.
-  const cluster = await site.cluster({ name: "keys", flags: ["--host-whitelist", "*"] }), [member] = cluster.members;
+  const cluster = await site.cluster({ name: "keys", flags: ["--host-whitelist", "*"] });
+  const [member] = cluster.members;
   const ways = {
     "directly": member.url,
     "through nginx": `http://${(await cluster.startBalancer(PLAIN_NGINX)).endpoint}`,
@@ -20,7 +21,9 @@ export async function keys(site: Site): Promise<void> {
   };
   for (const [way, base] of Object.entries(ways)) {
     await site.check(`fetch and EventSource, ${way}`, async ({ name, named }) => {
-      const key = `${name}/${way}/é`, url = `${base}/kv/${key}`, watch = `${base}/kv?prefix=${name}/${way}/&watch`;
+      const key = `${name}/${way}/é`;
+      const url = `${base}/kv/${key}`;
+      const watch = `${base}/kv?prefix=${name}/${way}/&watch`;
       const shows = (keys: object) =>
         until(async () => Bun.deepEquals((await named.call("followed", watch)).keys, keys), "an event", AT_ONCE);
       const { etag } = await named.call("fetch", url, {

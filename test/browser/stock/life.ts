@@ -12,12 +12,14 @@ const WAITING = { timeoutMs: 40_000, pollMs: 100 };
 /** One EventSource on one member, and one that a balancer moves between members, live through a cluster's troubles. */
 export async function life(site: Site): Promise<void> {
   const cluster = await site.cluster({ name: "life0" }, { name: "life1" }, { name: "life2" });
-  const { members } = cluster, [first, second, third] = members;
+  const { members } = cluster;
+  const [first, second, third] = members;
   const { endpoint } = await cluster.startBalancer(plainHaproxy("tcp"));
   const urls = [first.url, `http://${endpoint}`].map((url) => `${url}/kv?prefix=app/&watch`);
   const keelson = (...args: string[]) => executeOrThrow(builtExecutable(), args);
 
-  let state: Record<string, string> = {}, count = 0;
+  let state: Record<string, string> = {};
+  let count = 0;
   /** Adds two keys and deletes the oldest, so that a missed change of either kind shows for good. */
   const change = async ({ url }: MemberProcess): Promise<void> => {
     const send = (key: string, init: RequestInit) =>
@@ -73,7 +75,8 @@ export async function life(site: Site): Promise<void> {
   await cluster.restart(first);
   await check("gets the state again after a compaction", [true, undefined]);
 
-  const snapshot = join(site.directory, "snapshot.db"), saved = { ...state };
+  const snapshot = join(site.directory, "snapshot.db");
+  const saved = { ...state };
   await keelson("snapshot", "save", snapshot, "--endpoints", second.endpoint);
   await change(second);
   await check("follows changes that a restore will undo", [false, false]);

@@ -15,7 +15,8 @@ const followers = new Map<string, { source: EventSource; keys: Map<string, strin
 const commands = {
   /** An error, a login, a put and a get. */
   async calls(name: LibraryName, url: string, hasCredentials: boolean, tracing: Record<string, string>) {
-    const library = LIBRARIES[name](url, hasCredentials), key = bytes(name);
+    const library = LIBRARIES[name](url, hasCredentials);
+    const key = bytes(name);
     const error = await library.unary(KV.method.range, { key }, tracing).catch(library.describe);
     const login = await library.unary(Auth.method.authenticate, { name: "root", password: "root" }, tracing);
     const headers = { ...tracing, authorization: (login as AuthenticateResponse).token };
@@ -26,7 +27,9 @@ const commands = {
 
   /** Puts a key after the second heartbeat of its watch. Returns the messages up to that event. */
   watch(name: LibraryName, url: string, authorization: string): Promise<string[]> {
-    const library = LIBRARIES[name](url, false), key = bytes(`${name} ${navigator.userAgent}`), seen: string[] = [];
+    const library = LIBRARIES[name](url, false);
+    const key = bytes(`${name} ${navigator.userAgent}`);
+    const seen: string[] = [];
     return new Promise((resolve, reject) => {
       library.stream(Watch.method.watch, { creates: [{ key }] }, { authorization }, (response) => {
         const { message } = response as WatchResponse;
@@ -50,7 +53,8 @@ const commands = {
     navigator.sendBeacon(url, body);
     await fetch(url, { method: "POST", mode: "no-cors", body }).catch(() => {});
     const frame = Object.assign(document.createElement("iframe"), { name: "response" });
-    const form = document.createElement("form"), at = body.indexOf("=");
+    const form = document.createElement("form");
+    const at = body.indexOf("=");
     Object.assign(form, { method: "post", enctype: "text/plain", target: frame.name, action: url });
     // The browser sends "name=value".
     form.append(Object.assign(document.createElement("input"), { name: body.slice(0, at), value: body.slice(at + 1) }));
@@ -68,7 +72,8 @@ const commands = {
 
   /** As the manual does it. */
   follow(url: string): void {
-    const source = new EventSource(url), { keys = new Map<string, string>(), events = [] } = followers.get(url) ?? {};
+    const source = new EventSource(url);
+    const { keys = new Map<string, string>(), events = [] } = followers.get(url) ?? {};
     source.addEventListener("reset", () => keys.clear());
     source.onmessage = ({ data }) => {
       for (const { key, value, deleted } of JSON.parse(data).entries) deleted ? keys.delete(key) : keys.set(key, value);
@@ -94,7 +99,8 @@ const commands = {
 
   /** Loads a value as a document and as a script. If it runs, it posts a message to this page. */
   async embed(url: string): Promise<unknown[]> {
-    const messages: unknown[] = [], last = Promise.withResolvers<void>();
+    const messages: unknown[] = [];
+    const last = Promise.withResolvers<void>();
     addEventListener("message", ({ data }) => data === "last" ? last.resolve() : messages.push(data));
     for (const tag of ["iframe", "script"]) {
       await new Promise((done) =>

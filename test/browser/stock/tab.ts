@@ -45,7 +45,8 @@ export class Tab {
     name: Name,
     ...args: Parameters<Commands[Name]>
   ): Promise<Awaited<ReturnType<Commands[Name]>>> {
-    const call = Promise.withResolvers<unknown>(), id = this.#calls.push(call) - 1;
+    const call = Promise.withResolvers<unknown>();
+    const id = this.#calls.push(call) - 1;
     (await within(CALL_TIMEOUT_MS, this.#socket.promise)).send(JSON.stringify({ id, name, args }));
     return await within(CALL_TIMEOUT_MS, call.promise) as Awaited<ReturnType<Commands[Name]>>;
   }

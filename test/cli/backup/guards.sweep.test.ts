@@ -13,7 +13,8 @@ import { builtExecutable } from "../../runner/mod.ts";
 const KEELSON = builtExecutable();
 const REFUSAL = expect.stringContaining("the newest timeline has never held a key");
 
-let directory: string, url: string;
+let directory: string;
+let url: string;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "keelson-guards-"));

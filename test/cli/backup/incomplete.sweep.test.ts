@@ -18,7 +18,8 @@ const KINDS = ["early", "hole"] as const;
 const directory = mkdtempSync(join(tmpdir(), "keelson-incomplete-"));
 const fresh = () => mkdtempSync(join(directory, "place-"));
 const keelson = (...args: string[]) => runTool(args, { program: "keelson" });
-let world: BackupWorld, chunks: string[];
+let world: BackupWorld;
+let chunks: string[];
 
 beforeAll(async () => {
   world = await BackupWorld.start(1);
@@ -95,8 +96,10 @@ test.each(
     ["--restore-to-last-readable --restore-if-empty --backup-to", "early", true],
   ] as const,
 )("a member with %s, given a backup that is %s, serves: %p", async (flags, kind, serves) => {
-  const [peer, client] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`), url = copyWith(kind);
-  const place = fresh(), log = join(place, "log");
+  const [peer, client] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const url = copyWith(kind);
+  const place = fresh();
+  const log = join(place, "log");
   const member = Bun.spawn([
     ...[KEELSON, ...flags.split(" "), url, "--data-dir", join(place, "data")],
     ...["--cluster-peers", peer, "--cluster-address", peer, "--cluster-size", "1"],
@@ -119,7 +122,8 @@ test.each(
 }, 120_000);
 
 test("`recover` needs no flag if the survivor's WAL fills the hole", async () => {
-  const other = await BackupWorld.start(3), place = fresh();
+  const other = await BackupWorld.start(3);
+  const place = fresh();
   await other.pass(15, 1);
   await other.stopMember();
   writeDisk(other, place);
@@ -138,7 +142,8 @@ test("`recover` needs no flag if the survivor's WAL fills the hole", async () =>
 });
 
 test("without a restored cluster's timeline, the older state needs the flag, and reuses no revision", async () => {
-  const other = await BackupWorld.start(4), { contents } = other.objects;
+  const other = await BackupWorld.start(4);
+  const { contents } = other.objects;
   await other.pass(8, 1);
   await other.archive(true);
   const old = other.names("/");
@@ -169,7 +174,8 @@ test("without a restored cluster's timeline, the older state needs the flag, and
 test("a restore skips the revisions of missing entries, and its own backup then passes `verify`", async () => {
   const other = await BackupWorld.start(5);
   await other.pass(4, 1);
-  const kept = other.names(".log"), moment = other.moments.at(-1)!;
+  const kept = other.names(".log");
+  const moment = other.moments.at(-1)!;
   await other.pass(30, 1);
   await other.archive(true);
   for (const name of other.names("/log/")) if (!kept.includes(name)) other.objects.contents.delete(name);

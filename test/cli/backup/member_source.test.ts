@@ -7,7 +7,8 @@ import { CuttingProxy } from "../../client/cutting_proxy.ts";
 import { startServer } from "../../http/support.ts";
 
 test("the archiver learns of a new connection, after which the member may have another log", async () => {
-  const server = await startServer(), proxy = await CuttingProxy.start(server.port);
+  const server = await startServer();
+  const proxy = await CuttingProxy.start(server.port);
   const caller = new Caller(openTransports([proxy.url], {}), {});
   try {
     const source = memberSource({ caller, deadline: () => ({}) });

@@ -3,7 +3,8 @@ import { startServer, type TestServer } from "../../http/support.ts";
 import { until } from "../../harness/until.ts";
 import { runTool } from "../tool.ts";
 
-let source: TestServer, destination: TestServer;
+let source: TestServer;
+let destination: TestServer;
 beforeAll(async () => {
   [source, destination] = await Promise.all([startServer(), startServer()]);
 });

@@ -5,7 +5,8 @@ import { type Client, connect } from "../../../src/client/mod.ts";
 import { startServer, type TestServer } from "../../http/support.ts";
 import { runTool, type ToolOptions } from "../tool.ts";
 
-let server: TestServer, etcd: Client;
+let server: TestServer;
+let etcd: Client;
 beforeAll(async () => {
   server = await startServer();
   etcd = connect(`http://127.0.0.1:${server.port}`);
@@ -52,7 +53,8 @@ test("usage and history are shown beside the limits, and an update keeps the lim
 });
 
 test("names and prefixes take any bytes, and are printed as they are typed", async () => {
-  const name = String.raw`\xff\x00\x1b\\` + "ü", prefix = String.raw`\xfe\xff`;
+  const name = String.raw`\xff\x00\x1b\\` + "ü";
+  const prefix = String.raw`\xfe\xff`;
   await run(`namespace create ${name} --prefix ${prefix}`);
   await etcd.put(Uint8Array.of(0xfe, 0xff, 1), "in");
   await etcd.put(Uint8Array.of(0xff), "out");

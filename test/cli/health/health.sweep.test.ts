@@ -11,7 +11,8 @@ import { until } from "../../harness/until.ts";
 import { HEALTHY, startServer, tcpUrl, type TestServer } from "../../http/support.ts";
 import { runTool } from "../tool.ts";
 
-let server: TestServer, directory: string;
+let server: TestServer;
+let directory: string;
 beforeAll(async () => {
   server = await startServer();
   directory = mkdtempSync(join(tmpdir(), "doctor-"));
@@ -57,7 +58,8 @@ test("status and doctor give the codes of a member that does not serve, also if 
   try {
     const conditions = [conditionOf("OPENING"), condition("OTHER_DATA_KEPT", { members: ["b"] })];
     waiting.reportWaiting(conditions);
-    const endpoint = waiting.addresses[0].address, flags = ["-w", "json", "--command-timeout", "200ms"];
+    const endpoint = waiting.addresses[0].address;
+    const flags = ["-w", "json", "--command-timeout", "200ms"];
     const [status, doctor] = await Promise.all([["status"], ["doctor", "--data-dir", directory]].map(
       async (command) => JSON.parse((await at(`127.0.0.1:1,${endpoint}`, ...command, ...flags)).out),
     ));
@@ -101,7 +103,8 @@ test("doctor looks at members and at this machine, and leaves nothing", async ()
   expect(readdirSync(directory)).toEqual([]);
   const unreached = await at("127.0.0.1:1", "doctor", "--data-dir", directory, "-w", "json", "--dial-timeout", "1s");
   expect(unreached.code).toBe(1);
-  const findings: Finding[] = JSON.parse(unreached.out).findings, about = findings.map((finding) => finding.about);
+  const findings: Finding[] = JSON.parse(unreached.out).findings;
+  const about = findings.map((finding) => finding.about);
   expect(findings[0]).toMatchObject({ code: "CLUSTER_UNREACHED", remedy: expect.stringContaining("Start one") });
   expect(about).toEqual(expect.arrayContaining(["cluster", "port 2379", "port 2380", "open files"]));
   const nowhere = await at(`127.0.0.1:${server.port}`, "doctor", "--data-dir", join(directory, "nowhere"));

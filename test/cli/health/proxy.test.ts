@@ -3,7 +3,8 @@ import { startServer, type TestServer } from "../../http/support.ts";
 import { startProxy, type TestProxy } from "../../server/proxy/grpc/support.ts";
 import { runTool } from "../tool.ts";
 
-let server: TestServer, proxy: TestProxy;
+let server: TestServer;
+let proxy: TestProxy;
 beforeAll(async () => {
   server = await startServer();
   const advertised = { address: "127.0.0.1:1", prefix: "", ttl: 0, hostName: "proxy" };

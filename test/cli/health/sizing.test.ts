@@ -45,7 +45,8 @@ test("it warns of a cache that exceeds half of the memory before any data fills 
 });
 
 testWith([LINUX], "it warns if a rewrite may not fit on the disk", () => {
-  const directory = mkdtempSync(join(tmpdir(), "keelson-sizing-")), path = join(directory, "member/snap/db");
+  const directory = mkdtempSync(join(tmpdir(), "keelson-sizing-"));
+  const path = join(directory, "member/snap/db");
   const severities = () => rewriteConditions(directory).map(({ severity }) => severity);
   try {
     expect(severities()).toEqual([]);

@@ -25,7 +25,8 @@ function member(
   status?: Partial<EndpointStatus> & { errors?: string[] },
   isLearner = false,
 ): SurveyedMember {
-  const id = BigInt(name.charCodeAt(0)), endpoint = `http://${name}:2379`;
+  const id = BigInt(name.charCodeAt(0));
+  const endpoint = `http://${name}:2379`;
   const conditions = fromStatusErrors(status?.errors ?? []);
   const response = status && {
     ...{ endpoint, clusterId: 0xabcn, memberId: id, revision: 7, leader: 97n, version: "3.7.1", tookMs: 1, conditions },

@@ -81,7 +81,8 @@ testWith([LINUX, ROOT_USER], "dev takes large puts with the 64 MiB of /dev/shm t
 });
 
 test("dev serves from a temporary directory whose name does not fit in a list of URLs", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "a,b=c?")), [port] = await freePorts(1);
+  const directory = mkdtempSync(join(tmpdir(), "a,b=c?"));
+  const [port] = await freePorts(1);
   const child = await start(["dev", `--port=${port}`], /Serving/, ["env", `TMPDIR=${directory}`]);
   child.kill("SIGINT");
   expect(await child.exited).toBe(0);
@@ -89,7 +90,8 @@ test("dev serves from a temporary directory whose name does not fit in a list of
 });
 
 testWith([LINUX], "dev names the remedy when it cannot write to the temporary directory", async () => {
-  const [port] = await freePorts(1), launcher = ["sh", "-c", 'TMPDIR=/dev/null exec "$@" 2>&1', "sh"];
+  const [port] = await freePorts(1);
+  const launcher = ["sh", "-c", 'TMPDIR=/dev/null exec "$@" 2>&1', "sh"];
   const child = await start(["dev", `--port=${port}`, "--empty"], /--tmpfs \/tmp.*Serving/s, launcher);
   child.kill("SIGINT");
   expect(await child.exited).toBe(0);

@@ -155,7 +155,8 @@ test("a proxy that would call itself does not start", async () => {
 test("it has the flags that its refusals name", async () => {
   const origin = "https://app.example";
   const proxy = await start(`--cors=${origin}`, "--max-connections=1", "--max-buffered-bytes=16777216");
-  const url = `http://${proxy.addresses[0]}`, held = new RawConnection(Number(new URL(url).port));
+  const url = `http://${proxy.addresses[0]}`;
+  const held = new RawConnection(Number(new URL(url).port));
   held.send(
     `POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nOrigin: ${origin}\r\nContent-Length: 14\r\n\r\n{"key":"YQ=="}`,
   );

@@ -149,7 +149,8 @@ test("a recovered member that has led is an only voter like any other", async ()
 
 /** Lets the recovery that has made `path` be one of the archive's cluster, which took its entries up to `index`. */
 function setSource(path: string, index: number, term = 2): void {
-  const file = join(path, "member/history"), record = JSON.parse(readFileSync(file, "utf8"));
+  const file = join(path, "member/history");
+  const record = JSON.parse(readFileSync(file, "utf8"));
   const clusterId = readdirSync(join(directory, "store")).map((name) => /^([0-9a-f]+)-/.exec(name)?.[1]).find(Boolean);
   Object.assign(record.history.ancestors[0], { clusterId, index, term, ranges: [] });
   writeFileSync(file, JSON.stringify(record));
@@ -158,7 +159,8 @@ function setSource(path: string, index: number, term = 2): void {
 test.each([[5, 1], [1e6, 0]])(
   "a run that finishes one which ended at entry %d exits with %d",
   async (index, wanted) => {
-    const wal = `${data}-wal`, archive = ["--archive", `file://${join(directory, "store")}`];
+    const wal = `${data}-wal`;
+    const archive = ["--archive", `file://${join(directory, "store")}`];
     await makeMember("--wal-dir", wal);
     await recoverAlmost(["--wal-dir", wal]);
     setSource(data, index);
@@ -182,7 +184,8 @@ test("a member that has led since its recovery is warned if the archive has more
 });
 
 test("a run that has read the archive is not blamed for the timelines that it has left out", async () => {
-  const archive = ["--archive", `file://${join(directory, "store")}`], path = join(data, "member/history");
+  const archive = ["--archive", `file://${join(directory, "store")}`];
+  const path = join(data, "member/history");
   await makeMember();
   writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), supersededBy: "b is held" }));
   expect((await recover(["--yes", ...archive])).code).toBe(0);
@@ -343,8 +346,8 @@ test.each([0, 1, 2, 3])("a run without an atomic exchange is repeated after %d o
   const hash = await hashOf(data);
   writeFileSync(join(data, "autopilot.json"), "{}");
   await recoverAlmost([]);
-  const old = join(directory, lost()[0]),
-    renames = [[data, `${old}.exchanged`], [old, data], [`${old}.exchanged`, old]];
+  const old = join(directory, lost()[0]);
+  const renames = [[data, `${old}.exchanged`], [old, data], [`${old}.exchanged`, old]];
   for (const [from, to] of renames.slice(count).reverse()) renameSync(to, from);
   const { code, out } = await recover(["--yes"]);
   expect([code, out.startsWith("Finished the recovery")]).toEqual([0, count >= 2]);

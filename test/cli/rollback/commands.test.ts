@@ -10,7 +10,9 @@ import { startServer, type TestServer } from "../../http/support.ts";
 import { startProxy } from "../../server/proxy/grpc/support.ts";
 import { runTool } from "../tool.ts";
 
-let server: TestServer, etcd: Client, directory: string;
+let server: TestServer;
+let etcd: Client;
+let directory: string;
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "keelson-export-"));
   server = await startServer();
@@ -45,7 +47,8 @@ test("an export of no keys warns, and does not replace a file", async () => {
 });
 
 test.each(["same.export", "same.json", "same.yaml"])("replacing %s by another prefix warns", async (name) => {
-  const path = join(directory, name), silent = { code: 0, error: "" };
+  const path = join(directory, name);
+  const silent = { code: 0, error: "" };
   await etcd.put("/other/a", "1");
   // Only the beginning of a long text is read.
   for (const value of ["short", "line\n".repeat(20_000)]) {
@@ -66,7 +69,8 @@ test("another cluster's export or plan is refused unless forced, and its snapsho
   await run("export --prefix /own/", exported);
   await run("snapshot save", snapshot);
   await etcd.put("/own/a", "2");
-  const rollBack = `rollback --prefix /own/ --yes --from ${snapshot}`, good = readFileSync(exported);
+  const rollBack = `rollback --prefix /own/ --yes --from ${snapshot}`;
+  const good = readFileSync(exported);
   expect((await run(`${rollBack} --plan-file ${plan}`)).code).toBe(0);
 
   // The second cluster has the first one's ID, as one has that is founded again with the same flags.
@@ -260,7 +264,8 @@ test.each([
   ['[{"key":"a","flags":42,"value":""}]', "/d6/", "flags cannot be stored"],
   ['[{"key":"a","flags":0,"value":""},{"key":"b","flags":0,"value":"","namespace":"n"}]', "/d7/", "would be merged"],
 ])("importing %s into %s needs --force", async (contents, prefix, doubt) => {
-  const line = `import --yes --prefix ${prefix}`, path = fileWith(contents);
+  const line = `import --yes --prefix ${prefix}`;
+  const path = fileWith(contents);
   expect(await run(line, path)).toMatchObject({ code: 1, error: expect.stringContaining(doubt) });
   expect((await run("get --prefix", prefix)).out).toBe("");
   expect((await run(line, path, "--force")).code).toBe(0);

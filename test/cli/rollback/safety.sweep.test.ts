@@ -10,7 +10,9 @@ import type { Client } from "../../../src/client/mod.ts";
 import { startServer, type TestServer } from "../../http/support.ts";
 import { runTool } from "../tool.ts";
 
-let server: TestServer, etcd: Client, directory: string;
+let server: TestServer;
+let etcd: Client;
+let directory: string;
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "keelson-plans-"));
   server = await startServer();
@@ -95,10 +97,12 @@ test("an undo reports the keys that a later command has written for its plan", a
 });
 
 test("a held lock stays, unless --held-keys says otherwise; the printed undo removes what was attached", async () => {
-  const empty = await revision(), good = await putAll("/held/config");
+  const empty = await revision();
+  const good = await putAll("/held/config");
   await etcd.call(Lease.grant, { ID: 2n, TTL: 3600n });
   await etcd.call(KV.put, { key: utf8("/held/lock"), lease: 2n });
-  const locked = await revision(), line = `rollback --prefix /held/ --yes --to-revision`;
+  const locked = await revision();
+  const line = `rollback --prefix /held/ --yes --to-revision`;
   expect((await run(`${line} ${good}`)).out).toMatch(/lock \(skipped: it is on a live lease\)[^]*--held-keys remove/);
   expect(await state("/held/")).toBe("/held/config=old /held/lock=");
   expect((await run(`${line} ${empty} --dry-run`)).out).toContain("ALL its keys without a lease will be deleted");
@@ -111,9 +115,11 @@ test("a held lock stays, unless --held-keys says otherwise; the printed undo rem
 });
 
 test.each(["history", "compacted", "base-revision"])("continuing does not revive a deleted key (%s)", async (kind) => {
-  const prefix = `/${kind}/`, good = await putAll(`${prefix}1`, `${prefix}2`);
+  const prefix = `/${kind}/`;
+  const good = await putAll(`${prefix}1`, `${prefix}2`);
   await etcd.deleteAll(prefix);
-  const line = `rollback --prefix ${prefix} --to-revision ${good} --yes`, base = await revision();
+  const line = `rollback --prefix ${prefix} --to-revision ${good} --yes`;
+  const base = await revision();
   const { out } = await run(line);
   await etcd.delete(`${prefix}1`);
   if (kind === "compacted") await compact();
@@ -138,7 +144,9 @@ test("continuing after an undo names it as a possible cause of the conflicts", a
 });
 
 test("a plan file is private, and a damaged or foreign one is refused", async () => {
-  const path = join(directory, "named.plan"), copy = join(directory, "copy.plan"), good = await putAll("/file/1");
+  const path = join(directory, "named.plan");
+  const copy = join(directory, "copy.plan");
+  const good = await putAll("/file/1");
   await etcd.deleteAll("/file/");
   const line = `rollback --prefix /file/ --to-revision ${good} --yes --plan-file ${path}`;
   await run(line);
@@ -214,7 +222,8 @@ test("a prefix that is probably a mistake is refused, unless forced", async () =
 });
 
 test("a prefix with an empty segment or stray white space draws a warning, but not one with a URL", async () => {
-  const good = await putAll("/odd/a", "/odd//a", "/odd/http://host/a"), file = `${directory}/odd.export`;
+  const good = await putAll("/odd/a", "/odd//a", "/odd/http://host/a");
+  const file = `${directory}/odd.export`;
   await run(`export --prefix /odd/ ${file}`);
   await etcd.deleteAll("/odd/");
   await expectGuess(`rollback --prefix /odd// --to-revision ${good}`, /has an empty segment/);
@@ -237,7 +246,8 @@ test("an import that prunes /t/$UNSET draws a warning, also without namespaces",
   // An earlier slip without --prune has left a key that the files have too.
   await etcd.put("/t/color", "old");
   for (const line of [red, template, deep]) await expectGuess(`${line} /t/`, /last segment/);
-  const file = `${directory}/tenant.yaml`, write = (keys: string) => writeFileSync(file, `prefix: /t/\nkeys: ${keys}`);
+  const file = `${directory}/tenant.yaml`;
+  const write = (keys: string) => writeFileSync(file, `prefix: /t/\nkeys: ${keys}`);
   write("{ /t/color: new }");
   await expectGuess(`import ${file} --prune`, /last segment.* 2 whole folders: \/t\/blue\/, \/t\/red\//);
   // Most keys are deleted here too, but only one whole folder.
@@ -252,7 +262,8 @@ test.each([["u:red:", "u:"], ["app.red.", "app."], ["/pattern/", "/single/"]])(
   "an export of %s prunes %s, whose keys it lacks, with a warning",
   async (from, parent) => {
     await putAll(`${from}a`, `${parent}blue${parent.at(-1)}a`);
-    const path = `${directory}/parent${from.length}.export`, line = `import ${path} --prune --prefix`;
+    const path = `${directory}/parent${from.length}.export`;
+    const line = `import ${path} --prune --prefix`;
     await run(`export --prefix ${from} ${path}`);
     await expectGuess(`${line} ${parent}`, /last segment.* none of its keys/);
     for (const name of ["blue", "new"]) {
@@ -268,7 +279,8 @@ test("a command that is run again names the plan of its interrupted run", async 
   await etcd.put("/again/new", "");
   await run("namespace create again --prefix /again/ --each");
   await run("namespace update again --child white --keys 1");
-  const line = `import ${directory}/again.export --prune --yes`, named = `${line} --plan-file ${directory}/again.plan`;
+  const line = `import ${directory}/again.export --prune --yes`;
+  const named = `${line} --plan-file ${directory}/again.plan`;
   const stopped = await run(`${named} --force --skip-checks`);
   expect([stopped.code, await state("/again/")]).toEqual([1, "/again/new= /again/red/1=old"]);
   await run("namespace delete again");

@@ -15,7 +15,8 @@ async function load(disk: SimulatedDisk, path: string): Promise<{ prefix: Uint8A
 
 /** Values in Latin-1, by key. */
 async function read(path: string, contents: string | Uint8Array): Promise<Record<string, string>> {
-  const disk = new SimulatedDisk({ seed: 1 }), file = await disk.open(path, { write: true, create: true });
+  const disk = new SimulatedDisk({ seed: 1 });
+  const file = await disk.open(path, { write: true, create: true });
   await file.write(typeof contents === "string" ? utf8(contents) : contents, 0);
   return Object.fromEntries((await load(disk, path)).keys.map(({ key, value }) => [latin1(key), latin1(value)]));
 }

@@ -268,7 +268,8 @@ test("the version that a log needs is the newest that its messages, fields and v
 });
 
 test("a prepared directory is filled in place, however it is written, and may hold lost+found", async () => {
-  const prepared = join(directory, "volume"), wal = join(directory, "wal");
+  const prepared = join(directory, "volume");
+  const wal = join(directory, "wal");
   for (const path of [prepared, wal]) mkdirSync(join(path, "lost+found"), { recursive: true });
   chmodSync(prepared, 0o770);
   symlinkSync(prepared, target);

@@ -8,7 +8,8 @@ import { runTool } from "../tool.ts";
 import recorded from "./recorded.json";
 
 const root = mkdtempSync(join(tmpdir(), "utl-"));
-const ONE = "default=http://localhost:2380", TWO = `${ONE},b=http://10.0.0.2:2380`;
+const ONE = "default=http://localhost:2380";
+const TWO = `${ONE},b=http://10.0.0.2:2380`;
 const saved = join(root, "saved.db");
 
 beforeAll(() => writeFileSync(saved, gunzipSync(Buffer.from(recorded.snapshot, "base64"))));

@@ -10,7 +10,8 @@ import { BoltDatabase } from "../../../src/storage/bolt/mod.ts";
 import { TestMember } from "../../harness/member.ts";
 import { runTool } from "../tool.ts";
 
-const root = mkdtempSync(join(tmpdir(), "utl-")), source = join(root, "db");
+const root = mkdtempSync(join(tmpdir(), "utl-"));
+const source = join(root, "db");
 afterAll(() => rmSync(root, { recursive: true }));
 
 beforeAll(async () => {
@@ -27,7 +28,8 @@ async function restore(cluster: string): Promise<{ alarms: number[]; log: string
   const flags = ["--data-dir", target, "--skip-hash-check", "--skip-wal", "--initial-cluster", cluster];
   const run = await runTool(["snapshot", "restore", source, ...flags]);
   expect(run.code).toBe(0);
-  const file = await systemDisk.open(join(target, "member/snap/db")), alarms: number[] = [];
+  const file = await systemDisk.open(join(target, "member/snap/db"));
+  const alarms: number[] = [];
   const scan = (await (await BoltDatabase.open(file)).bucket(utf8("alarm")))!.scan();
   while (await scan.step((bytes, at, size) => void alarms.push(AlarmMember.decode(bytes.slice(at, at + size)).alarm)));
   await file.close();

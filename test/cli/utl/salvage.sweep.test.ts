@@ -15,7 +15,8 @@ import { runTool } from "../tool.ts";
 const root = mkdtempSync(join(tmpdir(), "utl-"));
 afterAll(() => rmSync(root, { recursive: true }));
 
-const DATABASE = "data/member/snap/db", INDEX = "data/member/index";
+const DATABASE = "data/member/snap/db";
+const INDEX = "data/member/index";
 const NAMES = [..."abcdefghijkl"];
 const valueOf = (name: string) => `value of ${name};`.padEnd(20_000, "x");
 

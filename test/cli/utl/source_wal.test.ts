@@ -12,7 +12,8 @@ const root = mkdtempSync(join(tmpdir(), "utl-"));
 afterAll(() => rmSync(root, { recursive: true }));
 
 /** The revisions of the database file, and of the member. */
-const FILE_REVISION = 3, REVISION = 8;
+const FILE_REVISION = 3;
+const REVISION = 8;
 const CLUSTER = ["--initial-cluster", "default=http://localhost:2380,b=http://10.0.0.2:2380"];
 
 async function saveKilledMember(name: string, clusterToken: string): Promise<void> {
@@ -33,7 +34,8 @@ beforeAll(async () => {
   await saveKilledMember("foreign", "another");
 });
 
-let work: string, wal: string;
+let work: string;
+let wal: string;
 beforeEach(() => {
   work = mkdtempSync(join(root, "work-"));
   cpSync(join(root, "killed/data/member"), join(work, "member"), { recursive: true });

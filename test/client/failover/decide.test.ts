@@ -28,14 +28,17 @@ interface Example {
 }
 
 const needing = (need: Need, isFollowing = false): WaitingCall => ({ need, isFollowing, sinceMs: NOW_MS });
-const WRITE = needing("quorum"), WITH_LEADER = needing("response"), FOLLOWER = needing("connection", true);
+const WRITE = needing("quorum");
+const WITH_LEADER = needing("response");
+const FOLLOWER = needing("connection", true);
 const lastProbed = (outcome: "serving" | "refusing" | "unreachable") => linkWith({ lastProbe: probed(outcome, 0) });
 const late = { askedMs: NOW_MS - SUSPICION_MS };
 const silent = (agoMs = SUSPICION_MS) => linkWith({ ...late, suspicion: suspected(agoMs) });
 const leaderless = linkWith({ suspicion: suspected(0), lastProbe: probed("refusing", 0, { error: NO_LEADER }) });
 
 function challenged(agoMs: number, hasServedAgain: boolean, readCount = 0): Link[] {
-  const rival = lastProbed("serving"), probe = hasServedAgain ? probed("serving", agoMs) : rival.lastProbe;
+  const rival = lastProbed("serving");
+  const probe = hasServedAgain ? probed("serving", agoMs) : rival.lastProbe;
   const suspicion = suspected(ELECTION_MS, { challenge: { rival, probe, sinceMs: NOW_MS - agoMs, readCount: 0 } });
   return [linkWith({ ...late, suspicion, readCount }), rival];
 }
@@ -89,19 +92,23 @@ function decidingRow(subject: WaitingCall | Link, view: View): string | undefine
 }
 
 test.each(Object.entries(EXAMPLES))("the row %s decides its example", (name, { call, links, at, kind, target }) => {
-  const subject = call ?? links[at ?? 0], view = viewOf(links), action = decide(subject, view);
+  const subject = call ?? links[at ?? 0];
+  const view = viewOf(links);
+  const action = decide(subject, view);
   expect([decidingRow(subject, view), action?.kind]).toEqual([name, kind]);
   if (action) expect(action.link).toBe(links[target ?? 0]);
 });
 
 test("a connection that is left keeps the calls that still have patience", () => {
-  const [suspect, rival] = challenged(STEP_MS, true), calls = [opened(SUSPICION_MS), opened(SUSPICION_MS - 1)];
+  const [suspect, rival] = challenged(STEP_MS, true);
+  const calls = [opened(SUSPICION_MS), opened(SUSPICION_MS - 1)];
   const link = { ...suspect, calls: new Set(calls) };
   expect(decide(link, viewOf([link, rival]))?.calls).toEqual([calls[0]]);
 });
 
 describe("on random facts", () => {
-  const random = new Random(1), all = Array.from({ length: 20_000 }, () => drawFacts(random));
+  const random = new Random(1);
+  const all = Array.from({ length: 20_000 }, () => drawFacts(random));
   const hasResponded = ({ lastProbe, suspicion }: Link) => lastProbe.endedMs >= suspicion!.sinceMs;
 
   /** Fails also if no facts meet the premise. */
@@ -133,7 +140,8 @@ describe("on random facts", () => {
 
   test("no call waits that the only member has just shown that it would serve or refuse", () => {
     expectAlways(all.map(({ view, call }) => {
-      const { current } = view, { lastProbe: { outcome, endedMs } } = current;
+      const { current } = view;
+      const { lastProbe: { outcome, endedMs } } = current;
       if (view.endpoints.length > 1 || call.isFollowing || call.need === "quorum") return undefined;
       if (!current.suspicion || !hasResponded(current) || endedMs < call.sinceMs) return undefined;
       return outcome === "unreachable" ? undefined : decide(call, view)?.kind === "send";
@@ -142,9 +150,11 @@ describe("on random facts", () => {
 
   test("within two elections, no kind of write goes to a suspect whose probe is late", () => {
     expectAlways(all.map(({ view, call }) => {
-      const { current } = view, { suspicion, askedMs, isTrusted, transport, lastProbe } = current;
+      const { current } = view;
+      const { suspicion, askedMs, isTrusted, transport, lastProbe } = current;
       if (call.need === "connection" || !suspicion || isTrusted || transport.isInPage) return undefined;
-      const sinceMs = Math.min(call.sinceMs, suspicion.sinceMs), action = decide(call, view);
+      const sinceMs = Math.min(call.sinceMs, suspicion.sinceMs);
+      const action = decide(call, view);
       if (lastProbe.endedMs >= sinceMs || NOW_MS < askedMs + SUSPICION_MS) return undefined;
       return NOW_MS >= sinceMs + 2 * ELECTION_MS ? undefined : action?.kind !== "send" || action.link !== current;
     }));
@@ -153,7 +163,8 @@ describe("on random facts", () => {
   test("calls leave a member that may be alive only for a rival that has served twice", () => {
     expectAlways(all.flatMap(({ view }) =>
       view.links.map((link) => {
-        const action = decide(link, view), challenge = link.suspicion?.challenge;
+        const action = decide(link, view);
+        const challenge = link.suspicion?.challenge;
         if (action?.kind !== "leave" || link.lastProbe.outcome === "unreachable") return undefined;
         const { lastProbe } = action.link;
         return action.link === challenge?.rival && lastProbe.outcome === "serving" && lastProbe !== challenge.probe;

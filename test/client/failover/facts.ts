@@ -28,7 +28,8 @@ export function suspected(agoMs: number, rest: Partial<Suspicion> = {}): Suspici
 }
 
 export function opened(agoMs: number, rest: Partial<OpenCall> = {}): OpenCall {
-  const sinceMs = NOW_MS - agoMs, ignore = () => {};
+  const sinceMs = NOW_MS - agoMs;
+  const ignore = () => {};
   return {
     ...{ path: "/etcdserverpb.KV/Range", sinceMs, hedgedMs: sinceMs, uploadMs: 0, hasResponded: false },
     listener: { patienceMs: SUSPICION_MS, onMessage: ignore, onEnd: ignore },
@@ -58,7 +59,8 @@ const AGES_MS = [0, 1, STEP_MS, SUSPICION_MS, ELECTION_MS, IDLE_MS, 2 * ELECTION
   .flatMap((ms) => [ms, Math.max(0, ms - 1)]);
 
 export function drawFacts(random: Random): { view: View; call: WaitingCall } {
-  const age = () => random.pick(AGES_MS), latency = () => random.pick([0, 0, 10, 300]);
+  const age = () => random.pick(AGES_MS);
+  const latency = () => random.pick([0, 0, 10, 300]);
   const since = (chance: number) => random.chance(chance) ? NOW_MS - age() : Infinity;
   const kind = random.pick<Link["transport"] | "gRPC">([
     "gRPC",
@@ -89,7 +91,8 @@ export function drawFacts(random: Random): { view: View; call: WaitingCall } {
   const links = [...roles, ...(["trial", "retired"] as const).filter(() => random.chance(0.3))].map(drawLink);
   for (const { suspicion } of links) {
     if (!suspicion || random.chance(0.4)) continue;
-    const rival = random.pick(links), probe = random.chance(0.3) ? rival.lastProbe : drawProbe();
+    const rival = random.pick(links);
+    const probe = random.chance(0.3) ? rival.lastProbe : drawProbe();
     suspicion.challenge = { rival, probe, sinceMs: NOW_MS - age(), readCount: 0 };
   }
   const need = random.pick(["connection", "response", "quorum"] as const);

@@ -2,7 +2,9 @@ import { expect, test } from "bun:test";
 import { WriteOrder } from "../../../src/client/failover/mod.ts";
 
 test("writes are sent in the order of their calls, also after retries and a cancellation", async () => {
-  const order = new WriteOrder(), turns = Array.from({ length: 5 }, () => order.enter()), sent: number[] = [];
+  const order = new WriteOrder();
+  const turns = Array.from({ length: 5 }, () => order.enter());
+  const sent: number[] = [];
   // A failed call passes its turn a second time.
   for (const index of [0, 1, 3, 3]) turns[index].pass();
   for (const index of [1, 0]) turns[index].reclaim();

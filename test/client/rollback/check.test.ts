@@ -168,7 +168,8 @@ test.each([
 
 test("a server without the RPC is not probed, and the preview says what was not checked", async () => {
   await start();
-  const plan = await planOf(world.ann, { old: "" }, { new: "" }), paths = new Set<string>();
+  const plan = await planOf(world.ann, { old: "" }, { new: "" });
+  const paths = new Set<string>();
   const etcd: Cluster = {
     call(method) {
       paths.add(method.path.split("/")[1]);
@@ -205,7 +206,8 @@ test("only the tenant at its quota deletes early, and only with its puts", async
 
 test("a put that can never fit deletes nothing, however many deletes could make room", async () => {
   await start();
-  const present = keys("small", 300, 1), plan = await planOf(world.ann, { large: "v".repeat(9000) }, present);
+  const present = keys("small", 300, 1);
+  const plan = await planOf(world.ann, { large: "v".repeat(9000) }, present);
   await world.limit({ bytes: 8000n });
   expect(await failureOf(world.ann, plan)).toContain("limited to 8000 bytes");
   expect(await world.state(RED)).toEqual(present);
@@ -215,7 +217,8 @@ test("a put that can never fit deletes nothing, however many deletes could make 
 
 test("a tenant over its quota is rolled back to a state within it", async () => {
   await start();
-  const wanted = keys("old", 200, 1), plan = await planOf(world.ann, wanted, keys("new", 4, 5000));
+  const wanted = keys("old", 200, 1);
+  const plan = await planOf(world.ann, wanted, keys("new", 4, 5000));
   await world.limit({ bytes: 5000n });
   expect([await obstaclesOf(world.ann, plan), await failureOf(world.ann, plan)]).toEqual(["", ""]);
   expect(await world.state(RED)).toEqual(wanted);

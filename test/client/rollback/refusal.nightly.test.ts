@@ -91,7 +91,8 @@ function stopping({ ann, root }: Tenancy, stop: Stop, step: number): Cluster & {
 }
 
 function expectNearlyWhole(state: State, hasQuota: boolean): void {
-  const present: State = PRESENT, wanted: State = WANTED;
+  const present: State = PRESENT;
+  const wanted: State = WANTED;
   for (const key of Object.keys({ ...present, ...wanted })) expect([present[key], wanted[key]]).toContain(state[key]);
   const has = (part: State) => Object.keys(part).every((key) => key in state);
   if (hasQuota) expect(Object.keys(state).length).toBeGreaterThanOrEqual(Object.keys(PRESENT).length - 2);
@@ -103,20 +104,23 @@ const CASES = Object.keys(QUOTAS).flatMap((quota) => Object.keys(STOPS).map((sto
 test.each(CASES)("a tenant %s is refused for %s at every step", async (quota, name) => {
   const world = await Tenancy.start(name === "its history" ? 3 : 1, { quotaBackendBytes: 1_000_000 }, OPERATIONS_MAX);
   const { ann, root, members: { clock } } = world;
-  const stop = STOPS[name], hasQuota = Object.keys(QUOTAS[quota]).length > 0;
+  const stop = STOPS[name];
+  const hasQuota = Object.keys(QUOTAS[quota]).length > 0;
   await world.limit(QUOTAS[quota]);
   let stoppedCount = 0;
   for (let step = 0, isOver = false; !isOver; step++) {
     for (const action of ["undo", "continue"]) {
-      const revision = await world.set(RED, WANTED), baseRevision = await world.set(RED, PRESENT);
-      const disk = new SimulatedDisk({ seed: step }),
-        head = { title: "", cluster: "", prefix: RED, baseRevision, leases: SKIP_LEASED };
-      const spool = await PlanFile.create(disk, ["red.plan"], head),
-        plan = await world.plan(ann, RED, revision, { spool });
+      const revision = await world.set(RED, WANTED);
+      const baseRevision = await world.set(RED, PRESENT);
+      const disk = new SimulatedDisk({ seed: step });
+      const head = { title: "", cluster: "", prefix: RED, baseRevision, leases: SKIP_LEASED };
+      const spool = await PlanFile.create(disk, ["red.plan"], head);
+      const plan = await world.plan(ann, RED, revision, { spool });
       await spool.complete();
       await spool.keep();
 
-      const cluster = stopping(world, stop, step), beganMs = clock.nowMs;
+      const cluster = stopping(world, stop, step);
+      const beganMs = clock.nowMs;
       const error = await world.run(applyPlan(cluster, plan).then(() => undefined, (error: Error) => error));
       expect(clock.nowMs - beganMs).toBeLessThan(1000);
       isOver = cluster.begun === undefined;

@@ -42,7 +42,9 @@ export class Tenancy {
   }
 
   static async start(count: number, options: Partial<MemberOptions> = {}, txnOperationsMax?: number): Promise<Tenancy> {
-    const members = await SimulatedCluster.start(count, options), world = new Tenancy(members), { clock } = members;
+    const members = await SimulatedCluster.start(count, options);
+    const world = new Tenancy(members);
+    const { clock } = members;
     // With several members, a follower serves the clients.
     const { running } = members.others(await members.untilLeader())[0] ?? members.machines[0];
     const methods = methodsOf(running, clock, txnOperationsMax);

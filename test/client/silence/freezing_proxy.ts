@@ -14,7 +14,9 @@ export class FreezingProxy {
   }
 
   static async start(targetUrl: string): Promise<FreezingProxy> {
-    const { network, computer } = current!, target = new URL(targetUrl), port = nextPort++;
+    const { network, computer } = current!;
+    const target = new URL(targetUrl);
+    const port = nextPort++;
     const proxy = new FreezingProxy(`http://${computer.address}:${port}`);
     await network.listen({ host: "0.0.0.0", port }, {
       async onStream(client) {

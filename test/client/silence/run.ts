@@ -18,7 +18,8 @@ export interface Outcome {
 
 /** Throws if the member crashes. */
 export function runStories(seed: number): Outcome[] {
-  const stage = new Stage(new Random(seed), false, 1), [memberUrl] = stage.endpoints;
+  const stage = new Stage(new Random(seed), false, 1);
+  const [memberUrl] = stage.endpoints;
   const process = new Process(new Computer(stage.cloud, "service"), [], { isServer: true });
   const outcomes = STORIES.map(({ title }) => ({ seed, title, verdict: "it does not end" }));
   process.fetch = new SimulatedFetch(false, POOLINGS[seed % POOLINGS.length]).fetch;

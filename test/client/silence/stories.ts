@@ -36,7 +36,8 @@ function story(title: string, run: Story["run"]): void {
 for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC": connectGrpc })) {
   const withTwoEndpoints = (title: string, run: (scene: Scene) => Promise<void>) =>
     story(`${name}, ${title}`, async (memberUrl) => {
-      const first = await FreezingProxy.start(memberUrl), second = await FreezingProxy.start(memberUrl);
+      const first = await FreezingProxy.start(memberUrl);
+      const second = await FreezingProxy.start(memberUrl);
       // Otherwise the client could choose the second endpoint before the story begins.
       second.freeze();
       const silence = () => {
@@ -82,7 +83,8 @@ for (const [name, open] of Object.entries({ "over Connect": connect, "over gRPC"
   withTwoEndpoints(
     "a lock that was given up is not held when the member wakes up",
     async ({ etcd, first, key, memberUrl, silence }) => {
-      const lease = await etcd.lease(600), givenUp = new AbortController();
+      const lease = await etcd.lease(600);
+      const givenUp = new AbortController();
       await using other = open(memberUrl);
       const events = other.watch(key);
       await events.begun;
@@ -140,8 +142,8 @@ story(
   async (memberUrl) => {
     const transports = openTransports([memberUrl, memberUrl], {});
     for (const transport of transports) {
-      const open = transport.open.bind(transport),
-        silent = { send() {}, end() {}, pause() {}, resume() {}, cancel() {} };
+      const open = transport.open.bind(transport);
+      const silent = { send() {}, end() {}, pause() {}, resume() {}, cancel() {} };
       transport.open = (path, ...rest) => path.endsWith("/Check") ? silent : open(path, ...rest);
     }
     const caller = new Caller(transports, {});
@@ -159,8 +161,10 @@ story(
 story(
   "a write waits for the members that serve after a slow election, and avoids a stalled one",
   async (memberUrl) => {
-    const transports = openTransports([memberUrl, memberUrl], {}), servesMs = performance.now() + 2500;
-    const [stalled, slow] = transports, open = slow.open.bind(slow);
+    const transports = openTransports([memberUrl, memberUrl], {});
+    const servesMs = performance.now() + 2500;
+    const [stalled, slow] = transports;
+    const open = slow.open.bind(slow);
     stalled.open = () => ({ send() {}, end() {}, pause() {}, resume() {}, cancel() {} });
     slow.open = (path, headers, listener) =>
       open(path, headers, {
@@ -179,7 +183,8 @@ story(
 );
 
 story("over Connect, calls leave an etcd member, and fail if there is no other kind", async (memberUrl) => {
-  const other = "http://etcd.invalid", key = "wrong protocol";
+  const other = "http://etcd.invalid";
+  const key = "wrong protocol";
   const options = {
     async fetch(url: string, init: RequestInit) {
       if (url.startsWith(other)) return new Response("404 page not found", { status: 404 });
@@ -205,7 +210,8 @@ story("over Connect, calls leave an etcd member, and fail if there is no other k
 
 /** A client whose transport records the path of each call, and counts the messages that it receives. */
 function recorded(transport: Transport) {
-  const open = transport.open.bind(transport), seen = { paths: [] as string[], messageCount: 0 };
+  const open = transport.open.bind(transport);
+  const seen = { paths: [] as string[], messageCount: 0 };
   transport.open = (path, headers, listener) => {
     seen.paths.push(path);
     const onMessage = (bytes: Uint8Array) => (seen.messageCount++, listener.onMessage(bytes));

@@ -181,7 +181,8 @@ test.each<[string, Situation, string]>([
 
 test("an empty member says so if no member lists it", () => {
   const flags = { memberId: "a", isLeader: true, hasLeader: true, isReady: true };
-  const cluster = { clusterId: "c", appliedIndex: 9, members: [], removed: [], ...flags }, own = empty("c", 3);
+  const cluster = { clusterId: "c", appliedIndex: 9, members: [], removed: [], ...flags };
+  const own = empty("c", 3);
   const codeFor = (listed: string[] | undefined) =>
     decideEmpty(viewOf([own, empty("a", 3, { stage: "member", cluster, listed })])).conditions![0].code;
   expect([[own.peerUrl], undefined, []].map(codeFor)).toEqual(["JOINING", "JOINING", "APPLICANT_UNLISTED"]);

@@ -201,7 +201,8 @@ function timeline(
   beganMs: number,
   endMs: number,
 ): ArchivedTimeline {
-  const memberIds = Object.keys(history.marks), members = memberIds.map((id) => ({ id }));
+  const memberIds = Object.keys(history.marks);
+  const members = memberIds.map((id) => ({ id }));
   const peerUrls = at === undefined ? undefined : listed(at).flatMap(({ peerUrls }) => peerUrls);
   return { id: `${history.clusterId}@${endMs}`, history, members, memberIds, log, revision, peerUrls, beganMs, endMs };
 }
@@ -326,7 +327,8 @@ test.each<[string, ArchivedTimeline[], string, string]>([
 ])("holds and automatic restores after %s", (_, archived, held, restored) => {
   const idOf = ({ history }: ArchivedTimeline) => history.clusterId;
   const heldTimelines = archived.filter(({ history }) => {
-    const memberId = history.clusterId, members = [{ ...listed("x")[0], id: memberId }];
+    const memberId = history.clusterId;
+    const members = [{ ...listed("x")[0], id: memberId }];
     return verdictOf([idle("x", { history, memberId, members })], { archived }) === "held";
   });
   expect(heldTimelines.map(idOf).join("")).toBe(held);
@@ -390,7 +392,8 @@ test("a leader says which member a copy of its disk has renamed", () => {
 });
 
 test("a member learns marks and ancestors only from those that it replicates with", () => {
-  const { history } = RECOVERED, bare = { history: { ...history, marks: {}, ancestors: [] } };
+  const { history } = RECOVERED;
+  const bare = { history: { ...history, marks: {}, ancestors: [] } };
   expect(learnIncarnation(viewOf([serving("b", bare), serving("a", { history })]))).toEqual(history);
   expect(learnIncarnation(viewOf([serving("b", bare), idle("a", { history })]))).toEqual(bare.history);
 });

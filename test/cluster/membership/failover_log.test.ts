@@ -50,7 +50,8 @@ test.each<[string, string, string, "forked" | "behind" | "level", number]>([
 });
 
 test("uncommitted entries prove a fork only if their leader should have held what this member has committed", () => {
-  const own = logOf("2 2a 2b"), other = logOf("2 2a | 3");
+  const own = logOf("2 2a 2b");
+  const other = logOf("2 2a | 3");
   expect([2, 3].map((term) => areForked(own, asSeenInTerm(other, term)))).toEqual([true, true]);
   // Figure 8 of the Raft paper: the leader of term 4 has committed 2b.
   expect(areForked(own, asSeenInTerm(other, 4))).toBe(false);
@@ -85,7 +86,8 @@ test.each([null, {}, { commit: 1 }, { commit: 1, ranges: [null] }, { commit: 1, 
 );
 
 test("the floor permits only candidates that may have what a witness has committed", () => {
-  const floor = new Floor(), own = logOf("2 2a");
+  const floor = new Floor();
+  const own = logOf("2 2a");
   floor.raise({ name: "c", revision: 3, log: logOf("2 2a 3 3b | 3c") });
   floor.raise({ name: "c", revision: 2, log: own });
   const ends = [[2, 3], [2, 9], [4, 4], [3, 5], [4, 6]];

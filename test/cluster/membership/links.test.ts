@@ -71,13 +71,15 @@ test.each([
 });
 
 test("a voter whose disk is stalled is up, but tolerates no failure of another", () => {
-  const [a, b, c] = membersOf("abc", ""), conditions = [conditionOf("DISK_STALLED", { stalledMs: 900 })];
+  const [a, b, c] = membersOf("abc", "");
+  const conditions = [conditionOf("DISK_STALLED", { stalledMs: 900 })];
   expect(summaryOf({ members: [a, b, { ...c, conditions }] }).text)
     .toBe("Degraded: 3 of 3 members up, no fault tolerance; c has a problem");
 });
 
 test("with any links between five voters, the promised failures leave a winner whichever logs are the newest", () => {
-  const names = [..."abcde"], pairs = names.flatMap((a, i) => names.slice(i + 1).map((b) => `${a}-${b}`));
+  const names = [..."abcde"];
+  const pairs = names.flatMap((a, i) => names.slice(i + 1).map((b) => `${a}-${b}`));
   const subsetsOf = (all: string[]) =>
     Array.from({ length: 2 ** all.length }, (_, n) => all.filter((_, i) => n >> i & 1));
   for (const cut of subsetsOf(pairs)) {

@@ -20,7 +20,8 @@ test("members learn from their streams that they honor fences, and remember it w
 
 test("it is unknown whether a peer honors fences until it has been reached", async () => {
   const world = new World();
-  const a = new Machine(world, "a", 0xan).start(), b = new Machine(world, "b", 0xbn);
+  const a = new Machine(world, "a", 0xan).start();
+  const b = new Machine(world, "b", 0xbn);
   a.know(b);
   await world.clock.advance(1000);
   expect(a.transport.supportsFencesAndLogouts(b.id)).toBeUndefined();
@@ -28,7 +29,8 @@ test("it is unknown whether a peer honors fences until it has been reached", asy
 
 test("without a stream, a fenced proposal is posted", async () => {
   const world = new World();
-  const a = new Machine(world, "a", 0xan).start(), b = new Machine(world, "b", 0xbn).start();
+  const a = new Machine(world, "a", 0xan).start();
+  const b = new Machine(world, "b", 0xbn).start();
   a.know(b).transport.send([proposal(a.id, b.id, 7)]);
   await world.clock.advance(50);
   expect(b.handler.messages).toEqual([proposal(a.id, b.id, 7)]);
@@ -52,10 +54,15 @@ test("a peer that returns as another program gets no fenced proposal on its stre
 });
 
 test("fenced proposals are posted one at a time, and none follows one that has failed", async () => {
-  const world = new World(), a = new Machine(world, "a", 0xan).start(), statuses = [204, 500];
-  let openCount = 0, openCountMax = 0, postCount = 0;
+  const world = new World();
+  const a = new Machine(world, "a", 0xan).start();
+  const statuses = [204, 500];
+  let openCount = 0;
+  let openCountMax = 0;
+  let postCount = 0;
   const peer = world.impostor("b", (exchange) => {
-    const isPost = exchange.method === "POST", status = isPost ? statuses[postCount++] ?? 204 : 404;
+    const isPost = exchange.method === "POST";
+    const status = isPost ? statuses[postCount++] ?? 204 : 404;
     if (isPost) openCountMax = Math.max(openCountMax, ++openCount);
     world.clock.after(20, () => {
       if (isPost) openCount--;
@@ -81,7 +88,9 @@ async function openStream(world: World, host: SimulatedHost, to: Machine): Promi
 }
 
 test("a stream that replaces another is reported, since it may overtake the old one", async () => {
-  const world = new World(), a = new Machine(world, "a", 0xan).start(), silent = world.impostor("b", () => {});
+  const world = new World();
+  const a = new Machine(world, "a", 0xan).start();
+  const silent = world.impostor("b", () => {});
   a.transport.addPeer(0xbn, [silent.url]);
   await openStream(world, silent.host, a);
   expect(a.handler.unreachable).toEqual([]);
@@ -90,7 +99,9 @@ test("a stream that replaces another is reported, since it may overtake the old 
 });
 
 test("a stream that opens while a fenced proposal is posted is reported, since it may overtake the POST", async () => {
-  const world = new World(), a = new Machine(world, "a", 0xan).start(), silent = world.impostor("b", () => {});
+  const world = new World();
+  const a = new Machine(world, "a", 0xan).start();
+  const silent = world.impostor("b", () => {});
   a.transport.addPeer(0xbn, [silent.url]);
   a.transport.send([proposal(a.id, 0xbn, 7)]);
   await world.clock.advance(50);

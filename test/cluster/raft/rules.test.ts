@@ -129,7 +129,8 @@ describe("a follower", () => {
   });
 
   test("takes nothing for durable while a received snapshot is being saved", () => {
-    const raft = member([1]), snapshot = { index: 20, term: 1, confState: THREE, data: new Uint8Array(0) };
+    const raft = member([1]);
+    const snapshot = { index: 20, term: 1, confState: THREE, data: new Uint8Array(0) };
     raft.step(message(MessageType.SNAPSHOT, 2n, 1, { snapshot }));
     expect(raft.durableIndex).toBe(0);
     settle(raft);

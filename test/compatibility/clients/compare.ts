@@ -46,14 +46,17 @@ const ROUTES: readonly Route[] = [
 
 /** Throws if a program crashes or hangs. */
 export function compareClients(seed: number, tellsStory: boolean): Difference[] {
-  const random = new Random(seed).branch("clients"), stage = new Stage(random.branch("stage"), tellsStory, 3);
-  const steps = drawProgram(random.branch("program")), pooling = random.pick(POOLINGS), differences: Difference[] = [];
+  const random = new Random(seed).branch("clients");
+  const stage = new Stage(random.branch("stage"), tellsStory, 3);
+  const steps = drawProgram(random.branch("program"));
+  const pooling = random.pick(POOLINGS);
+  const differences: Difference[] = [];
   stage.lab.start(async () => {
     const operator = connect(stage.endpoints, ROOT_LOGIN);
     await prepare(stage, operator);
     const run = async (version: Version, { transport, urls }: Route, awaitsAll = false): Promise<Run> => {
-      const prefix = `<${awaitsAll ? "reference" : [version, transport, urls]}>/`,
-        read = await follow(operator, prefix);
+      const prefix = `<${awaitsAll ? "reference" : [version, transport, urls]}>/`;
+      const read = await follow(operator, prefix);
       const outcome = await runProgram(stage, steps, {
         ...{ version, prefix, awaitsAll },
         urls: urls === "one" ? stage.endpoints.slice(0, 1) : stage.endpoints,
@@ -80,7 +83,8 @@ export function compareClients(seed: number, tellsStory: boolean): Difference[] 
 
 /** Records the changes below `prefix`, until the function that it resolves to reads the final state. */
 async function follow(operator: Client, prefix: string): Promise<() => Promise<Stored>> {
-  const stored: Stored = { history: {}, state: {} }, watch = operator.watch(prefix);
+  const stored: Stored = { history: {}, state: {} };
+  const watch = operator.watch(prefix);
   const add = (aspect: keyof Stored, key: string, text: string) =>
     (stored[aspect][key.split("/")[1]] ??= []).push(text);
   const following = (async () => {
@@ -100,7 +104,8 @@ async function follow(operator: Client, prefix: string): Promise<() => Promise<S
 function* deviations(run: Run, reference: Run): Generator<Finding> {
   for (const aspect of ["results", "history", "state"] as const) {
     for (const subject of Object.keys({ ...reference[aspect], ...run[aspect] })) {
-      const expected = reference[aspect][subject] ?? [], actual = run[aspect][subject] ?? [];
+      const expected = reference[aspect][subject] ?? [];
+      const actual = run[aspect][subject] ?? [];
       const at = [...expected, undefined].findIndex((item, i) => item !== actual[i]);
       if (at >= 0) yield { version: run.version, subject, aspect, expected: expected[at], actual: actual[at] };
     }
@@ -111,7 +116,8 @@ function* extraRequests(current: Run, release: Run): Generator<Finding> {
   // A release that has left other data has had other work to do.
   const hasSameData = (subject: string) => Bun.deepEquals(current.history[subject], release.history[subject]);
   for (const [name, actual] of Object.entries(current.requests)) {
-    const [subject, method] = name.split(" "), expected = release.requests[name] ?? 0;
+    const [subject, method] = name.split(" ");
+    const expected = release.requests[name] ?? 0;
     if (actual > expected && hasSameData(subject)) {
       yield { version: release.version, subject, aspect: "requests", method, expected, actual };
     }

@@ -13,9 +13,11 @@ const FACT_COUNT = 500_000;
 const released: { decide: typeof decide } = await import(join(checkoutOf("0.9.0"), "src/client/failover/decide.ts"));
 
 test.each(seeds([1]))("failover decides as in 0.9.0 (seed %i)", (seed) => {
-  const random = new Random(seed), differences = new Set<string>();
+  const random = new Random(seed);
+  const differences = new Set<string>();
   for (let count = 0; count < FACT_COUNT; count++) {
-    const { view, call } = drawFacts(random), urls = view.endpoints.length === 1 ? "one URL" : "several URLs";
+    const { view, call } = drawFacts(random);
+    const urls = view.endpoints.length === 1 ? "one URL" : "several URLs";
     for (const subject of [call, ...view.links]) {
       const [before, now] = [released.decide(subject, view), decide(subject, view)];
       if (before?.kind === now?.kind && before?.link === now?.link && Bun.deepEquals(before?.calls, now?.calls)) {

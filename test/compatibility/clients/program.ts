@@ -75,7 +75,9 @@ const act = (subject: string, traits: Omit<Action, "subject" | "run">, run: Acti
   ...traits,
   run,
 });
-const WRITE = { lane: "write" } as const, READ = { lane: "read" } as const, UPDATE = { lane: "update" } as const;
+const WRITE = { lane: "write" } as const;
+const READ = { lane: "read" } as const;
+const UPDATE = { lane: "update" } as const;
 const viewOf = ({ etcd }: Scope, { prefix }: Operands) => etcd.view(prefix, v.string());
 
 /** `s` is the scope, and `o` has the operands. */
@@ -175,7 +177,8 @@ const SUBJECTS = ["keys", "updates", "view", "registration", "election", "lock"]
 
 /** Bursts of calls on one subject, with pauses between them. `close()` follows the last. */
 export function drawProgram(random: Random): Step[] {
-  const steps: Step[] = [], open = new Set<Handle | undefined>();
+  const steps: Step[] = [];
+  const open = new Set<Handle | undefined>();
   // A client with a lease or a watch is never idle, so a program opens no handle before this burst.
   const firstWithHandles = random.within(3, 6);
   // With few subjects, each gets far enough.
@@ -194,7 +197,8 @@ export function drawProgram(random: Random): Step[] {
     return action;
   };
   for (let burst = 0; burst < BURST_COUNT; burst++) {
-    const isIdle = burst < firstWithHandles, subject = isIdle ? "keys" : random.pick(subjects);
+    const isIdle = burst < firstWithHandles;
+    const subject = isIdle ? "keys" : random.pick(subjects);
     if (random.chance(isIdle ? 0.8 : 0.2)) steps.push({ pauseMs: random.pick(PAUSES_MS) });
     if (!isIdle && random.chance(0.7)) add(true, (one) => one.subject === subject && one.opens !== undefined);
     const first = add(random.chance(0.2), (one) => one.subject === subject && (!isIdle || one.lane === "write"));

@@ -16,7 +16,8 @@ export const RELEASE_NAMES = Object.keys(RELEASES) as Release[];
 /** The directory that holds its `src`. That of a release is taken from the repository's history. */
 export function checkoutOf(version: Version): string {
   if (version === "current") return PROJECT_DIRECTORY;
-  const commit = RELEASES[version], directory = join(CACHE_ROOT, "programs", `sources-${commit}`);
+  const commit = RELEASES[version];
+  const directory = join(CACHE_ROOT, "programs", `sources-${commit}`);
   installOnce(directory, commit, () => {
     mkdirSync(directory, { recursive: true });
     runSetup(["sh", "-c", `git archive ${commit} src | tar -x -C "$0"`, directory], PROJECT_DIRECTORY);

@@ -15,7 +15,8 @@ import { checkoutOf, RELEASE_NAMES, type Version } from "./releases.ts";
  * `fetch` gives overlapping requests a connection each, so one may pass another while that connects. Here they leave further
  * apart than a handshake takes on the clients' links, and so arrive in the order in which the client has sent them.
  */
-const LINK_MS = 0.01, FETCH_GAP_MS = 0.1;
+const LINK_MS = 0.01;
+const FETCH_GAP_MS = 0.1;
 
 export interface Setup {
   readonly version: Version;
@@ -54,7 +55,8 @@ function load(version: Version) {
     join(checkoutOf(version), "src/client/grpc/mod.ts"),
   );
   // On the prototype, since a client may make further transports by itself.
-  const { prototype } = grpc.GrpcTransport, { open } = prototype;
+  const { prototype } = grpc.GrpcTransport;
+  const { open } = prototype;
   prototype.open = function (path, ...rest) {
     const call = open.call(this, path, ...rest);
     return { ...call, send: (message) => (countRequest(path, message), call.send(message)) };
@@ -71,9 +73,9 @@ const MODULES = new Map([...RELEASE_NAMES, "current" as const].map((version) => 
 
 /** Called in the stage's `lab`. */
 export function runProgram(stage: Stage, steps: readonly Step[], setup: Setup): Promise<Outcome> {
-  const process = new Process(stage.laptop, []),
-    outcome: Outcome = { results: {}, requests: {} },
-    { network } = stage.cloud;
+  const process = new Process(stage.laptop, []);
+  const outcome: Outcome = { results: {}, requests: {} };
+  const { network } = stage.cloud;
   outcomes.set(process, outcome);
   for (const { node } of stage.computers) {
     for (const link of [network.link(node, process.node), network.link(process.node, node)]) {
@@ -98,11 +100,13 @@ async function runSteps(
   setup: Setup,
   results: Outcome["results"],
 ): Promise<void> {
-  const { library, grpc } = MODULES.get(setup.version)!, { time, timeouts, sockets } = current!;
+  const { library, grpc } = MODULES.get(setup.version)!;
+  const { time, timeouts, sockets } = current!;
   const etcd = (setup.fetch ? library : grpc).connect(setup.urls, stage.hasUsers ? LOGIN : {});
   const sleep = (ms: number) => new Promise<void>((resolve) => time.after(ms, resolve));
   const record = async (subject: string, title: string, call: () => unknown): Promise<void> => {
-    const list = results[subject] ??= [], index = list.push(`${title}: pending`) - 1;
+    const list = results[subject] ??= [];
+    const index = list.push(`${title}: pending`) - 1;
     stage.story.tell(() => `${setup.prefix} ${title}`);
     try {
       list[index] = `${title}: ${JSON.stringify(await call())}`;
@@ -121,7 +125,8 @@ async function runSteps(
       continue;
     }
     const { title, name, value, action: { subject, lane, run } } = step;
-    const before = pending.get(subject), prefix = `${setup.prefix}${subject}/`;
+    const before = pending.get(subject);
+    const prefix = `${setup.prefix}${subject}/`;
     if (lane === undefined || lane !== before?.lane) await before?.done;
     if (lane === undefined) await sleep(SETTLE_MS);
     const call = record(

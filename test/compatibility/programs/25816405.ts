@@ -24,7 +24,8 @@ import type { WatchChangeRequest, WatchChangeResponse } from "keelson/messages";
 export async function walk(etcd: Client): Promise<[Entry[], number, number, string[]]> {
   const paging: ScanOptions = { pageSize: 10, isSerializable: true };
   const splitting: ChildrenOptions = { delimiter: ":", revision: 1 };
-  const scan: Scan = etcd.scan("a/", paging), entries: Entry[] = [];
+  const scan: Scan = etcd.scan("a/", paging);
+  const entries: Entry[] = [];
   for await (const entry of scan) entries.push(entry);
   return [entries, scan.revision, await etcd.count("a/"), await etcd.children("a:", splitting)];
 }
@@ -36,7 +37,8 @@ export async function move(registration: Registration): Promise<void> {
 }
 
 export async function leaderOf(etcd: Client): Promise<Entry | undefined> {
-  const election: ClientElection = etcd.election("a"), options: LeaderOptions = { hasVacancies: true };
+  const election: ClientElection = etcd.election("a");
+  const options: LeaderOptions = { hasVacancies: true };
   for await (const leader of election.observe(options)) return leader;
   return await election.leader();
 }

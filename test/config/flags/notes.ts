@@ -10,6 +10,7 @@ export function notesOf<Input>(
   settings = new Settings(),
 ) {
   read(input, settings);
-  const messages = settings.verdicts.messages(), count = messages.length - settings.verdicts.doubts().length;
+  const messages = settings.verdicts.messages();
+  const count = messages.length - settings.verdicts.doubts().length;
   return messages.slice(0, count).map(([level, message, fields]) => ({ level, message, fields }));
 }

@@ -6,7 +6,8 @@ import { TENANTS } from "../workload.ts";
 import type { Event } from "./event.ts";
 import { withoutGuests } from "./guests.ts";
 
-const CHURN_MS_MAX = 8000, FULL_MS_MAX = 8000;
+const CHURN_MS_MAX = 8000;
+const FULL_MS_MAX = 8000;
 const BURST_COUNTS = [20, 60, 100];
 /** The last exceeds a minute, a common timeout. */
 const WATCHER_PAUSES_MS = [2000, 5000, 5000, 10_000, 75_000];
@@ -16,7 +17,8 @@ const GREED_FILL_MAX = 0.6;
 const churn: Event = {
   name: "churn",
   async run({ story, workload }, random) {
-    const tenant = random.below(TENANTS.length), ms = random.below(CHURN_MS_MAX);
+    const tenant = random.below(TENANTS.length);
+    const ms = random.below(CHURN_MS_MAX);
     story.comment(`${TENANTS[tenant]} rewrites its keys as fast as it can for ${ms} ms, and compacts as usual`);
     await workload.order("churn", { tenant, ms });
   },
@@ -26,7 +28,8 @@ const burst: Event = {
   name: "burst",
   run(life, random) {
     const send = async () => {
-      const tenant = random.below(TENANTS.length), count = pick(random, BURST_COUNTS);
+      const tenant = random.below(TENANTS.length);
+      const count = pick(random, BURST_COUNTS);
       life.story.comment(`${TENANTS[tenant]} sends ${count} large reads and writes at once, on one connection`);
       await life.workload.order("burst", { tenant, count });
     };
@@ -38,7 +41,8 @@ const burst: Event = {
 const slowWatchers: Event = {
   name: "slow watchers",
   async run({ story, workload }, random) {
-    const tenant = random.below(TENANTS.length), ms = pick(random, WATCHER_PAUSES_MS);
+    const tenant = random.below(TENANTS.length);
+    const ms = pick(random, WATCHER_PAUSES_MS);
     story.comment(`the watchers of ${TENANTS[tenant]} read nothing for ${ms} ms, while it writes`);
     await workload.order("pauseWatchers", { tenant, ms });
     await Promise.all([workload.order("churn", { tenant, ms: Math.min(ms, CHURN_MS_MAX) }), delay(ms)]);

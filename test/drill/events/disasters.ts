@@ -15,7 +15,10 @@ import { type Event, maybeInterruption, type Result } from "./event.ts";
 import { withoutGuests } from "./guests.ts";
 import { emptyDisk, join } from "./membership.ts";
 
-const COMMAND_MS = 500, AGE_MS_MAX = 3000, BACKUP_MS = 60_000, POLL_MS = 1000;
+const COMMAND_MS = 500;
+const AGE_MS_MAX = 3000;
+const BACKUP_MS = 60_000;
+const POLL_MS = 1000;
 const NO_BACKUP = /no backup/;
 const BUMP = 1_000_000;
 const SNAPSHOT = "/scratch/snapshot.db";
@@ -35,7 +38,8 @@ async function replaceCluster(
   isOlder = false,
 ): Promise<void> {
   const verified = life.marks.findLast(({ clusterId }) => clusterId === life.clusterId)?.revision ?? 0;
-  const { site, workload, registers } = life, [first, ...others] = site.members as [Machine, ...Machine[]];
+  const { site, workload, registers } = life;
+  const [first, ...others] = site.members as [Machine, ...Machine[]];
   life.application.abandon();
   await registers.judge();
   for (const machine of site.members) life.emptied.add(machine);
@@ -142,7 +146,8 @@ const backupRestore: Event = {
   run: (life, random) =>
     disaster(life, async () => {
       await life.awaitWhole();
-      const from = `--from=${BACKUP_URL}`, periods = await untilBackedUp(life, life.clusterId);
+      const from = `--from=${BACKUP_URL}`;
+      const periods = await untilBackedUp(life, life.clusterId);
       const marks = life.marks.filter(({ clusterId, revision }) =>
         periods.some((period) => period.clusterId === clusterId && period.from <= revision && revision <= period.to)
       );

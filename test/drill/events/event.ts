@@ -39,8 +39,8 @@ export function onOne(life: Life, random: Random, action: (machine: Machine) => 
 
 /** Runs `action` on one member, on several, or on all at once. */
 export async function onSome(life: Life, random: Random, action: (machine: Machine) => Promise<void>): Result {
-  const { members } = life.site,
-    chosen = shuffled(random, members).slice(0, pick(random, [1, 1, 1, 2, members.length]));
+  const { members } = life.site;
+  const chosen = shuffled(random, members).slice(0, pick(random, [1, 1, 1, 2, members.length]));
   await life.using(chosen, () => Promise.all(chosen.filter((machine) => members.includes(machine)).map(action)));
 }
 
@@ -51,7 +51,8 @@ export async function withFiller<T>(
   { isOnWal, freeSize }: { readonly isOnWal: boolean; readonly freeSize: number },
   action: () => Promise<T>,
 ): Promise<T> {
-  const path = `${isOnWal ? "/wal" : "/data"}/filler`, volume = isOnWal ? machine.disk.wal! : machine.disk.data;
+  const path = `${isOnWal ? "/wal" : "/data"}/filler`;
+  const volume = isOnWal ? machine.disk.wal! : machine.disk.data;
   life.wasDiskFull = true;
   await life.expectRefusals();
   life.story.command(machine.label, `fallocate --length FREE-${freeSize} ${path}`);

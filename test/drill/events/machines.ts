@@ -6,14 +6,17 @@ import type { Signal } from "../site/machine.ts";
 import { type Event, onOne, onSome, withFiller } from "./event.ts";
 import { replaceProgram } from "./guests.ts";
 
-const DOWN_MS_MAX = 4000, FAULT_MS_MIN = 2000, FAULT_MS_MAX = 8000;
+const DOWN_MS_MAX = 4000;
+const FAULT_MS_MIN = 2000;
+const FAULT_MS_MAX = 8000;
 
 function stopping(name: string, signal: Signal): Event {
   return {
     name,
     weight: () => 2,
     run(life, random) {
-      const isMoved = random.below(2) === 0, downMs = random.below(DOWN_MS_MAX);
+      const isMoved = random.below(2) === 0;
+      const downMs = random.below(DOWN_MS_MAX);
       return onSome(life, random, (machine) =>
         machine.whileDown(signal, async () => {
           if (isMoved) await machine.refit();
@@ -51,7 +54,8 @@ const partition: Event = {
     life.using(["network"], async () => {
       const pods = shuffled(random, life.site.members).flatMap(({ pod }) => pod ?? []);
       if (pods.length < 2) return "skipped";
-      const others = pods.splice(1 + random.below(pods.length >> 1)), isOneWay = random.below(4) === 0;
+      const others = pods.splice(1 + random.below(pods.length >> 1));
+      const isOneWay = random.below(4) === 0;
       const [left, right] = [pods, others].map((side) => side.map(({ name }) => name).join(", "));
       life.site.errors.allow();
       life.story.comment(`packets from ${left} to ${right} are lost${isOneWay ? "" : ", and back"}`);

@@ -34,9 +34,11 @@ const defragmentation: Event = {
   name: "defragmentation",
   run: (life, random) =>
     onOne(life, random, async (machine) => {
-      const neededSize = 2 * retainedSizeOf(life.setup, 3) + 4 * MIB, { data, wal } = machine.disk;
+      const neededSize = 2 * retainedSizeOf(life.setup, 3) + 4 * MIB;
+      const { data, wal } = machine.disk;
       const defragment = async () => {
-        const measure = () => machine.exclusively(() => data.freeSize), before = await measure();
+        const measure = () => machine.exclusively(() => data.freeSize);
+        const before = await measure();
         const { code, text } = await life.operator.run(["defrag"], { endpoints: [machine] });
         const isRefused = code !== 0 && NO_SPACE.test(text) && machine.program === "keelson";
         const freeSize = Math.min(before, await measure());
@@ -54,12 +56,14 @@ const offlineDefragmentation: Event = {
   name: "offline defragmentation",
   run: (life, random) =>
     life.using(["machines"], async () => {
-      const { operator, workload, story } = life, machine = pick(random, life.site.members);
+      const { operator, workload, story } = life;
+      const machine = pick(random, life.site.members);
       const revision = await compact(life);
       // A linearizable read shows that this member has applied the compaction.
       const hasApplied = (await operator.run(["get", "/"], { endpoints: [machine], isQuiet: true })).code === 0;
       await machine.whileDown("SIGTERM", async () => {
-        const args = ["defrag", "--data-dir=/data"], interruption = maybeInterruption(random, OFFLINE_COMMAND_MS);
+        const args = ["defrag", "--data-dir=/data"];
+        const interruption = maybeInterruption(random, OFFLINE_COMMAND_MS);
         const { code } = await operator.runOn(machine, args, { interruption });
         if (code !== 0 || !hasApplied || machine.program !== "keelson" || !life.hasLocks) return;
         const text = join(machine.disk.data.path, DATABASE_PATH);
@@ -76,7 +80,8 @@ const rotation: Event = {
   weight: () => 2,
   run: (life) =>
     life.using(["secret"], async () => {
-      const path = join(life.site.deployment.config, "secret"), old = readFileSync(path, "utf8");
+      const path = join(life.site.deployment.config, "secret");
+      const old = readFileSync(path, "utf8");
       const { text: next } = await life.operator.insist(["secret", "new"], undefined, { isQuiet: true });
       // Clients may read a certificate and a key that do not belong together.
       life.site.errors.allow();

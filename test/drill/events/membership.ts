@@ -42,7 +42,8 @@ const wipe: Event = {
   run(life, random) {
     const { site } = life;
     const replace = async (machine: Machine) => {
-      const disk = await site.disks.create(), others = site.members.filter((other) => other !== machine);
+      const disk = await site.disks.create();
+      const others = site.members.filter((other) => other !== machine);
       if (!life.takeDataOf(machine)) return "skipped";
       return await machine.whileDown("SIGKILL", async () => {
         await machine.refit({ disk });
@@ -67,7 +68,8 @@ const resize: Event = {
   weight: ({ size }) => size === 1 ? 4 : 2,
   run: (life, random) =>
     life.using(["machines", "membership"], async () => {
-      const { site } = life, { members } = site;
+      const { site } = life;
+      const { members } = site;
       const size = sizeAfter(members.length, random);
       if (!site.isSelfManaging) await life.awaitWhole();
       site.setSize(size);

@@ -16,8 +16,12 @@ import { withoutGuests } from "./guests.ts";
 import { emptyDisk } from "./membership.ts";
 
 /** How long an operator watches a cluster that may need a decision. */
-const ATTENTION_MS = 15_000, STATUS_INTERVAL_MS = 3000;
-const MISSING_MS_MIN = 3000, MISSING_MS_MAX = 8000, NOTICE_MS = 3000, CLONE_MS_MAX = 10_000;
+const ATTENTION_MS = 15_000;
+const STATUS_INTERVAL_MS = 3000;
+const MISSING_MS_MIN = 3000;
+const MISSING_MS_MAX = 8000;
+const NOTICE_MS = 3000;
+const CLONE_MS_MAX = 10_000;
 const ADVICE_TO_EMPTY = /data (?:directory )?of ([\w-]+)(?:, move its data directory away|[^.\n]*: empty it)/g;
 
 const isSelfManaging = ({ features }: Setup) => features.has("self-managing");
@@ -127,8 +131,10 @@ const missingVolume: Event = {
   weight: ({ features }) => features.has("WAL volume") ? 2 : 1,
   run: (life, random) =>
     withWholeCluster(life, async () => {
-      const { site, story, emptied } = life, empty = await site.disks.create();
-      const machine = pick(random, site.members), { name, data, wal } = machine.disk;
+      const { site, story, emptied } = life;
+      const empty = await site.disks.create();
+      const machine = pick(random, site.members);
+      const { name, data, wal } = machine.disk;
       const isWalMissing = wal !== undefined && random.below(2) === 0;
       // An only member without any data cannot know that it had some.
       const isAlone = site.members.length === 1 && wal !== undefined && emptied.size === 0;
@@ -160,13 +166,16 @@ const clone: Event = {
     withWholeCluster(life, async () => {
       const { site } = life;
       if (site.members.length < 3) return "skipped";
-      const original = pick(random, site.members), disk = await site.copyDiskOf(original);
+      const original = pick(random, site.members);
+      const disk = await site.copyDiskOf(original);
       if (disk === undefined) return "skipped";
       const copy = site.cloneOf(original, disk);
       await copy.start();
       await delay(patienceMs(NOTICE_MS));
-      const others = site.members.filter((machine) => machine !== original), failing = pick(random, others);
-      const isFailing = random.below(2) === 0 && others.length > 0, wait = () => delay(random.below(CLONE_MS_MAX));
+      const others = site.members.filter((machine) => machine !== original);
+      const failing = pick(random, others);
+      const isFailing = random.below(2) === 0 && others.length > 0;
+      const wait = () => delay(random.below(CLONE_MS_MAX));
       await (isFailing ? failing.whileDown("SIGKILL", wait) : wait());
       await delay(random.below(CLONE_MS_MAX));
       await copy.shutDown();

@@ -7,12 +7,17 @@ import { patienceMs } from "../patience.ts";
 import { type Dump, OUTAGE_MS, TENANTS } from "../workload.ts";
 import { type Event, maybeInterruption } from "./event.ts";
 
-const MISTAKE_MS_MAX = 3000, WRITING_MS = 30, IN_FLIGHT_MS = 1000, BREAK_MS_MAX = 4000;
+const MISTAKE_MS_MAX = 3000;
+const WRITING_MS = 30;
+const IN_FLIGHT_MS = 1000;
+const BREAK_MS_MAX = 4000;
 const ATTEMPTS_MAX = 3;
-const CONTINUE = /^To continue.*\n\s+keelson (.*)/m, UNDO = /^To undo.*\n\s+keelson (.*)/m;
+const CONTINUE = /^To continue.*\n\s+keelson (.*)/m;
+const UNDO = /^To undo.*\n\s+keelson (.*)/m;
 /** The history that a command reads may be compacted at any time, by the operator or by the members. */
 const COMPACTED = /compacted/;
-const OVER_LIMIT = /compacted|namespace/, NO_SPACE = /space|too many requests/;
+const OVER_LIMIT = /compacted|namespace/;
+const NO_SPACE = /space|too many requests/;
 const EXPORT_FILE = "/scratch/prefix.export";
 
 /** The keys in which two states differ, apart from those that a client's late write may have changed. */
@@ -36,7 +41,8 @@ interface Job {
  * printed must finish or undo it. The regular compaction is resumed when the command has printed its plan.
  */
 async function rewrite(life: Life, random: Random, { tenant, prefix, wanted, args, mayFail }: Job): Promise<void> {
-  const { workload, operator, story } = life, dump = () => workload.order("dump", { tenant, text: prefix });
+  const { workload, operator, story } = life;
+  const dump = () => workload.order("dump", { tenant, text: prefix });
   const before = await dump();
   const check = async (expected: Dump, what: string) => {
     const wrong = differences(expected, await dump(), before.doubtful);
@@ -88,7 +94,9 @@ const rollback: Event = {
   weight: () => 3,
   run: (life, random) =>
     life.using(["data"], async () => {
-      const { workload, operator } = life, tenant = random.below(TENANTS.length), prefix = `/${TENANTS[tenant]}/`;
+      const { workload, operator } = life;
+      const tenant = random.below(TENANTS.length);
+      const prefix = `/${TENANTS[tenant]}/`;
       await workload.order("retain", { isOn: true });
       const wanted = await workload.during("hold", tenant, () => workload.order("dump", { tenant, text: prefix }));
       await workload.order("churn", { tenant, ms: random.below(MISTAKE_MS_MAX) });
@@ -117,8 +125,10 @@ const exportAndImport: Event = {
   weight: () => 2,
   run: (life, random) =>
     life.using(["data"], async () => {
-      const { workload, operator, story } = life, tenant = random.below(TENANTS.length);
-      const source = `/${TENANTS[tenant]}/app/`, target = random.below(2) === 0 ? source : "/copy/app/";
+      const { workload, operator, story } = life;
+      const tenant = random.below(TENANTS.length);
+      const source = `/${TENANTS[tenant]}/app/`;
+      const target = random.below(2) === 0 ? source : "/copy/app/";
       const [wanted, { code }] = await workload.during("hold", tenant, async () =>
         [
           await workload.order("dump", { tenant, text: source }),

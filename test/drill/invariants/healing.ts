@@ -10,10 +10,13 @@ import { Deadline } from "../patience.ts";
 import type { Machine } from "../site/machine.ts";
 import type { View } from "../workload.ts";
 
-const HEAL_MS = 60_000, POLL_MS = 500;
+const HEAL_MS = 60_000;
+const POLL_MS = 500;
 /** This many starts take longer than any fault that is still in progress. */
-const EXITS_MAX = 10, EXITS = "exits at every start";
-const HEALTHY = /^Healthy/m, PROBLEM = /^problem/m;
+const EXITS_MAX = 10;
+const EXITS = "exits at every start";
+const HEALTHY = /^Healthy/m;
+const PROBLEM = /^problem/m;
 /** What members and `recover` keep for the operator to delete. */
 const LEFTOVER = /^removed-|lost-\d/;
 
@@ -36,7 +39,8 @@ function clusterIdsOf(views: readonly View[]): string[] {
 
 /** Polls until the cluster is whole, or for `ms` on an idle machine. */
 export async function observe(life: Life, ms: number): Promise<{ views: View[]; defect: string | undefined }> {
-  const { members } = life.site, exitCounts = new Map(members.map((machine) => [machine, machine.exits.length]));
+  const { members } = life.site;
+  const exitCounts = new Map(members.map((machine) => [machine, machine.exits.length]));
   for (const deadline = new Deadline(ms);; await delay(POLL_MS)) {
     const failing = members.find((machine) => machine.exits.length - (exitCounts.get(machine) ?? 0) >= EXITS_MAX);
     if (failing !== undefined) return { views: [], defect: `${failing.name} ${EXITS}: ${failing.exits.at(-1)}` };
@@ -55,7 +59,8 @@ export async function observe(life: Life, ms: number): Promise<{ views: View[]; 
 
 /** Waits until the cluster is whole. */
 export async function heal(life: Life): Promise<void> {
-  const emptied = [...life.emptied], { views, defect } = await observe(life, HEAL_MS);
+  const emptied = [...life.emptied];
+  const { views, defect } = await observe(life, HEAL_MS);
   if (defect !== undefined) {
     await explain(life, defect);
     life.story.abort(3, defect.includes(EXITS) ? `a member ${EXITS}` : "the cluster does not heal", defect);

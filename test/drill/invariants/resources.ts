@@ -43,7 +43,9 @@ export function watchResources(life: Life): void {
 }
 
 function checkUsage(life: Life, machine: Machine): void {
-  const { story, setup } = life, { features, quotaSize } = setup, usage = usageOf(machine);
+  const { story, setup } = life;
+  const { features, quotaSize } = setup;
+  const usage = usageOf(machine);
   if (usage === undefined || !machine.isRunning) return;
   const { memorySize, descriptorCount, fileSize } = usage;
   if (memorySize > memorySizeOf(setup)) {

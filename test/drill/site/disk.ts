@@ -37,7 +37,8 @@ export class Disks {
   }
 
   async create(): Promise<Disk> {
-    const name = `disk-${++this.#count}`, volumes: Volume[] = [];
+    const name = `disk-${++this.#count}`;
+    const volumes: Volume[] = [];
     for (const [i, size] of this.#sizes.entries()) {
       volumes.push(await Volume.create(`${this.#directory}/${name}${i === 0 ? "" : "-wal"}`, size));
       this.#volumes.add(volumes[i]!);

@@ -9,7 +9,9 @@ import type { Program } from "./programs.ts";
 
 export const WAL_DIRECTORY = "/wal/wal";
 const PEER_PORT = 2380;
-const SMALL_CACHE_SIZE = 512 * KIB, SMALL_BUFFERS_SIZE = 16 * MIB, DEFAULT_BUFFERS_SIZE = 256 * MIB;
+const SMALL_CACHE_SIZE = 512 * KIB;
+const SMALL_BUFFERS_SIZE = 16 * MIB;
+const DEFAULT_BUFFERS_SIZE = 256 * MIB;
 /** etcd counts the pages of its file, and the last release has other thresholds. Neither is under test. */
 const GUEST_QUOTA_FACTOR = 8;
 /** Five segments that are kept, the current one and the next. */
@@ -18,7 +20,8 @@ export const WAL_SIZE = 7 * 64_000_000;
 const ARCHIVER_SIZE = 256_000_000;
 const ROOMY_SIZE = 1024 * MIB;
 /** The smallest limits that docs/sizing.md allows. */
-const SMALL_MEMORY_SIZE = 384 * MIB, SMALL_MEMORY_SIZE_WITH_BACKUP = 512 * MIB;
+const SMALL_MEMORY_SIZE = 384 * MIB;
+const SMALL_MEMORY_SIZE_WITH_BACKUP = 512 * MIB;
 /** The settings of a package that give its member's name, directory and addresses. */
 const PLACE = /^(name|data-dir|initial-cluster)$|-urls$/;
 
@@ -58,7 +61,8 @@ export function flagsOf(setup: Setup, program: Program, name: string): string[] 
     flags.push(`--compaction-batch-limit=${Math.ceil(keyCount / 10)}`, "--compaction-sleep-interval=100ms");
   }
   if (features.has("self-managing")) return flags;
-  const client = urlOf(setup, name, "client"), peer = urlOf(setup, name, "peer");
+  const client = urlOf(setup, name, "client");
+  const peer = urlOf(setup, name, "peer");
   const everywhere = (url: string) => url.replace(`${name}.${DOMAIN}`, "0.0.0.0");
   return [
     ...[`--name=${name}`, `--advertise-client-urls=${client}`, `--initial-advertise-peer-urls=${peer}`],

@@ -123,7 +123,8 @@ export class Machine implements Disposable {
   losePower(): Promise<void> {
     return this.#keptDown(() =>
       this.exclusively(async () => {
-        const { volumes } = this.disk, stopped = this.#stop("SIGKILL");
+        const { volumes } = this.disk;
+        const stopped = this.#stop("SIGKILL");
         for (const volume of volumes) volume.cutPower();
         await stopped;
         await this.#deletePod();
@@ -190,7 +191,8 @@ export class Machine implements Disposable {
 
   /** Ends the process, and keeps the pod. */
   async #stop(signal: Signal): Promise<void> {
-    const { story, errors } = this.#site, pod = this.pod;
+    const { story, errors } = this.#site;
+    const pod = this.pod;
     // Another fault has begun to stop it.
     if (pod === undefined || !this.#isUp) return void await (signal === "SIGKILL" ? pod?.stop(signal) : pod?.end);
     errors.allow();
@@ -224,7 +226,9 @@ export class Machine implements Disposable {
   }
 
   #launch(): void {
-    const run = ++this.run, pod = this.pod!, logStart = pod.log().length;
+    const run = ++this.run;
+    const pod = this.pod!;
+    const logStart = pod.log().length;
     void this.#site.deployment.run(this.index, this.#options()).then(async (end) => {
       const isCurrent = () => this.#isUp && this.run === run && !pod.isDeleted;
       if (!isCurrent()) return;
@@ -237,7 +241,8 @@ export class Machine implements Disposable {
   }
 
   #exited({ code, signal }: End, log: string): void {
-    const { story } = this.#site, lastLine = log.trim().split("\n").at(-1)!.replace(/^\{.*?"msg":/, "");
+    const { story } = this.#site;
+    const lastLine = log.trim().split("\n").at(-1)!.replace(/^\{.*?"msg":/, "");
     if (lastLine !== this.exits.at(-1)) story.comment(`${this.label} exits with ${code ?? signal}: ${lastLine}`);
     this.exits.push(lastLine);
     this.#site.errors.judge("a member", { text: `${this.label} exits: ${lastLine}`, ageMs: 0 });

@@ -11,7 +11,9 @@ import type { Machine } from "./machine.ts";
 import { mountsOf } from "./programs.ts";
 import type { Site } from "./site.ts";
 
-const COMMAND_MS = 90_000, CALL_MS = 10_000, RETRY_MS = 1000;
+const COMMAND_MS = 90_000;
+const CALL_MS = 10_000;
+const RETRY_MS = 1000;
 
 export interface Outcome {
   /** Null: a signal ended it. */
@@ -92,7 +94,9 @@ export class Operator {
     { interruption, onOutput, isQuiet, endpoints, mayFail }: RunOptions,
     environment: Record<string, string>,
   ): Promise<Outcome> {
-    const { story, context } = this.#site, timeoutMs = patienceMs(COMMAND_MS), beganMs = performance.now();
+    const { story, context } = this.#site;
+    const timeoutMs = patienceMs(COMMAND_MS);
+    const beganMs = performance.now();
     if (story.isClosed) throw new LifeEnded();
     const shown = ["keelson", ...args, ...endpoints ? [`--endpoints=${this.#site.endpointsOf(endpoints)}`] : []];
     if (!isQuiet) story.command(where, shown);

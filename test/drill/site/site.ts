@@ -37,8 +37,8 @@ export class Site {
   readonly #machines = new Map<number, Machine>();
 
   static async create(context: Context, setup: Setup, story: Story): Promise<Site> {
-    const { features } = setup,
-      sizes = [dataVolumeSizeOf(setup), ...features.has("WAL volume") ? [WAL_VOLUME_SIZE] : []];
+    const { features } = setup;
+    const sizes = [dataVolumeSizeOf(setup), ...features.has("WAL volume") ? [WAL_VOLUME_SIZE] : []];
     const disks = new Disks(context.directory, sizes);
     let site: Site | undefined = undefined;
     // Registered first, so it runs after the pods have been deleted.

@@ -9,7 +9,9 @@ import { type Client, connect, EtcdError } from "../../../src/client/mod.ts";
 import { delay } from "../../harness/until.ts";
 import type { Report, Settings, Transport } from "./application.ts";
 
-const CALL_MS = 5000, PAUSE_MS = 400, POLL_MS = 20;
+const CALL_MS = 5000;
+const PAUSE_MS = 400;
+const POLL_MS = 20;
 
 const settings = JSON.parse(process.argv[2]!) as Settings;
 const stopped = Promise.withResolvers<void>();
@@ -20,7 +22,8 @@ function report(line: Report): void {
 }
 
 function open(transport: Transport): Client {
-  const { endpoints, caFile, hasUsers } = settings, login = hasUsers ? { user: "root", password: "root" } : {};
+  const { endpoints, caFile, hasUsers } = settings;
+  const login = hasUsers ? { user: "root", password: "root" } : {};
   if (caFile === undefined) return (transport === "gRPC" ? connectGrpc : connect)(endpoints, login);
   const tls = { ca: readFileSync(caFile, "utf8") };
   if (transport === "gRPC") return connectGrpc(endpoints, { ...login, tls });
@@ -48,7 +51,8 @@ class Session {
 
   /** Returns whether all its requests have succeeded. */
   async round(): Promise<boolean> {
-    const etcd = this.#etcd, number = ++this.#roundCount;
+    const etcd = this.#etcd;
+    const number = ++this.#roundCount;
     const results = [
       await this.#attempt("a put", async (options) => {
         const revision = await etcd.put(this.#key, String(number), options);

@@ -84,7 +84,8 @@ test("Observe ends, and is refused, without asking for a leader", async () => {
 });
 
 test("a native gRPC stream continues, even on a connection that it shares with Connect", async () => {
-  const session = new Session(), [native, ended] = [await session.watch(GRPC), await session.watch(CONNECT)];
+  const session = new Session();
+  const [native, ended] = [await session.watch(GRPC), await session.watch(CONNECT)];
   member.server.setOutage(OUTAGE);
   const refused = await session.watch(CONNECT);
   await Promise.all([ended("disk is stalled"), refused("disk is stalled"), put("later")]);
@@ -98,7 +99,8 @@ test("a connection that has been served since the member lost its leader stays o
   await get("/version", "etcdserver", reading);
 });
 
-const PUT = '{"key":"YQ=="}', TURNS_AWAY = { ...OUTAGE, turnsAway: true };
+const PUT = '{"key":"YQ=="}';
+const TURNS_AWAY = { ...OUTAGE, turnsAway: true };
 
 /** Serves from now on with methods that all refuse, as those of a member that is out of service do. */
 async function refuseAll(outage: Outage): Promise<void> {
@@ -151,7 +153,8 @@ test("Patroni before 4.0.6 is redirected before its write is proposed, and still
 });
 
 test("a client that retries 40 times a second reconnects 9 times in an outage of a minute", async () => {
-  const clock = new SimulatedClock(), availability = new Availability(new AbortController().signal, clock);
+  const clock = new SimulatedClock();
+  const availability = new Availability(new AbortController().signal, clock);
   availability.setOutage(OUTAGE);
   const closedAtMs = [];
   for (let ms = 0, budget = {}; ms < 60_000; ms += 25, await clock.advance(25)) {
@@ -166,7 +169,8 @@ test("a client that retries 40 times a second reconnects 9 times in an outage of
 });
 
 test("an outage keeps its age when its cause changes, so a new connection is kept as long", async () => {
-  const clock = new SimulatedClock(), availability = new Availability(new AbortController().signal, clock);
+  const clock = new SimulatedClock();
+  const availability = new Availability(new AbortController().signal, clock);
   availability.setOutage(OUTAGE);
   await clock.advance(5000);
   availability.setOutage({ ...OUTAGE, message: ApiError.NO_LEADER.message });

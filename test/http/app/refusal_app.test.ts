@@ -4,7 +4,8 @@ import { connect as connectHttp2 } from "node:http2";
 import { Budget } from "../../../src/transport/admission/mod.ts";
 import { ask, type RawAnswer, startDoors } from "../support.ts";
 
-const PAGE = "https://app.example", RPC = "/keelson.v1.Watch/Watch";
+const PAGE = "https://app.example";
+const RPC = "/keelson.v1.Watch/Watch";
 
 const full = new Budget(1 << 20);
 // Enough for the stream of an HTTP/2 request, and too little for its application.
@@ -14,7 +15,8 @@ const lacksConnections = await startDoors([], { cors: [PAGE], budget: new Budget
 afterAll(() => Promise.all([lacksMemory.stop(), lacksConnections.stop()]));
 
 const askHttp2: typeof ask = (url, path, { method, headers } = {}) => {
-  const session = connectHttp2(url), stream = session.request({ ":method": method, ":path": path, ...headers });
+  const session = connectHttp2(url);
+  const stream = session.request({ ":method": method, ":path": path, ...headers });
   return new Promise<RawAnswer>((resolve, reject) => {
     stream.on("error", reject).on("response", (headers) => {
       let body = "";

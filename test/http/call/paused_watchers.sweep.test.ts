@@ -169,7 +169,8 @@ test("a watcher whose unsent events are compacted loses its connection or is tol
 });
 
 test("paused watchers share an event, and are ended only when others need their memory", async () => {
-  const { budget } = server, session = connectHttp2(server.url, { settings: { initialWindowSize: 1000 } });
+  const { budget } = server;
+  const session = connectHttp2(server.url, { settings: { initialWindowSize: 1000 } });
   const streams = Array.from(
     { length: 20 },
     () =>
@@ -178,7 +179,8 @@ test("paused watchers share an event, and are ended only when others need their 
   await Promise.all(streams.map((stream) => new Promise((resolve) => stream.once("data", resolve))));
   const sockets = await Promise.all([PROTOCOLS.gateway, PROTOCOLS.webSocket].map(pausedWatcher));
   for (const stream of streams) stream.pause();
-  const { lastingLeftSize } = budget, value = Buffer.alloc(200_000).toString("base64");
+  const { lastingLeftSize } = budget;
+  const value = Buffer.alloc(200_000).toString("base64");
   await call("/v3/kv/put", { key: KEY, value });
   // A relay carries the event to one stream after the other, and holds a copy meanwhile.
   await until(() => streams.every((stream) => stream.readableLength > 0), "each stream has a part of the event");
@@ -198,7 +200,8 @@ test("paused watchers share an event, and are ended only when others need their 
 });
 
 test("the watchers of one large event share its encoding, and each gets its own bytes", async () => {
-  const { budget } = server, session = connectHttp2(server.url, { settings: { initialWindowSize: 1000 } });
+  const { budget } = server;
+  const session = connectHttp2(server.url, { settings: { initialWindowSize: 1000 } });
   const watch = (id: number) =>
     session.request({ ":method": "POST", ":path": "/v3/watch" }).on("error", () => {})
       .end(JSON.stringify({ create_request: { key: KEY, watch_id: id } })).resume();
@@ -222,8 +225,10 @@ test("the watchers of one large event share its encoding, and each gets its own 
 });
 
 test("a watcher that reads, and a large get, do not wait for paused watchers that fill the space", async () => {
-  const { budget } = server, session = connectHttp2(server.url, { settings: { initialWindowSize: 1000 } });
-  const refusedBefore = budget.refusals.bytes, takenSize = budget.limit / 2 - 2_000_000;
+  const { budget } = server;
+  const session = connectHttp2(server.url, { settings: { initialWindowSize: 1000 } });
+  const refusedBefore = budget.refusals.bytes;
+  const takenSize = budget.limit / 2 - 2_000_000;
   // Their IDs differ, so they share no encoding.
   const streams = Array.from(
     { length: 40 },

@@ -21,7 +21,8 @@ test("equal messages are encoded once per format, and those that differ only in 
   );
   const messages = [1, 2, 3].map((id) => new Uint8Array(300).fill(id, 0, 1));
   for (let watcher = 0; watcher < 100; watcher++) {
-    const format = watcher % 2, message = messages[watcher % 3];
+    const format = watcher % 2;
+    const message = messages[watcher % 3];
     expect(sharedEncoding(formats[format], message.slice())).toEqual(Uint8Array.of(format + 1, ...message));
   }
   expect(count).toBe(6);
@@ -90,7 +91,8 @@ test("a watch that finds no memory is told which flag to raise, and other stream
 
 test.each(HTTP_VERSIONS)("on %s, every stream tells proxies not to compress or buffer it", async (_, ask) => {
   const server = await startServer({ keys: { clusterId: "c1", valueSizeMax: 1000 } });
-  const watch = "/keelson.v1.Watch/Watch", json = encodeEnvelope(0, utf8('{"creates":[{"key":"YQ=="}]}'));
+  const watch = "/keelson.v1.Watch/Watch";
+  const json = encodeEnvelope(0, utf8('{"creates":[{"key":"YQ=="}]}'));
   const binary = encodeEnvelope(
     0,
     toBinary(WatchRequestSchema, create(WatchRequestSchema, { creates: [{ key: utf8("a") }] })),

@@ -102,7 +102,8 @@ describe.each(HTTP_VERSIONS)("an ordinary Hono route on %s", (version, ask) => {
   });
 
   test.each([0, 10, 100_000])("reads a text of %d characters, and returns one", async (length) => {
-    const body = "é".repeat(length), response = await request("/text", { method: "POST", body });
+    const body = "é".repeat(length);
+    const response = await request("/text", { method: "POST", body });
     expect([response.status, response.body === body]).toEqual([201, true]);
     expect(response.headers["content-type"]).toStartWith("text/plain");
   });

@@ -87,7 +87,8 @@ function envelope(message: Uint8Array): Buffer {
 /** Those with flags hold the status, not a message. */
 function openEnvelopes(body: Buffer, read: (message: Buffer) => unknown): unknown[] {
   if (body.length < 5 || body.length < 5 + body.readUInt32BE(1)) return [];
-  const end = 5 + body.readUInt32BE(1), message = body.subarray(5, end);
+  const end = 5 + body.readUInt32BE(1);
+  const message = body.subarray(5, end);
   return [body[0] === 0 ? read(message) : String(message), ...openEnvelopes(body.subarray(end), read)];
 }
 

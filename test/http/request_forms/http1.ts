@@ -219,7 +219,8 @@ async function send(socket: Socket, message: HttpMessage, plan: Partial<Plan>): 
 }
 
 async function readReply(received: Received, isEnough?: HttpMessage["isEnough"]): Promise<Reply> {
-  let head: string | undefined, body = Buffer.alloc(0);
+  let head: string | undefined;
+  let body = Buffer.alloc(0);
   do head = await received.takeThrough("\r\n\r\n"); while (head?.startsWith("HTTP/1.1 100"));
   if (head === undefined) return { status: "no response", body };
   const status = head.slice(9, 12);

@@ -159,7 +159,8 @@ async function send(socket: Socket, message: HttpMessage, plan: Partial<Plan>): 
   if (lateCount > 0) await delay(LATE_MS).then(() => socket.write(Buffer.concat(frames.slice(-lateCount))));
   if (plan.isHalfClosed) socket.end();
 
-  let status = "no response", data = NOTHING;
+  let status = "no response";
+  let data = NOTHING;
   while (!message.isEnough?.(data)) {
     const header = await received.take(9);
     const payload = header && await received.take(header.readUIntBE(0, 3));

@@ -22,7 +22,9 @@ function sender(path: string, type = "json", isGzip = false): Send {
   };
 }
 
-const KEY = `"key":"${btoa("public")}"`, PUT = "/etcdserverpb.KV/Put", RANGE = "/etcdserverpb.KV/Range";
+const KEY = `"key":"${btoa("public")}"`;
+const PUT = "/etcdserverpb.KV/Put";
+const RANGE = "/etcdserverpb.KV/Range";
 const padded = (fields: string): string => `{${" ".repeat(2 * UNCHECKED_SIZE_MAX)}${fields}}`;
 
 async function startWithAuthentication(ringSize?: number, guestRole?: string): Promise<[TestServer, Fields]> {
@@ -84,21 +86,23 @@ describe.each(SERVERS)("%s", (_, server, root) => {
   });
 
   test("a login may be compressed, but not large", async () => {
-    const send = sender("/etcdserverpb.Auth/Authenticate", "json", true), login = '"name":"root","password":"root"';
+    const send = sender("/etcdserverpb.Auth/Authenticate", "json", true);
+    const login = '"name":"root","password":"root"';
     expect(await send(server, `{${login}}`)).toContain('"token"');
     expect(await send(server, padded(login))).toContain("user name is empty");
   });
 });
 
 test.each([RANGE, "/v3/kv/range"])("%s serves a large read without a token only to a guest", async (path) => {
-  const [[, closed], [, open]] = SERVERS, send = sender(path);
+  const [[, closed], [, open]] = SERVERS;
+  const send = sender(path);
   expect(await send(open, padded(KEY))).toStartWith("200 ");
   expect(await send(closed, padded(KEY))).toBe(await send(closed, `{${KEY}}`));
 });
 
 describe.each([PUT, "/v3/kv/put"])("%s", (path) => {
-  const [[, server, root]] = SERVERS,
-    base64 = Buffer.alloc(1_570_000, Uint8Array.of(0xfb, 0xef, 0xbe)).toString("base64");
+  const [[, server, root]] = SERVERS;
+  const base64 = Buffer.alloc(1_570_000, Uint8Array.of(0xfb, 0xef, 0xbe)).toString("base64");
 
   test("serves the largest value with each character escaped", async () => {
     expect(await sender(path)(server, `{${KEY},"value":"${base64.replaceAll("+", "\\u002b")}"}`, root))

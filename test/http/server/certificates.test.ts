@@ -136,7 +136,8 @@ test("a call through the gateway comes without its client's certificate", async 
 });
 
 test("beyond the connection limit a browser gets HTTP/1.1, on which it is told why, and a gRPC client is not", async () => {
-  const urls = [{ ...tcpUrl(0), scheme: "https" as const }], budget = new Budget(undefined, { connectionsMax: 0 });
+  const urls = [{ ...tcpUrl(0), scheme: "https" as const }];
+  const budget = new Budget(undefined, { connectionsMax: 0 });
   const opened = await ClientServer.open({ network: systemNetwork, urls, httpUrls: [], security, budget });
   const full = await startDoors([], {}, [], [], opened);
   const negotiate = (ALPNProtocols: string[]) => {

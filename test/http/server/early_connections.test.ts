@@ -33,7 +33,8 @@ test("before the start only /readyz?verbose is answered, with the reason; the re
 test("a connection that was paused for its long first request is read again after the start", async () => {
   const server = await ClientServer.open({ network: systemNetwork, urls: [tcpUrl(0)], httpUrls: [] });
   server.reportWaiting([conditionOf("STARTING")]);
-  const { address } = server.addresses[0], connection = new RawConnection(Number(address.split(":")[1]));
+  const { address } = server.addresses[0];
+  const connection = new RawConnection(Number(address.split(":")[1]));
   connection.send(`GET /version HTTP/1.1\r\nHost: localhost\r\nCookie: ${"x".repeat(5000)}`);
   // The member reads the first part of the request while it responds to these.
   for (let i = 0; i < 3; i++) await askHttp2(`http://${address}`, "/readyz?verbose");
@@ -80,7 +81,8 @@ const { ca, security: SECURITY } = await loopbackSecurity();
 
 describe.each(["http", "https"] as const)("over %s", (scheme) => {
   async function open() {
-    const security = scheme === "https" ? SECURITY : undefined, urls = [{ ...tcpUrl(0), scheme }];
+    const security = scheme === "https" ? SECURITY : undefined;
+    const urls = [{ ...tcpUrl(0), scheme }];
     const server = await ClientServer.open({ network: systemNetwork, urls, httpUrls: [], security });
     return { server, url: `${scheme}://${server.addresses[0].address}` };
   }
@@ -117,7 +119,8 @@ describe.each(["http", "https"] as const)("over %s", (scheme) => {
   test.each(VERSIONS)(
     "a request on %s with a large body waits, and is served whole after the start",
     async (_, ask) => {
-      const { server, url } = await open(), body = Buffer.alloc(500_000, "0123456");
+      const { server, url } = await open();
+      const body = Buffer.alloc(500_000, "0123456");
       server.reportWaiting([conditionOf("STARTING")]);
       const put: Method = {
         kind: "unary",
@@ -134,7 +137,8 @@ describe.each(["http", "https"] as const)("over %s", (scheme) => {
   );
 
   test("a gRPC client gets no byte, not even SETTINGS, until the start", async () => {
-    const { server, url } = await open(), address = { host: "127.0.0.1", port: Number(new URL(url).port) };
+    const { server, url } = await open();
+    const address = { host: "127.0.0.1", port: Number(new URL(url).port) };
     server.reportWaiting([conditionOf("OTHER_DATA_KEPT")], "up 1\n");
     const socket = scheme === "http" ? connect(address) : connectTls({ ...address, ca, ALPNProtocols: ["h2"] });
     const received: Buffer[] = [];

@@ -22,7 +22,8 @@ test.each([
 ])("a crowd's handshakes of %s end about in the order in which they arrived", async (_, ecdhCurve) => {
   // As on a machine that is never short of CPU time.
   using _tryRun = spyOn(Scheduler.of(systemClock), "tryRun").mockReturnValue(true);
-  const arrived: string[] = [], ended: string[] = [];
+  const arrived: string[] = [];
+  const ended: string[] = [];
   const listener = await Listener.open({ scheme: "https", text: "", host: "127.0.0.1", port: "0", path: "" }, {
     traffic: "grpc+http",
     network: systemNetwork,

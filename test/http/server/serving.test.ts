@@ -19,7 +19,8 @@ test("a member that serves nobody sends its gRPC clients away, and answers about
   const before = connect(url);
   await once(before, "remoteSettings");
   const headers = { ":method": "POST", ":path": "/etcdserverpb.KV/Put", "content-type": "application/grpc" };
-  const call = before.request(headers, { endStream: true }), goaway = once(before, "goaway");
+  const call = before.request(headers, { endStream: true });
+  const goaway = once(before, "goaway");
   server.server.setOutage(AWAY);
   await new Promise((resolve) => call.once("error", resolve));
   expect(call.rstCode).toBe(constants.NGHTTP2_REFUSED_STREAM);
@@ -40,7 +41,9 @@ test("over TLS, it sends no SETTINGS to a client that waits for them, and serves
   const opened = await ClientServer.open({ network: systemNetwork, urls, httpUrls: [], security });
   opened.setOutage(AWAY);
   server = await startDoors([], {}, urls, [], opened);
-  const url = `https://127.0.0.1:${server.port}`, waiting = connect(url, { ca }), probe = connect(url, { ca });
+  const url = `https://127.0.0.1:${server.port}`;
+  const waiting = connect(url, { ca });
+  const probe = connect(url, { ca });
   let hasSettings = false;
   waiting.on("error", () => {}).on("remoteSettings", () => hasSettings = true);
   const closed = new Promise((resolve) => waiting.on("close", resolve));
@@ -56,7 +59,8 @@ test("over TLS, a gRPC call that comes with the preface is refused, and so is it
   const opened = await ClientServer.open({ network: systemNetwork, urls, httpUrls: [], security });
   opened.setOutage(AWAY);
   server = await startDoors([], {}, urls, [], opened);
-  const eager = connect(`https://127.0.0.1:${server.port}`, { ca }), goaway = once(eager, "goaway");
+  const eager = connect(`https://127.0.0.1:${server.port}`, { ca });
+  const goaway = once(eager, "goaway");
   const headers = { ":method": "POST", ":path": "/etcdserverpb.KV/Range", "content-type": "application/grpc" };
   const call = eager.request(headers, { endStream: true });
   await new Promise((resolve) => call.once("error", resolve));

@@ -66,9 +66,12 @@ const ELECTIONS = { etcd_server_leader_changes_seen_total: [perSecond(1 / 60), p
 const QUOTA = { etcd_server_quota_backend_bytes: [1e9] };
 const KEELSON = { keelson_build_info: [1] };
 const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
-const DOWN = "etcdMembersDown warning", NO_QUORUM = "etcdInsufficientMembers critical";
-const FILLING = "etcdDatabaseQuotaFilling warning", FULL = "etcdDatabaseQuotaLowSpace critical";
-const FAILED = "etcdHighNumberOfFailedGRPCRequests", NOT_SERVING = "KeelsonNotServing critical";
+const DOWN = "etcdMembersDown warning";
+const NO_QUORUM = "etcdInsufficientMembers critical";
+const FILLING = "etcdDatabaseQuotaFilling warning";
+const FULL = "etcdDatabaseQuotaLowSpace critical";
+const FAILED = "etcdHighNumberOfFailedGRPCRequests";
+const NOT_SERVING = "KeelsonNotServing critical";
 const reporting = (code: string, severity: string, members: Values[string]): Values => ({
   [`keelson_condition{code="${code}",severity="${severity}",}`]: members,
 });

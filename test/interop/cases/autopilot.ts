@@ -10,7 +10,8 @@ export const autopilot: Case = {
   name: "autopilot",
   about: "members with --cluster-peers wait for each other, found a cluster, replace a wiped disk, shrink and grow",
   async run(context) {
-    const sizeFile = join(context.directory, "size"), metricsUrl = `http://127.0.0.1:${context.takePort()}`;
+    const sizeFile = join(context.directory, "size");
+    const metricsUrl = `http://127.0.0.1:${context.takePort()}`;
     const cluster = new Cluster(context, THREE, { ...SELF_MANAGED, flags: ["--cluster-size-file", sizeFile, HASTY] });
     const [m0, m1, m2] = cluster.members;
     writeFileSync(sizeFile, "3\n");
@@ -50,7 +51,8 @@ export const autopilotAdoption: Case = {
     "a cluster of etcd moves to --cluster-peers member by member, heals a wiped disk, and etcd takes a member back",
   nightly: "restarts five members in turn",
   async run(context) {
-    const cluster = new Cluster(context, THREE, SELF_MANAGED), [m0, , m2] = cluster.members;
+    const cluster = new Cluster(context, THREE, SELF_MANAGED);
+    const [m0, , m2] = cluster.members;
     for (const member of cluster.members) launchEtcd(member);
     const before = await voters(cluster, "m0,m1,m2");
     await put(m0);

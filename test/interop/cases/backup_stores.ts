@@ -78,7 +78,8 @@ export const backupSeaweedfs: Case = {
     await checkBackup(context, environment, { ...environment, ...READER });
 
     // These are the delete markers that the heartbeats of 18 idle hours leave.
-    const objects = new S3Objects(`s3://bucket/${FOLDER}`, environment), [timeline] = await objects.folders("");
+    const objects = new S3Objects(`s3://bucket/${FOLDER}`, environment);
+    const [timeline] = await objects.folders("");
     const { length } = await objects.list(`${timeline}/log/`);
     for (let count = 0; count < MANY; count++) {
       const name = `${timeline}/log/${heartbeatName(1, count, "0".repeat(16))}`;
@@ -131,7 +132,8 @@ export const backupAzurite: Case = {
   release: TIER_REASON,
   needs: [AZURITE],
   async run(context) {
-    const ca = await Authority.create("private CA"), identity = await ca.issue("store", { names: ["127.0.0.1"] });
+    const ca = await Authority.create("private CA");
+    const identity = await ca.issue("store", { names: ["127.0.0.1"] });
     const [AZURE_CA_BUNDLE, tokenFile] = [join(context.directory, "ca.crt"), join(context.directory, "token")];
     writeFileSync(AZURE_CA_BUNDLE, ca.certificate);
     writeFileSync(tokenFile, PROOF);

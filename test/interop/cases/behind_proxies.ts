@@ -78,7 +78,8 @@ async function burstsBesideStreams(clients: readonly Client[], ports: Ports): Pr
     await burst("puts on three connections", 150, (i) => put(clients[i % clients.length], `several/${i}`)),
     await burst("JSON puts over HTTP/2", 60, (i) => postHttp2(jsonPut(i))),
     await burst("JSON puts over HTTP/1.1", 60, async (i) => {
-      const response = await postHttp1(ports, "kv/put", jsonPut(i)), text = await response.text();
+      const response = await postHttp1(ports, "kv/put", jsonPut(i));
+      const text = await response.text();
       if (!response.ok) throw new Error(text);
     }),
   ];
@@ -128,7 +129,8 @@ async function keepLeaseAlive(client: Client): Promise<() => Promise<void>> {
 /** Returns a function that counts the events with the right value so far. */
 async function watchGrpc(client: Client): Promise<() => number> {
   const stream = client.connection.open(pathOf(Watch.method.watch));
-  let isCreated = false, count = 0;
+  let isCreated = false;
+  let count = 0;
   stream.onMessage = (message) => {
     const { created, events } = fromBinary(WatchResponseSchema, message);
     isCreated ||= created;

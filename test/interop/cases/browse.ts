@@ -6,7 +6,8 @@ export const browseMixed: Case = {
   about: "ls and history find the Keelson member or say what works with etcd; status tells the two apart",
   async run(context) {
     const cluster = await Cluster.start(context, ["etcd", "subject"]);
-    const [etcd] = cluster.endpoints, both = cluster.endpoints.join();
+    const [etcd] = cluster.endpoints;
+    const both = cluster.endpoints.join();
     const rows: [endpoints: string, command: string, code: number, output: RegExp][] = [
       [etcd, "put app/a one", 0, /OK/],
       [etcd, "ls app/", 4, /needs Keelson.*\n.*get --prefix --keys-only/],

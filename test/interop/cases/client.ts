@@ -10,7 +10,8 @@ import type { ServerKind } from "../process.ts";
 import { INTEROP_DIRECTORY, PROJECT_DIRECTORY } from "../tools.ts";
 
 /** How often a check cuts its connections, without and with --long. */
-const CUTS = 5, CUTS_LONG = 1000;
+const CUTS = 5;
+const CUTS_LONG = 1000;
 
 const bun = join(PROJECT_DIRECTORY, "node_modules/.bin/bun");
 const deno = join(PROJECT_DIRECTORY, "node_modules/.bin/deno");

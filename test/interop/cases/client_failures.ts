@@ -59,7 +59,8 @@ export const clientFailures: Case = {
   isTimed: true,
   async run(context) {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);
-    const lines: string[] = [], problems: string[] = [];
+    const lines: string[] = [];
+    const problems: string[] = [];
     for (const failure of FAILURES) {
       const [go, ...ours] = await live(context, cluster, failure);
       lines.push(failure.name, ...[go, ...ours].map(outcomeText));
@@ -91,7 +92,8 @@ interface Outcome {
  * and one at another member.
  */
 async function live(context: Context, cluster: Cluster, failure: Failure): Promise<Outcome[]> {
-  const leader = await cluster.leader(), stopped = new AbortController();
+  const leader = await cluster.leader();
+  const stopped = new AbortController();
   const victim = failure.victim === "leader" ? leader : cluster.members.find((member) => member !== leader)!;
   const others = cluster.members.filter((member) => member !== victim);
   const go = context.adopt(new Process(join(context.directory, `${failure.name}.log`)));
@@ -101,7 +103,8 @@ async function live(context: Context, cluster: Cluster, failure: Failure): Promi
   ]);
   const running = Object.entries({ Connect: connect, gRPC: connectGrpc }).flatMap(([protocol, open]) =>
     Object.entries({ victim: [victim, ...others], other: [...others, victim] }).map(([first, members]) => {
-      const name = `${protocol}, ${first} first`, lines: Line[] = [];
+      const name = `${protocol}, ${first} first`;
+      const lines: Line[] = [];
       logs.set(name, () => lines);
       const report = (what: string) => void lines.push([Date.now(), what]);
       return application(open(members.map(({ url }) => url)), `${failure.name}/${name}`, report, stopped.signal)

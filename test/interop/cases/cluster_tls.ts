@@ -77,7 +77,9 @@ async function expectNoAlarm(cluster: Cluster): Promise<void> {
  * removed.
  */
 async function rotate(context: Context): Promise<string> {
-  const names = ["a", "b", "c"], { directory } = context, revoked = join(directory, "revoked");
+  const names = ["a", "b", "c"];
+  const { directory } = context;
+  const revoked = join(directory, "revoked");
   // Each member has one certificate for everything that it does.
   const plans = names.map((name) => ({
     name,

@@ -54,7 +54,8 @@ export const dashboards: Case = {
     const definition = { key: btoa("__keelson/namespaces/idle"), value: btoa('{"prefix":"/idle/","keys":10}') };
     await gateway(cluster.members[0]!.url, "kv/put", definition);
     // The metrics of the autopilot exist only with --cluster-peers.
-    const piloted = new Cluster(context, [{ name: "m0" }], SELF_MANAGED), [alone] = piloted.members;
+    const piloted = new Cluster(context, [{ name: "m0" }], SELF_MANAGED);
+    const [alone] = piloted.members;
     alone.spawn("--cluster-address", alone.peerAddress, "--cluster-size=1");
     await voters(piloted, "m0");
     const traffic = await Traffic.start(context, cluster);

@@ -28,7 +28,10 @@ const MARGIN_COUNT = 250;
 const STALL_MS = 5000;
 /** This is far more than a leadership transfer or a new connection takes. The benchmark has the exact goals. */
 const CALL_MS_MAX = 3000;
-const RESET_COUNT = 3, RESETS_MS = 400, BETWEEN_RESETS_MS = 700, LOSS_MS = 4000;
+const RESET_COUNT = 3;
+const RESETS_MS = 400;
+const BETWEEN_RESETS_MS = 700;
+const LOSS_MS = 4000;
 /** A member notices a silent connection after 5 s. A call that begins later than this after the reset must succeed. */
 const ONE_ENDED_MS_MAX = 5000 + CALL_MS_MAX;
 /** The resets outlast the timeout of a request. */
@@ -42,7 +45,8 @@ export const degradedDisk: Case = {
   needs: MACHINES,
   isTimed: true,
   async run(context) {
-    const trial = await Trial.start(context, 3), summaries: string[] = [];
+    const trial = await Trial.start(context, 3);
+    const summaries: string[] = [];
     summaries.push(await trial.stall("a follower", (await trial.roles()).slice(1, 2)));
     summaries.push(await trial.stall("the leader", (await trial.roles()).slice(0, 1)));
     return await trial.end(summaries);
@@ -56,7 +60,8 @@ export const degradedTwoDisks: Case = {
   needs: MACHINES,
   isTimed: true,
   async run(context) {
-    const trial = await Trial.start(context, 5), summaries: string[] = [];
+    const trial = await Trial.start(context, 5);
+    const summaries: string[] = [];
     summaries.push(await trial.stall("two followers", (await trial.roles()).slice(1, 3)));
     summaries.push(await trial.stall("the leader and a follower", (await trial.roles()).slice(0, 2)));
     return await trial.end(summaries);
@@ -70,9 +75,12 @@ export const degradedLeader: Case = {
   needs: MACHINES,
   isTimed: true,
   async run(context) {
-    const trial = await Trial.start(context, 3), { machines } = trial, summaries: string[] = [];
+    const trial = await Trial.start(context, 3);
+    const { machines } = trial;
+    const summaries: string[] = [];
     for (const order of ["the disk first", "the link first"]) {
-      const [leader, lost, other] = await trial.roles(), load = await trial.startLoad(other);
+      const [leader, lost, other] = await trial.roles();
+      const load = await trial.startLoad(other);
       const stall = (during: () => Promise<void>) => machines.diskOf(leader).frozen(during);
       const cut = (during: () => Promise<void>) => machines.cutOff(leader, [lost], "drop", during);
       // The calls must succeed while both faults last.
@@ -92,9 +100,11 @@ export const degradedLink: Case = {
   needs: MACHINES,
   isTimed: true,
   async run(context) {
-    const trial = await Trial.start(context, 3), summaries: string[] = [];
+    const trial = await Trial.start(context, 3);
+    const summaries: string[] = [];
     for (const [name, fault] of Object.entries(LINK_FAULTS)) {
-      const [, follower] = await trial.roles(), load = await trial.startLoad(follower);
+      const [, follower] = await trial.roles();
+      const load = await trial.startLoad(follower);
       await load.during(async () => {
         await fault(trial.machines, follower, trial.cluster.members);
         await load.advance(MARGIN_COUNT);
@@ -114,9 +124,11 @@ export const degradedOneEnd: Case = {
   needs: MACHINES,
   isTimed: true,
   async run(context) {
-    const trial = await Trial.start(context, 3), { machines, cluster } = trial;
+    const trial = await Trial.start(context, 3);
+    const { machines, cluster } = trial;
     const reset = async (): Promise<void> => {
-      const [, follower] = await trial.roles(), load = await trial.startLoad(follower);
+      const [, follower] = await trial.roles();
+      const load = await trial.startLoad(follower);
       let resetMs = 0;
       await load.during(async () => {
         await machines.cutOff(follower, cluster.members, "hide_resets", async () => {
@@ -234,7 +246,8 @@ class Trial {
     await load.verify(this.#site.reader((await this.roles())[0]), this.cluster.directory);
     const calls = load.calls.filter((call) => isJudged(call) && call.endMs > this.#faultMs);
     expectNoFailure(name, calls);
-    const ms = longestMs(calls), { kind, member, startMs } = calls.find((call) => call.endMs - call.startMs === ms)!;
+    const ms = longestMs(calls);
+    const { kind, member, startMs } = calls.find((call) => call.endMs - call.startMs === ms)!;
     const summary = `${name} ${ms} ms (${kind} at ${member})`;
     if (ms > msMax) this.#slowness ??= new TooSlow(`a call was too slow: ${summary}`, Date.now() - startMs);
     return summary;
@@ -263,8 +276,10 @@ class Trial {
 async function beside(context: Context, kind: Kind): Promise<string> {
   const machines = await Machines.create(context, 3);
   const plans = machines.plans.map((plan, i) => i === 0 ? { ...plan, kind } : plan);
-  const cluster = await Cluster.start(context, plans, { flags: LONG_LOG }), { members } = cluster;
-  const [other, first, second] = members, load = new Load();
+  const cluster = await Cluster.start(context, plans, { flags: LONG_LOG });
+  const { members } = cluster;
+  const [other, first, second] = members;
+  const load = new Load();
   for (const { name, url } of members) {
     load.pipeline(name, grpc({ url }), PIPELINE);
     for (const script of [transaction, deletion, lease]) load.repeat(name, grpc({ url }), script, MIXED_PAUSE_MS);

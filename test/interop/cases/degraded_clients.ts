@@ -196,7 +196,8 @@ async function measure(
     flags: kind === "etcd" ? [] : impairment.flags,
     tls: hasTls ? "mutual" : undefined,
   });
-  const [impaired, leader] = cluster.members, scene = { cluster, machines, impaired, leader };
+  const [impaired, leader] = cluster.members;
+  const scene = { cluster, machines, impaired, leader };
   const urlOf = (member: Member) => hasTls ? member.secureUrl : member.url;
   if (hasTls) await writeCertificates(cluster.directory, [], cluster.members.map(({ host }) => host));
   // Patroni takes its endpoints from the list of members, which would otherwise also have the cleartext ports.
@@ -210,7 +211,8 @@ async function measure(
   }
   await cluster.moveLeader(leader);
 
-  const args = [await cluster.idOf(impaired), `${TTL_SECONDS}`, cluster.directory], applications: Process[] = [];
+  const args = [await cluster.idOf(impaired), `${TTL_SECONDS}`, cluster.directory];
+  const applications: Process[] = [];
   const clients = Object.entries(commands(context, kind, isBalanced))
     .filter(([name]) => name === (impairment.only ?? name));
   // Without TLS, etcd serves /readyz only over HTTP/1.1, and Caddy checks with the protocol that it forwards.
@@ -257,12 +259,19 @@ function commands(context: Context, kind: Variant["kind"], isBalanced: boolean):
 }
 
 async function outcomeOf(application: Process, leader: Member, startMs: number): Promise<Outcome> {
-  const lines = application.logLines(), endMs = Date.now(), errors: string[] = [];
+  const lines = application.logLines();
+  const endMs = Date.now();
+  const errors: string[] = [];
   // Each command starts a process and connects, and a load balancer without checks may offer it the member every time.
   const gapMsMax = `${application}`.endsWith("commands") ? OUTAGE_MS_MAX : GAP_MS_MAX;
-  let servedMs = startMs, hasFailed = false, fromMs: number | undefined, outageMs = 0, callCount = 0;
+  let servedMs = startMs;
+  let hasFailed = false;
+  let fromMs: number | undefined;
+  let outageMs = 0;
+  let callCount = 0;
   for (const line of lines) {
-    const [, result, time, error] = /^(served|failed) (\d+) ?(.*)/.exec(line) ?? [], atMs = Number(time);
+    const [, result, time, error] = /^(served|failed) (\d+) ?(.*)/.exec(line) ?? [];
+    const atMs = Number(time);
     if (result === undefined || atMs < startMs) continue;
     callCount++;
     if (result === "failed") errors.push(error);

@@ -31,7 +31,8 @@ const HEAVY_PUTS = [
   "--key-space-size",
   "500",
 ];
-const STALL_SECONDS = 60, LONG_STALL_SECONDS = 600;
+const STALL_SECONDS = 60;
+const LONG_STALL_SECONDS = 600;
 const STATUS_POLL_MS = 1000;
 
 export const degradedMemory: Case = {
@@ -42,7 +43,8 @@ export const degradedMemory: Case = {
   needs: [...MACHINES, MEMORY_CGROUP, goProgram("bystanders")],
   isTimed: true,
   async run(context) {
-    const machines = await Machines.create(context, 3), [plan, ...others] = machines.plans;
+    const machines = await Machines.create(context, 3);
+    const [plan, ...others] = machines.plans;
     using cgroup = new MemoryCgroup(MEMORY_LIMIT, `keelson-degraded-${context.settings.port}`);
     const limited = { ...plan, wrapper: [...cgroup.entering, ...plan.wrapper!] };
     const cluster = new Cluster(context, [limited, ...others], {
@@ -91,7 +93,8 @@ async function outlastMemory(cluster: Cluster, machines: Machines, seconds: numb
 }
 
 /** Enough for a checkpoint to be due, which takes 16 MiB of WAL. */
-const PUT_COUNT = 300, VALUE = randomBytes(50_000).toString("hex");
+const PUT_COUNT = 300;
+const VALUE = randomBytes(50_000).toString("hex");
 /** Time for a checkpoint, and for several chunks and a base of the backup. */
 const BACKGROUND_MS = 5000;
 
@@ -106,7 +109,9 @@ export const degradedPower: Case = {
     const disk = await SmallDisk.mount(podContextOf(context), "disk", DISK_SIZE, "mkfs.ext4");
     const plans = [{ ...THREE[0], wrapper: disk.wrapper }, ...THREE.slice(1)];
     const cluster = new Cluster(context, plans, { flags: [...STEADY, "--snapshot-count", "50"] });
-    const [stalled, ...others] = cluster.members, [peer] = others, archive = `file://${cluster.path("archive")}`;
+    const [stalled, ...others] = cluster.members;
+    const [peer] = others;
+    const archive = `file://${cluster.path("archive")}`;
     const backupFlags = ["--backup-to", archive, "--backup-interval", "500ms", "--backup-base-interval", "3s"];
     mkdirSync(cluster.path("archive"));
     stalled.spawn("--wal-dir", `${disk.path}/wal`, ...backupFlags);

@@ -44,7 +44,8 @@ export const documents: Case = {
 };
 
 async function runPrograms(context: Context): Promise<void> {
-  const port = context.takePort(), server = await context.start("subject", [], port);
+  const port = context.takePort();
+  const server = await context.start("subject", [], port);
   await executeOrThrow(programPath("etcdctl"), ["--endpoints", server.endpoint, "put", "greeting", "good morning"]);
   const page = readFileSync(join(PROJECT_DIRECTORY, "docs/start.md"), "utf8").replaceAll("2379", `${port}`);
   const programs = [["go", "start.go", "go", "run"], ["python", "start.py", PYTHON_CLIENTS.path]];

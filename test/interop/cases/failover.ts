@@ -79,8 +79,10 @@ export const failoverTwice: Case = {
 };
 
 async function disturb(context: Context, events: Record<string, Event>): Promise<string> {
-  const site = await Site.start(context), { cluster } = site;
-  const judged: CallRecord[] = [], summaries: string[] = [];
+  const site = await Site.start(context);
+  const { cluster } = site;
+  const judged: CallRecord[] = [];
+  const summaries: string[] = [];
   for (const [name, event] of Object.entries(events)) {
     for (const member of cluster.members) if (!member.isRunning) await cluster.restart(member);
     const load = await site.startLoad();

@@ -22,7 +22,8 @@ export const unrelatedRoles: Case = {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);
     const leader = await cluster.leader();
     await enableAuth(leader);
-    const root = await logIn(leader, ROOT), token = await logIn(leader, APPLICATION);
+    const root = await logIn(leader, ROOT);
+    const token = await logIn(leader, APPLICATION);
     const addRole: Script = async ({ key, call }) => void await call(Auth.method.roleAdd, { name: key });
     const load = new Load();
     for (const { name, url } of cluster.members) load.repeat(name, grpc({ url, token }), put, PAUSE_MS);

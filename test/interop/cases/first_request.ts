@@ -28,9 +28,11 @@ export const firstRequest: Case = {
     writeFileSync(join(context.directory, "users.yaml"), USERS);
     writeFileSync(join(context.directory, "password"), "secret\n");
     const flags = ["--auth-users-file", join(context.directory, "users.yaml")];
-    const cluster = new Cluster(context, ["subject", "subject", "subject"]), { members } = cluster;
+    const cluster = new Cluster(context, ["subject", "subject", "subject"]);
+    const { members } = cluster;
     const served: string[] = [];
-    let refusalCount = 0, isOver = false;
+    let refusalCount = 0;
+    let isOver = false;
     const attempts = members.flatMap((member) =>
       anonymousPuts(member).map(async (put) => {
         for (; !isOver; await delay(20)) {

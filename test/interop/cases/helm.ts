@@ -105,7 +105,8 @@ async function expectValuesToApply(release: Release): Promise<void> {
     deepStrictEqual(flags, extraArgs.length > 0 ? extraArgs : own, "a repeated flag would draw a warning");
   }
 
-  const digest = `sha256:${"a".repeat(64)}`, global = { imageRegistry: "mirror:5000" };
+  const digest = `sha256:${"a".repeat(64)}`;
+  const global = { imageRegistry: "mirror:5000" };
   const images: [values: object, image: string][] = [
     [{ image: { registry: "r.example", tag: "1", digest } }, `r.example/keelson:1@${digest}`],
     [{ image: { registry: "r.example", repository: "db/keelson", tag: "1" }, global }, "mirror:5000/db/keelson:1"],
@@ -256,8 +257,8 @@ export const helmChart: Case = {
     const release = await Release.prepare(context);
     const lint = await release.helm("lint", "--strict", CHART);
     strictEqual(lint.code, 0, lint.stdout + lint.stderr);
-    const packed = await makeChart(context.directory, "0", new Date(0)),
-      stable = { ...EVERY_OPTION, existingSecret: "s" };
+    const packed = await makeChart(context.directory, "0", new Date(0));
+    const stable = { ...EVERY_OPTION, existingSecret: "s" };
     deepStrictEqual(await release.render(stable, packed), await release.render(stable));
     await release.expectRefusal({ size: 2 }, /size/);
     await release.expectRefusal({ frontThreads: "many" }, /frontThreads/);
@@ -405,7 +406,8 @@ export const helmOperations: Case = {
     const keysOf = (bundle: string) => new X509Certificate(bundle).publicKey.export({ format: "jwk" });
     deepStrictEqual(keysOf(published!.data["ca.crt"]), keysOf((await worker.members[0].keelson("cert", "ca")).output));
 
-    const larger = { persistence: { storageClass: "growing", size: "16Gi" } }, before = worker.members;
+    const larger = { persistence: { storageClass: "growing", size: "16Gi" } };
+    const before = worker.members;
     await release.expectRefusal(larger, /--cascade=orphan/);
     for (const ordinal of [0, 1, 2]) {
       const status = { phase: "Bound", capacity: { storage: "8Gi" } };

@@ -36,7 +36,8 @@ export const helmBackup: Case = {
     for (const [name, stringData] of Object.entries(secrets)) {
       await release.send("POST", `${CORE}/secrets`, { metadata: { name }, stringData });
     }
-    const url = "azblob://backups/prod", flags = [`--from=${url}`, "--backup-key-file=/etc/keelson/backup/key"];
+    const url = "azblob://backups/prod";
+    const flags = [`--from=${url}`, "--backup-key-file=/etc/keelson/backup/key"];
     const backup = { ...parse(blocksOf("Backup", "yaml")[0]).backup, url, restoreIfEmpty: true };
     const expectKeys = async (): Promise<void> => {
       await worker.settle(3);

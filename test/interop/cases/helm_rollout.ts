@@ -27,7 +27,8 @@ async function scaleFromOne(context: Context, statefulSetController?: string): P
 }
 
 async function expectPacedUpdate(context: Context, statefulSetController?: string): Promise<void> {
-  const worker = await scaleFromOne(context, statefulSetController), { release } = worker.node;
+  const worker = await scaleFromOne(context, statefulSetController);
+  const { release } = worker.node;
   // The pods have only just become ready. The worker fails if the update takes the quorum.
   await release.apply({ image: { tag: "second" } });
   await worker.settle(3);

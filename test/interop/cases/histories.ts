@@ -36,7 +36,8 @@ const imageOf = (member: Member): string => `${member.dataDirectory}-image`;
 
 /** m0 and m1 return with old disks, and serve "other". Then m2 returns with "paid". */
 async function fork(cluster: Cluster): Promise<void> {
-  const { members } = cluster, [m0, m1, m2] = members;
+  const { members } = cluster;
+  const [m0, m1, m2] = members;
   members.forEach(spawn);
   for (const member of members) await put(member, "old");
   await cluster.stop("SIGKILL");
@@ -77,7 +78,8 @@ export const historiesHeld: Case = {
   nightly: NIGHTLY,
   needs: [RELEASE_0_3],
   async run(context) {
-    const cluster = new Cluster(context, THREE, SELF_MANAGED), [m0, m1, m2] = cluster.members;
+    const cluster = new Cluster(context, THREE, SELF_MANAGED);
+    const [m0, m1, m2] = cluster.members;
     m1.kind = m2.kind = RELEASED;
     await fork(cluster);
     await shows(cluster, { 0: "PEER_HELD", 2: "EARLIER_CONFLICT" }, /m2 at .* is held/);
@@ -131,7 +133,8 @@ export const historiesEtcdutl: Case = {
   async run(context) {
     const [store, snapshot] = ["store", "snapshot.db"].map((name) => join(context.directory, name));
     const flags = [...SINGLE, "--backup-to", `file://${store}`, "--backup-interval", "200ms"];
-    const cluster = new Cluster(context, named("m0"), { ...SELF_MANAGED, flags }), [m0] = cluster.members;
+    const cluster = new Cluster(context, named("m0"), { ...SELF_MANAGED, flags });
+    const [m0] = cluster.members;
     const restore = [
       ...["snapshot", "restore", snapshot, "--data-dir", m0.dataDirectory, "--name", "m0"],
       ...["--initial-cluster", cluster.initialCluster, "--initial-advertise-peer-urls", m0.peerUrl],
@@ -160,7 +163,8 @@ export const historiesTakenOver: Case = {
   about: "--restore-if-empty restores the cluster that was made from a snapshot of one that etcd had founded",
   nightly: NIGHTLY,
   async run(context) {
-    const cluster = new Cluster(context, named("m0"), SELF_MANAGED), [m0] = cluster.members;
+    const cluster = new Cluster(context, named("m0"), SELF_MANAGED);
+    const [m0] = cluster.members;
     const [backup, file] = ["backup", "snapshot.db"].map((name) => join(context.directory, name));
     const identity = ["--initial-cluster", cluster.initialCluster, "--initial-advertise-peer-urls", m0.peerUrl];
     const flags = [...SINGLE, "--restore-if-empty", "--backup-to", `file://${backup}`, "--backup-interval", "1s"];
@@ -202,9 +206,11 @@ export const historiesLateNetwork: Case = {
   about: "reverted disks elect no leader if their peers and the backup become reachable only after their start",
   nightly: NIGHTLY,
   async run(context) {
-    const store = join(context.directory, "store"), from = `file://${store}`;
+    const store = join(context.directory, "store");
+    const from = `file://${store}`;
     const flags = ["--backup-to", from, "--backup-interval", "200ms"];
-    const cluster = new Cluster(context, THREE, { ...SELF_MANAGED, flags }), [m0, m1, m2] = cluster.members;
+    const cluster = new Cluster(context, THREE, { ...SELF_MANAGED, flags });
+    const [m0, m1, m2] = cluster.members;
     mkdirSync(store);
     cluster.members.forEach(spawn);
     const old = await put(m0, "old");
@@ -246,7 +252,8 @@ export const historiesWalVolume: Case = {
   async run(context) {
     const volume = join(context.directory, "volume");
     const plans = [...named("m0", "m1"), { name: "m2", flags: ["--wal-dir", join(volume, "wal")] }];
-    const cluster = new Cluster(context, plans, SELF_MANAGED), [m0, , m2] = cluster.members;
+    const cluster = new Cluster(context, plans, SELF_MANAGED);
+    const [m0, , m2] = cluster.members;
     cluster.members.forEach(spawn);
     await put(m0);
     const unmount = () => renameSync(volume, `${volume}-unmounted`);
@@ -273,7 +280,8 @@ export const historiesSingle: Case = {
       const flags = [...SINGLE, "--wal-dir", join(pathOf("volume", n), "wal"), ...backup];
       return new Cluster(context, named(`m${n}`), { ...SELF_MANAGED, flags });
     });
-    const [m0] = cluster.members, [m1] = copied.members;
+    const [m0] = cluster.members;
+    const [m1] = copied.members;
     const list = async (n: number) => (await cluster.attempt("backup", "list", "--from", storeOf(n))).stdout;
     for (const n of [0, 1]) mkdirSync(pathOf("store", n));
     m0.spawn();

@@ -67,13 +67,14 @@ export const httpKeysClients: Case = {
       );
       ways[name] = `http://127.0.0.1:${port}`;
     }
-    const value = "a=1&b=%20+é\r\n".repeat(60_000), file = join(context.directory, "value");
+    const value = "a=1&b=%20+é\r\n".repeat(60_000);
+    const file = join(context.directory, "value");
     writeFileSync(file, value);
     for (const [client, command] of Object.entries(clients())) {
       const send = ([program, ...args]: string[]) => executeOrThrow(program, args);
       for (const [way, base] of Object.entries(ways)) {
-        const url = `${base}/kv/app/a%20é`,
-          watch = new Program(context, command("GET", `${base}/kv?prefix=app/&watch`));
+        const url = `${base}/kv/app/a%20é`;
+        const watch = new Program(context, command("GET", `${base}/kv?prefix=app/&watch`));
         const shows = (text: string) =>
           watch.reaches(() => watch.log().includes(text), `${client}, ${way}: event`, AT_ONCE);
         await watch.logs("event: synced");
@@ -96,7 +97,8 @@ export const httpKeysClients: Case = {
   },
 };
 
-const WRITERS = 20, INCREMENTS = 5;
+const WRITERS = 20;
+const INCREMENTS = 5;
 
 export const httpKeysCluster: Case = {
   name: "http_keys_cluster",
@@ -116,7 +118,9 @@ export const httpKeysCluster: Case = {
 
 /** An ETag and an event ID hold on every member and through a restart, but not in a cluster that was founded again. */
 async function restartAndWipe(cluster: Cluster): Promise<void> {
-  const { members } = cluster, [first] = members, url = `${first.url}/kv/theme`;
+  const { members } = cluster;
+  const [first] = members;
+  const url = `${first.url}/kv/theme`;
   const eventsUpTo = async (text: string, url: string, id = ""): Promise<string> => {
     const response = await fetch(`${url}?watch`, {
       headers: { "last-event-id": id },
@@ -132,7 +136,8 @@ async function restartAndWipe(cluster: Cluster): Promise<void> {
   const [, id] = /^id: (.+\d)$/m.exec(await eventsUpTo("event: synced", url))!;
   /** Returns how each member responds to the ETag, and then to the event ID. */
   const outcomes = async (): Promise<string[]> => {
-    const urls = members.map(({ url }) => `${url}/kv/theme`), headers = { "if-none-match": etag };
+    const urls = members.map(({ url }) => `${url}/kv/theme`);
+    const headers = { "if-none-match": etag };
     const reads = await Promise.all(urls.map(async (url) => (await fetch(url, { headers })).status));
     const swap = await fetch(url, { method: "PUT", body: "swapped", headers: { "if-match": etag } });
     await fetch(url, { method: "PUT", body: "last" });
@@ -157,7 +162,8 @@ async function countByIfMatch({ members }: Cluster): Promise<void> {
   await Promise.all(Array.from({ length: WRITERS }, async (_, writer) => {
     const at = (turn: number) => `${members[(writer + turn) % 3].url}/kv/count`;
     for (let done = 0; done < INCREMENTS;) {
-      const read = await fetch(at(0)), body = String(Number(await read.text()) + 1);
+      const read = await fetch(at(0));
+      const body = String(Number(await read.text()) + 1);
       const { status } = await fetch(at(1), {
         method: "PUT",
         body,
@@ -172,7 +178,8 @@ async function countByIfMatch({ members }: Cluster): Promise<void> {
 
 /** Renewals through every member keep a key beyond its TTL, which a second key measures. */
 async function renewAndExpire({ members }: Cluster): Promise<void> {
-  const [{ url }] = members, isGone = async (key: string) => (await fetch(`${url}/kv/${key}`)).status === 404;
+  const [{ url }] = members;
+  const isGone = async (key: string) => (await fetch(`${url}/kv/${key}`)).status === 404;
   const { headers } = await fetch(`${url}/kv/lock?ttl=4`, { method: "PUT" });
   const renewal = { method: "POST", headers: { "if-match": String(headers.get("etag")) } };
   const renew = () =>

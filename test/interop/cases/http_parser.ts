@@ -14,7 +14,8 @@ export const httpParser: Case = {
   nightly: "compares thousands of inputs",
   needs: [goProgram("nethttp")],
   async run({ directory, settings }) {
-    const inputs = generateInputs(settings.seed, INPUT_COUNT), path = join(directory, "inputs.json");
+    const inputs = generateInputs(settings.seed, INPUT_COUNT);
+    const path = join(directory, "inputs.json");
     writeFileSync(path, JSON.stringify(inputs.map(({ text }) => text)));
     const seenByGo: SeenRequest[][] = JSON.parse((await executeOrThrow(programPath("nethttp"), [path])).stdout);
     const agreedCount = await compareServers(inputs, (_, index) => Promise.resolve([seenByGo[index]]));

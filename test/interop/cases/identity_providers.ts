@@ -29,7 +29,8 @@ export const identityKeycloak: Case = {
     for (const each of [client, WIKI]) await keycloak.administer("/main/clients", each);
     await keycloak.administer("/main/roles", { name: "accounting" });
     await addPerson(keycloak, "ann", client.clientId);
-    const own = await keycloak.signIn("main", client, "ann"), foreign = await keycloak.signIn("main", WIKI, "ann");
+    const own = await keycloak.signIn("main", client, "ann");
+    const foreign = await keycloak.signIn("main", WIKI, "ann");
 
     const flags = [`--auth-oidc-issuer=${keycloak.url}/realms/main`, "--auth-oidc-ca-file=ca.crt"];
     const byRealmRole = await startExample(context, "realms/main", { flags });
@@ -72,7 +73,8 @@ export const identityKubernetes: Case = {
     }
     const tokenOf = async (flags: string) => (await byCopy.run(`kubectl create token billing ${flags}`)).trim();
     const own = await tokenOf("-n shop --audience=keelson");
-    const otherAudience = await tokenOf("-n shop"), otherNamespace = await tokenOf("-n blog --audience=keelson");
+    const otherAudience = await tokenOf("-n shop");
+    const otherNamespace = await tokenOf("-n blog --audience=keelson");
     // The API server's authorizer learns of the new binding a moment after kubectl has returned.
     await byDiscovery.member.logs("loaded the OIDC signing keys", { timeoutMs: 60_000 });
     for (const example of [byCopy, byDiscovery]) {

@@ -15,7 +15,8 @@ import type { Case, Context } from "../context.ts";
 import { goProgram, programPath } from "../tools.ts";
 
 /** Members accept a token for this long, and the run lasts four times as long. */
-const LIFE_MS = 8000, RUN_MS = 4 * LIFE_MS;
+const LIFE_MS = 8000;
+const RUN_MS = 4 * LIFE_MS;
 
 export const identityStreams: Case = {
   name: "identity_streams",
@@ -51,7 +52,8 @@ export const identityStreamsWithdrawn: Case = {
     const withdraw = async (): Promise<void> => {
       const run = (route: keyof typeof routes) => runGo(route, routes[route], `app/${route}-${attempt}/`, RUN_MS);
       attempt++;
-      const rotation = provider.keepReplacingKey(), proxied = run("proxy");
+      const rotation = provider.keepReplacingKey();
+      const proxied = run("proxy");
       // This is the ceiling: the clients of the members must not fail, whatever happens behind the proxy.
       await Promise.all([run("direct"), run("fronted"), rotation, compactOften(root), proxied.catch(() => {})]);
       await proxied;
@@ -65,7 +67,8 @@ export const identityStreamsWithdrawn: Case = {
 async function startSite(context: Context) {
   const file = (name: string) => `${context.directory}/${name}`;
   await writeCertificates(context.directory);
-  const ca = readFileSync(file("ca.crt"), "utf8"), provider = await startProvider(context, file);
+  const ca = readFileSync(file("ca.crt"), "utf8");
+  const provider = await startProvider(context, file);
   const tlsFlags = ["--cert-file", file("server.crt"), "--key-file", file("server.key")];
   const cluster = await Cluster.start(context, [{}, { flags: ["--front-threads", "1"] }, {}], {
     tls: "by flags",
@@ -76,7 +79,8 @@ async function startSite(context: Context) {
     ],
   });
   for (const line of SETUP) await cluster.etcdctl(...line.split(" "));
-  const [direct, fronted, proxied] = cluster.members.map(({ secureUrl }) => secureUrl), port = context.takePort();
+  const [direct, fronted, proxied] = cluster.members.map(({ secureUrl }) => secureUrl);
+  const port = context.takePort();
   await context.launch("proxy", [
     ...[...context.subject, "grpc-proxy", "start", "--listen-addr", `127.0.0.1:${port}`, ...tlsFlags],
     ...["--endpoints", proxied, "--cacert", file("ca.crt")],
@@ -141,8 +145,12 @@ async function compactOften(root: Client): Promise<void> {
  * the old key while its tokens are valid. Only `keepReplacingKey` withdraws a key.
  */
 async function startProvider(context: Context, file: (name: string) => string) {
-  const [old, next] = [newIssuerKey("old"), newIssuerKey("next")], port = context.takePort();
-  let key: IssuerKey = old, published = [old], keyCount = 0, isUp = true;
+  const [old, next] = [newIssuerKey("old"), newIssuerKey("next")];
+  const port = context.takePort();
+  let key: IssuerKey = old;
+  let published = [old];
+  let keyCount = 0;
+  let isUp = true;
   const issue = (lifeMs: number) =>
     issueToken(key, {
       sub: "ann",
@@ -192,15 +200,18 @@ async function startProvider(context: Context, file: (name: string) => string) {
 /** Nothing may fail, since the client asks for a new token whenever it needs one. */
 async function useClient(etcd: Client, prefix: string): Promise<void> {
   await etcd.put(`${prefix}key`, "");
-  const { revision } = await etcd.list(prefix), election = etcd.election(`${prefix}election`);
+  const { revision } = await etcd.list(prefix);
+  const election = etcd.election(`${prefix}election`);
   const events = etcd.watch(`${prefix}key`, { fromRevision: revision + 1 })[Symbol.asyncIterator]();
-  const leaders = election.observe()[Symbol.asyncIterator](), held = await etcd.lock(`${prefix}held`, { ttl: 10 });
+  const leaders = election.observe()[Symbol.asyncIterator]();
+  const held = await etcd.lock(`${prefix}held`, { ttl: 10 });
   const waiting = etcd.lock(`${prefix}held`, { ttl: 10 });
   for (let round = 0, endMs = Date.now() + RUN_MS; Date.now() < endMs; round++) {
     await etcd.put(`${prefix}key`, `${round}`);
     const { value: event } = await events.next();
     equal(event?.type === "put" && event.entry.text(), `${round}`);
-    const observed = await etcd.observe(`${prefix}key`), leadership = await election.campaign(`${round}`);
+    const observed = await etcd.observe(`${prefix}key`);
+    const leadership = await election.campaign(`${round}`);
     while ((await leaders.next()).value?.text() !== `${round}`);
     await Promise.all([observed.close(), leadership.release(), delay(300)]);
   }
@@ -212,7 +223,9 @@ async function useClient(etcd: Client, prefix: string): Promise<void> {
 
 /** A command cannot renew its token. `watch` continues, and those that need the token again end and say why. */
 async function useCommands(context: Context, etcd: Client, prefix: string, given: (string | Promise<string>)[]) {
-  const flags = await Promise.all(given), lease = await etcd.lease(6), election = `${prefix}election`;
+  const flags = await Promise.all(given);
+  const lease = await etcd.lease(6);
+  const election = `${prefix}election`;
   const launch = (name: string, ...words: string[]) =>
     context.launch(`${prefix.replaceAll("/", "-")}${name}`, [...context.subject, ...words, ...flags]);
   const watch = launch("watch", "watch", election, "--prefix");

@@ -19,7 +19,8 @@ export const indexFile: Case = {
     const path = join(dataDirectory, "member", "index");
     const ports = { clientPort: context.takePort(), peerPort: context.takePort() };
     const common = { dataDirectory, ...ports, flags: ["--log-level", "info"] };
-    const subject = context.server("subject", common), etcd = context.server("etcd", common);
+    const subject = context.server("subject", common);
+    const etcd = context.server("etcd", common);
     let hash = "";
     /** Starts it, requires the state that was left, and returns what the start has logged. */
     const take = async (server: Server): Promise<string> => {

@@ -31,7 +31,8 @@ export const kubernetesFailover: Case = {
   needs: [API_SERVER],
   isTimed: true,
   async run(context) {
-    const cluster = await Cluster.start(context, THREE, { tls: "mutual" }), [, remote] = cluster.members;
+    const cluster = await Cluster.start(context, THREE, { tls: "mutual" });
+    const [, remote] = cluster.members;
     return await createBeside(context, cluster, Infinity, async (advance) => {
       for (let i = 0; i < KILL_COUNT; i++) {
         await cluster.moveLeader(remote);
@@ -53,7 +54,8 @@ export const kubernetesStall: Case = {
   isTimed: true,
   async run(context) {
     const machines = await Machines.create(context, 3);
-    const cluster = await Cluster.start(context, machines.plans, { tls: "mutual" }), [local, remote] = cluster.members;
+    const cluster = await Cluster.start(context, machines.plans, { tls: "mutual" });
+    const [local, remote] = cluster.members;
     return await createBeside(context, cluster, STALLED_CREATION_MS_MAX, async (advance) => {
       for (const leader of [remote, local]) {
         await cluster.moveLeader(leader);
@@ -77,11 +79,16 @@ async function createBeside(
   const api = await ApiServer.start(context, cluster.members[0].secureUrl, files, []);
   await until(async () => (await api.call("GET", "/api/v1/namespaces/default")).code === 200, "the default namespace");
 
-  const created: string[] = [], errors: string[] = [], startsMs = new Map<string, number>(), seen = new Set<string>();
+  const created: string[] = [];
+  const errors: string[] = [];
+  const startsMs = new Map<string, number>();
+  const seen = new Set<string>();
   const ending = new AbortController();
-  let longest = { startMs: 0, ms: 0 }, isOver = false;
+  let longest = { startMs: 0, ms: 0 };
+  let isOver = false;
   const note = (name: string) => {
-    const startMs = startsMs.get(name) ?? Date.now(), ms = Date.now() - startMs;
+    const startMs = startsMs.get(name) ?? Date.now();
+    const ms = Date.now() - startMs;
     if (ms > longest.ms) longest = { startMs, ms };
   };
   const watch = async () => {

@@ -9,7 +9,8 @@ const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
 const QUOTA = 2_000_000;
 const LARGE_SIZE = 100_000;
 /** How far into the past the tenant is rolled back. */
-const AGE_MS = 5_000, LONG_AGE_MS = 600_000;
+const AGE_MS = 5_000;
+const LONG_AGE_MS = 600_000;
 /**
  * There are no writes for this long before and after the target time, because a member knows a revision's time only
  * approximately.

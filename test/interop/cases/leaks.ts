@@ -30,7 +30,8 @@ export const leaksSeeded: Case = {
   about: "the search for leaks finds each permission check that a changed executable skips",
   nightly: "builds an executable",
   async run(context) {
-    const commandWith = buildSeeded(join(context.directory, "build"), SEEDED_LEAKS), results: string[] = [];
+    const commandWith = buildSeeded(join(context.directory, "build"), SEEDED_LEAKS);
+    const results: string[] = [];
     for (const seeded of SEEDED_LEAKS) {
       // These are the calls of the case `leaks`, so that case is shown to find each leak.
       const plan = { command: commandWith(seeded).join(" "), flags: [GUESTS], seed: 1, callCount: CALL_COUNT };

@@ -11,7 +11,8 @@ import type { Kind, Member } from "../cluster/member.ts";
 import { RELEASE_0_6 } from "../cluster/releases.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 
-const LOGOUT = "keelson.v1.Auth/Logout", RANGE = "etcdserverpb.KV/Range";
+const LOGOUT = "keelson.v1.Auth/Logout";
+const RANGE = "etcdserverpb.KV/Range";
 const READ = { key: btoa("app/a"), serializable: true };
 const ZSTD_MAGIC = Buffer.from("28b52ffd", "hex");
 
@@ -19,7 +20,8 @@ export const logout: Case = {
   name: "logout",
   about: "no file, backup, snapshot or log has a token, no stored hash is one, and a logout ends it on every protocol",
   async run(context) {
-    const store = join(context.directory, "store"), audit = (name?: string) => join(context.directory, `${name}.audit`);
+    const store = join(context.directory, "store");
+    const audit = (name?: string) => join(context.directory, `${name}.audit`);
     mkdirSync(store);
     const cluster = await Cluster.start(
       context,
@@ -30,7 +32,8 @@ export const logout: Case = {
         flags: ["--backup-to", `file://${store}`, "--backup-interval=1s", "--log-level=debug", "--bcrypt-cost=4"],
       },
     );
-    const ca = await cluster.keelson("cert", "ca", "--secret-file", cluster.secretFile), [first] = cluster.members;
+    const ca = await cluster.keelson("cert", "ca", "--secret-file", cluster.secretFile);
+    const [first] = cluster.members;
     const post = (member: Member, path: string, token: string, body: string, type = "application/json") =>
       fetch(`${member.url}/${path}`, { method: "POST", headers: { "content-type": type, token }, body, tls: { ca } });
     const statusesOf = async (token: string) =>
@@ -43,8 +46,8 @@ export const logout: Case = {
 
     await until(() => textOf(store).includes("authRevision"), "a base of the backup");
     const tokens = [await logIn(), await logIn(), await logIn(), await logIn()];
-    const secrets = tokens.map((token) => token.split(".")[0]),
-      digests = secrets.map((secret) => digestOf(secret).slice(0, 16));
+    const secrets = tokens.map((token) => token.split(".")[0]);
+    const digests = secrets.map((secret) => digestOf(secret).slice(0, 16));
     for (const token of tokens) expectEqual("reads with a new token", "200,200,200", await statusesOf(token));
     // Finding the digests shows that the search can read the entries.
     await until(() => textOf(store).includes(digests.at(-1)!), "the logins in the backup");
@@ -99,7 +102,8 @@ export const logoutBesideOlder: Case = {
 };
 
 async function upgradeAndReturn(context: Context, kind: Kind): Promise<void> {
-  const cluster = await Cluster.start(context, ["subject", "subject", kind]), [own, , older] = cluster.members;
+  const cluster = await Cluster.start(context, ["subject", "subject", kind]);
+  const [own, , older] = cluster.members;
   for (const words of ["user add root:word", "user grant-role root root", "auth enable"]) {
     await cluster.etcdctl(...words.split(" "));
   }
@@ -151,7 +155,8 @@ function digestOf(text: string): string {
 function textOf(directory: string): string {
   const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   return files.filter(({ name }) => !name.endsWith(".tmp")).map(({ parentPath, name }) => {
-    const bytes = readOrEmpty(join(parentPath, name)).subarray(0, 4 << 20), frame = bytes.indexOf(ZSTD_MAGIC);
+    const bytes = readOrEmpty(join(parentPath, name)).subarray(0, 4 << 20);
+    const frame = bytes.indexOf(ZSTD_MAGIC);
     return (frame >= 0 && parentPath.includes("/store") ? zstdDecompressSync(bytes.subarray(frame)) : bytes).toString(
       "latin1",
     );

@@ -67,7 +67,8 @@ export const strictOvercommit: Case = {
   about: "where reserved memory counts, a member and the tools that lock files work in 900 MB",
   release: "its environment is rare",
   async run(context) {
-    const [program, ...words] = withCommitLimit(context, 900), { flags, client } = memberFlags(context);
+    const [program, ...words] = withCommitLimit(context, 900);
+    const { flags, client } = memberFlags(context);
     const member = new Program(context, [program, ...words, ...flags, `--data-dir=${context.directory}/data`]);
     ok(await member.serves(), member.log());
     strictEqual((await execute(program, [...words, "put", "a", "b", `--endpoints=${client}`])).stdout, "OK\n");
@@ -97,7 +98,8 @@ export const addressSpace: Case = {
   nightly: "needs a C compiler",
   needs: [ROOT_USER, onPath("cc"), onPath("unshare")],
   async run(context) {
-    const subject = commandOf(context, "subject"), library = join(context.directory, "narrow.so");
+    const subject = commandOf(context, "subject");
+    const library = join(context.directory, "narrow.so");
     await executeOrThrow("cc", ["-shared", "-fPIC", "-xc", "-", "-o", library], { input: NARROW_ADDRESSES });
     // A sandbox may forbid raising `ulimit -l`. So the member only sees that limit, and its size is compared below.
     const limits = join(context.directory, "limits");
@@ -147,7 +149,8 @@ export const deletedDirectory: Case = {
     // The runtime of a JIT build reports it in its own words.
     if (code !== 0) match(stderr, /working directory was deleted.*(?:another|a different) directory/);
 
-    const store = join(context.directory, "store"), { flags, client } = memberFlags(context);
+    const store = join(context.directory, "store");
+    const { flags, client } = memberFlags(context);
     mkdirSync(store);
     const own = [`--data-dir=${context.directory}/data`, `--backup-to=file://${store}`, "--backup-interval=1s"];
     const member = new Program(context, [...subject, ...flags, ...own]);
@@ -172,7 +175,8 @@ export const forbiddenDirectory: Case = {
   async run(context) {
     // Without these capabilities, root obeys a directory's mode too.
     const script = 'chmod 0 .; exec setpriv --bounding-set=-dac_override,-dac_read_search "$@"';
-    const store = join(context.directory, "store"), { flags } = memberFlags(context);
+    const store = join(context.directory, "store");
+    const { flags } = memberFlags(context);
     mkdirSync(store);
     const own = [`--data-dir=${context.directory}/data`, `--backup-to=file://${store}`];
     const member = new Program(context, [

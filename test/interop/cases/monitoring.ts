@@ -54,7 +54,8 @@ export const monitoring: Case = {
       { wrapper: disks.audit.wrapper, flags: [`--audit-log=${disks.audit.path}/audit.log`, "--audit-strict"] },
       { wrapper: disks.data.wrapper, dataDirectory: `${disks.data.path}/member` },
     ], { flags: quota });
-    const sites = [secured, open], monitor = await startMonitor(context, sites);
+    const sites = [secured, open];
+    const monitor = await startMonitor(context, sites);
 
     const requests = await stayHealthy(context, monitor, secured, open);
     const endure = async (site: Site, faults: Fault[]): Promise<string[]> => {
@@ -83,7 +84,8 @@ export const monitoring: Case = {
  * Returns what the load did.
  */
 async function stayHealthy(context: Context, monitor: Monitor, secured: Site, open: Site): Promise<string> {
-  const sites = [secured, open], startMs = Date.now();
+  const sites = [secured, open];
+  const startMs = Date.now();
   const endPhase = async () => {
     await delay(PHASE_MINUTES * monitor.minuteMs);
     const shown = await Promise.all(sites.map((site) => checkPanels(monitor, site)));
@@ -163,9 +165,10 @@ async function startSite(
 
 /** Starts an identity provider that serves one signing key. Returns it, and the flags of a member that trusts it. */
 async function startProvider(context: Context): Promise<{ provider: Provider; flags: string[] }> {
-  const authority = await Authority.create("provider"),
-    { certificate, key } = await authority.issue("", { names: ["127.0.0.1"] });
-  const provider = { isDown: false, caFile: join(context.directory, "provider.crt") }, port = context.takePort();
+  const authority = await Authority.create("provider");
+  const { certificate, key } = await authority.issue("", { names: ["127.0.0.1"] });
+  const provider = { isDown: false, caFile: join(context.directory, "provider.crt") };
+  const port = context.takePort();
   writeFileSync(provider.caFile, authority.certificate);
   const keys = [generateKeyPairSync("rsa", { modulusLength: 2048 }).publicKey.export({ format: "jwk" })];
   const server = Bun.serve({

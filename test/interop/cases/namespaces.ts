@@ -46,7 +46,8 @@ export const namespacesRecount: Case = {
     await Promise.all(cluster.members.map((member) => expectEnforced(at(member), "after a restart")));
     await cluster.stop();
 
-    const restored = new Cluster(context), only = restored.place("subject");
+    const restored = new Cluster(context);
+    const only = restored.place("subject");
     await at(only).keelson(
       ...["snapshot", "restore", snapshot, "--data-dir", only.dataDirectory, "--name", only.name],
       ...["--initial-cluster", restored.initialCluster, "--initial-advertise-peer-urls", only.peerUrl],
@@ -63,7 +64,8 @@ export const namespacesEtcd: Case = {
     "etcd 3.7.5 takes over a directory with namespaces and enforces nothing, as status says; Keelson takes it back",
   async run(context) {
     const cluster = await Cluster.start(context, ["subject", "subject", "subject"]);
-    const leader = await cluster.leader(), swapped = cluster.members.find((member) => member !== leader)!;
+    const leader = await cluster.leader();
+    const swapped = cluster.members.find((member) => member !== leader)!;
     const [ours, theirs] = [commandsAt(context, leader), commandsAt(context, swapped)];
     await ours.keelson("namespace", "create", "acme", "--prefix", "/acme/");
     await defineMore(ours);

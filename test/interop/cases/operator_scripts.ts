@@ -50,7 +50,8 @@ async function runScripts(
   scripts: readonly string[],
   { program, release }: { program: string; release: string },
 ): Promise<Record<string, unknown[]>> {
-  const directory = join(context.directory, label), command = resolve(program);
+  const directory = join(context.directory, label);
+  const command = resolve(program);
   mkdirSync(directory);
   symlinkSync(command, join(directory, "keelson"));
   // The same advertised port gives a cluster the same IDs in every run.

@@ -24,7 +24,8 @@ export const passwordClients: Case[] = Object.entries(COMMANDS).map(([client, co
       tls: "secret",
       users: { "app:word": ["--prefix read app/"] },
     });
-    const ca = cluster.path("ca.crt"), urls = cluster.members.map(({ url }) => url).join();
+    const ca = cluster.path("ca.crt");
+    const urls = cluster.members.map(({ url }) => url).join();
     writeFileSync(ca, await cluster.keelson("cert", "ca", "--secret-file", cluster.secretFile));
 
     const holder = context.launch(client, [...command, urls, ca, "app", "word", "app/", `${TTL_SECONDS}`]);

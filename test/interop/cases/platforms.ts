@@ -24,9 +24,11 @@ export const platformWindows: Case = {
   timeoutMs: 1_800_000,
   needs: [onPath("unshare"), WINE, download("bun-windows-x64")],
   async run(context) {
-    const directory = realpathSync(context.directory), executable = join(directory, "keelson.exe");
+    const directory = realpathSync(context.directory);
+    const executable = join(directory, "keelson.exe");
     // This is the runtime that `npm ci` would install on Windows.
-    const runtime = await fetchRuntime("bun-windows-x64"), bin = join(directory, "@oven/bun-windows-x64/bin");
+    const runtime = await fetchRuntime("bun-windows-x64");
+    const bin = join(directory, "@oven/bun-windows-x64/bin");
     mkdirSync(bin, { recursive: true });
     writeFileSync(join(bin, "bun.exe"), runtime);
     // TypeScript ignores NODE_PATH.
@@ -70,7 +72,8 @@ function download(runtime: string): Requirement {
 }
 
 function platform(name: string, system: ForeignSystem): Case {
-  const target = TARGETS.find((target) => target.name === name)!, { runtime } = target;
+  const target = TARGETS.find((target) => target.name === name)!;
+  const { runtime } = target;
   return {
     name: `platform_${name.replaceAll("-", "_")}`,
     about: `the executable for ${name} does its main job, as the member and as the tools`,
@@ -78,7 +81,8 @@ function platform(name: string, system: ForeignSystem): Case {
     timeoutMs: 3_600_000,
     needs: [onPath("unshare"), onPath("apt-get"), onPath("qemu-aarch64-static"), system, download(runtime)],
     async run(context) {
-      const directory = realpathSync(context.directory), executable = join(directory, "keelson");
+      const directory = realpathSync(context.directory);
+      const executable = join(directory, "keelson");
       const built = join("dist", name, "keelson");
       mkdirSync(dirname(built), { recursive: true });
       await buildExecutable(await fetchRuntime(runtime), built, await buildOptionsFor(target));

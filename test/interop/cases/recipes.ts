@@ -88,7 +88,8 @@ export const recipes: Case = {
       tls: "secret",
       users: { "app:app": ["readwrite a s"] },
     });
-    const commands = await buildPrograms(cluster), [first, second] = cluster.members;
+    const commands = await buildPrograms(cluster);
+    const [first, second] = cluster.members;
     const flags = ["--secret-file", cluster.secretFile];
     await cluster.start();
     await cluster.issue("app", "certs");

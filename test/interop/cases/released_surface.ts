@@ -11,7 +11,8 @@ export const releasedSurfaceCase: Case = {
     if (/\s/.test(subject)) throw new MissingRequirement("needs an executable as the subject, to link it as etcdctl");
     const { url } = await context.start("subject", SURFACE_FLAGS);
     const current = await readSurface({ checkout: PROJECT_DIRECTORY, executable: resolve(subject), url, directory });
-    const released = releasedSurface(), missing = released.filter((line) => !current.has(line));
+    const released = releasedSurface();
+    const missing = released.filter((line) => !current.has(line));
     if (missing.length > 0) throw new Error(`${missing.length} released items are missing:\n${missing.join("\n")}`);
     return `${released.length} released items, ${current.size - released.length} new ones`;
   },

@@ -43,7 +43,8 @@ async function signIn(served: Process) {
 }
 
 async function renew(context: Context, frontCount: number): Promise<string> {
-  const { directory } = context, endMs = Date.now() + LIFETIME_MS;
+  const { directory } = context;
+  const endMs = Date.now() + LIFETIME_MS;
   await issue(directory, await Authority.create("old"), new Date(endMs));
   const flags = [
     ...serverTlsFlags(directory),
@@ -52,7 +53,8 @@ async function renew(context: Context, frontCount: number): Promise<string> {
     `${frontCount}`,
   ];
   const cluster = await Cluster.start(context, [{}], { tls: "by flags", flags });
-  const [member] = cluster.members, backups = `file://${cluster.path("backups")}`;
+  const [member] = cluster.members;
+  const backups = `file://${cluster.path("backups")}`;
   const plain = async (...args: string[]) => (await context.keelson([...args, "--endpoints", member.endpoint])).stdout;
   const secure = ["--endpoints", member.secureUrl, ...clientTlsFlags(directory)];
   const launch = (...args: string[]) => context.launch(args[0], [...context.subject, ...args]);
@@ -82,7 +84,8 @@ async function renew(context: Context, frontCount: number): Promise<string> {
   using page = await signIn(served);
   const expectServed = async (value: string) => {
     // The backup may begin a moment after this, so the time to restore advances with the clock.
-    const startMs = Date.now(), time = () => `@${Math.ceil(Math.max(startMs, Date.now() - 8000) / 1000)}`;
+    const startMs = Date.now();
+    const time = () => `@${Math.ceil(Math.max(startMs, Date.now() - 8000) / 1000)}`;
     const checks = {
       "the watch": async () => (await plain("put", "from/key", value), watch.log().includes(value)),
       "the mirror": async () => (await plain("get", "to/key")).includes(value),

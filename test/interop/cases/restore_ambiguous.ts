@@ -8,18 +8,22 @@ export const restoreAmbiguous: Case = {
   about: "a founder that has agreed to restore waits if another cluster has written to the backup since",
   nightly: "slow, and guards no data",
   async run(context) {
-    const from = `file://${context.directory}/backups`, backup = ["--backup-to", from, "--backup-interval", "1s"];
+    const from = `file://${context.directory}/backups`;
+    const backup = ["--backup-to", from, "--backup-interval", "1s"];
     mkdirSync(`${context.directory}/backups`);
     const writers = await Promise.all([0, 1].map(() => Cluster.start(context, [{}], { flags: backup })));
     for (const [i, { members: [member] }] of writers.entries()) await put(member, `cluster ${i}`);
-    const [, chosen] = writers, { header } = await chosen.status(chosen.members[0]);
+    const [, chosen] = writers;
+    const { header } = await chosen.status(chosen.members[0]);
     const id = BigInt(header.cluster_id).toString(16);
     for (const { members: [member] } of writers) await member.logs("began a new timeline");
     // A member that is stopped stores its last entries.
     for (const cluster of writers) await cluster.stop("SIGTERM");
 
     const cluster = new Cluster(context, [{}], { ...SELF_MANAGED, flags: [...backup, "--restore-if-empty"] });
-    const [member] = cluster.members, { name, peerUrl, dataDirectory } = member, disk = "1234567890abcdef";
+    const [member] = cluster.members;
+    const { name, peerUrl, dataDirectory } = member;
+    const disk = "1234567890abcdef";
     const plan = { token: "agreed", founders: [{ disk, name, peerUrl }], restores: true };
     mkdirSync(dataDirectory);
     writeFileSync(`${dataDirectory}/autopilot.json`, JSON.stringify({ disk, stage: "decided", plan }));

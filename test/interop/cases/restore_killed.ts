@@ -17,14 +17,16 @@ export const restoreKilled: Case = {
       const server = await context.start(kind);
       await write(server);
       await server.stop("SIGKILL");
-      const source = join(server.dataDirectory, "member/snap/db"), target = join(context.directory, `of-${kind}`);
+      const source = join(server.dataDirectory, "member/snap/db");
+      const target = join(context.directory, `of-${kind}`);
       await context.keelson(["snapshot", "restore", source, "--skip-hash-check", "--data-dir", target]);
       await expectAllKeys(context, target);
     }
 
     const server = await context.start("subject");
     await write(server);
-    const copy = join(context.directory, "copy.db"), target = join(context.directory, "of-copy");
+    const copy = join(context.directory, "copy.db");
+    const target = join(context.directory, "of-copy");
     await until(async () => {
       copyFileSync(join(server.dataDirectory, "member/snap/db"), copy);
       const { stdout } = await execute(programPath("etcdutl"), ["snapshot", "status", copy, "-w", "json"]);

@@ -219,7 +219,8 @@ async function throughFile(trial: Trial): Promise<void> {
 
 async function fromBackupAndSnapshot(trial: Trial): Promise<void> {
   const { etcd, server } = trial;
-  const store = join(trial.context.directory, `${server.kind}-store`), snapshot = join(trial.directory, "snapshot.db");
+  const store = join(trial.context.directory, `${server.kind}-store`);
+  const snapshot = join(trial.directory, "snapshot.db");
   mkdirSync(store);
   const from = ["--from", `file://${store}`];
   const backUp = ["backup", "run", "--to", from[1], "--data-dir", server.dataDirectory, "--backup-interval", "200ms"];

@@ -46,7 +46,8 @@ async function load(etcd: Client, prefix: string, size: number, valueSize: numbe
   let next = 0;
   await Promise.all(Array.from({ length: LOADERS }, async () => {
     while (next < txnCount) {
-      const first = next++ * KEYS_PER_TXN, values = randomBytes(valueSize + KEYS_PER_TXN);
+      const first = next++ * KEYS_PER_TXN;
+      const values = randomBytes(valueSize + KEYS_PER_TXN);
       const success = Array.from({ length: KEYS_PER_TXN }, (_, i) => ({
         request_put: {
           key: utf8(`${prefix}${String(first + i).padStart(9, "0")}`),

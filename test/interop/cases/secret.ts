@@ -14,7 +14,8 @@ export const secret: Case = {
     await cluster.setSecrets(first);
     for (const founder of cluster.members) founder.spawn("--tls-san", "etcd.example");
     for (const founder of cluster.members) await founder.ready();
-    const founders = cluster.endpoints.join(), m3 = cluster.place({ name: "m3" });
+    const founders = cluster.endpoints.join();
+    const m3 = cluster.place({ name: "m3" });
     m3.bootstrap = "by flags";
     m3.spawn("--join", founders, "--front-threads=2");
     await m3.ready();

@@ -83,7 +83,8 @@ async function survey(
     );
   const roles: Record<string, SocketOptions[]> = {};
   const note = (name: string, { pid }: Process, own: string, dialed?: string): void => {
-    const sockets = socketsOf(pid), onPort = sockets.filter(({ localPort }) => localPort === portOf(own));
+    const sockets = socketsOf(pid);
+    const onPort = sockets.filter(({ localPort }) => localPort === portOf(own));
     roles[`${name}, listening`] = onPort.filter(({ remotePort }) => remotePort === undefined);
     roles[`${name}, accepted`] = onPort.filter(({ remotePort }) => remotePort !== undefined);
     if (dialed !== undefined) {

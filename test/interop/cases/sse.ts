@@ -12,7 +12,8 @@ import { type Follower, followWithAll, followWithLimited, SSE_LIBRARIES } from "
 import { PROJECT_DIRECTORY } from "../tools.ts";
 
 const FLAGS = ["--http-keys", "--cors", "localhost"];
-const KEY_COUNT = 3000, KEYS_PER_TXN = 100;
+const KEY_COUNT = 3000;
+const KEYS_PER_TXN = 100;
 /** The value contains the characters that some languages treat as a line break. */
 const VALUE = ` é😀\r\n\u0085\u2028data: ${"x".repeat(200)}`;
 const WAITING = { timeoutMs: 60_000, pollMs: 500 };
@@ -23,7 +24,8 @@ export const sseLibraries: Case = {
   release: "installs eight libraries",
   needs: SSE_LIBRARIES,
   async run(context) {
-    const member = await context.start("subject", FLAGS), url = `${member.url}/kv?prefix=app/&watch`;
+    const member = await context.start("subject", FLAGS);
+    const url = `${member.url}/kv?prefix=app/&watch`;
     const state = new Map<string, string>();
     const put = async (keys: string[]) => {
       const success = keys.map((key) => ({
@@ -63,7 +65,8 @@ export const sseExample: Case = {
   about: "the EventSource of docs/http.md resumes after a silent connection, a proxy's 502 and a restart",
   nightly: "needs Chromium",
   async run(context) {
-    const member = await context.start("subject", FLAGS), page = await (await startBrowser(context, member))();
+    const member = await context.start("subject", FLAGS);
+    const page = await (await startBrowser(context, member))();
     const [example] = readFileSync(join(PROJECT_DIRECTORY, "docs/http.md"), "utf8").split("```js\n")[1].split("```");
     const follows = async (value: string) => {
       await fetch(`${member.url}/kv/app/theme`, { method: "PUT", body: value });
@@ -108,7 +111,9 @@ async function expectState(followers: Follower[], state: Map<string, string>, wh
 /** Applies a follower's events as the manual says. */
 function replay({ name, output }: Follower) {
   const keys = new Map<string, string>();
-  let resetCount = 0, entryCount = 0, isSynced = false;
+  let resetCount = 0;
+  let entryCount = 0;
+  let isSynced = false;
   for (const [, event, data] of output().matchAll(/^event:(\w*) ([^\n]*)\n/gm)) {
     if (data === "") throw new Error(`${name} has delivered an event without data`);
     if (event === "synced") isSynced = true;

@@ -38,8 +38,11 @@ export const storedData: Case = {
   name: "stored_data",
   about: "data directories, snapshots and backup archives of earlier releases open whole, and etcd takes them back",
   async run(context) {
-    const data = fixtureNames("data"), archives = fixtureNames("archive");
-    const logins = fixtureNames("logins"), jwts = fixtureNames("jwt"), managed = fixtureNames("managed");
+    const data = fixtureNames("data");
+    const archives = fixtureNames("archive");
+    const logins = fixtureNames("logins");
+    const jwts = fixtureNames("jwt");
+    const managed = fixtureNames("managed");
     for (const name of data) await openData(context, unpackFixture(name, context.directory));
     for (const name of archives) await openArchives(context, unpackFixture(name, context.directory));
     for (const name of logins) await openLogins(context, unpackFixture(name, context.directory));
@@ -72,7 +75,8 @@ async function openArchives(context: Context, folder: string): Promise<void> {
     const from = ["--from", `file://${join(folder, name)}`, ...keyFlags];
     await context.keelson(["backup", "verify", ...from]);
     for (const moment of ["earlier", "latest"]) {
-      const state = recorded(folder, moment), directory = join(folder, `${name}-${moment}`);
+      const state = recorded(folder, moment);
+      const directory = join(folder, `${name}-${moment}`);
       const target = moment === "latest" ? [] : ["--to-revision", String(revisionOf(state))];
       const output = ["--bump-revision", "0", "--data-dir", directory, ...IDENTITY];
       await context.keelson(["backup", "restore", ...from, ...target, ...output]);
@@ -87,7 +91,8 @@ async function openArchives(context: Context, folder: string): Promise<void> {
 
 /** Only the file `retention` tells the archiver of the longer retention, and of the time that it has already waited. */
 async function continueGrace(context: Context, folder: string): Promise<void> {
-  const server = await start(context, "subject", join(folder, "source")), store = join(folder, "store");
+  const server = await start(context, "subject", join(folder, "source"));
+  const store = join(folder, "store");
   mkdirSync(store);
   const archiver = context.launch(`${basename(folder)}-archiver`, [
     ...[...context.subject, "backup", "run", "--to", store, "--work-dir", join(folder, "work")],
@@ -109,7 +114,8 @@ async function followPointers(context: Context, archive: string): Promise<void> 
 }
 
 async function openLogins(context: Context, folder: string): Promise<void> {
-  const data = join(folder, "data"), outdated = join(folder, "outdated.tokens");
+  const data = join(folder, "data");
+  const outdated = join(folder, "outdated.tokens");
   if (existsSync(outdated)) {
     // The database has a later logout than this file knows, so no token of the file can be trusted.
     const copy = join(folder, "outdated");
@@ -127,7 +133,8 @@ async function openJwts(context: Context, folder: string): Promise<void> {
 
 /** Returns the names of the fixture's tokens that a member on `data` accepts. It must refuse the others with 401. */
 async function acceptedTokens(context: Context, folder: string, data: string, flags: string[]): Promise<string[]> {
-  const server = await start(context, "subject", data, flags), accepted: string[] = [];
+  const server = await start(context, "subject", data, flags);
+  const accepted: string[] = [];
   const tokens: Record<string, string> = JSON.parse(readFileSync(join(folder, "tokens.json"), "utf8"));
   for (const [name, authorization] of Object.entries(tokens)) {
     const init = { method: "POST", headers: { authorization }, body: "{}" };

@@ -45,7 +45,9 @@ export const upgradeFromNinthRelease: Case = {
 };
 
 async function upgradeFrom(context: Context, released: keyof typeof RELEASES): Promise<string> {
-  const cluster = new Cluster(context, THREE, SELF_MANAGED), { members } = cluster, [m0, m1, m2] = members;
+  const cluster = new Cluster(context, THREE, SELF_MANAGED);
+  const { members } = cluster;
+  const [m0, m1, m2] = members;
   const from = `file://${join(context.directory, "store")}`;
   const flags = ["--backup-to", from, "--backup-interval", "500ms"];
   const restart = async (member: Member, kind: Kind): Promise<void> => {

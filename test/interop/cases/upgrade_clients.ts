@@ -27,7 +27,8 @@ export const upgradeClients: Case = {
       flags: ["--bcrypt-cost=4"],
       users: { [LOGIN]: ["readwrite app/ --prefix"] },
     });
-    const subject = cluster.program, released = [RELEASE_0_9.path];
+    const subject = cluster.program;
+    const released = [RELEASE_0_9.path];
     cluster.program = released;
     await cluster.start();
     await cluster.issue("app", "certificates");

@@ -71,7 +71,8 @@ function follow(context: Context, way: string, endpoint: string) {
     etcd3: ["node", join(CLIENT_DIRECTORY, "follow.mjs"), `http://${endpoint}`, "app", "secret", "a/"],
   };
   return Object.entries(commands).map(([client, command]) => {
-    const name = `${client}-${way}`, watcher = context.launch(name, command);
+    const name = `${client}-${way}`;
+    const watcher = context.launch(name, command);
     const lines = () => watcher.logLines();
     const keys = () => lines().filter((line) => line.startsWith("a/"));
     const sees = async (expected: readonly string[]) => {

@@ -11,7 +11,8 @@ export const verifyAsRoot: Case = {
   about: "backup verify, run as root, leaves nothing in a directory that its owner cannot read or remove",
   needs: [ROOT_USER],
   async run(context) {
-    const root = join(context.directory, "backups"), url = `file://${root}`;
+    const root = join(context.directory, "backups");
+    const url = `file://${root}`;
     mkdirSync(root);
     const { members: [member] } = await Cluster.start(context, [{}], { flags: ["--backup-to", url] });
     await member.logs("began a new timeline");

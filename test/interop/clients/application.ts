@@ -3,7 +3,8 @@
 import type { Client } from "../../../src/client/mod.ts";
 import { delay } from "../../harness/until.ts";
 
-export const TTL = 15, DEADLINE_MS = 2000;
+export const TTL = 15;
+export const DEADLINE_MS = 2000;
 const PAUSE_MS = 100;
 
 /** Runs until `stopped` is aborted, and reports each thing that happens. */

@@ -33,7 +33,8 @@ export const BALANCERS: Record<"haproxy" | "nginx" | "caddy", Balancer> = {
   haproxy: {
     program: HAPROXY.program,
     configure(site) {
-      const { cluster, hasTls, ports } = site, read = (name: string) => readFileSync(cluster.path(name), "utf8");
+      const { cluster, hasTls, ports } = site;
+      const read = (name: string) => readFileSync(cluster.path(name), "utf8");
       const identity = hasTls && written(site, "client.pem", `${read("client.crt")}\n${read("client.key")}`);
       const section = recipeOf("protocols.md", "haproxy", cluster.endpoints)
         .replace("bind :2379", `bind ${ports.map((port) => `127.0.0.1:${port}`).join()}\n  balance first`)
@@ -56,7 +57,8 @@ export const BALANCERS: Record<"haproxy" | "nginx" | "caddy", Balancer> = {
   caddy: {
     program: fromConda("caddy=2.11", "caddy", { withoutDependencies: true }),
     configure(site) {
-      const { cluster, hasTls, ports } = site, path = (name: string) => cluster.path(name);
+      const { cluster, hasTls, ports } = site;
+      const path = (name: string) => cluster.path(name);
       const transport = `transport http {
         tls_trust_pool file ${path("ca.crt")}
         tls_client_auth ${path("client.crt")} ${path("client.key")}

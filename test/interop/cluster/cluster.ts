@@ -346,7 +346,8 @@ export class Cluster {
   async startBalancer(
     { program, configure }: PlainProxy,
   ): Promise<{ readonly endpoint: string; readonly process: Process }> {
-    const port = this.#host.takePort(), directory = mkdtempSync(this.path("balancer-"));
+    const port = this.#host.takePort();
+    const directory = mkdtempSync(this.path("balancer-"));
     await program.provide();
     const args = configure(directory, port, this.members.map((member) => member.secureHttpEndpoint));
     const process = this.#host.adopt(new Process(`${directory}.log`));

@@ -35,7 +35,8 @@ export class Machines {
   readonly #machines: readonly Machine[];
 
   static async create(host: Host, count: number): Promise<Machines> {
-    const context = podContextOf(host), network = await PodNetwork.start(context);
+    const context = podContextOf(host);
+    const network = await PodNetwork.start(context);
     const create = async (name: string) => ({
       pod: await network.createPod({ name }),
       disk: await SmallDisk.mount(context, `${name}-disk`, DISK_SIZE, "mkfs.ext4"),
@@ -71,7 +72,8 @@ export class Machines {
     fault: keyof typeof LINK_FAULTS,
     during: () => Promise<T>,
   ): Promise<T> {
-    const others = peers.filter((peer) => peer !== member), table = `fault_${fault}`;
+    const others = peers.filter((peer) => peer !== member);
+    const table = `fault_${fault}`;
     const atEachEnd = (commandsOf: (senders: string) => string) =>
       Promise.all([member, ...others].map((end) => {
         const senders = (end === member ? others : [member]).map(({ host }) => host).join();

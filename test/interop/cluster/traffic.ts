@@ -89,7 +89,8 @@ export class Traffic {
 
   /** Ends the load. Throws if a client saw what it may not, or if the load has shown too little. Returns a summary. */
   async judge(): Promise<string> {
-    const result = await this.finish(), { failures, counts, newcomers, longestMs } = result;
+    const result = await this.finish();
+    const { failures, counts, newcomers, longestMs } = result;
     const errors = Object.entries(result.errors).map(([text, count]) => `${count} x ${text}`).join("; ") || "none";
     expectSound(result, failures === undefined ? ["writes", "reads", "events", "leases"] : []);
     if (failures !== undefined) throw new Error(`clients saw:\n${failures.join("\n")}\nretries: ${errors}`);

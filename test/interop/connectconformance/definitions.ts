@@ -79,7 +79,8 @@ export class Definitions {
     this.isJson = codec === "CODEC_JSON";
     this.#published = createFileRegistry(fromBinary(FileDescriptorSetSchema, descriptorSet));
     const set = fromBinary(FileDescriptorSetSchema, descriptorSet);
-    const [file] = set.file.filter(({ service }) => service.length > 0), [service] = file.service;
+    const [file] = set.file.filter(({ service }) => service.length > 0);
+    const [service] = file.service;
     service.method = service.method.filter(({ name }) => ["Unary", "ServerStream", "BidiStream"].includes(name));
     if (this.isJson) {
       const fields = file.messageType.flatMap(({ nestedType }) => nestedType).flatMap(({ field }) => field);

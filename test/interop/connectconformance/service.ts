@@ -32,8 +32,10 @@ export function conformanceService(definitions: Definitions) {
   }
 
   async function* respond(requests: AsyncIterable<StreamRequest> | StreamRequest[], call: Call) {
-    const head = headOf(call), unreported: StreamRequest[] = [];
-    let first: StreamRequest | undefined, sentCount = 0;
+    const head = headOf(call);
+    const unreported: StreamRequest[] = [];
+    let first: StreamRequest | undefined;
+    let sentCount = 0;
     const hasMore = () => sentCount < (first?.responseDefinition?.responseData.length ?? 0);
     async function next() {
       const requestInfo = unreported.length === 0
@@ -58,7 +60,8 @@ export function conformanceService(definitions: Definitions) {
     unary: {
       ...OPEN,
       async handle(request, { call }) {
-        const head = headOf(call), { response, responseDelayMs = 0 } = request.responseDefinition ?? {};
+        const head = headOf(call);
+        const { response, responseDelayMs = 0 } = request.responseDefinition ?? {};
         await Bun.sleep(responseDelayMs);
         if (response?.case === "error") throw errorOf(response.value, head, [request]);
         const data = response?.case === "responseData" ? response.value : undefined;

@@ -93,7 +93,8 @@ export class Load {
 
   /** Adds a client that sends puts without waiting for responses. */
   pipeline(member: string, caller: Caller, { pauseMs, openCountMax, isOrdered }: Pipeline): void {
-    const sequence = isOrdered ? `pipeline ${this.#clients.length}` : "", method = KV.method.put;
+    const sequence = isOrdered ? `pipeline ${this.#clients.length}` : "";
+    const method = KV.method.put;
     this.#add(caller, async () => {
       const open = new Set<Promise<unknown>>();
       for (; this.#isRunning; await delay(pauseMs)) {
@@ -139,10 +140,12 @@ export class Load {
    * calls are for the test to judge.
    */
   async verify(reader: Caller, directory: string): Promise<void> {
-    const records = this.#records, start = nowMicroseconds();
+    const records = this.#records;
+    const start = nowMicroseconds();
     const request = { key: bytes(this.#prefix), rangeEnd: prefixEnd(this.#prefix) };
     const { header, kvs } = await reader.call(KV.method.range, request).finally(() => reader.close?.());
-    const found = kvs.map(entryOf), writes = records.flatMap((record) => "call" in record && record.call.writes || []);
+    const found = kvs.map(entryOf);
+    const writes = records.flatMap((record) => "call" in record && record.call.writes || []);
     const missing = new Set(writes.map(({ key }) => key)).difference(new Set(found.map(({ key }) => key)));
     const reads = [...found, ...[...missing].map((key) => ({ key, isAbsent: true }))];
     records.push({
@@ -172,9 +175,11 @@ export class Load {
   }
 
   async #record<T>(member: string, kind: string, send: () => Promise<T>, describe: Describe<T>): Promise<T> {
-    const startMs = Date.now(), call = { client: `${kind} at ${member}`, start: nowMicroseconds(), end: 0 };
+    const startMs = Date.now();
+    const call = { client: `${kind} at ${member}`, start: nowMicroseconds(), end: 0 };
     this.#records.push({ call });
-    let error: string | undefined, response: T | undefined;
+    let error: string | undefined;
+    let response: T | undefined;
     const pending = send();
     this.#open.add(pending);
     try {

@@ -15,7 +15,8 @@ export const ROOT = { name: "root", password: "secret" };
 export const APPLICATION = { name: "application", password: "secret" };
 
 export async function enableAuth({ url }: Member): Promise<void> {
-  const { call } = jsonGateway({ url }), { name } = APPLICATION;
+  const { call } = jsonGateway({ url });
+  const { name } = APPLICATION;
   const perm = { key: bytes("\0"), rangeEnd: bytes("\0"), permType: Permission_Type.READWRITE };
   await call(Auth.method.roleAdd, { name });
   await call(Auth.method.roleGrantPermission, { name, perm });
@@ -51,7 +52,8 @@ export async function whileFrozen<T>(member: Member, work: () => Promise<T>): Pr
 
 /** Transfers the leadership to the next member of the list, and returns that member. */
 export async function moveOn(cluster: Cluster, leader: Member): Promise<Member> {
-  const { members, token } = cluster, next = members[(members.indexOf(leader) + 1) % members.length];
+  const { members, token } = cluster;
+  const next = members[(members.indexOf(leader) + 1) % members.length];
   const targetID = (await cluster.status(next)).header.member_id;
   await gateway(leader.url, "maintenance/transfer-leadership", { targetID }, token);
   return next;

@@ -67,7 +67,8 @@ export async function lock(pass: Pass): Promise<void> {
 }
 
 export async function election(pass: Pass): Promise<void> {
-  const { call } = pass, name = bytes(pass.key);
+  const { call } = pass;
+  const name = bytes(pass.key);
   const { leader } = await call(Election.method.campaign, { name, lease: await grant(pass), value: bytes("first") });
   await call(Election.method.proclaim, { leader, value: bytes("second") });
   await call(Election.method.leader, { name });
@@ -76,7 +77,8 @@ export async function election(pass: Pass): Promise<void> {
 
 /** Needs root. Most of these changes fail if they are applied a second time, or if the one before was lost. */
 export async function usersAndRoles({ key, call }: Pass): Promise<void> {
-  const name = key, role = key;
+  const name = key;
+  const role = key;
   await call(Auth.method.roleAdd, { name });
   await call(Auth.method.roleGrantPermission, { name, perm: { key: bytes(key), permType: Permission_Type.READ } });
   await call(Auth.method.userAdd, { name, password: "first" });
@@ -109,7 +111,9 @@ export function httpKeys(target: Target): Script {
   return async ({ key, record }) => {
     const send = (method: string, path: string, describe: (text?: string) => Effect, body?: string) =>
       record(method, () => fetchText(target, method, `/kv/${path}`, body), describe);
-    const kept = `${key}kept`, leased = `${key}leased`, isPartial = true;
+    const kept = `${key}kept`;
+    const leased = `${key}leased`;
+    const isPartial = true;
     await send("PUT", kept, () => ({ writes: [{ key: kept, value: key, isPartial }] }), key);
     await send("GET", kept, (value = "") => ({ reads: [{ key: kept, value, isPartial }] }));
     await send("PUT", `${leased}?ttl=${TTL}s`, () => ({ writes: [{ key: leased, value: key, isPartial }] }), key);

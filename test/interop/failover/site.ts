@@ -42,7 +42,8 @@ export class Site {
   }
 
   static async start(context: Context, plans: readonly MemberPlan[] = [{}, {}, {}]): Promise<Site> {
-    const { directory } = context, file = (name: string) => join(directory, name);
+    const { directory } = context;
+    const file = (name: string) => join(directory, name);
     const tlsFlags = ["--cert-file", file("server.crt"), "--key-file", file("server.key")];
     const cluster = new Cluster(context, plans, {
       // At the default cost, the logins of this load would need several cores.
@@ -71,22 +72,29 @@ export class Site {
 
   /** With a `focus`, that member gets each script over each protocol, and also watches and keep-alives. The others get few calls. */
   async startLoad(focus?: Member): Promise<Load> {
-    const { members } = this.cluster, ca = this.#ca;
+    const { members } = this.cluster;
+    const ca = this.#ca;
     const tokens = await Promise.all(members.map((member) => logIn(member, APPLICATION)));
     for (const url of this.#proxyUrls) {
       const proxy = grpc({ url, ca, token: this.cluster.token });
       await until(() => proxy.call(KV.method.range, { key: bytes("ready") }), `${url} reaches its member`, SETTLING);
       proxy.close!();
     }
-    const load = new Load(), leader = await this.cluster.leader(), root = this.cluster.token;
-    const followers = members.filter((member) => member !== leader), pauseMs = focus ? FOCUSED_PAUSE_MS : PAUSE_MS;
+    const load = new Load();
+    const leader = await this.cluster.leader();
+    const root = this.cluster.token;
+    const followers = members.filter((member) => member !== leader);
+    const pauseMs = focus ? FOCUSED_PAUSE_MS : PAUSE_MS;
     for (const [i, member] of members.entries()) {
-      const { name, secureUrl: url } = member, target = { url, ca, token: tokens[i] };
+      const { name, secureUrl: url } = member;
+      const target = { url, ca, token: tokens[i] };
       const callersWith = (token: string | undefined) => [
         ...[grpc, connect, grpcWeb, jsonGateway].map((protocol) => protocol({ url, ca, token })),
         grpc({ url: this.#proxyUrls[i], ca, token }, "proxy"),
       ];
-      const callers = callersWith(tokens[i]), asRoot = anyOf(callersWith(root)), side = followers.indexOf(member);
+      const callers = callersWith(tokens[i]);
+      const asRoot = anyOf(callersWith(root));
+      const side = followers.indexOf(member);
       for (const [n, script] of SCRIPTS.entries()) {
         // Without a focus, two followers share the pairs of a script and a protocol, so each pair is at a member that survives.
         const own = callers.filter((_, at) => focus ? member === focus : (n + at) % 2 === side);

@@ -18,7 +18,8 @@ type Stream = (target: Target, key: string, signal: AbortSignal) => AsyncGenerat
 
 const STREAMS = {
   async *gRPC(target, key, signal) {
-    const method = Watch.method.watch, connection = await connectTo(target);
+    const method = Watch.method.watch;
+    const connection = await connectTo(target);
     signal.addEventListener("abort", () => connection.close());
     const stream = connection.open(pathOf(method), target.token === undefined ? [] : [["token", target.token]]);
     const responses = new ReadableStream<WatchResponse>({
@@ -53,15 +54,16 @@ export const WATCH_PROTOCOLS = Object.keys(STREAMS) as (keyof typeof STREAMS)[];
 
 /** A client of a `Load` that keeps one watch open. Each pass changes the watched key over gRPC, and awaits that event. */
 export function watch(protocol: keyof typeof STREAMS, target: Target): [Caller, Script] {
-  const writer = grpc(target, protocol), closing = new AbortController();
+  const writer = grpc(target, protocol);
+  const closing = new AbortController();
   let open: { readonly key: string; readonly stream: AsyncGenerator<Entry[]> } | undefined;
   const close = () => {
     closing.abort();
     writer.close!();
   };
   return [{ ...writer, close }, async ({ key: value, call, record, records }) => {
-    const key = open?.key ?? `${value}watched`,
-      stream = open?.stream ?? STREAMS[protocol](target, key, closing.signal);
+    const key = open?.key ?? `${value}watched`;
+    const stream = open?.stream ?? STREAMS[protocol](target, key, closing.signal);
     const next = async () => {
       const message = await within(DEADLINE_MS, stream.next());
       if (message.done) throw new Error("the watch has ended");

@@ -174,7 +174,8 @@ export class Worker {
     const { release } = this.node;
     this.#objects = (await release.get<{ items: PodObject[] }>(`${CORE}/pods`))!.items;
     for (const object of this.#objects) {
-      const { name, uid, deletionTimestamp } = object.metadata, running = this.#pods.get(uid);
+      const { name, uid, deletionTimestamp } = object.metadata;
+      const running = this.#pods.get(uid);
       if (deletionTimestamp !== undefined) {
         if (running === undefined || running.isStopped || this.#terminating.has(running)) continue;
         this.#terminating.add(running);

@@ -35,7 +35,8 @@ export interface Verdict {
 /** It prints a line that the CI scripts list if the history is too long for Porcupine. */
 export async function judgeHistory(path: string): Promise<Verdict> {
   const { stdout } = await executeOrThrow(programPath("judge"), [path], { timeoutMs: TIMEOUT_MS });
-  const verdict = JSON.parse(stdout) as Verdict, { inconclusive } = verdict;
+  const verdict = JSON.parse(stdout) as Verdict;
+  const { inconclusive } = verdict;
   if (inconclusive.length > 0) {
     const examples = inconclusive.slice(0, EXAMPLES_MAX).join(", ");
     console.log(`inconclusive linearizability of ${inconclusive.length} keys, too long for Porcupine: ${examples}`);

@@ -83,7 +83,8 @@ function gateway(method: DescMethod, requests: readonly Message[]): Send {
   const body = requests.map((request) => toJsonString(method.input, request, { useProtoFieldName: true })).join("\n");
   return post(routeOf(method)!, "json", bytes(body), async (response, view) => {
     for await (const line of linesOf(response)) {
-      const json = JSON.parse(line), result = method.methodKind === "unary" ? json : json.result;
+      const json = JSON.parse(line);
+      const result = method.methodKind === "unary" ? json : json.result;
       if (result === undefined) view.addText(line);
       else view.addMessage(method.output, fromJson(method.output, result));
     }

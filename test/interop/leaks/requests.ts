@@ -74,9 +74,11 @@ export class Requests {
 
   /** `/kv` has no descriptor. */
   plainHttp(): { path: string; init: { method: string; headers: Record<string, string>; body?: string } } {
-    const draw = this.#draw, key = draw.pick(draw.pick(AREAS));
+    const draw = this.#draw;
+    const key = draw.pick(draw.pick(AREAS));
     const some = (...options: string[]): string[] => options.filter(() => draw.chance(0.25));
-    const read = some(`revision=${this.#revision()}`, "serializable"), page = some(`limit=${this.#number()}`);
+    const read = some(`revision=${this.#revision()}`, "serializable");
+    const page = some(`limit=${this.#number()}`);
     const watch = ["watch", ...some(`lastEventId=${this.#position()}`)];
     // A TTL would give a writable key a random lease.
     const ttl = data.PRIVATE_KEYS.includes(key) ? some(`ttl=${data.TTL}s`) : [];
@@ -97,7 +99,9 @@ export class Requests {
 
   /** The message has about one of `optionCounts` options. Many at once are seldom valid, or filter everything out. */
   #fill(schema: DescMessage, depth: number, optionCounts = [0.5, 1, 2, 5]): ReflectMessage {
-    const draw = this.#draw, message = reflect(schema), density = draw.pick(optionCounts) / schema.members.length;
+    const draw = this.#draw;
+    const message = reflect(schema);
+    const density = draw.pick(optionCounts) / schema.members.length;
     for (const member of schema.members) {
       const field = member.kind === "oneof"
         ? draw.pick(depth === 0 ? byFieldCount(member.fields) : member.fields)
@@ -118,7 +122,8 @@ export class Requests {
   }
 
   #value(field: DescField, depth: number): unknown {
-    const draw = this.#draw, { name } = field;
+    const draw = this.#draw;
+    const { name } = field;
     if (field.message) return this.#fill(field.message, depth + 1);
     if (field.enum) return draw.pick(field.enum.values).number;
     switch (field.scalar) {
@@ -160,7 +165,8 @@ export class Requests {
 
   /** Never returns a revision that the twins reach while the call is open. */
   #revision(): bigint {
-    const draw = this.#draw, { revision } = this.header;
+    const draw = this.#draw;
+    const { revision } = this.header;
     return draw.chance(0.2) ? draw.pick([-1n, 1n, revision + 1000n]) : revision - BigInt(draw.below(30));
   }
 
@@ -175,7 +181,8 @@ export class Requests {
       part.fields.filter((field) => holdsText(field) && part.isSet(field)).map((field) => ({ part, field }))
     );
     if (places.length === 0) return;
-    const { part, field } = this.#draw.pick(places), size = this.#draw.near(this.#draw.pick(SIZES));
+    const { part, field } = this.#draw.pick(places);
+    const size = this.#draw.near(this.#draw.pick(SIZES));
     const value = part.get(field) as string | Uint8Array;
     part.set(field, typeof value === "string" ? value.padEnd(size, "x") : bytes(text(value).padEnd(size, "x")));
   }
@@ -185,12 +192,15 @@ export class Requests {
    * mostly empty, because a large mix of items is seldom valid.
    */
   #multiply(path: readonly DescField[]): ReflectMessage {
-    const draw = this.#draw, share = Math.ceil(draw.near(draw.pick(LENGTHS)) / path.filter(isList).length);
-    let item = this.#value(path.at(-1)!, DEPTH_MAX), itemCount = 1;
+    const draw = this.#draw;
+    const share = Math.ceil(draw.near(draw.pick(LENGTHS)) / path.filter(isList).length);
+    let item = this.#value(path.at(-1)!, DEPTH_MAX);
+    let itemCount = 1;
     for (const field of path.toReversed()) {
       const parent = this.#fill(field.parent, draw.chance(0.7) ? DEPTH_MAX : DEPTH_MAX - 1);
       if (field.fieldKind === "list") {
-        const list = parent.get(field), length = Math.min(share, ITEMS_MAX / itemCount);
+        const list = parent.get(field);
+        const length = Math.min(share, ITEMS_MAX / itemCount);
         while (list.size < length) list.add(item);
         itemCount *= length;
       } else parent.set(field, item);

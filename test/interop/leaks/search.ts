@@ -16,9 +16,11 @@ import { View } from "./view.ts";
 /** Only a failing run waits this long. */
 const RESPONSE_TIMEOUT_MS = 30_000;
 /** How long a stream may take to begin, and to report a write. A slow machine can miss a leak, but not invent one. */
-const BEGIN_MS = 40, LISTEN_MS = 5;
+const BEGIN_MS = 40;
+const LISTEN_MS = 5;
 const HISTORY_LENGTH = 25;
-const SHOWN_LINES_MAX = 6, SHOWN_SIZE_MAX = 500;
+const SHOWN_LINES_MAX = 6;
+const SHOWN_SIZE_MAX = 500;
 
 const METHODS = serviceDescriptors.flatMap(({ methods }) => methods);
 const LOGOUT = pathOf(KeelsonAuth.method.logout);
@@ -97,7 +99,8 @@ class Search {
     const [twin] = this.#twins;
     await twin.fillQuota();
     const pages = OPEN_PATHS.map((path) => ({ path, send: plainHttp(path, {}), isStream: false }));
-    const methods = METHODS.filter((method) => pathOf(method) !== LOGOUT), opened: [path: string, View][] = [];
+    const methods = METHODS.filter((method) => pathOf(method) !== LOGOUT);
+    const opened: [path: string, View][] = [];
     for (const call of [...methods.map((method) => this.#rpc(method, "gRPC")), ...pages]) {
       opened.push([call.path, await begin(call, await twin.target("member", "tenant"))]);
     }
@@ -118,14 +121,16 @@ class Search {
       }
     }
     for (let i = 0; i < randomCount; i++) {
-      const method = draw.pick(WEIGHTED_METHODS), caller = draw.chance(0.4) ? "tenant" : draw.pick(CALLERS);
+      const method = draw.pick(WEIGHTED_METHODS);
+      const caller = draw.chance(0.4) ? "tenant" : draw.pick(CALLERS);
       if (draw.chance(0.1)) yield [this.#plainHttp(), caller, "member"];
       else yield [this.#rpc(method, draw.pick(protocolsOf(method))), caller, draw.chance(0.25) ? "proxy" : "member"];
     }
   }
 
   #rpc(method: DescMethod, protocol: string, request = this.#requests.message(method.input)): Call {
-    const { input, methodKind } = method, path = pathOf(method);
+    const { input, methodKind } = method;
+    const path = pathOf(method);
     const { effect } = declaredMethods.get(path)!;
     const isStream = methodKind !== "unary";
     const claimsStreamId = "streamId" in request && (request.streamId as Uint8Array).length > 0;
@@ -192,7 +197,8 @@ class Search {
 
   /** One revision with public and private writes. */
   #change(): Promise<void> {
-    const shared = publicWrite(this.#draw), inboxKey = this.#draw.pick(INBOX_KEYS);
+    const shared = publicWrite(this.#draw);
+    const inboxKey = this.#draw.pick(INBOX_KEYS);
     return this.#write((twin) => [shared, twin.putOfPrivateValue(inboxKey)]);
   }
 

@@ -91,7 +91,8 @@ export class Twin {
   }
 
   async target(endpoint: Endpoint, caller: string): Promise<Target> {
-    const port = this.#ports[endpoint], key = `${endpoint} ${caller}`;
+    const port = this.#ports[endpoint];
+    const key = `${endpoint} ${caller}`;
     if (this.#connections.get(key)?.isClosed !== false) this.#connections.set(key, await Connection.open(port));
     return {
       url: `http://127.0.0.1:${port}`,
@@ -170,7 +171,8 @@ export class Twin {
 
   /** The private tenants' limits differ, and leave space for the administrator's writes. */
   async #addNamespaces(privateName: string): Promise<void> {
-    const { create, updateChild } = Namespaces.method, name = bytes("tenants");
+    const { create, updateChild } = Namespaces.method;
+    const name = bytes("tenants");
     const keys = BigInt(50 + this.#draw.below(100));
     await this.asRoot(create, { name: bytes(privateName), prefix: bytes(`${privateName}/`), limits: { keys } });
     // This tenant is at its limit, which only root may learn.

@@ -81,7 +81,9 @@ export interface Provider {
 
 /** The faults of self-managing members with TLS, authentication, OIDC and a backup in the folder "store". */
 export function securedFaults(site: Site, provider: Provider): Fault[] {
-  const { cluster } = site, [, second, third] = cluster.members, store = cluster.path("store");
+  const { cluster } = site;
+  const [, second, third] = cluster.members;
+  const store = cluster.path("store");
   const spoiled = (path: string): Pick<Fault, "cause" | "follow"> => {
     const intact = readFileSync(path);
     return { cause: () => writeFileSync(path, "half saved"), follow: () => writeFileSync(path, intact) };
@@ -157,7 +159,8 @@ export function securedFaults(site: Site, provider: Provider): Fault[] {
 
 /** The faults of static members without authentication. A client keeps writing through the first of them. */
 export function openFaults(site: Site, monitor: Monitor, disks: { data: SmallDisk; audit: SmallDisk }): Fault[] {
-  const { cluster } = site, [first] = cluster.members;
+  const { cluster } = site;
+  const [first] = cluster.members;
   const run = (...words: string[]) => cluster.keelson(...words, "--endpoints", cluster.endpoints.join(), ...PATIENT);
   const put = (key: string, size = 1, member = first) =>
     member.call("kv/put", { key: btoa(key), value: btoa("v".repeat(size)) });

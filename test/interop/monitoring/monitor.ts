@@ -20,12 +20,14 @@ export interface Site {
   readonly targets: readonly string[];
 }
 
-export const JOB = "keelson", NAMESPACE = "prod";
+export const JOB = "keelson";
+export const NAMESPACE = "prod";
 
 export type Monitor = Awaited<ReturnType<typeof startMonitor>>;
 
 export async function startMonitor(context: Context, sites: readonly Site[]) {
-  const speedup = context.settings.isLong ? 1 : SPEEDUP, minuteMs = 60_000 / speedup;
+  const speedup = context.settings.isLong ? 1 : SPEEDUP;
+  const minuteMs = 60_000 / speedup;
   for (const { service } of sites) writeFileSync(join(context.directory, `${service}.yml`), rulesOf(service, speedup));
   // The chart scrapes every 30 s, and Prometheus spreads the scrapes of a job's targets over that interval.
   const interval = `${minuteMs / 2}ms`;

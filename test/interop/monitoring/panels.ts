@@ -35,7 +35,8 @@ const positive = (drawn: Drawn): Drawn => Object.fromEntries(Object.entries(draw
 /** Throws unless each panel draws exactly the true series for this site. Returns what they draw, by their titles. */
 export async function checkPanels(monitor: Monitor, site: Site): Promise<Record<string, Drawn>> {
   // A scrape that is still running would add a sample with an earlier time.
-  const time = new Date(Date.now() - monitor.minuteMs), window = `${WINDOW_MINUTES * monitor.minuteMs}ms`;
+  const time = new Date(Date.now() - monitor.minuteMs);
+  const window = `${WINDOW_MINUTES * monitor.minuteMs}ms`;
   const variables: Labels = {
     cluster: JOB,
     cluster_label: "",
@@ -46,9 +47,12 @@ export async function checkPanels(monitor: Monitor, site: Site): Promise<Record<
   const { panels } = JSON.parse(readFileSync(join(PROJECT_DIRECTORY, "deploy/dashboard.json"), "utf8")) as {
     panels: Panel[];
   };
-  const truths = await truthsOf(monitor, site, time, window), shown: Record<string, Drawn> = {}, wrong: string[] = [];
+  const truths = await truthsOf(monitor, site, time, window);
+  const shown: Record<string, Drawn> = {};
+  const wrong: string[] = [];
   for (const { title, targets } of panels) {
-    const drawn: Drawn = shown[title] = {}, truth = truths[title];
+    const drawn: Drawn = shown[title] = {};
+    const truth = truths[title];
     if (truth === undefined) throw new Error(`the true value of the panel "${title}" is not known`);
     for (const { expr, legendFormat } of targets) {
       for (const { metric, value } of await monitor.ask(expr.replace(/\$(\w+)/g, (_, name) => variables[name]), time)) {
@@ -166,9 +170,11 @@ async function truthsOf(monitor: Monitor, site: Site, time: Date, window: string
 function quantileOf(series: Series[], part: number): number {
   const buckets = [...Map.groupBy(series, ({ labels }) => Number(labels.le.replace("Inf", "Infinity")))]
     .map(([bound, group]) => ({ bound, rate: sum(group.map(({ value }) => value)) })).sort((a, b) => a.bound - b.bound);
-  const rank = part * buckets.at(-1)!.rate, index = buckets.findIndex(({ rate }) => rate >= rank);
+  const rank = part * buckets.at(-1)!.rate;
+  const index = buckets.findIndex(({ rate }) => rate >= rank);
   if (!(rank > 0)) return NaN;
-  const upper = buckets[index], lower = buckets[index - 1] ?? { bound: 0, rate: 0 };
+  const upper = buckets[index];
+  const lower = buckets[index - 1] ?? { bound: 0, rate: 0 };
   if (upper.bound === Infinity) return lower.bound;
   return lower.bound + (upper.bound - lower.bound) * (rank - lower.rate) / (upper.rate - lower.rate);
 }

@@ -26,7 +26,8 @@ export class Keycloak {
   }
 
   static async start(context: Context, files: IdentityFiles): Promise<Keycloak> {
-    const port = context.takePort(), url = `https://127.0.0.1:${port}`;
+    const port = context.takePort();
+    const url = `https://127.0.0.1:${port}`;
     const process = context.adopt(new Process(join(context.directory, "keycloak.log"))).launch([
       ...[KEYCLOAK.path, "start", "--optimized", "--cache=local"],
       ...["--http-host=127.0.0.1", `--https-port=${port}`, `--hostname=${url}`],

@@ -7,9 +7,11 @@ import type { Context } from "../context.ts";
 import { memberFlags, Program } from "../forms.ts";
 
 export async function useCommands(context: Context, program: string): Promise<void> {
-  const { directory } = context, path = (name: string): string => join(directory, name);
+  const { directory } = context;
+  const path = (name: string): string => join(directory, name);
   const { flags, client } = memberFlags(context);
-  const command = [program, ...flags, "--wal-dir", path("wal")], member = new Program(context, command);
+  const command = [program, ...flags, "--wal-dir", path("wal")];
+  const member = new Program(context, command);
   ok(await member.serves(), "the member does not start");
   const environment = { ETCDCTL_ENDPOINTS: client, ETCDCTL_DIAL_TIMEOUT: "60s", ETCDCTL_COMMAND_TIMEOUT: "60s" };
   const toolAt = (file: string) => async (...args: string[]): Promise<string> =>
@@ -18,7 +20,9 @@ export async function useCommands(context: Context, program: string): Promise<vo
     copyFileSync(program, path(name + extname(program)));
     return toolAt(path(name + extname(program)));
   };
-  const keelson = toolAt(program), etcdctl = copyAs("etcdctl"), etcdutl = copyAs("etcdutl");
+  const keelson = toolAt(program);
+  const etcdctl = copyAs("etcdctl");
+  const etcdutl = copyAs("etcdutl");
   const expectValue = async (value: string) => strictEqual(await etcdctl("get", "app/a"), `app/a\n${value}\n`);
 
   match(await etcdctl("version"), /^etcdctl version/);

@@ -13,7 +13,8 @@ import { PROJECT_DIRECTORY } from "../../runner/mod.ts";
 import { underWine, windowsPath } from "./wine.ts";
 
 /** Both have the same length. */
-const SERVICE = "https://bun.report", LOCAL = "http://127.0.0.1/r";
+const SERVICE = "https://bun.report";
+const LOCAL = "http://127.0.0.1/r";
 
 const directory = process.argv[2];
 const [source, bun, sealed, program] = ["crash.js", "bun.exe", "sealed.exe", "program.exe"].map((name) =>

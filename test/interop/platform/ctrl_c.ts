@@ -2,7 +2,8 @@
 import { ok } from "node:assert/strict";
 import { openLibrary } from "../../../src/io/system/library.ts";
 
-const CTRL_C_EVENT = 0, WHOLE_CONSOLE = 0;
+const CTRL_C_EVENT = 0;
+const WHOLE_CONSOLE = 0;
 
 const kernel = await openLibrary("kernel32.dll", {
   FreeConsole: [[], "i32"],

@@ -24,7 +24,8 @@ export async function usePlaygrounds(context: Context, program: string): Promise
   await member.shows(/shutting down/);
 
   for (const [name, ready] of [["dev", /Serving at/], ["demo", /tolerates 1 failure\.[^]*succeeding/]] as const) {
-    const port = context.takePort(), playground = new Foreground(context, [program, name, `--port=${port}`]);
+    const port = context.takePort();
+    const playground = new Foreground(context, [program, name, `--port=${port}`]);
     await playground.shows(ready);
     await expectConsole(`http://127.0.0.1:${port}`);
     strictEqual(await playground.interrupt(), 0);
@@ -74,7 +75,8 @@ export async function useNpm(context: Context): Promise<void> {
 
 /** The build itself checks that the type declarations compile. */
 export async function installClient({ directory }: Context): Promise<void> {
-  const [node, npm] = npmCommand(), archive = join(PROJECT_DIRECTORY, `dist/keelson-client-${KEELSON_VERSION}.tgz`);
+  const [node, npm] = npmCommand();
+  const archive = join(PROJECT_DIRECTORY, `dist/keelson-client-${KEELSON_VERSION}.tgz`);
   await executeOrThrow(node, [npm, "run", "build:client"]);
   await Bun.write(join(directory, "package.json"), "{}");
   await executeOrThrow(node, [npm, "install", "--offline", "--no-audit", archive], { directory });
@@ -95,7 +97,8 @@ async function portIsFreed(port: number): Promise<void> {
 }
 
 async function expectConsole(url: string): Promise<void> {
-  const page = await (await fetch(`${url}/console/`)).text(), script = /<script[^>]* src="([^"]+)"/.exec(page);
+  const page = await (await fetch(`${url}/console/`)).text();
+  const script = /<script[^>]* src="([^"]+)"/.exec(page);
   ok(script, page);
   match((await fetch(new URL(script[1], `${url}/console/`))).headers.get("content-type")!, /javascript/);
 }

@@ -7,10 +7,14 @@ import type { Context } from "../context.ts";
 import { memberFlags, Program } from "../forms.ts";
 
 const SLOW_MS = 300_000;
-const KILL_COUNT = 5, WRITER_COUNT = 3, WRITES_PER_LIFE = 60;
+const KILL_COUNT = 5;
+const WRITER_COUNT = 3;
+const WRITES_PER_LIFE = 60;
 /** The large values of all lives together fill more than one WAL segment. */
-const LARGE_VALUE = btoa("v".repeat(1_000_000)), LARGE_WRITES_PER_LIFE = 14;
-const DATA = "new földer/data", ACKNOWLEDGED = "acknowledged.json";
+const LARGE_VALUE = btoa("v".repeat(1_000_000));
+const LARGE_WRITES_PER_LIFE = 14;
+const DATA = "new földer/data";
+const ACKNOWLEDGED = "acknowledged.json";
 
 /** `command` starts Keelson. Leaves the data directory of a killed member in `folder`, for `expectAcknowledged`. */
 export async function surviveKills(context: Context, command: readonly string[], folder: string): Promise<void> {
@@ -25,7 +29,8 @@ export async function surviveKills(context: Context, command: readonly string[],
     // The file that has replaced the database is locked as well.
     if (life === 0) await expectRefusal(context, command, folder);
 
-    let sentCount = 0, killed: Promise<unknown> | undefined;
+    let sentCount = 0;
+    let killed: Promise<unknown> | undefined;
     const write = async (): Promise<void> => {
       const key = btoa(`key/${life}/${sentCount++}`);
       await call("kv/put", { key, value: key });

@@ -72,7 +72,9 @@ export function buildPoisoned(directory: string): string {
 function poisonSources(root: string): void {
   const files = readdirSync(root, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".ts"));
   for (const file of new Set([...files, ...Object.keys(REWRITES)])) {
-    const path = join(root, file), source = readFileSync(path, "utf8"), changed = rewrite(file, source);
+    const path = join(root, file);
+    const source = readFileSync(path, "utf8");
+    const changed = rewrite(file, source);
     if (changed !== source) writeFileSync(path, changed + HELPERS.replace("BASE", join(root, "base")));
   }
 }

@@ -33,7 +33,8 @@ function rangeOf(prefix: string): { key: Uint8Array; rangeEnd: Uint8Array } {
 }
 
 function overRpc(transport: Transport): Endpoint {
-  const kv = createClient(KV, transport), options = { timeoutMs: CALL_TIMEOUT_MS };
+  const kv = createClient(KV, transport);
+  const options = { timeoutMs: CALL_TIMEOUT_MS };
   const pairOf = ({ key, value }: { key: Uint8Array; value: Uint8Array }): Pair => [utf8Text(key), utf8Text(value)];
   return {
     put: (key, value) => kv.put({ key: utf8(key), value: utf8(value) }, options),

@@ -47,7 +47,8 @@ export class Writer {
   async write(count: number): Promise<void> {
     const random = this.#random;
     for (let i = 0; i < count; i++) {
-      const start = random.below(VALUE_SIZE_MAX), size = Math.floor(VALUE_SIZE_MAX ** random.between(0, 1));
+      const start = random.below(VALUE_SIZE_MAX);
+      const size = Math.floor(VALUE_SIZE_MAX ** random.between(0, 1));
       const put: Pair = [this.#prefix + random.below(KEY_COUNT), this.#filler.slice(start, start + size)];
       this.#puts.push(put);
       this.writtenSize += size;

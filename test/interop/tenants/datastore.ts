@@ -30,7 +30,8 @@ export async function startDatastore(context: Context): Promise<Datastore> {
     return files;
   };
   const [cleartext, secure] = [context.takePort(), context.takePort()];
-  const url = `https://127.0.0.1:${secure}`, urls = `http://127.0.0.1:${cleartext},${url}`;
+  const url = `https://127.0.0.1:${secure}`;
+  const urls = `http://127.0.0.1:${cleartext},${url}`;
   const member = await issue("member");
   await context.start("subject", [
     ...["--listen-client-urls", urls, "--advertise-client-urls", url],

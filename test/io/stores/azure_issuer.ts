@@ -22,7 +22,8 @@ export function subjectOf(token: string): string {
 }
 
 export async function issueToken(request: Request): Promise<Response> {
-  const { pathname, searchParams } = new URL(request.url), origin = `https://${request.headers.get("host")}`;
+  const { pathname, searchParams } = new URL(request.url);
+  const origin = `https://${request.headers.get("host")}`;
   const grant = (subject: string, more: object) =>
     Response.json({ access_token: accessToken(subject), token_type: "Bearer", ...more });
   if (pathname.endsWith("/openid-configuration")) {

@@ -62,7 +62,8 @@ export class AzureServer {
     const [, , container, ...path] = pathname.split("/");
     if (container !== "container") return failure(404, "ContainerNotFound");
     if (searchParams.get("comp") === "list") return succeed(200, this.#list(searchParams));
-    const name = decodeURIComponent(path.join("/")), stored = this.contents.get(name);
+    const name = decodeURIComponent(path.join("/"));
+    const stored = this.contents.get(name);
     if (method === "PUT") {
       if (headers.get("content-md5") !== createHash("md5").update(data).digest("base64")) return failure(400, "Md5");
       if (stored !== undefined && headers.get("if-none-match") === "*") return failure(409, "BlobAlreadyExists");
@@ -77,7 +78,8 @@ export class AzureServer {
   }
 
   #list(query: URLSearchParams): string {
-    const prefix = query.get("prefix") ?? "", from = query.get("marker") ?? query.get("startFrom") ?? "";
+    const prefix = query.get("prefix") ?? "";
+    const from = query.get("marker") ?? query.get("startFrom") ?? "";
     const found = [...this.contents.keys()].filter((name) => name.startsWith(prefix) && name >= from).map((name) => {
       const end = query.has("delimiter") ? name.indexOf("/", prefix.length) : -1;
       return end < 0 ? name : name.slice(0, end + 1);

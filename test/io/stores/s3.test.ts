@@ -112,7 +112,8 @@ test.each<[Answer, ObjectsError["kind"], string]>([
 
 test("a 403 for a missing object names the permission, and other refusals do not", async () => {
   using server = await S3Server.start();
-  const objects = open(server), hint = "s3:ListBucket without a prefix condition";
+  const objects = open(server);
+  const hint = "s3:ListBucket without a prefix condition";
   server.hidesMissingObjects = true;
   await expect(objects.read("a")).rejects.toMatchObject({ kind: "refused", message: expect.stringContaining(hint) });
   await expect(objects.create("a", Uint8Array.of(1))).rejects.toThrow(hint);
@@ -233,7 +234,8 @@ test("a wrong region is corrected once, and empty variables count as unset", asy
   expect(server.requests.length).toBe(3);
 });
 
-const US = { AWS_REGION: "us-east-2" }, VARIANTS = join(HOME, "variants");
+const US = { AWS_REGION: "us-east-2" };
+const VARIANTS = join(HOME, "variants");
 writeFileSync(VARIANTS, "[default]\nuse_fips_endpoint = true\nuse_dualstack_endpoint = true");
 
 test("a region without FIPS endpoints is refused", async () => {

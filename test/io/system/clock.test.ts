@@ -62,7 +62,9 @@ test("a periodic timer that shares wake-ups repeats until its own callback cance
 });
 
 test("an interval, a pause and a timeout of 90 days do not end at once", async () => {
-  const delayMs = 90 * 86_400_000, stop = new AbortController(), ended: string[] = [];
+  const delayMs = 90 * 86_400_000;
+  const stop = new AbortController();
+  const ended: string[] = [];
   const timer = systemClock.every(delayMs, () => ended.push("interval"));
   const paused = pause(delayMs, stop.signal).then(() => ended.push("pause"));
   timeoutSignal(delayMs).onabort = () => ended.push("timeout");

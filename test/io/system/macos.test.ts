@@ -39,7 +39,8 @@ int fcntl(int fd, int command, ...) {
 
 testWith([onPath("cc")], "on macOS space is reserved without writing, and a flush does not block", async () => {
   const directory = mkdtempSync(join(tmpdir(), "keelson-mac-"));
-  const path = join(directory, "file"), library = join(directory, "system.so");
+  const path = join(directory, "file");
+  const library = join(directory, "system.so");
   try {
     writeFileSync(join(directory, "system.c"), SOURCE);
     runSetup(["cc", "-shared", "-fPIC", "-o", library, "system.c"], directory);
@@ -48,7 +49,8 @@ testWith([onPath("cc")], "on macOS space is reserved without writing, and a flus
       flushes: [[], "i32"],
       reserved: [[], "i32"],
     });
-    const disk = diskWith(await openMacLibc(library)), file = await disk.open(path, { write: true, create: true });
+    const disk = diskWith(await openMacLibc(library));
+    const file = await disk.open(path, { write: true, create: true });
 
     for (const size of [32e6, 64e6, 1]) await file.allocate(size);
     expect([await file.size(), reserved()]).toEqual([64e6, 64e6]);

@@ -31,7 +31,8 @@ testWith(
       flock: (fd, action) => action === "lock" ? take(fd, "flock", 0n) : (holder = undefined, 0),
       lockDescription: (fd, start) => take(fd, "description", start),
     };
-    const directory = mkdtempSync(join(tmpdir(), "keelson-smb-")), path = join(directory, "file");
+    const directory = mkdtempSync(join(tmpdir(), "keelson-smb-"));
+    const path = join(directory, "file");
     const descriptorCount = () =>
       readdirSync("/proc/self/fd").filter((fd) => {
         try {
@@ -57,7 +58,8 @@ testWith(
 );
 
 testWith([LINUX], "on a local disk, an OFD lock of another process is not taken for a collision", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "keelson-lock-")), path = join(directory, "file");
+  const directory = mkdtempSync(join(tmpdir(), "keelson-lock-"));
+  const path = join(directory, "file");
   const libc = (await loadLibc())!;
   // This disk locks a file as etcd locks its WAL, without flock.
   const asEtcd = diskWith({ ...libc, flock: () => 0 });

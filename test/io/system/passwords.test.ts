@@ -35,7 +35,8 @@ test.each([
 });
 
 test("a new hash of 0xff bytes is standard bcrypt, so that etcd accepts it", async () => {
-  const password = new Uint8Array(72).fill(0xff), hash = await passwords.hash(password, 4);
+  const password = new Uint8Array(72).fill(0xff);
+  const hash = await passwords.hash(password, 4);
   expect(await bcryptVerify({ password, hash: hash.replace("2a", "2b") })).toBe(true);
 });
 
@@ -84,7 +85,8 @@ test.each([
 test("every byte of a binary password counts, and a hash with invalid padding matches nothing", async () => {
   const hasher = new SystemPasswords(1);
   for (const size of [2, 71, 72]) {
-    const password = new Uint8Array(size).fill(0xff, 1), hash = await hasher.hash(password, 4);
+    const password = new Uint8Array(size).fill(0xff, 1);
+    const hash = await hasher.hash(password, 4);
     expect(await hasher.verify(password, hash)).toBe(true);
     expect(await hasher.verify(password.with(-1, 0xfe), hash)).toBe(false);
     expect(await hasher.verify(password, `${hash.slice(0, -1)}9`)).toBe(false);

@@ -5,7 +5,8 @@ import { RUNTIME_OPTIONS } from "../../../src/restart.ts";
 test.each([[2, 1], [5, 1], [12, 8], [Infinity, 16]])("of a pool of %d threads, %d read values", async (pool, limit) => {
   const threads = new ReadThreads(pool);
   const started: number[] = [];
-  let running = 0, runningMax = 0;
+  let running = 0;
+  let runningMax = 0;
   const results = await Promise.allSettled(Array.from({ length: 40 }, (_, i) =>
     threads.run(async () => {
       started.push(i);

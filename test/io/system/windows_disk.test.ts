@@ -12,7 +12,9 @@ import { Database } from "../../../src/storage/database.ts";
 import { writeAdvice } from "../../../src/storage/free_space.ts";
 
 const plain = diskWith(await loadLibc());
-let directory: string, target: string, source: string;
+let directory: string;
+let target: string;
+let source: string;
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "keelson-windows-"));
@@ -61,9 +63,11 @@ test.each([1, 2])("a file that is removed after a crash at step %d does not retu
 });
 
 test("a second member that opens the file while it has no name gets the new one, locked", async () => {
-  const next = await plain.open(source, { write: true }), isWaiting = Promise.withResolvers<void>();
+  const next = await plain.open(source, { write: true });
+  const isWaiting = Promise.withResolvers<void>();
   await next.tryLock();
-  let openCount = 0, opening: ReturnType<Disk["open"]> | undefined;
+  let openCount = 0;
+  let opening: ReturnType<Disk["open"]> | undefined;
   const other = windowsDisk({
     ...forwardedDisk(plain),
     open: (path, options) => plain.open(path, options).finally(() => ++openCount === 3 && isWaiting.resolve()),

@@ -160,7 +160,8 @@ describe("one of several members", () => {
   test("sends the private facts of conditions only to a peer that asks for them, as 0.7.0 does not", async () => {
     const doubtful = condition("USERS_FILE_DOUBTFUL", { doubts: ["role hidden has an empty prefix"] });
     const cluster = await SimulatedCluster.start(3, { processConditions: () => [doubtful] });
-    const leader = await cluster.untilLeader(), [other] = cluster.others(leader);
+    const leader = await cluster.untilLeader();
+    const [other] = cluster.others(leader);
     const { conditions } = fromBinary(MemberStateSchema, (await cluster.ask(leader, { path: "/keelson/state" })).body);
     expect([conditions.includes(doubtful.code), conditions.includes("hidden")]).toEqual([true, false]);
     const state = await cluster.clockUntilSettled<MemberState | undefined>((settle) =>

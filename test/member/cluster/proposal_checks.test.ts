@@ -51,7 +51,9 @@ test("a transaction of many operations that another member passes on is looked a
 });
 
 test("a later write waits behind its sender's long transaction, and those of other members do not", () => {
-  const jobs: Job[] = [], taken: string[] = [], runJob = (job: Job) => void jobs.push(job);
+  const jobs: Job[] = [];
+  const taken: string[] = [];
+  const runJob = (job: Job) => void jobs.push(job);
   const checks = new ProposalChecks({
     clock: new SimulatedClock(),
     log: new RecordingLog(),

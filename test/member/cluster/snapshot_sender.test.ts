@@ -10,7 +10,8 @@ import { SimulatedClock } from "../../harness/simulated_clock.ts";
 function start(transfer: (view: SnapshotView, clock: SimulatedClock) => Promise<boolean>) {
   const clock = new SimulatedClock();
   const log = new RecordingLog();
-  const reports: boolean[] = [], raft = { term: 0 };
+  const reports: boolean[] = [];
+  const raft = { term: 0 };
   const sender = new SnapshotSender({
     origin: () => ({ origin: "", hasJoined: true }),
     term: () => raft.term,

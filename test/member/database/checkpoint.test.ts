@@ -406,7 +406,8 @@ describe("a checkpoint", () => {
     for (let ms = 0; isSlow && ms < 5000; ms++) await clock.advance(1);
     await compactions;
     expect(log.with("saved snapshot to disk").length - before).toBe(1);
-    const state = contents(server), again = await server.restart();
+    const state = contents(server);
+    const again = await server.restart();
     expect(contents(again)).toEqual(state);
     await again.stop();
   });
@@ -557,7 +558,8 @@ describe("the database file alone", () => {
     await put(server, "key0", "again");
     await server.clock.advance(1500);
     expect(log.with("saved snapshot")).toHaveLength(snapshotCount);
-    const after = contents(server), { appliedIndex } = server.member.raftStatus;
+    const after = contents(server);
+    const { appliedIndex } = server.member.raftStatus;
     const disk = server.disk.crash({ seed: 1 });
     expect(await indexIn(disk)).toBe(appliedIndex);
     const again = await TestMember.start({ disk });
@@ -569,7 +571,8 @@ describe("the database file alone", () => {
     const server = await TestMember.start({ member: { ...member, checkpointLogSize: 20_000 } });
     for (let i = 0; i < 35; i++) await put(server, `key${i}`, "v".repeat(900));
     await server.clock.advance(100);
-    const { appliedIndex } = server.member.raftStatus, after = contents(server);
+    const { appliedIndex } = server.member.raftStatus;
+    const after = contents(server);
     const disk = server.disk.crash({ seed: 1 });
     expect(appliedIndex - await indexIn(disk)).toBeLessThan(11);
     const again = await TestMember.start({ disk });

@@ -77,7 +77,8 @@ test("a slow reader gets its values out of the old file, in any pieces, after th
   const server = await filled(false);
   const job = open(server.member.keyspace.store, { ...ALL, revision: 9 });
   expect([job.step(Infinity), job.form]).toEqual(["done", RECORD_FULL]);
-  const whole = new Uint8Array(job.size), pieces = new Uint8Array(job.size);
+  const whole = new Uint8Array(job.size);
+  const pieces = new Uint8Array(job.size);
   job.copyAll(whole, 0);
   await server.call(KV.method.compact, { revision: BigInt(LAST_REVISION) });
   await server.call(Maintenance.method.defragment, {});
@@ -99,7 +100,8 @@ test("a compaction finishes on a store that a snapshot has replaced", async () =
 });
 
 test("of the files that were written while a compaction waits, only the first and the newest stay open", () => {
-  const files = new ValueFiles(), released: number[] = [];
+  const files = new ValueFiles();
+  const released: number[] = [];
   files.stubCount = 1;
   for (const [number, compactRevision] of [5, 9, 9, 9].entries()) {
     files.add({ release: () => void released.push(number) } as ValueFile, new ValueLocations(), compactRevision);

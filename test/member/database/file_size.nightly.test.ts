@@ -107,13 +107,15 @@ describe("a disk", () => {
   });
 
   test("counts a file that a slow download holds as used, and notices freed space meanwhile", async () => {
-    const load = await new Load(140, 10_000).start({ walsMax: 1 }), { server } = load;
+    const load = await new Load(140, 10_000).start({ walsMax: 1 });
+    const { server } = load;
     for (let round = 0; round < 20; round++) await load.round();
     const capacity = async () => {
       await server.clock.advance(2100);
       return server.member.capacity.sizes.file.capacity;
     };
-    const download = await server.clock.run(server.member.openSnapshot()), heldSize = load.fileSize;
+    const download = await server.clock.run(server.member.openSnapshot());
+    const heldSize = load.fileSize;
     load.limitDisk(5 * heldSize);
     const before = await capacity();
     await server.clock.run(server.member.defragment());

@@ -39,9 +39,12 @@ describe("a start", () => {
   });
 
   test("logs its progress if it is slow", async () => {
-    const { server } = await filled(), log = new RecordingLog(), clock = new SimulatedClock();
+    const { server } = await filled();
+    const log = new RecordingLog();
+    const clock = new SimulatedClock();
     for (let i = 0; i < 3; i++) await put(server, "in the WAL", "");
-    const disk = server.disk.kill({ seed: 1 }), message = "replaying the WAL";
+    const disk = server.disk.kill({ seed: 1 });
+    const message = "replaying the WAL";
     let readingCount = 0;
     const get = () => log.with(message).length === 0 && readingCount++ < 100 ? 5000 : 0;
     Object.defineProperty(clock, "readingMs", { get });

@@ -11,7 +11,8 @@ test("a start on a large file without checksums leaves the values on the disk, a
   const first = await TestMember.start({ member });
   const rowOf = (i: number) => ({ key: utf8(`${i}`), value: new Uint8Array(VALUE_SIZE).fill(i) });
   for (let i = 0; i < LARGE_FILE_SIZE / VALUE_SIZE; i++) await first.call(KV.method.put, rowOf(i));
-  const snapshot = await first.clock.run(first.member.openSnapshot()), bytes = new Uint8Array(snapshot.size);
+  const snapshot = await first.clock.run(first.member.openSnapshot());
+  const bytes = new Uint8Array(snapshot.size);
   await snapshot.read(bytes, 0).finally(() => snapshot.close());
   await first.stop();
   const disk = first.disk.kill({ seed: 1 });

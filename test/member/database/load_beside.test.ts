@@ -11,7 +11,8 @@ import { fileOf, opened } from "../../storage/bolt/support.ts";
 async function load(revisions: number[]): Promise<RecordingLog> {
   const rows = revisions.map((main) => ({ key: revisionKey(main), value: Uint8Array.of(0x0a, 1, 97) }));
   const database = await opened(await fileOf(new Map([["key", rows]])));
-  const log = new RecordingLog(), clock = new SimulatedClock({ readingMs: 5000 });
+  const log = new RecordingLog();
+  const clock = new SimulatedClock({ readingMs: 5000 });
   const options = { electionTicks: 10, tickMs: 100, entropy: seededEntropy(1) };
   const common = { options, log, clock, tasks: { throwIfStopped() {} } } as unknown as Common;
   await clock.run(loadBeside(common, database, undefined));

@@ -11,7 +11,8 @@ const isReplacement = (operation: Operation) => operation.kind === "rename" && i
 /** One member, for which each `write` makes a checkpoint due. */
 async function start() {
   const cluster = await SimulatedCluster.start(1, { snapshotCount: 10, checkpointLogSize: 1 });
-  const [only] = cluster.machines, stalls = new Map<(operation: Operation) => boolean, Promise<void>>();
+  const [only] = cluster.machines;
+  const stalls = new Map<(operation: Operation) => boolean, Promise<void>>();
   let isReplaced = false;
   const latency = async (operation: Operation) => {
     // The disk stops once the replacement is durable, since a later record or checkpoint would hide its effect.

@@ -72,8 +72,8 @@ test("a short stall of checkpoints delays puts, and fails none", async () => {
 });
 
 test("puts that wait for the sake of a rewrite make it due, however rare refreshes are", async () => {
-  const cluster = await SimulatedCluster.start(1, { valueCacheSize: 1, walSegmentSize: 1 << 18 }),
-    [machine] = cluster.machines;
+  const cluster = await SimulatedCluster.start(1, { valueCacheSize: 1, walSegmentSize: 1 << 18 });
+  const [machine] = cluster.machines;
   // A refresh pauses 20 times as long as the last one took.
   const latency = async ({ kind, path }: Operation) => {
     if (kind.startsWith("sync") && path.endsWith("/db")) {
@@ -101,7 +101,8 @@ test("puts that wait for the sake of a rewrite make it due, however rare refresh
 });
 
 test("a full member releases the WAL that a checkpoint makes unnecessary, and accepts puts again", async () => {
-  const cluster = await SimulatedCluster.start(1, { walSegmentSize: 1 << 18 }), machine = await cluster.untilLeader();
+  const cluster = await SimulatedCluster.start(1, { walSegmentSize: 1 << 18 });
+  const machine = await cluster.untilLeader();
   for (let i = 0; i < 60; i++) await put(cluster, machine, `key${i}`, VALUE);
   await cluster.clock.advance(4000);
   // The reserve is 200 kB.
@@ -114,7 +115,8 @@ test("a full member releases the WAL that a checkpoint makes unnecessary, and ac
 test.each([true, false])("old WAL segments give way to a base only if there is a backup (%p)", async (hasBackup) => {
   const walSegmentSize = 1 << 18;
   const cluster = await SimulatedCluster.start(1, { walSegmentSize, snapshotCount: 10, checkpointLogSize: 1 });
-  const machine = await cluster.untilLeader(), { disk } = machine;
+  const machine = await cluster.untilLeader();
+  const { disk } = machine;
   if (hasBackup) await cluster.wait(disk.makeDirectory("data/backup"));
   // The value of a refused put fills the WAL, but not the database.
   const refused = toBinary(
@@ -137,7 +139,8 @@ test.each([true, false])("old WAL segments give way to a base only if there is a
 
 test("a follower that catches up in one burst takes no more than its backlog and one append", async () => {
   const { cluster, full, leader } = await start(3);
-  const [follower] = cluster.others(leader), value = "x".repeat(1 << 20);
+  const [follower] = cluster.others(leader);
+  const value = "x".repeat(1 << 20);
   cluster.isolate(follower);
   // Each takes an append of its own. The first is the probe, and the others follow together.
   for (const one of [VALUE, value, value]) expect(await put(cluster, leader, "key", one)).toBe("done");

@@ -375,7 +375,8 @@ describe("a slow reader of a replaced file", () => {
   test.each([[5e6, "the snapshot was ended"], [20e6, "complete"]])(
     "with %p bytes free: %s",
     async (freeSize, outcome) => {
-      const story = await begin(freeSize), download = story.server.stream(Maintenance.method.snapshot, {});
+      const story = await begin(freeSize);
+      const download = story.server.stream(Maintenance.method.snapshot, {});
       await download.next();
       expect(await update(story)).toBe(0);
       const readAll = async () => {
@@ -390,7 +391,8 @@ describe("a slow reader of a replaced file", () => {
   test.each([[5e6, "rewritten"], [2.5e6, "ENOSPC"]])(
     "is not ended for a defragmentation (%p bytes free)",
     async (freeSize, outcome) => {
-      const { server, clock } = await begin(freeSize), download = server.stream(Maintenance.method.snapshot, {});
+      const { server, clock } = await begin(freeSize);
+      const download = server.stream(Maintenance.method.snapshot, {});
       await download.next();
       const defragment = () => clock.run(server.member.defragment().then(() => "rewritten", ({ code }) => code));
       expect([await defragment(), await defragment()]).toEqual(["rewritten", outcome]);
@@ -400,7 +402,8 @@ describe("a slow reader of a replaced file", () => {
   );
 
   test("is ended if it is a range", async () => {
-    const story = await begin(5e6), all = { key: utf8("a"), rangeEnd: utf8("z") };
+    const story = await begin(5e6);
+    const all = { key: utf8("a"), rangeEnd: utf8("z") };
     const method = story.server.methods.get(pathOf(KV.method.range)) as UnaryMethod;
     const request = toBinary(KV.method.range.input, create(KV.method.range.input, all));
     const body = await story.clock.run(startUnary(method, request).response) as MessageBody;
@@ -416,7 +419,8 @@ describe("a slow reader of a replaced file", () => {
   }, 120_000);
 
   test("is never ended if it is a peer or the backup, and puts resume after it", async () => {
-    const story = await begin(5e6), snapshot = await story.clock.run(story.server.member.openSnapshot());
+    const story = await begin(5e6);
+    const snapshot = await story.clock.run(story.server.member.openSnapshot());
     await update(story);
     expect(story.server.member.conditions.find(({ code }) => code.startsWith("DISK_"))?.remedy).toStartWith("wait");
     expect(await story.clock.run(snapshot.read(new Uint8Array(100_000), 100_000))).toBe(100_000);
@@ -426,7 +430,8 @@ describe("a slow reader of a replaced file", () => {
   }, 120_000);
 
   test("leaves the space for the next rewrite if it is a peer or the backup, although the data grows", async () => {
-    const story = await begin(5.6e6), { clock, server: { member } } = story;
+    const story = await begin(5.6e6);
+    const { clock, server: { member } } = story;
     const snapshot = await clock.run(member.openSnapshot());
     await clock.run(member.defragment());
     for (let i = 0; i < 5; i++) await story.put(`more${i}`, 250_000);
@@ -439,7 +444,9 @@ describe("a slow reader of a replaced file", () => {
   }, 120_000);
 
   test("leaves that space also beside the copy that the backup uploads", async () => {
-    const story = await begin(5.6e6), { clock, server: { member, disk } } = story, path = "data/backup/base.db";
+    const story = await begin(5.6e6);
+    const { clock, server: { member, disk } } = story;
+    const path = "data/backup/base.db";
     await clock.run(disk.makeDirectory("data/backup"));
     await clock.run(writeAtomically(disk, path, `${path}.tmp`, new Uint8Array(2_150_000)));
     for (let i = 0; i < 5; i++) await story.put(`more${i}`, 250_000);

@@ -240,7 +240,8 @@ test("a cold list of everything holds one window at a time, and evicts no hot ke
   const hot = [30, 50, 70];
   await cold.warm(hot);
   const { cached } = store.sizes();
-  let loadedMax = 0, usedMax = 0;
+  let loadedMax = 0;
+  let usedMax = 0;
   const timer = server.clock.every(10, () => {
     loadedMax = Math.max(loadedMax, store.loadedSize);
     usedMax = Math.max(usedMax, server.budget.used);
@@ -277,14 +278,16 @@ test("sorts, range comparisons, streams, histories and searches wait for their v
     expect((await cold.call(KV.method.txn, { compare })).succeeded).toBe(holds);
     expect((await cold.call(KV.method.txn, { compare, success: [...success] })).succeeded).toBe(holds);
   }
-  const stream = server.stream(KV.method.rangeStream, ALL), streamed = [];
+  const stream = server.stream(KV.method.rangeStream, ALL);
+  const streamed = [];
   for (let chunk = await cold.run(stream.receive()); chunk; chunk = await cold.run(stream.receive())) {
     streamed.push(...chunk.rangeResponse!.kvs);
   }
   expect(namesOf(streamed)).toEqual(expected(...upTo(30)));
   const { changes } = await cold.call(Inspect.method.history, { key: keyOf(3) });
   expect(namesOf(changes.map(({ kv }) => kv!))).toEqual(expected(3));
-  const search = server.stream(Inspect.method.search, { text: utf8(" of 28."), inValues: true }), found = [];
+  const search = server.stream(Inspect.method.search, { text: utf8(" of 28."), inValues: true });
+  const found = [];
   for (let part = await cold.run(search.receive()); part; part = await cold.run(search.receive())) {
     found.push(...part.matches);
   }

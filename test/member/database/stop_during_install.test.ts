@@ -14,10 +14,11 @@ const isReplacement = ({ kind, path }: Operation) => kind === "rename" && path.e
  * lineage file, if `options` bring one about, stalls until `resumeLineage` is called.
  */
 async function stallInstall(isStalled: (operation: Operation) => boolean, options: Partial<MemberOptions> = {}) {
-  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 }), leader = await cluster.untilLeader();
-  const [slow] = cluster.others(leader),
-    install = Promise.withResolvers<void>(),
-    lineage = Promise.withResolvers<void>();
+  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 });
+  const leader = await cluster.untilLeader();
+  const [slow] = cluster.others(leader);
+  const install = Promise.withResolvers<void>();
+  const lineage = Promise.withResolvers<void>();
   let hasStalled = false;
   const latency = (operation: Operation) => {
     if (operation.kind === "rename" && operation.path.endsWith("lineage")) return lineage.promise;

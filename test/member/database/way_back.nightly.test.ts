@@ -44,7 +44,8 @@ test.each([["the database", Infinity], ["the index file", 1]])(
   async (_, indexedSizeMin) => {
     const [server, revision] = await withHistory(indexedSizeMin);
     await server.call(KV.method.compact, { revision: revision - 2n, physical: true });
-    const hash = await hashOf(server), log = new RecordingLog();
+    const hash = await hashOf(server);
+    const log = new RecordingLog();
     await server.stop();
     expect(server.member.databaseSizes.total).toBeGreaterThan(16e6);
     const again = await restart(server, { memoryLimit: () => 4e6, indexedSizeMin, log });

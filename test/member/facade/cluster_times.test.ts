@@ -4,8 +4,10 @@ import { SimulatedCluster } from "../../harness/cluster.ts";
 import { put, untilEqual } from "../cluster_support.ts";
 
 test("a member that was cut off gives the revision that the cluster had, and says if it cannot ask", async () => {
-  const cluster = await SimulatedCluster.start(3), { clock } = cluster;
-  const leader = await cluster.untilLeader(), [late] = cluster.others(leader);
+  const cluster = await SimulatedCluster.start(3);
+  const { clock } = cluster;
+  const leader = await cluster.untilLeader();
+  const [late] = cluster.others(leader);
   await put(cluster, leader, "first", "");
   await clock.advance(3000);
   cluster.isolate(late);

@@ -18,7 +18,8 @@ const signedTokens: SignedTokens = {
 const put = (token: string) => at(leader, token).errorOf(KV.method.put, { key: KEY });
 
 test("a JWT from another incarnation or another auth revision cannot write", async () => {
-  const claims = JSON.parse(await start(1, { signedTokens })), { binding } = claims;
+  const claims = JSON.parse(await start(1, { signedTokens }));
+  const { binding } = claims;
   const putWith = (changes: object) => put(JSON.stringify({ ...claims, ...changes }));
   const marks = { [leader.running.id.toString(16)]: "00" };
   expect([await putWith({}), await putWith({ binding: undefined })]).toEqual([VALID, VALID]);

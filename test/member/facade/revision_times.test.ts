@@ -85,7 +85,9 @@ test("a file that holds something else, or breaks off, is no harm", async () => 
 });
 
 test.each([3_600_000, -3_600_000])("a step of the clock by %i ms makes no revision older", async (stepMs) => {
-  const here = world(), { clock } = here, wallMs = clock.wallMs.bind(clock);
+  const here = world();
+  const { clock } = here;
+  const wallMs = clock.wallMs.bind(clock);
   /** A revision every 10 s. */
   const write = async (...revisions: number[]) => {
     for (here.revision of revisions) await clock.advance(10_000);
@@ -107,7 +109,8 @@ test.each([3_600_000, -3_600_000])("a step of the clock by %i ms makes no revisi
   expect(again.revisionBefore(SETTLING_MS + 35_000)).toBe(stepMs < 0 ? 2 : 3);
 });
 
-const MINUTE_MS = 60_000, YEAR_MS = 365 * 86_400_000;
+const MINUTE_MS = 60_000;
+const YEAR_MS = 365 * 86_400_000;
 
 /** Runs a process that writes one revision a minute. Returns the revision that is `ageMs` old at its end. */
 async function live(here: World, minutes: number, ageMs: number, afterFirst = () => {}): Promise<number> {
@@ -124,7 +127,8 @@ async function live(here: World, minutes: number, ageMs: number, afterFirst = ()
 }
 
 test("a clock that is a year ahead at a start ages no revision, and stops none from aging", async () => {
-  const here = world(), ageMs = 30 * MINUTE_MS;
+  const here = world();
+  const ageMs = 30 * MINUTE_MS;
   expect(await live(here, 5, ageMs)).toBe(0);
   for (let boot = 0; boot < 2; boot++) {
     here.clock.wallOffsetMs = YEAR_MS;
@@ -147,7 +151,8 @@ test("downtime counts as age ten minutes after a start", async () => {
 });
 
 test("a run whose clock was never corrected does not keep later revisions young", async () => {
-  const here = world(), ageMs = 12 * MINUTE_MS;
+  const here = world();
+  const ageMs = 12 * MINUTE_MS;
   here.clock.wallOffsetMs = YEAR_MS;
   await live(here, 2, ageMs);
   here.clock.wallOffsetMs = 0;
@@ -158,7 +163,8 @@ test("a run whose clock was never corrected does not keep later revisions young"
 test("a time before a start with a late clock still gives the revision of that time", async () => {
   const here = world();
   await live(here, 3, YEAR_MS);
-  const ms = here.clock.wallMs(), { revision } = here;
+  const ms = here.clock.wallMs();
+  const { revision } = here;
   here.clock.wallOffsetMs = -86_400_000;
   await live(here, 1, YEAR_MS, () => here.clock.wallOffsetMs = 0);
   expect((await startTimes(here)).around(ms).before?.revision).toBe(revision);

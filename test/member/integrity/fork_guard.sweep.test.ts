@@ -115,7 +115,8 @@ test.each([
   };
   const leader = () => machines.find(({ running }) => running.raftStatus.leader === running.id);
   await cluster.until(() => leader() !== undefined);
-  const { name, running } = leader()!, { commitIndex } = running.raftStatus;
+  const { name, running } = leader()!;
+  const { commitIndex } = running.raftStatus;
   for (let i = 0; i < 30; i++) beginPut(leader()!, `other${i}`, "x");
   await cluster.clock.advance(3000);
   expect(running.raftStatus.commitIndex).toBe(commitIndex);
@@ -171,12 +172,14 @@ test("a snapshot of a leader that the reverted quorum has added does not replace
 
 test.each(["it knows", "was added"])("a follower takes the first snapshot of a silent leader that %s", async (kind) => {
   const cluster = await SimulatedCluster.start(3, { ...SHORT_LOG, checkpointLogSize: 0, strictReconfigCheck: false });
-  const first = await cluster.untilLeader(), [follower] = cluster.others(first);
+  const first = await cluster.untilLeader();
+  const [follower] = cluster.others(first);
   await cluster.stop(follower);
   const leader = kind === "was added" ? await addLeader(cluster, first) : first;
   for (let i = 0; i < 150; i++) await put(cluster, leader, "key", `new ${i}`);
   await cluster.clock.advance(3000);
-  const { snapshotCount } = cluster.network, { ranges } = await failoverLogOf(cluster, leader);
+  const { snapshotCount } = cluster.network;
+  const { ranges } = await failoverLogOf(cluster, leader);
   delayComparisons(cluster, () => 1e6);
   await cluster.restart(follower);
   await cluster.until(() => valueAt(follower, "key") === "new 149", 10_000);
@@ -187,9 +190,9 @@ test.each(["it knows", "was added"])("a follower takes the first snapshot of a s
 });
 
 test("a follower whose acknowledgements were lost catches up, although its leader never responds to a comparison", async () => {
-  const cluster = await SimulatedCluster.start(3),
-    leader = await cluster.untilLeader(),
-    [follower] = cluster.others(leader);
+  const cluster = await SimulatedCluster.start(3);
+  const leader = await cluster.untilLeader();
+  const [follower] = cluster.others(leader);
   delayComparisons(cluster, () => 1e6);
   cluster.network.filter = ({ type, from }) => type !== MessageType.APPEND_RESPONSE || from !== follower.member?.id;
   for (let i = 0; i < 3; i++) await put(cluster, leader, `key${i}`, "x");

@@ -42,7 +42,8 @@ test("a leader that did not tick in time tells of its late heartbeats, if there 
 });
 
 test("without a leader, a member is impaired after two election timeouts, and tells of the loss once, after three", () => {
-  const raft = { id: 1n, role: "follower", progress: { members: [] } }, impairments = new Impairments();
+  const raft = { id: 1n, role: "follower", progress: { members: [] } };
+  const impairments = new Impairments();
   const parts = { raft, impairments, log: silentLogger, electionTicks: 10, tickMs: 100, statistics: new Statistics() };
   const rest = { clock: { monotonicMs: () => 0 }, replica: { keyspace: { lessor: {} } } };
   const leadership = new Leadership({ ...parts, ...rest } as unknown as LeadershipParts);

@@ -4,15 +4,18 @@ import { textResponse } from "../../../src/member/cluster/peer_texts.ts";
 import { ANONYMOUS } from "../../../src/member/mod.ts";
 import { SimulatedCluster } from "../../harness/cluster.ts";
 
-const BATCH = "/keelson/v1/renewals", SINGLE = "/leases";
+const BATCH = "/keelson/v1/renewals";
+const SINGLE = "/leases";
 
 /** A follower whose leader has lease 7. `intercept` may respond in the leader's place. */
 async function start(intercept: (path: string) => unknown = () => undefined) {
   const cluster = await SimulatedCluster.start(3);
-  const leader = await cluster.untilLeader(), [follower] = cluster.others(leader);
+  const leader = await cluster.untilLeader();
+  const [follower] = cluster.others(leader);
   await cluster.grant(leader, 7n, 60);
   const { handler } = cluster.network.endpoints.get(leader.running.id)!;
-  const respond = handler.respond, paths: string[] = [];
+  const respond = handler.respond;
+  const paths: string[] = [];
   handler.respond = async (request) => {
     if (request.path !== BATCH && request.path !== SINGLE) return await respond.call(handler, request);
     paths.push(request.path);

@@ -86,7 +86,8 @@ test("a revocation settles the renewals of its own lease, and looks at no other"
 });
 
 test("a renewal that finds no lease counts as failed only after two election timeouts", () => {
-  const clock = new SimulatedClock(), record = new RenewalRecord(clock, new Statistics(), 5000);
+  const clock = new SimulatedClock();
+  const record = new RenewalRecord(clock, new Statistics(), 5000);
   record.add(clock.monotonicMs() - 9000, 0, undefined);
   expect(record.trouble).toBeUndefined();
   record.add(clock.monotonicMs() - 11_000, 0, undefined);

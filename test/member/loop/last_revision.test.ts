@@ -5,7 +5,8 @@ import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import { TestMember } from "../../harness/member.ts";
 
 test("writes are refused before revisions stop being exact, and reads continue", async () => {
-  const server = await TestMember.start(), put = { key: utf8("a") };
+  const server = await TestMember.start();
+  const put = { key: utf8("a") };
   server.member.keyspace.store.finishRestore(REVISION_MAX - 1, -1);
   expect((await server.call(KV.method.put, put)).header!.revision).toBe(BigInt(REVISION_MAX));
   const errors = [

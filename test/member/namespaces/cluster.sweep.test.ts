@@ -108,7 +108,8 @@ test("of overlapping namespaces that three members create at once, one is create
 test("under NOSPACE a follower changes a namespace, while every member exceeds its quota and raises its alarm", async () => {
   const cluster = await SimulatedCluster.start(3, { quotaBackendBytes: 20_000 });
   const [follower] = cluster.others(await cluster.untilLeader());
-  const client = new ClusterClient(cluster, follower), name = utf8("acme");
+  const client = new ClusterClient(cluster, follower);
+  const name = utf8("acme");
   const fill = () => client.errorOf(KV.method.put, { key: utf8("outside"), value: new Uint8Array(100) });
   await client.call(Namespaces.method.create, { name, prefix: utf8("/acme/") });
   while (await fill() === "none");

@@ -8,8 +8,10 @@ import type { MemberOptions } from "../../../src/member/mod.ts";
 import { methodsOf, simulatedCluster } from "../../client/rollback/simulated.ts";
 import { RED, Tenancy } from "../../client/rollback/tenancy.ts";
 
-const BLUE = "/teams/blue/", COMMON = "/teams/common/";
-let world: Tenancy, bob: Cluster;
+const BLUE = "/teams/blue/";
+const COMMON = "/teams/common/";
+let world: Tenancy;
+let bob: Cluster;
 afterEach(() => world.members.stopAll());
 
 async function start(options: Partial<MemberOptions> = {}): Promise<void> {

@@ -37,9 +37,10 @@ test("a full leader hands over at once to a voter with space, and then forwards 
 });
 
 test("a leader that is filled by the file of a snapshot stays until the quorum can do without it", async () => {
-  const { cluster, leader, followers: [behind] } = await start(SHORT_LOG), arrived = Promise.withResolvers<void>();
-  const { handler } = cluster.network.endpoints.get(behind.running.id)!,
-    receive = handler.receiveSnapshot.bind(handler);
+  const { cluster, leader, followers: [behind] } = await start(SHORT_LOG);
+  const arrived = Promise.withResolvers<void>();
+  const { handler } = cluster.network.endpoints.get(behind.running.id)!;
+  const receive = handler.receiveSnapshot.bind(handler);
   handler.receiveSnapshot = (...snapshot) => arrived.promise.then(() => receive(...snapshot));
   leader.disk.capacity = 4e6;
   cluster.isolate(behind);
@@ -94,7 +95,8 @@ test("without a quorum that has space every member refuses puts and says why, an
 });
 
 test("a trickle of deletes does not use up the reserve of full disks", async () => {
-  const { cluster, leader, followers } = await start(), client = new ClusterClient(cluster, leader);
+  const { cluster, leader, followers } = await start();
+  const client = new ClusterClient(cluster, leader);
   for (let i = 0; i < 20; i++) await put(cluster, leader, `key${i}`, "1");
   await cluster.clock.advance(4000);
   await leaveFree(cluster, FULL, leader, ...followers);
@@ -113,7 +115,8 @@ test.each(
   ] as const,
 )("after a compaction, full members %s", async (_, freeSize, result) => {
   const { cluster, leader, followers } = await start({ snapshotCount: 1, checkpointLogSize: 1 });
-  const client = new ClusterClient(cluster, leader), machines = [leader, ...followers];
+  const client = new ClusterClient(cluster, leader);
+  const machines = [leader, ...followers];
   for (const { disk } of machines) disk.capacity = 4e6;
   await put(cluster, leader, "other", "v".repeat(300_000));
   await cluster.clock.advance(4000);
@@ -275,7 +278,8 @@ test("a snapshot that a former leader has left makes way for the next", async ()
 
 test("a member that is behind ends its watches and sends clients elsewhere, until it has space", async () => {
   const { cluster, leader, followers: [follower] } = await start();
-  const client = new ClusterClient(cluster, follower), key = utf8("key");
+  const client = new ClusterClient(cluster, follower);
+  const key = utf8("key");
   const watch = client.stream(Watch.method.watch, { requestUnion: { case: "createRequest", value: { key } } });
   const end = client.endOf(watch);
   await leaveFree(cluster, EXHAUSTED, follower);

@@ -67,7 +67,8 @@ test("a full member restarts, reads, deletes and compacts, and then accepts puts
 
 test("scattered updates never fill it while the live keys fit", async () => {
   const { server } = await start({ quotaAutoCompaction: true });
-  const { member } = server, keyCount = 4000;
+  const { member } = server;
+  const keyCount = 4000;
   const putAll = async (numbers: number[]): Promise<void> => {
     const success = numbers.map((number) => {
       const value = { key: utf8(`k${number}`.padEnd(200)) };
@@ -152,7 +153,8 @@ test("a put waits for a compaction that makes progress, and a delete does not", 
   await fill(server, 1000, 1);
   await server.call(KV.method.compact, { revision: BigInt(server.member.keyspace.store.revision) });
   await server.clock.advance(100);
-  const startMs = server.clock.nowMs, put = server.startCall(KV.method.put, { key: utf8("late") });
+  const startMs = server.clock.nowMs;
+  const put = server.startCall(KV.method.put, { key: utf8("late") });
   await server.call(KV.method.deleteRange, { key: utf8("none") });
   expect(server.clock.nowMs - startMs).toBeLessThan(100);
   let answeredMs = 0;

@@ -87,8 +87,10 @@ describe.each([false, true])("tombstones do not count (--quota-auto-compaction: 
   ].map((row) => ({ early: "", filling: "", keySize: 100, grown: 0, isLeased: false, ...row })))(
     "so a delete stops no other client: %j",
     async ({ early, filling, deleting, keySize, grown, isLeased }) => {
-      let server = await TestMember.start({ member }), count = 0;
-      const { quota, store } = server.member.keyspace, ID = 1n;
+      let server = await TestMember.start({ member });
+      let count = 0;
+      const { quota, store } = server.member.keyspace;
+      const ID = 1n;
       const entry = (name: string) => ({
         key: utf8(`/${name}/${count++}`.padEnd(name === "b" ? 100 : keySize)),
         value: VALUE.subarray(0, 100),
@@ -107,7 +109,8 @@ describe.each([false, true])("tombstones do not count (--quota-auto-compaction: 
       expect([quota.usedRatio > (filling === "" ? 0.7 : 0.85), store.compactRevision]).toEqual([true, -1]);
 
       // The put is admitted before the deletes are applied, and applied after them.
-      const { used } = quota, rangeOf = (name: string) => ({ key: utf8(`/${name}/`), rangeEnd: utf8(`/${name}0`) });
+      const { used } = quota;
+      const rangeOf = (name: string) => ({ key: utf8(`/${name}/`), rangeEnd: utf8(`/${name}0`) });
       const deletes = isLeased
         ? [server.startCall(Lease.method.leaseRevoke, { ID })]
         : [...deleting].map((name) => server.startCall(KV.method.deleteRange, rangeOf(name)));

@@ -115,7 +115,8 @@ test("a member whose log says how its cluster began does not ask again", async (
 });
 
 test("a member that knows more learners than it may have does not start", async () => {
-  const cluster = await SimulatedCluster.start(1), [voter] = cluster.machines;
+  const cluster = await SimulatedCluster.start(1);
+  const [voter] = cluster.machines;
   await cluster.add("learner", true, voter);
   await cluster.stopAll();
   await expect(cluster.clock.run(cluster.begin(voter, { learnersMax: 0 }))).rejects.toThrow(

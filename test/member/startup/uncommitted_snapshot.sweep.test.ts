@@ -30,7 +30,8 @@ test.each([
   ["no checkpoint", 1000, false],
 ])("after %s, entries of %d bytes do not commit the snapshot that a crash has interrupted", async (_, size, hasOne) => {
   const cluster = await SimulatedCluster.start(3, hasOne ? { snapshotCount: 5, checkpointLogSize: 0 } : {});
-  const leader = await cluster.untilLeader(), [follower] = cluster.others(leader);
+  const leader = await cluster.untilLeader();
+  const [follower] = cluster.others(leader);
   await cluster.clock.advance(3000);
   await cluster.stop(follower);
   const start = await findSnapshot(follower.disk, WAL);
@@ -56,8 +57,10 @@ test.each([
 });
 
 test("a start that finds a received snapshot after a kill survives a power failure", async () => {
-  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 }), leader = await cluster.untilLeader();
-  const [follower] = cluster.others(leader), never = new Promise<void>(() => {});
+  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 });
+  const leader = await cluster.untilLeader();
+  const [follower] = cluster.others(leader);
+  const never = new Promise<void>(() => {});
   let syncsLeft = Infinity;
   const latency = ({ kind, path }: Operation) =>
     kind === "sync" && path.includes(WAL) && syncsLeft-- <= 0 ? never : Promise.resolve();
@@ -85,13 +88,16 @@ test("a start that finds a received snapshot after a kill survives a power failu
 });
 
 test("a start that finds a received snapshot and a torn tail needs no free space", async () => {
-  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 }), leader = await cluster.untilLeader();
-  const [follower] = cluster.others(leader), never = new Promise<void>(() => {});
+  const cluster = await SimulatedCluster.start(3, { snapshotCatchUpEntries: 10 });
+  const leader = await cluster.untilLeader();
+  const [follower] = cluster.others(leader);
+  const never = new Promise<void>(() => {});
   // The old database is larger than the copy of the torn tail, which gets its space.
   for (let i = 0; i < 100; i++) await put(cluster, leader, `key${i}`, "x".repeat(5000));
   await cluster.clock.advance(500);
   await cluster.stop(follower);
-  let isAtRename = false, isWalStalled = false;
+  let isAtRename = false;
+  let isWalStalled = false;
   const latency = ({ kind, path }: Operation) => {
     const isInstall = kind === "rename" && path.endsWith(".snap.db");
     isAtRename ||= isInstall;

@@ -40,7 +40,8 @@ const logOut = (token: string | undefined, machine = leader) => at(machine, toke
 
 /** Opens a watch. The result says how it has ended so far. */
 async function watch(machine: ClusterMember, token: string): Promise<{ end: string }> {
-  const client = at(machine, token), state = { end: "open" };
+  const client = at(machine, token);
+  const state = { end: "open" };
   const stream = client.stream(Watch.method.watch, { requestUnion: { case: "createRequest", value: { key: KEY } } });
   await cluster.wait(stream.receive());
   void client.endOf(stream).then((end) => state.end = end);
@@ -48,9 +49,10 @@ async function watch(machine: ClusterMember, token: string): Promise<{ end: stri
 }
 
 test("a logout ends one token and its streams at every member before it returns", async () => {
-  const token = await start(), other = await logIn();
-  const ended = [await watch(leader, token), await watch(follower, `Bearer ${token}`)],
-    kept = await watch(leader, other);
+  const token = await start();
+  const other = await logIn();
+  const ended = [await watch(leader, token), await watch(follower, `Bearer ${token}`)];
+  const kept = await watch(leader, other);
   expect(await logOut(token, cluster.others(leader)[1])).toBe(VALID);
   expect([...ended, kept].map(({ end }) => end)).toEqual([INVALID, INVALID, "open"]);
   await expectEverywhere(token, INVALID);
@@ -60,7 +62,9 @@ test("a logout ends one token and its streams at every member before it returns"
 });
 
 test("a logout ends a page's stream to which its token has only added a watcher", async () => {
-  const token = await start(), streamId = new Uint8Array(16), client = at(leader, await logIn());
+  const token = await start();
+  const streamId = new Uint8Array(16);
+  const client = at(leader, await logIn());
   const stream = client.stream(PageWatch.method.watch, { streamId, creates: [{ key: KEY }] });
   await cluster.wait(stream.receive());
   const change = { streamId, memberId: leader.running.id, sequence: 1n, creates: [{ key: KEY }] };
@@ -77,15 +81,15 @@ test.each(["lags", "is cut off"])(
     cluster.network.filter = ({ type, to }) => type !== MessageType.APPEND || to !== follower.running.id;
     if (state === "is cut off") cluster.isolate(follower);
     expect(await logOut(token)).toBe(VALID);
-    const client = at(follower, token),
-      calls = [
-        client.begin(KV.method.put, { key: KEY }),
-        client.begin(Lease.method.leaseGrant, { TTL: 60n }),
-        client.begin(KV.method.compact, { revision: 1n }),
-        client.begin(Auth.method.roleAdd, { name: "late" }),
-        client.begin(Cluster.method.memberAdd, { peerURLs: ["http://late:2380"], isLearner: true }),
-        client.begin(Maintenance.method.downgrade, { action: 1, version: "3.6" }),
-      ];
+    const client = at(follower, token);
+    const calls = [
+      client.begin(KV.method.put, { key: KEY }),
+      client.begin(Lease.method.leaseGrant, { TTL: 60n }),
+      client.begin(KV.method.compact, { revision: 1n }),
+      client.begin(Auth.method.roleAdd, { name: "late" }),
+      client.begin(Cluster.method.memberAdd, { peerURLs: ["http://late:2380"], isLearner: true }),
+      client.begin(Maintenance.method.downgrade, { action: 1, version: "3.6" }),
+    ];
     await cluster.clock.advance(500);
     cluster.network.heal();
     cluster.network.filter = () => true;
@@ -94,7 +98,8 @@ test.each(["lags", "is cut off"])(
 );
 
 test("a logout ends a stream that has outlived its token's row at its member", async () => {
-  const token = await start(), stream = await watch(follower, token);
+  const token = await start();
+  const stream = await watch(follower, token);
   // A paused member does not renew the tokens of its streams either.
   using _paused = spyOn(OpenCalls.prototype, "all").mockReturnValue([]);
   cluster.isolate(follower);
@@ -117,7 +122,8 @@ test("writes for a token need no read, however seldom they come", async () => {
 });
 
 test("a snapshot ends the streams of the tokens that were logged out in it, and no others", async () => {
-  const token = await start(3, SHORT_LOG), other = await logIn();
+  const token = await start(3, SHORT_LOG);
+  const other = await logIn();
   const watches = [await watch(follower, token), await watch(follower, other)];
   cluster.isolate(follower);
   await logOut(token);
@@ -135,7 +141,8 @@ test("a snapshot ends the streams of the tokens that were logged out in it, and 
 });
 
 test("a logout is repeated if a change of leader and a snapshot hide whether it was applied", async () => {
-  const token = await start(3, SHORT_LOG), third = cluster.others(leader)[1];
+  const token = await start(3, SHORT_LOG);
+  const third = cluster.others(leader)[1];
   await at(follower, token).call(KV.method.put, { key: KEY });
   let lostCount = 0;
   cluster.network.filter = ({ type }) => type !== MessageType.PROPOSAL || lostCount++ > 0;
@@ -163,7 +170,8 @@ test("an old token file revives no token that was logged out before the last che
 });
 
 test("the other tokens survive a logout, a checkpoint and the kill of all members", async () => {
-  const token = await start(), other = await logIn();
+  const token = await start();
+  const other = await logIn();
   // The token files are written before the logout, so only the logout makes them outdated.
   await cluster.clock.advance(2000);
   await logOut(token);
@@ -188,7 +196,9 @@ test("beside an older program a logout fails and ends nothing, and it succeeds a
 });
 
 test("a peer of unknown release prevents the logout only of a token that an older program would accept", async () => {
-  const hashed = await start(), { id } = follower.running, { withoutFences, ofUnknownRelease } = cluster.network;
+  const hashed = await start();
+  const { id } = follower.running;
+  const { withoutFences, ofUnknownRelease } = cluster.network;
   withoutFences.add(id);
   const plain = await logIn();
   withoutFences.clear();
@@ -214,7 +224,8 @@ test("a logout fails without a login", async () => {
 });
 
 test("a call that waits for a lock keeps its token, and leaves the queue even after a logout", async () => {
-  const token = await start(1), name = utf8("lock");
+  const token = await start(1);
+  const name = utf8("lock");
   for (const ID of [1n, 2n]) await at(leader, token).call(Lease.method.leaseGrant, { ID, TTL: 1000n });
   await (await asRoot()).call(Lock.method.lock, { name, lease: 1n });
   const waiting = at(leader, token).begin(Lock.method.lock, { name, lease: 2n });

@@ -8,13 +8,17 @@ import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
 import { ClusterClient } from "../../harness/cluster_client.ts";
 import { MEMBER_DEFAULTS } from "../../harness/member.ts";
 
-export const TTL_MS = 12_000, KEY = utf8("a");
-export const VALID = "none", INVALID = "16 etcdserver: invalid auth token";
+export const TTL_MS = 12_000;
+export const KEY = utf8("a");
+export const VALID = "none";
+export const INVALID = "16 etcdserver: invalid auth token";
 
 export const FILE = `${MEMBER_DEFAULTS.dataDirectory}/member/tokens`;
 export const SHORT_LOG = { snapshotCatchUpEntries: 1 };
 
-export let cluster: SimulatedCluster, leader: ClusterMember, follower: ClusterMember;
+export let cluster: SimulatedCluster;
+export let leader: ClusterMember;
+export let follower: ClusterMember;
 const clients = new WeakMap<Member, ClusterClient>();
 
 export function at(machine: ClusterMember, token?: string): ClusterClient {

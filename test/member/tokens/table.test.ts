@@ -7,7 +7,9 @@ import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
 const TTL_MS = 100_000;
 
-let clock: SimulatedClock, keyspace: Keyspace, table: TokenTable;
+let clock: SimulatedClock;
+let keyspace: Keyspace;
+let table: TokenTable;
 
 beforeEach(() => {
   clock = new SimulatedClock();

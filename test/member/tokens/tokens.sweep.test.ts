@@ -60,7 +60,8 @@ test("an open watch or keep-alive stream keeps its token until it is closed", as
 });
 
 test.each([false, true])("tokens survive the kill of all members at once (checkpoint: %p)", async (hasCheckpoint) => {
-  const unused = await start(), old = await logIn();
+  const unused = await start();
+  const old = await logIn();
   await useLongerThanTtl(follower, old);
   await (await asRoot()).call(Auth.method.userAdd, { name: "bob", password: "bob" });
   const fresh = await logIn();
@@ -74,7 +75,8 @@ test.each([false, true])("tokens survive the kill of all members at once (checkp
 });
 
 test("a member that joins accepts the tokens in use, and revives none from the log", async () => {
-  const unused = await start(), token = await logIn();
+  const unused = await start();
+  const token = await logIn();
   await useLongerThanTtl(follower, token);
   await cluster.add("m4", false, leader);
   await cluster.ready();
@@ -125,7 +127,8 @@ test("a stream's token is valid at every moment of a snapshot that changes anoth
   cluster.isolate(follower);
   await (await asRoot()).call(Auth.method.userAdd, { name: "bob", password: "bob" });
   await outrunLog();
-  const seen: unknown[] = [], { namespaces } = follower.running.facade;
+  const seen: unknown[] = [];
+  const { namespaces } = follower.running.facade;
   spyOn(namespaces, "refresh").mockImplementation(() =>
     void seen.push(typeof caller !== "string" && caller.identify())
   );
@@ -155,7 +158,8 @@ test("a member that returns by a snapshot waits for its streams before it judges
 });
 
 test("if the streams stay down, it refuses the token after 3 s, so that the client logs in again", async () => {
-  const token = await returnWithoutStreams(), startMs = cluster.clock.nowMs;
+  const token = await returnWithoutStreams();
+  const startMs = cluster.clock.nowMs;
   expect(await read(follower, token)).toBe(INVALID);
   expect(cluster.clock.nowMs - startMs).toBeWithin(3000, 3500);
 });
@@ -239,7 +243,8 @@ test("neither the file nor a peer's response holds anything that works as a toke
   await cluster.clock.advance(2000);
   const { body } = await cluster.ask(leader, { method: "POST", path: "/keelson/v1/tokens" });
   for (const text of [latin1(body), latin1(leader.disk.peek(FILE) as Uint8Array)]) {
-    const [prefix, index] = token.split("."), [[digest, username]] = JSON.parse(text.slice(8)).rows;
+    const [prefix, index] = token.split(".");
+    const [[digest, username]] = JSON.parse(text.slice(8)).rows;
     expect(username).toBe("ann");
     expect(text).not.toContain(prefix);
     for (const shown of [digest, `${digest}.${index}`]) expect(await read(leader, shown)).toBe(INVALID);

@@ -165,7 +165,9 @@ test("each kind of sampled line gets 20 a second, and the next one counts the re
 });
 
 test("a year of long sampled lines takes less than a third of the old files, and some are written to the end", () => {
-  const retention = { sizeMax: 1 << 20, backupsMax: 2 }, sampler = new Sampler(retention), line = "x".repeat(4000);
+  const retention = { sizeMax: 1 << 20, backupsMax: 2 };
+  const sampler = new Sampler(retention);
+  const line = "x".repeat(4000);
   const sizes = Array.from({ length: 365 * 24 }, (_, hour) => sampler.take(line, hour * 3_600_000)?.length ?? 0);
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(retention.sizeMax * retention.backupsMax / 3);
   expect(sizes.slice(-7 * 24).some(Boolean)).toBe(true);

@@ -83,7 +83,8 @@ test("a file gets its lines in the background, whole and in order after short wr
 });
 
 test("a stalled disk holds one write, and the lines beyond the limit are reported once it continues", async () => {
-  const { file, backlog, add } = openFile(), stall = Promise.withResolvers<void>();
+  const { file, backlog, add } = openFile();
+  const stall = Promise.withResolvers<void>();
   const line = "x".repeat(BACKLOG_SIZE_MAX / 4);
   file.disk = stall.promise;
   add(line);

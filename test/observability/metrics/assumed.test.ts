@@ -16,7 +16,8 @@ function lagAt(machine: ClusterMember, follower?: ClusterMember): number {
 
 test("the leader reports the lag of a follower that is cut off, and the follower once it hears an append", async () => {
   const cluster = await SimulatedCluster.start(3);
-  const leader = await cluster.untilLeader(), [behind, other] = cluster.others(leader);
+  const leader = await cluster.untilLeader();
+  const [behind, other] = cluster.others(leader);
   await put(cluster, leader, "key", "value");
   await untilEqual(cluster);
   cluster.isolate(behind);

@@ -43,7 +43,8 @@ export class Checker {
   /** Log matching: equal index and term mean equal entries, and so all the way back. */
   onEntries({ log }: Raft, entries: readonly Entry[]): void {
     for (const entry of entries) {
-      const key = `${entry.term}/${entry.index}`, previousTerm = log.term(entry.index - 1);
+      const key = `${entry.term}/${entry.index}`;
+      const previousTerm = log.term(entry.index - 1);
       const known = this.#entries.get(key) ?? { entry, previousTerm };
       this.#entries.set(key, known);
       expectThat(isSame(known.entry, entry), () => `two entries are ${key}`);
@@ -53,7 +54,8 @@ export class Checker {
 
   /** State machine safety: all members commit the same entry at an index. Returns true for the first that does. */
   onCommit({ term }: Raft, entry: Entry): boolean {
-    const known = this.committedAt(entry.index), { index } = entry;
+    const known = this.committedAt(entry.index);
+    const { index } = entry;
     if (known !== undefined) {
       expectThat(isSame(known, entry), () => `${known.term}/${index} and ${entry.term}/${index} are both committed`);
       return false;

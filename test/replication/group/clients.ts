@@ -20,7 +20,8 @@ export class Clients extends Sender<Write> {
   #readMs = -Infinity;
 
   constructor(context: Context, member: number, read: (onSuccess: () => void) => void) {
-    const { random, writes } = context, statistics = { repeatedProposalCount: 0 };
+    const { random, writes } = context;
+    const statistics = { repeatedProposalCount: 0 };
     const newBarrier = () => {
       const id = writes.nextNumber();
       context.coverage.count("barriers");
@@ -34,7 +35,9 @@ export class Clients extends Sender<Write> {
   }
 
   write(kind: number): void {
-    const { setup, random, writes, scheduler, story } = this.#context, { version } = this, id = writes.nextNumber();
+    const { setup, random, writes, scheduler, story } = this.#context;
+    const { version } = this;
+    const id = writes.nextNumber();
     // Some entries are longer than a sector, so that a power failure can tear a write between two of them.
     const data = encode({ kind, number: id, member: this.#member, id, version }, random.chance(0.1) ? 600 : 0);
     const attempt = { stage: "queued", term: 0, attempt: 0, attemptMs: 0, wasInterrupted: false } as const;
@@ -46,7 +49,8 @@ export class Clients extends Sender<Write> {
 
   onEntry(content: Content, index: number): void {
     if (content.member !== this.#member) return;
-    const { writes, coverage, story } = this.#context, write = this.pending.get(content.id);
+    const { writes, coverage, story } = this.#context;
+    const write = this.pending.get(content.id);
     story.tell(() => `member ${this.#member} applies ${index}: ${JSON.stringify(content)}`);
     if (write?.stage === "unfenced" || write?.wasInterrupted) writes.allowOvertaking(write.number);
     this.#isAtBarrier = true;
@@ -98,7 +102,8 @@ export class Clients extends Sender<Write> {
   }
 
   protected prepareAttempt(write: Write): "wait" | "done" {
-    const { random, writes } = this.#context, { version } = this;
+    const { random, writes } = this.#context;
+    const { version } = this;
     if (random.chance(write.kind === Kind.CHANGE ? 0.5 : 0.02)) return "wait";
     if (random.chance(0.005) && write.attempt > 0) {
       writes.onReportedAsNotApplied(write.number);

@@ -110,7 +110,8 @@ function isolate({ machines, network }: Group, ids: readonly bigint[], ms: numbe
 function changeMembership({ random, machines, setup }: Group, leader: Process): void {
   const { progress, confState } = leader.raft;
   const changes = Array.from({ length: random.within(1, 3) }, () => {
-    const { id } = random.pick(machines), keepsVoter = !setup.mayLoseVoters && progress.isVoter(id);
+    const { id } = random.pick(machines);
+    const keepsVoter = !setup.mayLoseVoters && progress.isVoter(id);
     return { type: keepsVoter ? ConfChangeType.ADD_NODE : random.pick(CHANGES), memberId: id };
   });
   const transition = random.pick(Object.values(ConfChangeTransition));

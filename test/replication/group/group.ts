@@ -76,7 +76,9 @@ export class Group implements Context {
 
   /** Ends the machine's process, also during its start or stop, and starts another after `downMs`. */
   restart(machine: Machine, end: End, downMs: number): void {
-    const { id } = machine, process = this.processOf(id), { scheduler, random } = this;
+    const { id } = machine;
+    const process = this.processOf(id);
+    const { scheduler, random } = this;
     if (end === "stop" && process === undefined) return;
     this.story.tell(() => `member ${id}: ${end}`);
     this.coverage.count(`ends by ${end}`);
@@ -98,8 +100,10 @@ export class Group implements Context {
   }
 
   async #start(machine: Machine): Promise<void> {
-    const { random, network, scheduler } = this, { id } = machine;
-    const opened = await machine.open(), program = random.pick(this.setup.programs);
+    const { random, network, scheduler } = this;
+    const { id } = machine;
+    const opened = await machine.open();
+    const program = random.pick(this.setup.programs);
     this.story.tell(() => `member ${id} starts as ${program}, with entries up to ${opened.lastIndex}`);
     this.#processes.set(id, new Process(this, machine, opened, program, this.#surroundings));
     // A member learns whether a peer honors fences when it connects, which may be late in a term.

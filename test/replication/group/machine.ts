@@ -52,7 +52,9 @@ export class Machine {
 
   /** Opens the WAL and chooses the database, as a member's bootstrap does. */
   async open(): Promise<Opened> {
-    const disk = this.#disk, start = await findSnapshot(disk, WAL.directory) ?? NO_SNAPSHOT, entries: Entry[] = [];
+    const disk = this.#disk;
+    const start = await findSnapshot(disk, WAL.directory) ?? NO_SNAPSHOT;
+    const entries: Entry[] = [];
     const name = `member ${this.id}`;
     expectThat(this.#hasState(start.index), () => `${name} cannot start: it has no database for ${start.index}`);
     if (this.database.index < start.index) {
@@ -64,7 +66,8 @@ export class Machine {
     this.received = [];
     const entry = (entry: Entry) => void entries.push({ ...entry, data: entry.data.slice() });
     const found = await Wal.open(disk, { ...WAL, from: start }, { metadata() {}, entry });
-    const opened = { ...found, start, entries: [...entries, ...found.tail] }, before = this.stored;
+    const opened = { ...found, start, entries: [...entries, ...found.tail] };
+    const before = this.stored;
     this.stored = new StoredLog(this.#context, name, opened, (index) => this.#hasState(index));
     if (before !== undefined) this.stored.checkKept(before);
     await supersedeUncommitted(found, start);
@@ -91,7 +94,8 @@ export class Machine {
 
   /** Resolves after the time of one operation. It never does if the process ends before that. */
   operate(kind: "wal" | "files"): Promise<void> {
-    const { scheduler, random } = this.#context, disk = this.#disk;
+    const { scheduler, random } = this.#context;
+    const disk = this.#disk;
     const endMs = Math.max(scheduler.nowMs, this.stalledUntilMs[kind]) + random.between(0, this.latencyMs);
     return new Promise((resolve) => scheduler.at(endMs, () => disk === this.#disk && resolve()));
   }

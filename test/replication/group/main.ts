@@ -67,7 +67,9 @@ function load(rule: string | undefined) {
 }
 
 async function runSeeds(first: number, count: number): Promise<boolean> {
-  const { runSeed } = await load(values.without), coverage = new Coverage(), startUsage = process.cpuUsage();
+  const { runSeed } = await load(values.without);
+  const coverage = new Coverage();
+  const startUsage = process.cpuUsage();
   let eventCount = 0;
   for (let seed = first; seed < first + count; seed++) {
     const { group, failure } = runSeed(seed, values.story ?? false);
@@ -79,7 +81,8 @@ async function runSeeds(first: number, count: number): Promise<boolean> {
     coverage.add(group.coverage);
     eventCount += group.scheduler.eventCount;
   }
-  const { user, system } = process.cpuUsage(startUsage), seconds = (user + system) / 1e6;
+  const { user, system } = process.cpuUsage(startUsage);
+  const seconds = (user + system) / 1e6;
   for (const [name, met] of [...coverage.counts].sort()) console.log(`${String(met).padStart(10)}  ${name}`);
   const rate = Math.round(eventCount / seconds);
   console.log(
@@ -92,11 +95,13 @@ async function runSeeds(first: number, count: number): Promise<boolean> {
 async function runRemovals(): Promise<boolean> {
   const run = (...args: string[]) =>
     execute(process.execPath, [import.meta.path, ...args], { timeoutMs: REMOVAL_MS_MAX });
-  const { runSeed } = await load(undefined), rules = Object.keys(ALL_REMOVALS);
+  const { runSeed } = await load(undefined);
+  const rules = Object.keys(ALL_REMOVALS);
   const range = ["--seeds", `${positive("seeds", 3000)}`, "--seed-start", `${positive("seed-start", 1)}`];
   let foundCount = 0;
   for (const rule of rules) {
-    const { stdout, stderr } = await run("--without", rule, ...range), failure = /^seed (\d+) failed: .*/m.exec(stdout);
+    const { stdout, stderr } = await run("--without", rule, ...range);
+    const failure = /^seed (\d+) failed: .*/m.exec(stdout);
     const isFound = failure !== null && runSeed(Number(failure[1]), false).failure === undefined;
     if (isFound) foundCount++;
     console.log(`${isFound ? "ok  " : "FAIL"} ${rule}: ${failure?.[0] ?? (stderr || "not found")}`);

@@ -42,8 +42,10 @@ export class Network {
   }
 
   send(sender: Process, message: Message): void {
-    const { scheduler, random, coverage, story } = this.#context, { type, to } = message;
-    const { connection, cutUntilMs } = this.link(sender.id, to), receiver = this.#processOf(to);
+    const { scheduler, random, coverage, story } = this.#context;
+    const { type, to } = message;
+    const { connection, cutUntilMs } = this.link(sender.id, to);
+    const receiver = this.#processOf(to);
     const isFenced = type === MessageType.PROPOSAL && fenceOf(message) !== undefined;
     const isCut = scheduler.nowMs < cutUntilMs || receiver === undefined || receiver.isPaused ||
       (isFenced && receiver.program === "etcd");
@@ -72,7 +74,8 @@ export class Network {
 
   /** Replaces the connection. The old one still delivers for `lingerMs`, and the new one opens after `cutMs`. */
   break(from: bigint, to: bigint, lingerMs: number, cutMs: number): void {
-    const link = this.link(from, to), { nowMs } = this.#context.scheduler;
+    const link = this.link(from, to);
+    const { nowMs } = this.#context.scheduler;
     link.connection.endMs = nowMs + lingerMs;
     link.connection = connect();
     link.cutUntilMs = Math.max(link.cutUntilMs, nowMs + cutMs);

@@ -54,7 +54,8 @@ export class ObservedRaft extends Raft {
   }
 
   observe(): void {
-    const { checker, writes, coverage, story } = this.#context, { id, term, log, commitIndex, durableIndex } = this;
+    const { checker, writes, coverage, story } = this.#context;
+    const { id, term, log, commitIndex, durableIndex } = this;
     if (this.role === "leader" && this.#ledTerm !== term) {
       this.#ledTerm = term;
       story.tell(() => `member ${id} leads term ${term}, with ${log.lastIndex} entries`);

@@ -60,19 +60,23 @@ export class Process {
   #installation: Promise<void> | undefined;
 
   constructor(context: Context, machine: Machine, opened: Opened, program: Program, around: Surroundings) {
-    const { setup, random, fail } = context, { id, database } = machine;
+    const { setup, random, fail } = context;
+    const { id, database } = machine;
     [this.#context, this.#machine, this.#opened, this.id, this.program] = [context, machine, opened, id, program];
-    const log = new RaftLog(opened.start.index, opened.start.term),
-      commit = restartCommit(opened.hardState, database.index);
+    const log = new RaftLog(opened.start.index, opened.start.term);
+    const commit = restartCommit(opened.hardState, database.index);
     for (const entry of opened.entries) log.append(entry);
     expectThat(commit >= machine.changeIndex, () => `member ${id} forgets the change at ${machine.changeIndex}`);
-    const { confState, index: applied } = database, hardState = { ...opened.hardState, commit };
+    const { confState, index: applied } = database;
+    const hardState = { ...opened.hardState, commit };
     const options = { ...setup.raft, ...EXTENSIONS[program], id, log, hardState, confState, applied };
     this.raft = new ObservedRaft({ ...options, random: (limit) => random.below(limit) }, context, around);
     this.replica = { applied: database, appliedIndex: applied, isInstalling: false };
     this.clients = new Clients(context, Number(id), (onSuccess) => this.read(onSuccess));
     this.#setState(database);
-    const { raft, inbox, replica } = this, isFull = () => this.isFull, logSizeMax = random.pick([2000, Infinity]);
+    const { raft, inbox, replica } = this;
+    const isFull = () => this.isFull;
+    const logSizeMax = random.pick([2000, Infinity]);
     const leadership: DriverParts["leadership"] = {
       get takesProposals() {
         return raft.leader !== NO_MEMBER && raft.transferee === NO_MEMBER;
@@ -186,7 +190,8 @@ export class Process {
   }
 
   #work(): void {
-    const { raft, driver, clients } = this, { checker, scheduler } = this.#context;
+    const { raft, driver, clients } = this;
+    const { checker, scheduler } = this.#context;
     this.#turn.startMs = scheduler.nowMs;
     driver.messages.receive();
     driver.proposer.propose(scheduler.nowMs);
@@ -209,7 +214,8 @@ export class Process {
 
   /** Returns whether it has applied an entry. */
   #applySome(): boolean {
-    const { log } = this.driver, countMax = this.#context.random.pick([1, 3, 100]);
+    const { log } = this.driver;
+    const countMax = this.#context.random.pick([1, 3, 100]);
     let count = 0;
     for (; count < countMax && this.#unapplied.length > 0; count++) {
       const { type, index } = this.#unapplied[0];
@@ -223,7 +229,9 @@ export class Process {
   }
 
   #apply(entry: Entry): void {
-    const { checker, coverage } = this.#context, { index, term } = entry, content = contentOf(entry);
+    const { checker, coverage } = this.#context;
+    const { index, term } = entry;
+    const content = contentOf(entry);
     checker.onApply(this.id, entry, this.replica.appliedIndex);
     if (!this.#machine.stored!.has(entry)) {
       expectThat(this.program === "keelson", () => `member ${this.id} applies ${index} before it is durable there`);
@@ -279,7 +287,8 @@ export class Process {
 
   /** Checks that the term and the vote on which a message relies are durable. */
   #checked(message: Message): Message {
-    const { type, term, reject, to } = message, stored = this.#machine.stored!.hardState;
+    const { type, term, reject, to } = message;
+    const stored = this.#machine.stored!.hardState;
     const vote = type === MessageType.VOTE ? this.id : type === MessageType.VOTE_RESPONSE ? to : undefined;
     if (reject || (vote === undefined && type !== MessageType.APPEND_RESPONSE)) return message;
     const isDurable = stored.term > term || (stored.term === term && stored.vote === (vote ?? stored.vote));

@@ -5,9 +5,14 @@
 
 type Change = readonly [file: string, before: string, after: string];
 
-const RAFT = "src/cluster/raft", MODULE = "src/replication";
-const ATTEMPTS = `${MODULE}/attempts.ts`, BARRIER = `${MODULE}/barrier.ts`, SENDER = `${MODULE}/sender.ts`;
-const WRITER = `${MODULE}/log_writer.ts`, PROPOSAL = `${RAFT}/proposal.ts`, STORAGE = `${RAFT}/storage_messages.ts`;
+const RAFT = "src/cluster/raft";
+const MODULE = "src/replication";
+const ATTEMPTS = `${MODULE}/attempts.ts`;
+const BARRIER = `${MODULE}/barrier.ts`;
+const SENDER = `${MODULE}/sender.ts`;
+const WRITER = `${MODULE}/log_writer.ts`;
+const PROPOSAL = `${RAFT}/proposal.ts`;
+const STORAGE = `${RAFT}/storage_messages.ts`;
 const READS = `${RAFT}/read_index.ts`;
 
 /** The rules that lie in the peer transport or in the member, where this test does not reach. */

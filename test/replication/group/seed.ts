@@ -25,7 +25,8 @@ export function runSeed(seed: number, tellsStory: boolean): { group: Group; fail
 }
 
 function disturb(group: Group): void {
-  const { random, scheduler, setup, story, coverage } = group, endMs = scheduler.nowMs + FAULTY_MS;
+  const { random, scheduler, setup, story, coverage } = group;
+  const endMs = scheduler.nowMs + FAULTY_MS;
   const repeat = (meanMs: number, action: () => void): void => {
     scheduler.after(random.exponential(meanMs), () => {
       if (scheduler.nowMs >= endMs) return;
@@ -42,15 +43,18 @@ function disturb(group: Group): void {
   repeat(200, () => anyProcess()?.read());
   repeat(setup.checkpointIntervalMs, () => anyProcess()?.checkpoint(random.chance(0.3)));
 
-  const share = random.pick([0.2, 0.5]), names = Object.keys(FAULTS).filter(() => random.chance(share));
+  const share = random.pick([0.2, 0.5]);
+  const names = Object.keys(FAULTS).filter(() => random.chance(share));
   const cause = (name: string): void => {
-    const machine = random.pick(group.machines), ms = random.between(0, 2000);
+    const machine = random.pick(group.machines);
+    const ms = random.between(0, 2000);
     story.tell(() => `${name} (member ${machine.id}, ${ms} ms)`);
     coverage.count(name);
     FAULTS[name](group, machine, ms);
   };
   repeat(names.length === 0 ? Infinity : random.pick([200, 500, 1000]), () => cause(random.pick(names)));
-  const cutChance = random.pick([0, 0, 0.8]), endChance = random.pick([0, 0.5]);
+  const cutChance = random.pick([0, 0, 0.8]);
+  const endChance = random.pick([0, 0.5]);
   if (setup.isUnstable) {
     repeat(60, () => cause("the membership changes"));
     repeat(400, () => cause(random.pick(ELECTION_FAULTS)));
@@ -83,7 +87,8 @@ function heal(group: Group): Process[] | undefined {
   group.network.heal();
   for (const machine of group.machines) machine.latencyMs = 2;
   for (let ms = 0, calmTicks = 0; ms < HEALING_MS_MAX; ms += TICK_MS) {
-    const { leader, processes } = group, raft = leader?.raft;
+    const { leader, processes } = group;
+    const raft = leader?.raft;
     for (const process of processes) process.isPaused = raft !== undefined && raft.progress.slotOf(process.id) < 0;
     const members = processes.filter(({ isPaused }) => !isPaused);
     if (raft?.progress.isJoint) proposeChange(leader!, LEAVE_JOINT);
@@ -103,7 +108,8 @@ function heal(group: Group): Process[] | undefined {
 function checkService(group: Group, members: readonly Process[]): void {
   group.coverage.count("groups at rest");
   for (const process of members) {
-    const { clients, id } = process, { acknowledgedCount } = clients;
+    const { clients, id } = process;
+    const { acknowledgedCount } = clients;
     clients.write(Kind.PLAIN);
     process.wake();
     group.run(4 * TICK_MS);

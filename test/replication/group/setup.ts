@@ -50,7 +50,8 @@ export interface Context {
 }
 
 export function drawSetup(random: Random): Setup {
-  const voterCount = random.pick([3, 3, 5]), isProduction = random.chance(0.75);
+  const voterCount = random.pick([3, 3, 5]);
+  const isProduction = random.chance(0.75);
   return {
     voterCount,
     machineCount: random.pick([voterCount, voterCount, 6]),

@@ -49,7 +49,9 @@ export class StoredLog {
 
   /** Checks that a restart has found all that was durable and committed before it. */
   checkKept(before: StoredLog): void {
-    const { checker } = this.#context, { term, vote, commit } = before.hardState, now = this.hardState;
+    const { checker } = this.#context;
+    const { term, vote, commit } = before.hardState;
+    const now = this.hardState;
     const hasVote = now.term > term || (now.term === term && (vote === 0n || now.vote === vote));
     this.#expect(hasVote && now.commit >= commit, () => `has lost its hard state ${term}/${vote}/${commit}`);
     for (let index = this.#start.index + 1; index <= before.lastIndex; index++) {
@@ -59,7 +61,9 @@ export class StoredLog {
   }
 
   #watch(wal: Wal): void {
-    const append = wal.append.bind(wal), saveSnapshot = wal.saveSnapshot.bind(wal), releaseTo = wal.releaseTo.bind(wal);
+    const append = wal.append.bind(wal);
+    const saveSnapshot = wal.saveSnapshot.bind(wal);
+    const releaseTo = wal.releaseTo.bind(wal);
     wal.append = async (hardState, entries, mustSync) => {
       this.#onAppending(hardState, entries);
       await append(hardState, entries, mustSync);
@@ -77,13 +81,16 @@ export class StoredLog {
   }
 
   #onAppending(hardState = this.#given, entries: readonly Entry[]): void {
-    const { checker, coverage } = this.#context, given = this.#given, { term, vote, commit } = hardState;
+    const { checker, coverage } = this.#context;
+    const given = this.#given;
+    const { term, vote, commit } = hardState;
     const keepsVote = term > given.term || (term === given.term && (given.vote === 0n || vote === given.vote));
     this.#expect(keepsVote && commit >= given.commit, () => `goes back to the hard state ${term}/${vote}/${commit}`);
     this.#given = hardState;
     if (entries.length === 0) return;
     // The write can be torn between any two records, and from now on it may have replaced earlier entries.
-    const first = entries.reduce((first, entry) => entry.index < first.index ? entry : first), { index } = first;
+    const first = entries.reduce((first, entry) => entry.index < first.index ? entry : first);
+    const { index } = first;
     this.#expect(this.#termAt(index - 1) === checker.termBefore(first), () => `is not continued by entry ${index}`);
     if (index <= this.lastIndex) coverage.count("tails replaced in a WAL");
     this.#terms.length = index - 1 - this.#start.index;

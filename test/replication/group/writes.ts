@@ -36,7 +36,8 @@ export function encode({ kind, number, member, id, version }: Content, paddingSi
 
 export function contentOf({ type, data }: Entry): Content | undefined {
   if (type !== EntryType.NORMAL || data.length === 0) return undefined;
-  const view = new DataView(data.buffer, data.byteOffset), at = (i: number) => view.getUint32(4 * i, true);
+  const view = new DataView(data.buffer, data.byteOffset);
+  const at = (i: number) => view.getUint32(4 * i, true);
   return { kind: at(0), number: at(1), member: at(2), id: at(3), version: at(4) };
 }
 

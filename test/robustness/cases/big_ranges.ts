@@ -14,7 +14,9 @@ const VALUE_SIZE = 4096;
 const KEYS = 15_000;
 const KEYS_LONG = 75_000;
 const KEYS_PER_TXN = 100;
-const FAST = 6, SLOW = 8, STALLED = 16;
+const FAST = 6;
+const SLOW = 8;
+const STALLED = 16;
 /** How long the stalled readers wait, and the flow-control window that they open first. */
 const STALL_MS = 3000;
 const STALLED_WINDOW = 200_000;
@@ -56,7 +58,8 @@ export const bigRanges: Case = {
     }
     const longestMs = await bystander.longestMs();
     const metrics = await server.metrics();
-    const peak = metrics["keelson_buffered_peak_bytes"]!, limit = metrics["keelson_buffered_limit_bytes"]!;
+    const peak = metrics["keelson_buffered_peak_bytes"]!;
+    const limit = metrics["keelson_buffered_limit_bytes"]!;
     check(peak <= limit, `${peak} bytes were buffered, and ${limit} is the bound`);
     const memory = server.memory();
     check(

@@ -6,7 +6,8 @@ import { compareHashes } from "../cluster/steady_load.ts";
 import { type Case, check } from "../context.ts";
 import { SmallDisk } from "../small_disk.ts";
 
-const VICTIM = 2, OTHERS = [0, 1];
+const VICTIM = 2;
+const OTHERS = [0, 1];
 const DISK_SIZE = 400 << 20;
 /** An envelope that creates a watcher of the key "a". */
 const WATCH_REQUEST = "\0\0\0\0\x05\n\x03\n\x01a";
@@ -23,7 +24,8 @@ export const clusterDisks: Case = {
       plans: { [VICTIM]: { dataDirectory: `${disk.path}/data`, wrapper: disk.wrapper } },
     });
     await cluster.start();
-    const victim = cluster.members[VICTIM]!, other = cluster.members[OTHERS[0]]!;
+    const victim = cluster.members[VICTIM]!;
+    const other = cluster.members[OTHERS[0]]!;
     await cluster.moveLeader(victim);
 
     const watch = await fetch(`${victim.url}/keelson.v1.Watch/Watch`, {

@@ -145,7 +145,8 @@ export const clusterIntruders: Case = {
     const proofs = new Proofs(cluster);
     await proofs.write();
     const before = cluster.members.map((member) => member.memory().now);
-    let peak = 0, attacks = 0;
+    let peak = 0;
+    let attacks = 0;
     for (const { name, run } of ATTACKS) {
       for (const isLeader of [true, false]) {
         try {

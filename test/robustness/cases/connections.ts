@@ -42,7 +42,8 @@ export const connections: Case = {
     check(segments.length === 2, `${segments.length} segments`);
     check(server.logLines().some((line) => /too many connections/.test(line)), "the log does not say what happens");
 
-    const held = heldCount(), files = readdirSync(`/proc/${server.pid}/fd`).length;
+    const held = heldCount();
+    const files = readdirSync(`/proc/${server.pid}/fd`).length;
     check(held > 0, "no connection is held");
     for (const each of crowd) each.close();
     await server.ready();

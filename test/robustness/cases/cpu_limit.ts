@@ -25,7 +25,8 @@ export const cpuLimit: Case = {
     let slowest = { command: "", ms: 0 };
     const etcdctlWith = (...flags: string[]): Etcdctl => async (command, { input, until } = {}) => {
       const args = ["--endpoints", server.endpoint, ...flags, ...command.split(" ")];
-      const seen = new AbortController(), startMs = performance.now();
+      const seen = new AbortController();
+      const startMs = performance.now();
       const { code, stdout, stderr } = await execute(programPath("etcdctl"), args, {
         input,
         directory: context.directory,
@@ -43,7 +44,8 @@ export const cpuLimit: Case = {
     };
     // The manual says to raise the dial timeout, which covers the login: the default of 2 s allows only 200 ms of CPU
     // time.
-    const anonymous = etcdctlWith(), root = etcdctlWith("--user", "root:password", "--dial-timeout", "5s");
+    const anonymous = etcdctlWith();
+    const root = etcdctlWith("--user", "root:password", "--dial-timeout", "5s");
 
     await server.start();
     await runCommands(anonymous, peerUrl);

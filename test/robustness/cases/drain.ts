@@ -31,7 +31,9 @@ export const drain: Case = {
     const server = context.server();
     /** The last acknowledged value of each key, and later ones that outlasted the grace period on a busy machine. */
     const acknowledged = new Map<string, string[]>();
-    let refused = 0, longestMs = 0, lateRounds = 0;
+    let refused = 0;
+    let longestMs = 0;
+    let lateRounds = 0;
     await server.start();
     for (let round = 0; round < ROUNDS; round++) {
       const result = await drainUnderLoad(server, round, round % 2 === 0 ? "SIGTERM" : "SIGINT", acknowledged);
@@ -56,7 +58,10 @@ async function drainUnderLoad(
   signal: "SIGTERM" | "SIGINT",
   acknowledged: Map<string, string[]>,
 ): Promise<{ refused: number; tookMs: number; isLate: boolean }> {
-  let putCount = 0, refused = 0, beganMs = Infinity, isLate = false;
+  let putCount = 0;
+  let refused = 0;
+  let beganMs = Infinity;
+  let isLate = false;
   const faults: string[] = [];
   const watcher = await Connection.open(server.port);
   const watch = watcher.open(pathOf(Watch.method.watch));

@@ -47,7 +47,8 @@ async function write(client: Client, writer: number): Promise<number[]> {
 /** Reads the watch until the last event. */
 async function readAll(watch: Watch): Promise<void> {
   const next = Array.from({ length: WRITERS }, () => 0);
-  let left = WRITERS * PUTS_PER_WRITER, lastRevision = 0;
+  let left = WRITERS * PUTS_PER_WRITER;
+  let lastRevision = 0;
   for await (const event of watch) {
     check(event.type === "put" && event.revision > lastRevision, `${event.type} after revision ${lastRevision}`);
     lastRevision = event.revision;

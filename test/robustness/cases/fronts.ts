@@ -44,7 +44,8 @@ export const fronts: Case = {
 };
 
 async function shareEverything(context: Context): Promise<number[]> {
-  const port = context.takePort(), unix = join(context.directory, "socket:0");
+  const port = context.takePort();
+  const unix = join(context.directory, "socket:0");
   const urls = ["--listen-client-urls", `http://127.0.0.1:${port},unix://${unix}`];
   const server = context.server({ port, wrapper: WITH_FRONTS, flags: [...urls, "--max-connections", "60"] });
   await server.start();
@@ -79,7 +80,8 @@ async function shareEverything(context: Context): Promise<number[]> {
 
 /** The member has the limits of this process. */
 async function chooseCount(context: Context): Promise<void> {
-  const port = context.takePort(), expected = autoFrontCount();
+  const port = context.takePort();
+  const expected = autoFrontCount();
   await context.server({ port, wrapper: ["env", "ETCD_FRONT_THREADS=auto"] }).start();
   const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
   const count = metrics.match(/^keelson_front_connections/gm)?.length ?? 0;
@@ -91,7 +93,8 @@ async function chooseCount(context: Context): Promise<void> {
 async function putInParallel(context: Context): Promise<void> {
   // On a slow machine the puts would time out. The request timeout grows with the election timeout.
   const flags = ["--unsafe-no-fsync", "--election-timeout=10000"];
-  const port = context.takePort(), server = context.server({ port, wrapper: WITH_FRONTS, flags });
+  const port = context.takePort();
+  const server = context.server({ port, wrapper: WITH_FRONTS, flags });
   // All calls share one copy. Encoding 300 would block this process for seconds, and a member refuses a burst that stalls.
   const request = encodeEnvelope(0, encode(KV.method.put.input, { key: bytes("a"), value: new Uint8Array(1e6) }));
   await server.start();
@@ -118,7 +121,8 @@ function buildFaulty(context: Context): string {
 }
 
 async function superviseStall(context: Context, faulty: string): Promise<void> {
-  const port = context.takePort(), probes = `http://127.0.0.1:${context.takePort()}`;
+  const port = context.takePort();
+  const probes = `http://127.0.0.1:${context.takePort()}`;
   const trigger = join(context.directory, "stall");
   const command = ["env", "SEEDED_FAULT=stall", `STALL_FILE=${trigger}`, faulty];
   const server = context.server({ port, wrapper: WITH_FRONTS, command, flags: [`--listen-metrics-urls=${probes}`] });

@@ -63,7 +63,10 @@ async function serve(context: Context, { flags, pageCount, admittedMin, limit }:
   const url = `http://127.0.0.1:${server.port}`;
   const run = (command: string) => new Tool(context, [...command.split(" "), `--endpoints=${url}`]);
   for (const command of SET_UP) run(command).succeeds();
-  const early = connect(url, ROOT), late = connect(url, ROOT), guest = connect(url), pages: Page[] = [];
+  const early = connect(url, ROOT);
+  const late = connect(url, ROOT);
+  const guest = connect(url);
+  const pages: Page[] = [];
   const leave = () => pages.forEach(({ socket }) => socket.destroy());
   const close = () => [early, late, guest].forEach((client) => client.close());
   context.onEnd(leave);
@@ -85,7 +88,8 @@ async function serve(context: Context, { flags, pageCount, admittedMin, limit }:
     check(!(await within(SERVED_MS_MAX, watch[Symbol.asyncIterator]().next())).done, "a service's watch has ended");
   }
   for (const page of pages) await page.receives(/"second"|event: interrupted\ndata: .*\n/);
-  const refused = pages.filter(({ text }) => !text.includes('"second"')), admittedCount = pageCount - refused.length;
+  const refused = pages.filter(({ text }) => !text.includes('"second"'));
+  const admittedCount = pageCount - refused.length;
   check(admittedCount >= admittedMin && refused.length > 0, `${admittedCount} of ${pageCount} pages were admitted`);
   for (const { text } of refused) {
     check(["HTTP/1.1 200", "retry: ", "guests", limit].every((part) => text.includes(part)), `a page got ${text}`);

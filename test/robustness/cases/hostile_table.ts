@@ -28,7 +28,8 @@ export const hostileTable: Case = {
     const { isLong } = context.settings;
     const filter = process.env["KEELSON_ROWS"];
     const subjects = await Subjects.create(context);
-    const rows: Row[] = [], quietCallsMs: number[] = [];
+    const rows: Row[] = [];
+    const quietCallsMs: number[] = [];
     for (const scenario of scenarios(isLong)) {
       if (filter !== undefined && !new RegExp(filter).test(nameOf(scenario))) continue;
       const row = await measure(subjects, scenario, quietCallsMs);
@@ -36,7 +37,8 @@ export const hostileTable: Case = {
       rows.push(row);
     }
     check(rows.length > 0, `no row matches KEELSON_ROWS=${filter}`);
-    const quietMs = p99Of(quietCallsMs), table = tableOf(rows, quietMs);
+    const quietMs = p99Of(quietCallsMs);
+    const table = tableOf(rows, quietMs);
     console.log(`\n${table}`);
     const faults = rows.flatMap((row) => faultsOf(row, quietMs));
     check(faults.length === 0, `${faults.length} figures are far off:\n${faults.join("\n")}`);

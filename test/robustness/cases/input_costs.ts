@@ -9,7 +9,8 @@ import { head, type Ports, type Sender } from "../inputs/senders.ts";
 import { type Input, INPUTS } from "../inputs/table.ts";
 import { rawSocket } from "../sockets.ts";
 
-const UNIDENTIFIED_BLOCKED_MS_MAX = 50, IDENTIFIED_BLOCKED_MS_MAX = 250;
+const UNIDENTIFIED_BLOCKED_MS_MAX = 50;
+const IDENTIFIED_BLOCKED_MS_MAX = 250;
 /** Ten times the size may cost this many times as much. A quadratic cost grows a hundredfold. */
 const GROWTH_MAX = 30;
 /** The kernel updates the CPU time of a running thread only at its ticks, so a smaller cost shows no growth. */
@@ -39,9 +40,11 @@ export const inputCosts: Case = {
   about: "each input costs linear time, and blocks the core thread only briefly",
   nightly: "sends thousands of large requests",
   async run(context) {
-    const subjects = await Promise.all([start(context, 0), start(context, 2)]), costs: Cost[] = [];
+    const subjects = await Promise.all([start(context, 0), start(context, 2)]);
+    const costs: Cost[] = [];
     for (const input of INPUTS) {
-      const small = input.make(input.limit.size / 10), large = input.make(input.limit.size);
+      const small = input.make(input.limit.size / 10);
+      const large = input.make(input.limit.size);
       for (const callers of input.limit.needsCaller ? [subjects, subjects.map(asRoot)] : [subjects]) {
         costs.push(...await Promise.all(callers.map((subject) => costOf(subject, input, small, large))));
       }
@@ -91,7 +94,8 @@ function asRoot(subject: Subject): Subject {
 }
 
 async function costOf(subject: Subject, input: Input, small: Sender, large: Sender): Promise<Cost> {
-  const { limit } = input, isRoot = subject.ports.token !== undefined;
+  const { limit } = input;
+  const isRoot = subject.ports.token !== undefined;
   const name = input.name + (isRoot ? " (as root)" : "") + (subject.frontCount > 0 ? " (front threads)" : "");
   const goalMs = isRoot ? IDENTIFIED_BLOCKED_MS_MAX : UNIDENTIFIED_BLOCKED_MS_MAX;
   const blockedMsMax = limit.needsCaller && !isRoot ? goalMs : limit.blockedMsMax ?? goalMs;
@@ -114,8 +118,12 @@ async function costOf(subject: Subject, input: Input, small: Sender, large: Send
  */
 async function measure({ ports, cpuMs, probe }: Subject, send: Sender) {
   const startMs = cpuMs();
-  let isDone = false, blockedMs = 0, sentMs = startMs, isProbing = false;
-  const outcome = within(60_000, send(ports)), done = outcome.catch(() => {}).then(() => isDone = true);
+  let isDone = false;
+  let blockedMs = 0;
+  let sentMs = startMs;
+  let isProbing = false;
+  const outcome = within(60_000, send(ports));
+  const done = outcome.catch(() => {}).then(() => isDone = true);
   while (!isDone || isProbing) {
     const nowMs = cpuMs();
     await (isProbing ? delay(1) : Promise.race([done, delay(1)]));

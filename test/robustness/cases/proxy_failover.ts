@@ -14,16 +14,17 @@ export const proxyFailover: Case = {
   isTimed: true,
   async run(context) {
     const network = await ProxiedNetwork.start(context, CLUSTER_SIZE, (member) => cluster.members[member].runningPid);
-    const cluster: Cluster = placeThree(context, { plans: network.plans }),
-      port = context.takePort(),
-      address = `127.0.0.1:${port}`;
+    const cluster: Cluster = placeThree(context, { plans: network.plans });
+    const port = context.takePort();
+    const address = `127.0.0.1:${port}`;
     await cluster.start();
     const args = ["grpc-proxy", "start", `--listen-addr=${address}`, `--endpoints=${cluster.endpoints}`];
     const proxy = new Process(join(context.directory, "proxy.log")).launch([...context.settings.subject, ...args]);
     context.onEnd(async () => void await proxy.stop("SIGKILL"));
     await proxy.listensAt(port);
     await using etcd = connect(address);
-    const lease = await etcd.lease(10), watch = etcd.watch("key", { signal: AbortSignal.timeout(240_000) });
+    const lease = await etcd.lease(10);
+    const watch = etcd.watch("key", { signal: AbortSignal.timeout(240_000) });
     await watch.begun;
 
     for (const fault of ["partition", "hang"]) {

@@ -23,7 +23,8 @@ export const raisedLimits: Case = {
     await cluster.start();
     const leader = await leaderNumberOf(cluster);
     const [follower, other] = cluster.members.filter((_, number) => number !== leader);
-    const client = await Client.open(follower!.port), reader = await Client.open(other!.port);
+    const client = await Client.open(follower!.port);
+    const reader = await Client.open(other!.port);
     context.onEnd(() => [client, reader].forEach((each) => each.close()));
     const post = async (path: string, request: object): Promise<void> => {
       const init = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(request) };
@@ -49,7 +50,8 @@ export const raisedLimits: Case = {
     };
     for (const path of ["/v3/kv/txn", "/etcdserverpb.KV/Txn"]) await post(path, guarded);
 
-    const key = bytes("large"), value = Buffer.alloc(REQUEST_SIZE_MAX - 1000, "v");
+    const key = bytes("large");
+    const value = Buffer.alloc(REQUEST_SIZE_MAX - 1000, "v");
     await client.call(KV.method.put, { key, value });
     for (const path of ["/v3/kv/put", "/etcdserverpb.KV/Put"]) {
       await post(path, { key: btoa("large"), value: value.toString("base64") });

@@ -15,7 +15,8 @@ export const stalledLog: Case = {
   nightly: "needs a loop device",
   needs: [ROOT_USER, onPath("mkfs.ext4"), onPath("fsfreeze")],
   async run(context) {
-    const disk = await SmallDisk.mount(context, "disk", DISK_SIZE, "mkfs.ext4"), { path } = disk;
+    const disk = await SmallDisk.mount(context, "disk", DISK_SIZE, "mkfs.ext4");
+    const { path } = disk;
     const server = context.server({
       wrapper: [...disk.wrapper, "sh", "-c", 'exec "$@" 2>> "$0"', `${path}/stderr`],
       flags: [

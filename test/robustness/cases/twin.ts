@@ -25,7 +25,8 @@ export const twin: Case = {
   needs: [MEMORY_CGROUP, goProgram("server")],
   async run(context) {
     requireNamespaces();
-    const count = context.settings.rounds ?? 3, outcomes: Outcome[] = [];
+    const count = context.settings.rounds ?? 3;
+    const outcomes: Outcome[] = [];
     const story = (): string => outcomes.map(({ text }) => text).join("; ");
     while (outcomes.filter(({ isCompared }) => isCompared).length < count) {
       check(outcomes.length < 2 * count, `most plans are too large for etcd: ${story()}`);

@@ -11,13 +11,17 @@ import { together } from "../sockets.ts";
 
 const BUDGET = 16 << 20;
 /** What docs/sizing.md states for a connection, by protocol. */
-const CONNECTION_SIZES = { http1: 13 << 10, http2: 20_000 }, TLS_SIZE = 7 << 10;
+const CONNECTION_SIZES = { http1: 13 << 10, http2: 20_000 };
+const TLS_SIZE = 7 << 10;
 const CONNECTION_COUNT = 10_000;
 /** The known limit states the first number. The second is well above the address's share. */
-const HARMLESS_UPLOAD_COUNT = 250, HARMFUL_UPLOAD_COUNT = 1000;
+const HARMLESS_UPLOAD_COUNT = 250;
+const HARMFUL_UPLOAD_COUNT = 1000;
 
-const PUT = "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\n", SIZED_PUT = `${PUT}Content-Length: 1000000\r\n\r\n`;
-const LONG_FIELD = `x: ${"a".repeat(60_000)}`, FULL_FRAME = "a".repeat(16_384);
+const PUT = "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\n";
+const SIZED_PUT = `${PUT}Content-Length: 1000000\r\n\r\n`;
+const LONG_FIELD = `x: ${"a".repeat(60_000)}`;
+const FULL_FRAME = "a".repeat(16_384);
 const PREFACE = `PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n${frame(4, 0, 0, "")}`;
 
 /** The start of a put of about 1 MB, within the stream's window. */
@@ -43,7 +47,8 @@ export const unfinishedRequests: Case = {
   nightly: "opens 30,000 connections",
   isTimed: true,
   async run(context) {
-    const rows = [["uploads", "https"], ["heads", "http"], ["gRPC uploads", "http"]] as const, results: string[] = [];
+    const rows = [["uploads", "https"], ["heads", "http"], ["gRPC uploads", "http"]] as const;
+    const results: string[] = [];
     for (const [shape, scheme] of rows) results.push(await flood(context, shape, scheme));
     return results.join("; ");
   },
@@ -87,7 +92,8 @@ async function flood(
   scheme: "http" | "https",
   { from = USER_ADDRESS, count = CONNECTION_COUNT } = {},
 ): Promise<string> {
-  const [userPort, port] = [context.takePort(), context.takePort()], isSecure = scheme === "https";
+  const [userPort, port] = [context.takePort(), context.takePort()];
+  const isSecure = scheme === "https";
   const urls = `http://127.0.0.1:${userPort},${scheme}://127.0.0.1:${port}`;
   const flags = [`--listen-client-urls=${urls}`, `--advertise-client-urls=${urls}`, "--http-keys"];
   const { certificate, key } = await (await Authority.create("ca")).issue("server", { names: ["127.0.0.1"] });
@@ -99,13 +105,16 @@ async function flood(
   await server.start();
   const bystander = await Bystander.start(context, userPort);
   server.resetMemoryPeak();
-  const before = server.memory().now, sockets: Bun.Socket[] = [], bytes = Buffer.from(SHAPES[shape], "latin1");
+  const before = server.memory().now;
+  const sockets: Bun.Socket[] = [];
+  const bytes = Buffer.from(SHAPES[shape], "latin1");
   const closeAll = () => sockets.splice(0).forEach((socket) => socket.terminate());
   context.onEnd(closeAll);
   await together(count, async () => void sockets.push(await send(from, port, isSecure, bytes)), 100);
   await delay(1000);
   await server.put("a", "a new connection");
-  const longestMs = await bystander.longestMs(), growth = server.memory().peak - before;
+  const longestMs = await bystander.longestMs();
+  const growth = server.memory().peak - before;
   bystander.stop();
   const counted = (await server.metrics())["keelson_buffered_peak_bytes"]!;
   closeAll();

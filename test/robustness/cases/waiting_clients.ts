@@ -39,7 +39,8 @@ export const stalledClients: Case = {
 async function stall(context: Context, frontCount: number): Promise<void> {
   const server = context.server({ flags: [`--max-buffered-bytes=${BUDGET}`, `--front-threads=${frontCount}`] });
   await server.start();
-  const client = await Client.open(server.port), unread = await Client.open(server.port, { streamWindow: 0 });
+  const client = await Client.open(server.port);
+  const unread = await Client.open(server.port, { streamWindow: 0 });
   const post = async (path: string, body: string, size = body.length): Promise<Socket> => {
     const socket = await rawSocket(server.port);
     context.onEnd(() => void socket.destroy());
@@ -115,7 +116,8 @@ async function overGrpc(client: Client): Promise<void> {
 
 /** Responses of this size are copied at once while the budget allows it. */
 async function manyMediumRequests(client: Client): Promise<void> {
-  const key = bytes("medium"), value = LARGE.subarray(0, 40_000);
+  const key = bytes("medium");
+  const value = LARGE.subarray(0, 40_000);
   await client.call(KV.method.put, { key, value });
   const gets = await times(600, () => client.call(KV.method.range, { key }));
   check(gets.every(({ kvs }) => kvs[0]?.value.length === value.length), "a get lacks its value");
@@ -146,10 +148,12 @@ async function overJson(_client: Client, server: Server): Promise<void> {
 
 /** One event for all streams, while their client is busy. */
 async function manyWatchStreams(client: Client, server: Server): Promise<void> {
-  const key = bytes("watched"), count = 150;
+  const key = bytes("watched");
+  const count = 150;
   const create = encode(WatchRequestSchema, { requestUnion: { case: "createRequest", value: { key } } });
   const watcher = await Client.open(server.port);
-  let createdCount = 0, eventCount = 0;
+  let createdCount = 0;
+  let eventCount = 0;
   const streams = Array.from({ length: count }, () => watcher.connection.open(pathOf(Watch.method.watch)));
   for (const stream of streams) {
     stream.onMessage = (message) => {

@@ -10,7 +10,9 @@ import { type Case, check, type Context, megabytes } from "../context.ts";
 import { SmallDisk } from "../small_disk.ts";
 
 const MKFS = fromDebian("xfsprogs", "mkfs.xfs");
-const VALUE_SIZE = 1e6, VALUE_COUNT = 300, DISK_SIZE = 1.3e9;
+const VALUE_SIZE = 1e6;
+const VALUE_COUNT = 300;
+const DISK_SIZE = 1.3e9;
 
 export const xfs: Case = {
   name: "xfs",
@@ -21,7 +23,8 @@ export const xfs: Case = {
     const disk = await SmallDisk.mount(context, "disk", DISK_SIZE, MKFS.path);
     const server = context.server({ dataDirectory: `${disk.path}/data`, wrapper: disk.wrapper });
     await server.start();
-    const client = await Client.open(server.port), value = new Uint8Array(VALUE_SIZE);
+    const client = await Client.open(server.port);
+    const value = new Uint8Array(VALUE_SIZE);
     context.onEnd(() => client.close());
     for (let i = 0; i < VALUE_COUNT; i++) await client.call(KV.method.put, { key: bytes(`key${i}`), value });
     const stat = () => disk.run(["stat", "--format=%s %b %B", `${disk.path}/data/member/snap/db`]);

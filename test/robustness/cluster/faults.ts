@@ -142,14 +142,16 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "the leader and one follower are cut off from each other",
     async run(scene) {
-      const leader = await scene.leader(), follower = await scene.follower();
+      const leader = await scene.leader();
+      const follower = await scene.follower();
       await scene.cutFor([[leader, follower], [follower, leader]]);
     },
   },
   {
     name: "the leader is killed while a follower is cut off",
     async run(scene) {
-      const leader = await scene.leader(), follower = await scene.follower();
+      const leader = await scene.leader();
+      const follower = await scene.follower();
       for (const [a, b] of [...from(follower), ...towards(follower)]) await scene.network.cut(a, b);
       await scene.killAndStart([leader], scene.downMs());
     },

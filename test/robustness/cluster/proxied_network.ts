@@ -123,7 +123,8 @@ export class ProxiedNetwork implements FaultyNetwork {
   /** The member whose process has the connection from this local port to that proxy. */
   #dialerOf(localPort: number, proxyPort: number): number | undefined {
     const suffix = (port: number) => `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
-    const local = suffix(localPort), remote = suffix(proxyPort);
+    const local = suffix(localPort);
+    const remote = suffix(proxyPort);
     // Node has an IPv6 socket for a v4 address now and then.
     const rows = `${readFileSync("/proc/net/tcp", "utf8")}\n${readFileSync("/proc/net/tcp6", "utf8")}`.split("\n");
     for (const row of rows) {

@@ -29,7 +29,8 @@ const OVER_TLS = ["gRPC", "JSON gateway"];
 export function scenarios(isExhaustive: boolean): Scenario[] {
   const requests = costlyRequests();
   const floods = DOORS.flatMap(({ name: protocol, conversations: conversationsOf }) => {
-    const all = conversationsOf(requests), names = [...new Set(all.map(({ name }) => name))];
+    const all = conversationsOf(requests);
+    const names = [...new Set(all.map(({ name }) => name))];
     const [reading, notReading] = isExhaustive ? [names, names] : COSTLIEST[protocol] ?? [[], []];
     const row = (client: string, attack: Attack, request: string): Scenario => {
       const conversations = all.filter(({ name }) => request === ALL || name === request);

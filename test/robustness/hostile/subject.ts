@@ -62,7 +62,8 @@ export class Subjects {
 
   /** The previous member must have been stopped. */
   async start(): Promise<Subject> {
-    const port = this.#port, tlsPort = this.#tlsPort;
+    const port = this.#port;
+    const tlsPort = this.#tlsPort;
     const dataDirectory = `${this.#filled}-copy`;
     rmSync(dataDirectory, { recursive: true, force: true });
     cpSync(this.#filled, dataDirectory, { recursive: true });

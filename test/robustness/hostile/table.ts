@@ -6,7 +6,8 @@ const GROWTH_TARGET = RPC_BUFFERED_BYTES_MAX + (64 << 20);
 /** The target for another client's p99 latency, as a multiple of its value without the hostile client. */
 const SLOWDOWN_TARGET = 5;
 /** One try on a shared machine is noisy, so a row fails only if it is far off, as it is when a limit does not work. */
-const GROWTH_MAX = 2 * GROWTH_TARGET, SLOWDOWN_MAX = 20 * SLOWDOWN_TARGET;
+const GROWTH_MAX = 2 * GROWTH_TARGET;
+const SLOWDOWN_MAX = 20 * SLOWDOWN_TARGET;
 
 export interface Row {
   /** "gRPC over TLS" */

@@ -33,7 +33,8 @@ export function envelope(message: string, flags = 0): string {
 
 /** `outcomeOf` gets all that has arrived, and returns undefined to wait for more. */
 export function raw(text: string, port: Exclude<keyof Ports, "token"> = "client", outcomeOf = statusOf): Sender {
-  const bytes = bytesOf(text), fieldsStart = text.indexOf("\n") + 1;
+  const bytes = bytesOf(text);
+  const fieldsStart = text.indexOf("\n") + 1;
   return async (ports) => {
     const socket = await rawSocket(ports[port]);
     let received = "";
@@ -75,13 +76,20 @@ export function hpackString(text: string, flag = 0): string {
 }
 
 export function block(request: string, fields: Fields): string {
-  const [method, path] = request.split(" "), host = fields.find(([name]) => name === "host")?.[1] ?? "localhost";
+  const [method, path] = request.split(" ");
+  const host = fields.find(([name]) => name === "host")?.[1] ?? "localhost";
   const pseudo = [[":method", method], [":scheme", "http"], [":path", path], [":authority", host]];
   return [...pseudo, ...fields].map(([name, value]) => name === "host" ? "" : literal(name, value)).join("");
 }
 
-const DATA = 0, HEADERS = 1, RST_STREAM = 3, SETTINGS = 4, GOAWAY = 7, CONTINUATION = 9;
-const END_STREAM = 1, END_HEADERS = 4;
+const DATA = 0;
+const HEADERS = 1;
+const RST_STREAM = 3;
+const SETTINGS = 4;
+const GOAWAY = 7;
+const CONTINUATION = 9;
+const END_STREAM = 1;
+const END_HEADERS = 4;
 const OUTCOMES: Record<number, string> = { [HEADERS]: "response", [RST_STREAM]: "reset", [GOAWAY]: "closed" };
 
 /** One request over HTTP/2, whose header block is sent as it is given. */

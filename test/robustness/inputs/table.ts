@@ -39,17 +39,24 @@ export interface Input {
 }
 
 /** Each size is just below its limit, to leave space for the rest of the request. */
-const HEAD = { size: 65_000, refusal: "431" }, TARGET = { size: 16_000, refusal: "414" };
-const BLOCK = { size: 260_000, refusal: "closed" }, LIST = { size: 260_000, refusal: "reset" };
-const MESSAGE = { size: 2_090_000 }, UNCHECKED = { size: 32_000 };
+const HEAD = { size: 65_000, refusal: "431" };
+const TARGET = { size: 16_000, refusal: "414" };
+const BLOCK = { size: 260_000, refusal: "closed" };
+const LIST = { size: 260_000, refusal: "reset" };
+const MESSAGE = { size: 2_090_000 };
+const UNCHECKED = { size: 32_000 };
 const JSON_SIZE: Limit = { size: 16_770_000, needsCaller: true };
 /** The most escapes, indentation or values. Their costs are near the goal or above, and depend on the JIT compiler. */
-const JSON_PADDING = { ...JSON_SIZE, blockedMsMax: 600 }, JSON_VALUES = { ...JSON_PADDING, size: 99_900 };
+const JSON_PADDING = { ...JSON_SIZE, blockedMsMax: 600 };
+const JSON_VALUES = { ...JSON_PADDING, size: 99_900 };
 /** The base64 of the largest message. */
 const JSON_CONTENT = { ...JSON_SIZE, size: 2_790_000 };
-const SLOW_MESSAGE = { ...MESSAGE, blockedMsMax: 300 }, SURPLUS = { ...SLOW_MESSAGE, size: 200_000 };
+const SLOW_MESSAGE = { ...MESSAGE, blockedMsMax: 300 };
+const SURPLUS = { ...SLOW_MESSAGE, size: 200_000 };
 const TINY_FIELDS = { ...MESSAGE, blockedMsMax: 100 };
-const RECORD = { size: 16_000 }, TUNNEL_FIELDS = { size: 16_000, refusal: "closed" }, LOGIN = { size: 4000 };
+const RECORD = { size: 16_000 };
+const TUNNEL_FIELDS = { size: 16_000, refusal: "closed" };
+const LOGIN = { size: 4000 };
 
 type Shapes = Record<string, (size: number) => string>;
 
@@ -78,8 +85,11 @@ function rows(what: string, limit: Limit, shapes: Shapes, send: (text: string) =
   }));
 }
 
-const RANGE = "/etcdserverpb.KV/Range", TXN = "/etcdserverpb.KV/Txn", AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
-const JSON_TYPE = "application/json", PAGE: Fields = [["origin", "http://localhost"], ["content-type", JSON_TYPE]];
+const RANGE = "/etcdserverpb.KV/Range";
+const TXN = "/etcdserverpb.KV/Txn";
+const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
+const JSON_TYPE = "application/json";
+const PAGE: Fields = [["origin", "http://localhost"], ["content-type", JSON_TYPE]];
 const GRPC: Fields = [["content-type", "application/grpc"], ["grpc-encoding", "gzip"]];
 
 // --- Header blocks.
@@ -336,12 +346,12 @@ function* protobuf(): Iterable<Input> {
     repeated("«AAAA»", "«AA==»", "«=»", "«\n»"),
     (text) => post(RANGE, "application/grpc-web-text", start + text),
   );
-  const empty = gzip(""),
-    compressed: Shapes = {
-      "a bomb": (size) => fill(gzip(fill("\0", 1e6)), size),
-      "empty members": (size) => fill(empty, size),
-      "empty blocks": (size) => empty.slice(0, 10) + fill("\x02\x08\x20\x80\0", size),
-    };
+  const empty = gzip("");
+  const compressed: Shapes = {
+    "a bomb": (size) => fill(gzip(fill("\0", 1e6)), size),
+    "empty members": (size) => fill(empty, size),
+    "empty blocks": (size) => empty.slice(0, 10) + fill("\x02\x08\x20\x80\0", size),
+  };
   yield* rows("gzip of gRPC", SLOW_MESSAGE, compressed, (message) => grpc(RANGE, message, "gzip"));
   yield* rows(
     "gzip of Connect",
@@ -352,7 +362,8 @@ function* protobuf(): Iterable<Input> {
 }
 
 function* webSockets(): Iterable<Input> {
-  const frame = webSocketFrame, create = '{"create_request":{"key":"YQ=="}}';
+  const frame = webSocketFrame;
+  const create = '{"create_request":{"key":"YQ=="}}';
   const watch = (frames: string) => webSocket("/v3/watch", frames + frame(0x81, create));
   yield* rows("WebSocket", { size: JSON_SIZE.size, refusal: "closed" }, {
     "one message": (size) => frame(0x81, fill(" ", size)),

@@ -16,7 +16,8 @@ export const CLIENT_PORT = 2379;
 /** The one name for all members. Each has its own name below it. */
 export const DOMAIN = "db.test";
 /** Paths in a pod. */
-export const SECRET_FILE = "/config/secret", BACKUP_URL = "file:///backup";
+export const SECRET_FILE = "/config/secret";
+export const BACKUP_URL = "file:///backup";
 
 /** Only a case that fails waits this long. */
 const AWAITED_MS_MAX = 90_000;
@@ -171,7 +172,8 @@ export class Deployment {
 
   /** Points the member's own name, and its part of the name for all, to an address. Default: that of its pod. */
   publish(index: number, address: string | undefined = this.addressOf(index)): void {
-    const { hosts } = this.network, name = `${this.nameOf(index)}.${DOMAIN}`;
+    const { hosts } = this.network;
+    const name = `${this.nameOf(index)}.${DOMAIN}`;
     const others = [hosts[DOMAIN] ?? []].flat().filter((other) => other !== this.#records.get(index));
     if (address === undefined) {
       this.#records.delete(index);

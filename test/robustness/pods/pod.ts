@@ -197,7 +197,8 @@ function setupScript(root: string, { address, gateway }: Place, options: PodOpti
     // Outer ones first: a volume at /tmp must not hide a checkout below it.
     ...[...shared, ...mounts].sort((a, b) => a.target.length - b.target.length).map((mount: Mount) => {
       const { source, target, isReadOnly } = mount;
-      const from = quoted(source), to = quoted(`.${target}`);
+      const from = quoted(source);
+      const to = quoted(`.${target}`);
       return `if [ -d ${from} ]; then mkdir -p ${to}; else mkdir -p "$(dirname ${to})"; touch ${to}; fi; ` +
         `mount --bind ${isReadOnly ? "-o ro" : ""} ${from} ${to}`;
     }),

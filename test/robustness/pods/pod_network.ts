@@ -30,7 +30,8 @@ export class PodNetwork {
   /** Throws where the machine does not let this process create namespaces. */
   static async start(context: PodContext): Promise<PodNetwork> {
     ROOT_USER.provide();
-    const network = new PodNetwork(context), bridge = network.#bridge;
+    const network = new PodNetwork(context);
+    const bridge = network.#bridge;
     const removeBridge = () => ip(["link", "del", bridge]).catch(() => {});
     // A run that was killed leaves its bridge behind.
     await removeBridge();

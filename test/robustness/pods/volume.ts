@@ -11,7 +11,8 @@ import { until } from "../../harness/until.ts";
 
 /** The space for the journal and the inodes. A ballast file takes what they leave of it. */
 const OVERHEAD_SIZE = 16 << 20;
-const EXT4_IOC_SHUTDOWN = 0x8004587d, WITHOUT_FLUSH = 2;
+const EXT4_IOC_SHUTDOWN = 0x8004587d;
+const WITHOUT_FLUSH = 2;
 const DIRECTORY = "volume";
 
 export class Volume {

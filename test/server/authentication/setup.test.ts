@@ -186,8 +186,8 @@ test("status warns of a file that cannot be applied, whole or in part, until it 
 });
 
 test("an edit hashes only a password that has changed, in the file or in the cluster", async () => {
-  const server = await startMember(),
-    text = "users: [{ name: ann, password-file: ann }, { name: bob, password-file: bob }]";
+  const server = await startMember();
+  const text = "users: [{ name: ann, password-file: ann }, { name: bob, password-file: bob }]";
   writeFileSync(join(directory, "bob"), "his");
   await run(server, declare(text));
   await server.clock.advance(2500);
@@ -219,8 +219,10 @@ test("a large file is parsed on another thread and read in steps, with the same 
 }, 30_000);
 
 test("a slow pass does not add a user again who was removed from the file and deleted meanwhile", async () => {
-  const server = await startMember(), { auth } = server.member.keyspace;
-  const ann = "{ name: ann, password-file: ann }", hashing = Promise.withResolvers<string>();
+  const server = await startMember();
+  const { auth } = server.member.keyspace;
+  const ann = "{ name: ann, password-file: ann }";
+  const hashing = Promise.withResolvers<string>();
   await server.call(Auth.method.userAdd, { name: "bob", options: { noPassword: true } });
   using _ = spyOn(passwords, "hash").mockReturnValueOnce(hashing.promise);
   await run(server, declare(`users: [${ann}, { name: bob }]`));
@@ -234,7 +236,8 @@ test("a slow pass does not add a user again who was removed from the file and de
 });
 
 test("an edit comes before the passwords that a new member has yet to check", async () => {
-  const server = await startMember(), hashing = Promise.withResolvers<string>();
+  const server = await startMember();
+  const hashing = Promise.withResolvers<string>();
   const [ann, bob, eve] = ["ann", "bob", "eve"].map((name) => `{ name: ${name}, password-file: ann }`);
   using _ = spyOn(passwords, "hash").mockReturnValueOnce(hashing.promise);
   const log = await run(server, declare(`users: [${ann}, ${bob}]`));
@@ -254,7 +257,8 @@ const tenantWith = (prefix: string, roles: string) =>
 users: [{ name: root, password-file: ann }, { name: ann, roles: [${roles}] }]`;
 
 test("what one bad rendering of the file has granted is reported until it is revoked, also after a restart", async () => {
-  const server = await startMember(), settings = declare(tenantWith("/red/", "red"));
+  const server = await startMember();
+  const settings = declare(tenantWith("/red/", "red"));
   const first = await begin(server, settings);
   await server.clock.run(first.started);
   const render = async (text: string, password?: string) => {
@@ -281,7 +285,8 @@ test("what one bad rendering of the file has granted is reported until it is rev
     text: expect.stringContaining("role red has access to all keys, user ann has role root"),
     remedy: expect.stringContaining("`role revoke-permission --from-key red ''`, `user revoke-role ann root`"),
   }]);
-  const root = await logIn(server, "root", "hers"), zero = Uint8Array.of(0);
+  const root = await logIn(server, "root", "hers");
+  const zero = Uint8Array.of(0);
   await server.call(Auth.method.roleRevokePermission, { role: "red", key: zero, rangeEnd: zero }, root);
   await server.call(Auth.method.userRevokeRole, { name: "ann", role: "root" }, root);
   await server.clock.advance(1500);
@@ -332,7 +337,8 @@ test("a root password that comes after the first key does not end the warning", 
 
 /** Starts a member, and returns a function that declares one permission for each role and returns the doubts. */
 async function startReview() {
-  const server = await startMember(), { setup, started } = await begin(server, declare(""));
+  const server = await startMember();
+  const { setup, started } = await begin(server, declare(""));
   await server.clock.run(started);
   const doubtsOf = async (roles: Record<string, string>) => {
     const items = Object.entries(roles).map(([name, fields]) => `{ name: ${name}, permissions: [{ ${fields} }] }`);

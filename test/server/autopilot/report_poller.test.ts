@@ -43,7 +43,8 @@ function surveyOver(network: Partial<Network>, clock: Clock = systemClock): Repo
 }
 
 test("DNS is asked once in five minutes while nothing changes, and at once when an unknown member calls", async () => {
-  let nowMs = 0, count = 0;
+  let nowMs = 0;
+  let count = 0;
   const clock = Object.assign(Object.create(systemClock), { monotonicMs: () => nowMs });
   const survey = surveyOver({ resolve: () => Promise.resolve(["127.0.0.1"]).finally(() => count++) }, clock);
   const round = () => survey.run({ own: reportOf("a"), recorded: [], isSearching: false, patienceMs: PATIENCE_MS });
@@ -74,7 +75,8 @@ test("a lookup and a connection that outlast their rounds serve a later one", as
 });
 
 test("a host name that leads to another member than its own is resolved again", async () => {
-  let nowMs = 0, count = 0;
+  let nowMs = 0;
+  let count = 0;
   const clock = Object.assign(Object.create(systemClock), { monotonicMs: () => nowMs });
   const connect: Network["connect"] = (address, ...rest) => {
     if ("host" in address && address.host === "a.test") count++;

@@ -7,7 +7,8 @@ import { freePorts } from "../../harness/free_ports.ts";
 import { until } from "../../harness/until.ts";
 
 function open(port: number): Promise<Fronts> {
-  const settings = new Settings(), url = `http://127.0.0.1:${port}`;
+  const settings = new Settings();
+  const url = `http://127.0.0.1:${port}`;
   parseArguments([`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`], settings);
   const { listenClientUrls: urls, budget } = makeConfig(settings);
   const unused = { httpUrls: [], security: undefined, onHandshakeRefused: undefined };

@@ -4,7 +4,9 @@ import { FrontSupervisor } from "../../../src/server/fronts/supervisor.ts";
 import { ManualClock } from "../../transport/rpc/clock.ts";
 
 function superviseTwo() {
-  const clock = new ManualClock(), fronts = [{ progress: 0 }, { progress: 0 }], lines: unknown[] = [];
+  const clock = new ManualClock();
+  const fronts = [{ progress: 0 }, { progress: 0 }];
+  const lines: unknown[] = [];
   const note = (message: string, fields: unknown) => void lines.push([message, fields]);
   const supervisor = new FrontSupervisor(fronts, clock, { ...silentLogger, info: note, error: note });
   const run = async (seconds: number, running: number[]) => {

@@ -7,13 +7,15 @@ import type { ClusterMember } from "../../../src/cluster/membership/mod.ts";
 import { RecordingLog } from "../../harness/recording_log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 
-const OWN = 5n, OTHER = 6n;
+const OWN = 5n;
+const OTHER = 6n;
 
 /** What an endpoint does: responds with a cluster ID, refuses connections, or never responds. */
 type Endpoint = bigint | "down" | "silent";
 
 async function check(endpoints: Record<string, Endpoint>, memberCount = 1) {
-  const clock = new SimulatedClock(), log = new RecordingLog();
+  const clock = new SimulatedClock();
+  const log = new RecordingLog();
   const seen = { isServing: false, failure: "", requestCount: 0, openCount: 0 };
   const reach = (endpoint: string) => {
     seen.openCount++;

@@ -34,7 +34,8 @@ export function checkStarvation({ name, contestants, steps, unexplainedMs }: Con
       const roundCount = connectionCount * (visitMs + Math.min(unexplainedMs, DEBT_MS_MAX)) / QUANTUM_MS;
       limitMs += (roundCount + 1) * clientCount * (QUANTUM_MS + visitMs);
     }
-    let waitedMs = 0, longestMs = 0;
+    let waitedMs = 0;
+    let longestMs = 0;
     for (const step of steps) {
       waitedMs = step === index ? 0 : waitedMs + contestants[step].stepMs;
       longestMs = Math.max(longestMs, waitedMs);

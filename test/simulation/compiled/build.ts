@@ -24,7 +24,8 @@ export function workerKindOf({ kind }: WorldChoice): WorkerKind {
 
 /** What a faulty compiler might do to the MVCC store: a key's version grows by two. No assertion notices that. */
 export function seededMiscompilation(): Change {
-  const file = "src/state/mvcc/write_transaction.ts", before = "view.version + 1";
+  const file = "src/state/mvcc/write_transaction.ts";
+  const before = "view.version + 1";
   const position = sourceOf(file).indexOf(before);
   if (position < 0) throw new Error(`${file} no longer has \`${before}\`; update ${import.meta.filename}`);
   return { file, position, before, after: "view.version + 2" };

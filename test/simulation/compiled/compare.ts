@@ -34,8 +34,10 @@ export async function compareSeeds(
   let lineCount = 0;
   try {
     for await (const result of runInProcesses({ ...world, executable }, seeds, jobs, true)) {
-      const jitPath = pathOf(result.seed, "jit"), aotPath = pathOf(result.seed, "aot");
-      const jit = readFileSync(jitPath, "utf8"), aot = recordOf(result);
+      const jitPath = pathOf(result.seed, "jit");
+      const aotPath = pathOf(result.seed, "aot");
+      const jit = readFileSync(jitPath, "utf8");
+      const aot = recordOf(result);
       if (jit === aot) {
         lineCount += result.story.length;
         rmSync(jitPath);
@@ -59,7 +61,8 @@ function recordOf({ story, violations, coverage, simulatedMs, operationCount, fa
 }
 
 function firstDifference(jit: string, aot: string): string {
-  const jitLines = jit.split("\n"), aotLines = aot.split("\n");
+  const jitLines = jit.split("\n");
+  const aotLines = aot.split("\n");
   let i = 0;
   while (i < jitLines.length && jitLines[i] === aotLines[i]) i++;
   return `in line ${i + 1}\n  JIT: ${jitLines[i] ?? "(the end)"}\n  AOT: ${aotLines[i] ?? "(the end)"}`;

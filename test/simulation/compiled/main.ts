@@ -39,7 +39,8 @@ function positive(option: "seed-start" | "jobs"): number {
   return /^[1-9]\d{0,14}$/.test(text) ? Number(text) : refuse(`--${option} ${text} is not a positive integer`);
 }
 
-const firstSeed = positive("seed-start"), jobs = positive("jobs");
+const firstSeed = positive("seed-start");
+const jobs = positive("jobs");
 if (!/^\d+(,\d+,\d+)?$/.test(values.seeds ?? "")) refuse("--seeds takes one count, or three with commas");
 const counts = values.seeds!.split(",").map(Number);
 if (counts.every((count) => count === 0)) refuse(`--seeds ${values.seeds} leaves nothing to compare`);
@@ -52,7 +53,8 @@ function secondsSince(startMs: number): string {
 }
 
 async function executableOf(world: WorldChoice): Promise<string> {
-  const kind = workerKindOf(world), startMs = performance.now();
+  const kind = workerKindOf(world);
+  const startMs = performance.now();
   if (!executables.has(kind)) {
     executables.set(kind, await compileWorker(kind, values.seeded ? [seededMiscompilation()] : [], join(folder, kind)));
     console.log(`compiled the ${kind} worker in ${secondsSince(startMs)}`);
@@ -61,7 +63,8 @@ async function executableOf(world: WorldChoice): Promise<string> {
 }
 
 async function check(world: WorldChoice, count: number): Promise<boolean> {
-  const compiled = { ...world, executable: await executableOf(world) }, startMs = performance.now();
+  const compiled = { ...world, executable: await executableOf(world) };
+  const startMs = performance.now();
   const seeds = Array.from({ length: count }, (_, i) => firstSeed + i);
   const { lineCount, differences, lostSeed } = await compareSeeds(
     compiled,

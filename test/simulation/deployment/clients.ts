@@ -64,7 +64,8 @@ export class Clients {
 
   /** The members that take writes, the largest group first. In a group, each reads what was written through the first. */
   async servingGroups(): Promise<Machine[][]> {
-    const { running } = this.#site, groups: Machine[][] = [];
+    const { running } = this.#site;
+    const groups: Machine[][] = [];
     const writes = await Promise.all(running.map((machine) => this.write(machine)));
     const served = await Promise.all(
       running.map((machine, i) => writes[i] instanceof EtcdError ? undefined : this.tokensServedBy(machine)),
@@ -92,8 +93,10 @@ export class Clients {
   }
 
   async #read(): Promise<void> {
-    const site = this.#site, wasExcused = site.excuses("stale read");
-    const write = site.ledger.owed.findLast(({ debt }) => debt === "owed"), machine = this.#anyMachine();
+    const site = this.#site;
+    const wasExcused = site.excuses("stale read");
+    const write = site.ledger.owed.findLast(({ debt }) => debt === "owed");
+    const machine = this.#anyMachine();
     if (write === undefined) return;
     const response = await site.call(machine, KV.range, { key: utf8(LEDGER_PREFIX + write.token) });
     if (response instanceof EtcdError || response.count > 0n || write.debt !== "owed") return;
@@ -118,7 +121,8 @@ export class Clients {
   #compactLikeKubernetes(): void {
     let previous = 0n;
     this.#repeat(COMPACTION_INTERVAL_MS, async () => {
-      const site = this.#site, machine = this.#anyMachine();
+      const site = this.#site;
+      const machine = this.#anyMachine();
       const put = { key: utf8("compact_rev_key"), value: utf8(`${previous}`) };
       const response = await site.call(machine, KV.txn, { success: [{ request_put: put }] });
       if (response instanceof EtcdError) return;

@@ -17,7 +17,8 @@ const TICK_MS_MAX = 1000;
 
 /** `advice` is what `status` says. */
 export async function checkConflict(site: Site, clients: Clients, advice: string): Promise<void> {
-  const { episode } = site, groups = await clients.servingGroups();
+  const { episode } = site;
+  const groups = await clients.servingGroups();
   if (episode.hadClone) checkIdentities(site);
   const names = groups.map((group) => group.map(({ name }) => name).join("+")).join(" and ");
   if (groups.length > 1 && !site.excuses("two sides")) site.fail("fork", `${names} serve different data`);
@@ -25,7 +26,8 @@ export async function checkConflict(site: Site, clients: Clients, advice: string
   const served = groups.length === 1 ? await clients.tokensServedBy(groups[0][0]) : undefined;
   for (const machine of site.running) {
     if (served === undefined || groups[0].includes(machine) || !machine.hasData) continue;
-    const written = tokensOn(machine.computer.volume), tokens = site.ledger.acknowledgedAmong(written);
+    const written = tokensOn(machine.computer.volume);
+    const tokens = site.ledger.acknowledgedAmong(written);
     const lacking = tokens.find((token) => !served.has(token));
     const isRelated = tokens.some((token) => served.has(token));
     if (lacking !== undefined && isRelated && !held.includes(machine)) {

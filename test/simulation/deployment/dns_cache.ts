@@ -38,7 +38,8 @@ export class DnsCache {
   }
 
   #isStale(name: string): boolean {
-    const { cloud, nowMs } = this.#site, entry = this.#entries.get(name);
+    const { cloud, nowMs } = this.#site;
+    const entry = this.#entries.get(name);
     return entry !== undefined && nowMs < entry.untilMs && `${entry.addresses}` !== `${cloud.addressesOf(name)}`;
   }
 }

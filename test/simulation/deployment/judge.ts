@@ -63,7 +63,8 @@ export class Judge {
     const site = this.#site;
     // A transfer of leadership is logged after it has succeeded.
     await site.sleep(CALM_MS);
-    const before = await inspect(site, this.#clients), actionCount = site.actionCount;
+    const before = await inspect(site, this.#clients);
+    const actionCount = site.actionCount;
     await this.#rest(REST_MS);
     const after = await inspect(site, this.#clients);
     const [leader, next] = [before, after].map(({ report }) => report?.members.find(({ isLeader }) => isLeader)?.name);
@@ -89,7 +90,8 @@ export class Judge {
 
   /** Members find each other without the member list, so an outdated peer URL fails no request. */
   async #checkPeerUrls(): Promise<void> {
-    const site = this.#site, list = await site.call(site.machines[0], Cluster.memberList, { linearizable: true });
+    const site = this.#site;
+    const list = await site.call(site.machines[0], Cluster.memberList, { linearizable: true });
     if (list instanceof EtcdError) return site.fail("refused", `MemberList fails in a whole cluster: ${list.message}`);
     for (const { name, host, hasStartedAlone, computer: { address } } of site.machines.slice(0, site.size)) {
       const urls = list.members.find((member) => member.name === name)?.peerURLs;
@@ -100,7 +102,8 @@ export class Judge {
 
   /** Undefined after a violation. */
   async #heal(): Promise<Inspection | undefined> {
-    const site = this.#site, { episode } = site;
+    const site = this.#site;
+    const { episode } = site;
     for (let count = 0; site.violation === undefined; count++) {
       const isDoubtful = site.excuses("operator") || episode.squeezed.size > 0;
       const isPrompt = count === 0 && !episode.hadFault && !episode.hadStoreFault && site.setup.bulk === undefined;
@@ -121,7 +124,8 @@ export class Judge {
 
   /** Follows the remedy of a known limit, after which the cluster must heal. False if that limit does not apply. */
   async #restartMistaken(): Promise<boolean> {
-    const site = this.#site, mistaken = site.running.filter(({ hasStartedMistaken }) => hasStartedMistaken);
+    const site = this.#site;
+    const mistaken = site.running.filter(({ hasStartedMistaken }) => hasStartedMistaken);
     if (mistaken.length === 0) return false;
     site.coverage.count(expectedFailureOf("A member takes another's entry of the list"));
     for (const machine of mistaken) await machine.whileDown(() => machine.stop());
@@ -130,7 +134,8 @@ export class Judge {
 
   /** Follows the remedy of another known limit, which must lose no write. False if that limit does not apply. */
   async #keepHeldByCopy(): Promise<boolean> {
-    const site = this.#site, held = site.running.filter((machine) => site.heldByCopy.has(machine));
+    const site = this.#site;
+    const held = site.running.filter((machine) => site.heldByCopy.has(machine));
     if (held.length === 0) return false;
     site.coverage.count(expectedFailureOf("A copy writes to the original's backup"));
     site.staging!.disable();
@@ -142,7 +147,8 @@ export class Judge {
 
   /** The first inspection that finds the cluster whole twice in a row, or else the last within the time. */
   async #watch(timeoutMs: number): Promise<Inspection> {
-    const site = this.#site, endMs = site.nowMs + timeoutMs;
+    const site = this.#site;
+    const endMs = site.nowMs + timeoutMs;
     let wasWhole = false;
     for (let pauseMs = 1000;; pauseMs = Math.min(2 * pauseMs, 8000)) {
       const inspection = await inspect(site, this.#clients);
@@ -155,7 +161,9 @@ export class Judge {
 
   /** With hardly any client, members that keep each other busy are in a loop. */
   async #rest(delayMs: number): Promise<void> {
-    const site = this.#site, { scheduler } = site.cloud, before = scheduler.eventCount;
+    const site = this.#site;
+    const { scheduler } = site.cloud;
+    const before = scheduler.eventCount;
     await site.sleep(delayMs);
     const rate = Math.round((scheduler.eventCount - before) / site.replicas / (delayMs / 1000));
     if (delayMs > CALM_MS && rate > EVENTS_PER_SECOND_MAX) {
@@ -165,14 +173,16 @@ export class Judge {
 
   /** Undefined if the operator should wait longer, or if the cluster's state is a violation. */
   async #remedyFor(inspection: Inspection, count: number): Promise<Remedy | undefined> {
-    const site = this.#site, { episode, setup } = site;
+    const site = this.#site;
+    const { episode, setup } = site;
     const { errors, tenantErrors, isFailing, advice } = inspection;
     const fail = (rule: Parameters<Site["fail"]>[0], text: string): undefined =>
       void site.fail(rule, `${text}\n    ${textOf(inspection)}`);
     const isRefusing = [...errors.values(), ...tenantErrors.values()].some(({ status }) =>
       status === "RESOURCE_EXHAUSTED"
     );
-    const isDown = errors.size === site.size, mayNeedOperator = site.excuses("operator");
+    const isDown = errors.size === site.size;
+    const mayNeedOperator = site.excuses("operator");
     const isShort = setup.bulk !== undefined || tenantErrors.size > 0;
     if (count === REMEDY_COUNT_MAX) return fail("advice", "the cluster is not whole after the operator's attempts");
     if (advice.includes("all members are empty, but") && !site.excuses("choice of backup")) {
@@ -212,7 +222,9 @@ export class Judge {
 
   /** A member whose disk stayed as it was keeps its ID. */
   #checkIdentities({ report }: Inspection): void {
-    const site = this.#site, { episode } = site, before = this.#memberIds;
+    const site = this.#site;
+    const { episode } = site;
+    const before = this.#memberIds;
     this.#memberIds = new Map(report!.members.map(({ name, id }) => [name, id]));
     if (site.excuses("operator")) return;
     for (const machine of site.machines.slice(0, episode.sizeMin)) {
@@ -223,7 +235,8 @@ export class Judge {
   }
 
   async #checkData(): Promise<void> {
-    const site = this.#site, members = site.machines.slice(0, site.size);
+    const site = this.#site;
+    const members = site.machines.slice(0, site.size);
     if (site.excuses("archived writes lost")) site.ledger.forgiveBackup();
     const askedMs = site.nowMs;
     const served = await this.#clients.tokensServedBy(members[0]);
@@ -252,7 +265,8 @@ export class Judge {
   }
 
   async #checkLeader(): Promise<void> {
-    const site = this.#site, preferred = site.machines.slice(0, site.size)[site.setup.preferredLeader ?? -1];
+    const site = this.#site;
+    const preferred = site.machines.slice(0, site.size)[site.setup.preferredLeader ?? -1];
     if (preferred === undefined || site.excuses("leadership withheld", preferred.computer)) return;
     const isLeading = async (): Promise<boolean> => {
       const status = await site.call(preferred, Maintenance.status, {});
@@ -263,7 +277,8 @@ export class Judge {
 
   /** A member that serves reads can give a snapshot, however short of space it is. */
   async #saveSnapshot(): Promise<void> {
-    const site = this.#site, { features, bulk } = site.setup;
+    const site = this.#site;
+    const { features, bulk } = site.setup;
     if (!features.has("restores") && bulk === undefined) return;
     const [machine = site.machines[0]] = site.episode.squeezed;
     if (await this.#clients.tokensServedBy(machine) === undefined) return;

@@ -95,7 +95,9 @@ class Life {
   }
 
   async #episode(events: readonly Event[]): Promise<void> {
-    const site = this.#site, random = this.#random, { episode } = site;
+    const site = this.#site;
+    const random = this.#random;
+    const { episode } = site;
     const running: Promise<void>[] = [];
     if (events === this.#events) this.#clients.restCount--;
     this.#oldDisks.keep();
@@ -124,7 +126,8 @@ class Life {
 
   /** A cluster must become whole despite a typo in one list. Only a founding needs every entry to respond. */
   async #settle(): Promise<void> {
-    const site = this.#site, machine = site.running.find(({ mistyped }) => mistyped);
+    const site = this.#site;
+    const machine = site.running.find(({ mistyped }) => mistyped);
     if (machine !== undefined && site.clusterId !== "" && site.episode.hasIntactQuorum) {
       await this.#judge.settle();
       await this.#judge.checkTypo(machine.mistyped!.mistypedName);
@@ -135,16 +138,18 @@ class Life {
 
   /** The events of one episode: a disaster, or some others. */
   #draw(events: readonly Event[]): Event[] {
-    const random = this.#random,
-      possible = events.filter((event) => event.isPossible?.(this.#site, this.#oldDisks) ?? true);
+    const random = this.#random;
+    const possible = events.filter((event) => event.isPossible?.(this.#site, this.#oldDisks) ?? true);
     if (possible.length === 0) return [];
-    const first = random.pick(possible), ordinary = possible.filter(({ isDisaster }) => !isDisaster);
+    const first = random.pick(possible);
+    const ordinary = possible.filter(({ isDisaster }) => !isDisaster);
     if (first.isDisaster) return [first];
     return [first, ...Array.from({ length: random.below(EVENTS_PER_EPISODE_MAX) }, () => random.pick(ordinary))];
   }
 
   async #begin(event: Event): Promise<void> {
-    const site = this.#site, random = this.#random.branch(event.name);
+    const site = this.#site;
+    const random = this.#random.branch(event.name);
     const [machine, durationMs] = [random.pick(site.running), 200 + Math.min(12_000, random.exponential(DURATION_MS))];
     site.coverage.count(`event: ${event.name}`);
     site.tell(() => `EVENT ${event.name} (${machine.name}, ${durationMs.toFixed(0)} ms)`);

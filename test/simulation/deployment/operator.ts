@@ -117,7 +117,8 @@ async function resolveConflict(situation: Situation): Promise<void> {
 
 /** The rows of docs/disaster-recovery.md: the best survivor, else the backup, else a new cluster. */
 function replaceCluster(situation: Situation): Promise<void> {
-  const { site } = situation, { running, episode } = site;
+  const { site } = situation;
+  const { running, episode } = site;
   const isSecondAttempt = episode.hadOperatorRecovery;
   episode.hadOperatorRecovery = true;
   return whileStopped(running, async () => {

@@ -121,7 +121,8 @@ async function restoreBackup(site: Site, machine: Machine, member: readonly stri
 
 /** A failure must be judged here: the operator goes on to give up the source, and the ledger then forgives its writes. */
 function checkRestore(site: Site, machine: Machine, { code, stderr }: CommandResult, tokens: string[]): boolean {
-  const restored = tokensOn(machine.computer.volume), lost = tokens.find((token) => !restored.has(token));
+  const restored = tokensOn(machine.computer.volume);
+  const lost = tokens.find((token) => !restored.has(token));
   if (code === 0 && lost !== undefined) site.fail("loss", `a restore has dropped ${lost}`);
   if (code !== 0 && !lacksSpace(site, stderr) && !site.excuses("failed restore")) {
     site.fail("command", `a restore fails on ${machine.name}: ${stderr}`);

@@ -22,7 +22,8 @@ export async function checkRequests(site: Site, clients: Clients): Promise<void>
       } catch (error) {
         if (!(error instanceof Error && error.cause instanceof EtcdError)) throw error;
         // The ledger's writers may have exhausted this member meanwhile, or taken the last space. Then a put is refused too.
-        const { status } = error.cause, mayBeFull = site.excuses("shortage");
+        const { status } = error.cause;
+        const mayBeFull = site.excuses("shortage");
         if (mayBeFull && status === "UNAVAILABLE") return;
         if (mayBeFull && status === "RESOURCE_EXHAUSTED" && await clients.write(machine) instanceof EtcdError) return;
         site.fail("refused", `${error.message} fails in a whole cluster: ${error.cause.message}`);
@@ -54,7 +55,8 @@ async function useLeasedKey(site: Site, { name }: Machine, connection: Connectio
     success: [{ request_put: { key, lease: ID } }],
     failure: [{ request_range: { key } }],
   };
-  const first = await call(KV.txn, create), second = await call(KV.txn, create);
+  const first = await call(KV.txn, create);
+  const second = await call(KV.txn, create);
   expect("two creations of one key succeed", [first.succeeded, second.succeeded], [true, false]);
   expect("the lease of a key", second.responses[0]?.response_range?.kvs[0]?.lease, ID);
   expect("the TTL after a keep-alive", (await call(Lease.keepAlive, { ID })).TTL, TTL);

@@ -93,14 +93,16 @@ export function mutantText({ file, position, before, after }: Mutant): string {
 }
 
 function mutantsOf(area: Area, file: string): Mutant[] {
-  const text = sourceOf(file), { codeOnly } = readSource(text);
+  const text = sourceOf(file);
+  const { codeOnly } = readSource(text);
   const found: Mutant[] = [];
   const add = (kind: Mutant["kind"], position: number, before: string, after: string, probed: Mutant["probed"]) => {
     const isAssertion = /^\s*assert\(/.test(text.slice(text.lastIndexOf("\n", position) + 1));
     if (!isAssertion) found.push({ area, kind, file, position, before, after, probed });
   };
   for (const { index } of codeOnly.matchAll(/(?<=\bif )\(/g)) {
-    const end = endOfParentheses(codeOnly, index), condition = text.slice(index, end);
+    const end = endOfParentheses(codeOnly, index);
+    const condition = text.slice(index, end);
     add("negation", index, condition, `(!${condition})`, [[index, end]]);
     // It is still evaluated, since it may have effects.
     add("condition", index, condition, `(${condition} && false)`, [[index, end]]);

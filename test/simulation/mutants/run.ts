@@ -47,7 +47,8 @@ export async function runSeededBugs(
   const stale: string[] = [];
   await inParallel(chosen, jobs, async (bug) => {
     const world = seedsOf === undefined ? bug.world : worlds.find(({ kind }) => kind === bug.world.kind)!;
-    const { name } = bug, rare = seedsOf === undefined ? bug.rare : undefined;
+    const { name } = bug;
+    const rare = seedsOf === undefined ? bug.rare : undefined;
     const seeds = seedsOf?.(world) ?? seedsUpTo(seedCount);
     const report = (failure: string | undefined, searched: string): boolean => {
       console.log(`${failure === undefined ? "FAIL" : "ok  "} ${name}: ${failure ?? `not found in ${searched}`}`);

@@ -24,7 +24,9 @@ export function newStore<Values extends unknown[]>(type: new (...values: Values)
 
 /** In place of `new Raft`. A member takes part in Raft while it ticks. */
 export function newRaft<Values extends unknown[]>(type: new (...values: Values) => Raft, ...values: Values): Raft {
-  const process = current!, raft = new type(...values), tick = raft.tick.bind(raft);
+  const process = current!;
+  const raft = new type(...values);
+  const tick = raft.tick.bind(raft);
   raft.tick = (): void => {
     process.lastTick = { memberId: raft.id, ms: process.computer.cloud.scheduler.nowMs };
     tick();

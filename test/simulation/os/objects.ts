@@ -52,7 +52,8 @@ export class SimulatedObjects implements Objects {
   }
 
   #names(prefix: string): string[] {
-    const { random, computer: { cloud: { listingFault } } } = this.#process, start = this.#urlOf(prefix);
+    const { random, computer: { cloud: { listingFault } } } = this.#process;
+    const start = this.#urlOf(prefix);
     const urls = [...this.#all.keys()].slice(0, listingFault === "stale" ? -random.within(1, 20) : undefined);
     const names = urls.filter((url) => url.startsWith(start)).sort().map((url) => url.slice(this.address.length + 1));
     if (listingFault === "short") return names.slice(0, random.below(names.length + 1));

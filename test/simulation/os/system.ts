@@ -78,7 +78,8 @@ export function openSocket(
   listener: SocketListener,
   _isCancelable = false,
 ): Socket {
-  const unsent: Uint8Array[] = [], { sockets } = current!;
+  const unsent: Uint8Array[] = [];
+  const { sockets } = current!;
   sockets.add(listener);
   let stream: ByteStream | undefined;
   let isFull = false;

@@ -65,9 +65,11 @@ class LiveCopy {
   }
 
   async follow(): Promise<void> {
-    const program = this.#program, { stage, process: { time }, random } = program;
+    const program = this.#program;
+    const { stage, process: { time }, random } = program;
     while (!this.#isEnded && !program.isClosing) {
-      const call = this.#call = new AbortController(), floor = stage.revisionBefore(stage.nowMs);
+      const call = this.#call = new AbortController();
+      const floor = stage.revisionBefore(stage.nowMs);
       const awaitMessage = () => time.after(OBSERVE_SILENCE_MS, () => call.abort());
       const request = { prefix: utf8(DATA), position: this.#position };
       let timer = awaitMessage();
@@ -201,7 +203,8 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 
   async lease(program) {
-    const { etcd } = program, key = `own/${program.nextId()}`;
+    const { etcd } = program;
+    const key = `own/${program.nextId()}`;
     const lease = await program.call("lease", "request", (options) => etcd.lease(ttlOf(program), options));
     if (lease instanceof EtcdError) return;
     await program.call(`put ${key}`, "request", (options) => etcd.put(key, "x", { ...options, lease }));
@@ -224,7 +227,9 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 
   async lock(program) {
-    const name = nameOf(program), { etcd } = program, ttl = ttlOf(program);
+    const name = nameOf(program);
+    const { etcd } = program;
+    const ttl = ttlOf(program);
     const lock = program.random.pick([
       (options: CallOptions) => etcd.lock(name, { ...options, ttl }),
       (options: CallOptions) => etcd.tryLock(name, { ...options, ttl }),
@@ -234,14 +239,16 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 
   async register(program) {
-    const key = `own/${program.nextId()}`, ttl = ttlOf(program);
+    const key = `own/${program.nextId()}`;
+    const ttl = ttlOf(program);
     const registration = await program.call(
       `register ${key}`,
       "request",
       (options) => program.etcd.register(key, "first", { ...options, ttl }),
     );
     if (registration instanceof EtcdError) return;
-    let value = "first", isReleased = false;
+    let value = "first";
+    let isReleased = false;
     void program.sleep(program.random.exponential(3000)).then(async () => {
       if (isReleased || program.isClosing) return;
       const put = (options: CallOptions) =>
@@ -255,10 +262,12 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 
   async observe(program) {
-    const { mark, keys } = marked(program), what = `the observer ${mark}`;
+    const { mark, keys } = marked(program);
+    const what = `the observer ${mark}`;
     const observed = await program.call(`observe ${mark}`, "handle", () => program.etcd.observe(keys));
     if (observed instanceof EtcdError) return;
-    let seen: [string, string][] = [], isEnded = false;
+    let seen: [string, string][] = [];
+    let isEnded = false;
     const check = (store: ReadonlyMap<string, string>) =>
       observed.isCurrent ? compare(what, seen, store) : `${what} does not become current`;
     program.lastChecks.add(check);
@@ -273,7 +282,8 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 
   async callObserve(program) {
-    const what = `the call of Observe ${program.nextId()}`, copy = new LiveCopy(program, what);
+    const what = `the call of Observe ${program.nextId()}`;
+    const copy = new LiveCopy(program, what);
     const check = (store: ReadonlyMap<string, string>) => compare(what, copy.entries, store);
     program.lastChecks.add(check);
     void program.lifetime().then(() => (program.lastChecks.delete(check), copy.end()));
@@ -281,11 +291,13 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 
   async watch(program) {
-    const { mark, keys } = marked(program), what = `the watch ${mark}`;
+    const { mark, keys } = marked(program);
+    const what = `the watch ${mark}`;
     const entries = await program.call("list", "request", (options) => program.etcd.list(keys, options));
     if (entries instanceof EtcdError) return;
     // Some begin with the whole history, which may have been compacted.
-    let last = program.random.pick([0, entries.revision]), isEnded = false;
+    let last = program.random.pick([0, entries.revision]);
+    let isEnded = false;
     let seen = new Map(last === 0 ? [] : entries.map((entry) => [entry.key, entry.text()]));
     const watch = program.etcd.watch(keys, { fromRevision: last + 1, waitsForReady: true });
     const check = (store: ReadonlyMap<string, string>) => compare(what, seen, store);
@@ -314,7 +326,8 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 
   followLeader(program) {
-    let isEnded = false, hasBegun = false;
+    let isEnded = false;
+    let hasBegun = false;
     void program.lifetime().then(() => isEnded = true);
     return program.loop(`the election's observer ${program.nextId()}`, async () => {
       const leaders = program.etcd.election(nameOf(program)).observe({ waitsForReady: true, hasVacancies: true });
@@ -337,7 +350,8 @@ export function begin(program: Program, name: string): void {
 
 /** Begins actions, of a random half of all kinds, until `isOver`. */
 export async function act(program: Program, isOver: () => boolean): Promise<void> {
-  const { random } = program, pauseMs = random.pick([150, 600]);
+  const { random } = program;
+  const pauseMs = random.pick([150, 600]);
   const actions = ["put", ...Object.keys(ACTIONS).filter(() => random.chance(0.6))];
   for (let count = 1; !isOver(); count++) {
     begin(program, random.pick(actions));

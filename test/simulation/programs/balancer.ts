@@ -32,7 +32,8 @@ export class Balancer {
     this.#stage = stage;
     this.computer = new Computer(stage.cloud, "balancer");
     const { time, network } = this.#process = new Process(this.computer, [], { isServer: true });
-    const check = random.pick(HEALTH_CHECKS), isRoundRobin = random.chance(0.5);
+    const check = random.pick(HEALTH_CHECKS);
+    const isRoundRobin = random.chance(0.5);
     let count = 0;
     this.#choose = (members) => isRoundRobin ? members[count++ % members.length] : random.pick(members);
     void network.listen({ host: "0.0.0.0", port: PORT }, { onStream: (one) => this.#accept(one), onStreamClosed() {} });
@@ -59,7 +60,8 @@ export class Balancer {
   }
 
   async #supervise(member: Computer, { pauseMs, timeoutMs, failuresMax }: typeof HEALTH_CHECKS[number]): Promise<void> {
-    const stage = this.#stage, link = stage.cloud.network.link(this.computer.node, member.node);
+    const stage = this.#stage;
+    const link = stage.cloud.network.link(this.computer.node, member.node);
     for (let failureCount = failuresMax;;) {
       // An operator allows for the two round trips to a distant member.
       failureCount = await this.#isReady(member, timeoutMs + 4 * link.delayMaxMs) ? 0 : failureCount + 1;
@@ -74,7 +76,8 @@ export class Balancer {
   }
 
   async #isReady({ address }: Computer, timeoutMs: number): Promise<boolean> {
-    const { promise, resolve } = Promise.withResolvers<void>(), timer = this.#process.time.after(timeoutMs, resolve);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#process.time.after(timeoutMs, resolve);
     let response = "";
     const socket = openSocket({ host: address, port: PORT }, {
       onOpen: () => socket.write(utf8(`GET /readyz HTTP/1.0\r\nHost: ${address}\r\n\r\n`)),

@@ -7,7 +7,8 @@ import { current } from "../os/current.ts";
 import { openSocket } from "../os/system.ts";
 
 /** The default of Node.js, and of operating systems' keepalive probes in browsers. */
-const CONNECT_MS = 10_000, SILENCE_MS = 45_000;
+const CONNECT_MS = 10_000;
+const SILENCE_MS = 45_000;
 
 interface Pooling {
   /** How long an idle connection is kept. */
@@ -53,10 +54,14 @@ export class SimulatedFetch {
   }
 
   readonly fetch = (url: string, init: RequestInit & { pool?: AbortSignal }): Promise<Response> => {
-    const { host, hostname, port, pathname } = new URL(url), body = init.body as Uint8Array, signal = init.signal!;
+    const { host, hostname, port, pathname } = new URL(url);
+    const body = init.body as Uint8Array;
+    const signal = init.signal!;
     const fields = [...init.headers as string[][], ["host", host], ["content-length", body.length]];
     const head = `POST ${pathname} HTTP/1.1\r\n${fields.map(([name, value]) => `${name}: ${value}\r\n`).join("")}\r\n`;
-    const idle = this.#idleIn(init.pool ?? host), reused = [...idle].at(this.#pooling.position), { time } = current!;
+    const idle = this.#idleIn(init.pool ?? host);
+    const reused = [...idle].at(this.#pooling.position);
+    const { time } = current!;
     if (reused) idle.delete(reused);
     reused?.expiry?.cancel();
     return new Promise((resolve, reject) => {
@@ -128,7 +133,8 @@ class ResponseReader {
     if (!this.hasHead && this.#input.includes("\r\n\r\n")) this.#takeHead();
     while (this.hasHead && this.#end === undefined) {
       const start = this.#size === undefined ? this.#input.indexOf("\r\n") + 2 : 0;
-      const size = this.#size ?? parseInt(this.#input, 16), end = start + size + (start && 2);
+      const size = this.#size ?? parseInt(this.#input, 16);
+      const end = start + size + (start && 2);
       if (start === 1 || !(this.#input.length >= end)) break;
       if (size > 0) this.#pieces.push(new Uint8Array(Buffer.from(this.#input.slice(start, start + size), "latin1")));
       this.#input = this.#input.slice(end);
@@ -144,7 +150,8 @@ class ResponseReader {
   }
 
   #takeHead(): void {
-    const [head] = this.#input.split("\r\n\r\n", 1), status = Number(head.split(" ")[1]);
+    const [head] = this.#input.split("\r\n\r\n", 1);
+    const status = Number(head.split(" ")[1]);
     const size = /^content-length: (\d+)/im.exec(head)?.[1];
     this.#input = this.#input.slice(head.length + 4);
     this.#size = size === undefined ? undefined : Number(size);
@@ -160,7 +167,8 @@ class ResponseReader {
       for (let next = await read(); !next.done; next = await read()) pieces.push(next.value);
       return concatBytes(pieces);
     };
-    const text = async () => latin1(await arrayBuffer()), body = { getReader: () => ({ read }) };
+    const text = async () => latin1(await arrayBuffer());
+    const body = { getReader: () => ({ read }) };
     this.#onHead({ ok: status === 200, status, url: "", body, arrayBuffer, text } as unknown as Response);
   }
 }

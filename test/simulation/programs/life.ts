@@ -19,8 +19,10 @@ const AT_TOKEN_FAULTS = ["observe", "observe", "watch", "watch", "followLeader",
 const LIFE_MS_MAX = 600_000;
 
 export function runPrograms({ seed, tellsStory }: SeedOptions): SeedResult {
-  const startUsage = process.cpuUsage(), random = new Random(seed).branch("programs");
-  const stage = new Stage(random.branch("stage"), tellsStory), { lab, coverage, violations } = stage;
+  const startUsage = process.cpuUsage();
+  const random = new Random(seed).branch("programs");
+  const stage = new Stage(random.branch("stage"), tellsStory);
+  const { lab, coverage, violations } = stage;
   lab.start(() => new Life(stage, random).live(new Random(seed).branch("tokens")).then(() => 0));
   try {
     const isOver = () => lab.exit !== undefined || violations.length > 0;
@@ -77,7 +79,8 @@ class Life {
 
   /** `tokens` draws the program that has a token function. */
   async live(tokens: Random): Promise<void> {
-    const stage = this.#stage, random = this.#random;
+    const stage = this.#stage;
+    const random = this.#random;
     await prepare(stage, this.#operator);
     const operating = this.#operate(random.branch("operator"));
     this.#launch(random.branch("lasting"), Infinity);
@@ -115,7 +118,8 @@ class Life {
 
   /** Starts a program that has a token function. Resolves when that function has misbehaved for the last time. */
   async #runWithTokenFunction(random: Random): Promise<void> {
-    const stage = this.#stage, source = new TokenSource(stage, random.branch("source"), this.#operator);
+    const stage = this.#stage;
+    const source = new TokenSource(stage, random.branch("source"), this.#operator);
     // Even a healthy function lags behind a token that the operator has just ended, which fails requests.
     stage.isCalm = false;
     await source.refresh();
@@ -139,9 +143,11 @@ class Life {
 
   /** Changes the observed keys, compacts, and makes the programs' tokens expire. */
   async #operate(random: Random): Promise<void> {
-    const stage = this.#stage, operator = this.#operator;
+    const stage = this.#stage;
+    const operator = this.#operator;
     for (let count = 0; !this.#isResting; count++) {
-      const key = DATA + random.below(5), options = { signal: AbortSignal.timeout(20_000) };
+      const key = DATA + random.below(5);
+      const options = { signal: AbortSignal.timeout(20_000) };
       const step = random.weighted({ put: 10, delete: 3, compact: 2, expire: stage.hasUsers ? 1 : 0 });
       stage.story.tell(() => `operator: ${step}`);
       try {
@@ -185,7 +191,9 @@ class Life {
   }
 
   async #judgeWrites(): Promise<void> {
-    const stage = this.#stage, writes = stage.writes.map((write) => ({ ...write })), store = await this.#read();
+    const stage = this.#stage;
+    const writes = stage.writes.map((write) => ({ ...write }));
+    const store = await this.#read();
     // No other line shows stored data, which the comparison with the compiled world must cover.
     for (const [key, { value, version }] of store) {
       stage.story.tell(() => `stored: ${key}=${value}, version ${version}`);

@@ -20,9 +20,12 @@ const DISTANCES_MS = [0, 0, 40, 150, 300];
 const SERVICE_COUNT = 5;
 
 export async function runOutage(stage: Stage, random: Random): Promise<void> {
-  const victim = random.pick(stage.computers), others = stage.computers.filter((one) => one !== victim);
-  const failure = random.weighted(FAILURES), distanceMs = random.pick(DISTANCES_MS);
-  const travelMs = FAILOVER_ROUND_TRIPS * 2 * distanceMs, limitMs = FAILOVER_MS + travelMs;
+  const victim = random.pick(stage.computers);
+  const others = stage.computers.filter((one) => one !== victim);
+  const failure = random.weighted(FAILURES);
+  const distanceMs = random.pick(DISTANCES_MS);
+  const travelMs = FAILOVER_ROUND_TRIPS * 2 * distanceMs;
+  const limitMs = FAILOVER_MS + travelMs;
   const services = Array.from({ length: SERVICE_COUNT }, (_, i) => new Service(stage, random.branch("service"), i));
   await using witness = connect(`${others[0].address}:2379`, ROOT_LOGIN);
   await publish(stage, witness);
@@ -30,9 +33,12 @@ export async function runOutage(stage: Stage, random: Random): Promise<void> {
   await Promise.all(services.map((service) => service.start()));
   await stage.sleep(random.between(200, 5000));
 
-  const startMs = stage.nowMs, repair = stage.takeOut(victim, failure);
+  const startMs = stage.nowMs;
+  const repair = stage.takeOut(victim, failure);
   for (const service of services) service.beginCalls();
-  const after = await publish(stage, witness), electionMs = stage.nowMs - startMs, revision = Number(after.revision);
+  const after = await publish(stage, witness);
+  const electionMs = stage.nowMs - startMs;
+  const revision = Number(after.revision);
   const rerouting = untilRerouted(stage, victim).then((noticedMs) => ({
     noticeMs: noticedMs - startMs,
     readyMs: stage.nowMs - startMs,

@@ -61,7 +61,9 @@ export class Program {
     this.#connectTimeoutMs = random.pick([5000, 5000, 60_000]);
     this.resends = kind === "Connect with a fetch that resends";
     this.#fetch = kind === "gRPC" ? undefined : new SimulatedFetch(this.resends, random.pick(POOLINGS));
-    const first = random.below(3), { endpoints } = stage, spreads = !isBalanced && random.chance(0.5);
+    const first = random.below(3);
+    const { endpoints } = stage;
+    const spreads = !isBalanced && random.chance(0.5);
     // Behind a load balancer in HTTP mode, a change of a stream reaches any member: also a failed one, until the health
     // checks notice. But a dead member's URL must not respond.
     const isSpread = (url: string) => spreads && url.endsWith(CHANGE) && stage.someDownMs === Infinity;
@@ -91,7 +93,8 @@ export class Program {
   #tap(transport: Transport): Transport {
     const open = transport.open.bind(transport);
     transport.open = (path, headers, listener) => {
-      const call = open(path, headers, listener), { send, cancel } = call;
+      const call = open(path, headers, listener);
+      const { send, cancel } = call;
       if (path.endsWith("v1.Watch/Watch") && this.stage.isCalm) {
         if (this.#streamCount++ > 0) this.fail("independence", "its watchers take a second connection");
         call.cancel = () => (this.#streamCount--, cancel());
@@ -154,7 +157,9 @@ export class Program {
     kind: "request" | "wait" | "handle",
     make: (options: CallOptions) => Promise<Result>,
   ): Promise<Result | EtcdError> {
-    const { stage, random } = this, startMs = stage.nowMs, label = `${what} (${this.nextId()})`;
+    const { stage, random } = this;
+    const startMs = stage.nowMs;
+    const label = `${what} (${this.nextId()})`;
     const deadline = new AbortController();
     const signals = [undefined, deadline.signal, random.pick([...this.held])?.lost];
     const signal = kind === "handle" ? undefined : random.pick(signals);
@@ -206,7 +211,9 @@ export class Program {
 
   /** Closes the client, and exits. Resolves to the keys that must be gone. */
   async close(): Promise<string[]> {
-    const { stage, process } = this, startMs = stage.nowMs, held = [...this.held];
+    const { stage, process } = this;
+    const startMs = stage.nowMs;
+    const held = [...this.held];
     this.tell("closes its client");
     this.isClosing = true;
     const closed = this.etcd.close();

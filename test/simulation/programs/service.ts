@@ -45,7 +45,8 @@ export class Service {
   }
 
   start(): Promise<void> {
-    const program = this.#program, { etcd, name, random } = program;
+    const program = this.#program;
+    const { etcd, name, random } = program;
     return program.run(async () => {
       // Concurrent requests fill the pool of `fetch` with connections to every member.
       await Promise.all(Array.from({ length: random.pick([1, 1, 4, 12]) }, () => etcd.get(CONFIG)));
@@ -97,7 +98,8 @@ export class Service {
 
   /** Resolves to what went wrong. */
   async judge({ startMs, revision, limitMs, loginMs, keepsLocks }: Expectation): Promise<string[]> {
-    const { stage, description } = this.#program, config = this.#config;
+    const { stage, description } = this.#program;
+    const config = this.#config;
     await stage.sleep(limitMs);
     stage.coverage.count(`failover: observers ${this.isBalanced ? "behind the balancer" : "with all URLs"}`);
     // An observer that has completed the failover is interrupted again whenever the operator revokes its token.

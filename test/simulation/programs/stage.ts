@@ -128,7 +128,8 @@ export class Stage {
 
   /** Makes one member fail. Returns what brings it back, and heals the network. */
   takeOut(computer: Computer, failure: keyof typeof FAILURES): () => void {
-    const { network } = this.cloud, member = this.#members[this.computers.indexOf(computer)];
+    const { network } = this.cloud;
+    const member = this.#members[this.computers.indexOf(computer)];
     let isOver = false;
     // A pause cannot be cut short, so it is extended.
     const freeze = (): void => {
@@ -162,13 +163,17 @@ export class Stage {
 
   /** One fault, which has ended when this resolves. */
   async disturb(random: Random): Promise<void> {
-    const { network } = this.cloud, index = random.below(this.computers.length);
-    const computer = this.computers[index], member = this.#members[index], nodes = this.#clientNodes;
+    const { network } = this.cloud;
+    const index = random.below(this.computers.length);
+    const computer = this.computers[index];
+    const member = this.#members[index];
+    const nodes = this.#clientNodes;
     const durationMs = random.pick([300, 300, 3000, 8000, 8000, 16_000, 30_000]);
     const whileDown = async (computers: readonly Computer[], refuses: boolean) => {
       if (refuses) this.someDownMs = this.nowMs;
       if (refuses && computers.length === this.computers.length) this.allDownMs = this.nowMs;
-      const isWaiting = ({ told }: Write) => told === undefined, waiting = this.writes.filter(isWaiting);
+      const isWaiting = ({ told }: Write) => told === undefined;
+      const waiting = this.writes.filter(isWaiting);
       await this.sleep(durationMs);
       for (const write of waiting.filter(isWaiting)) write.hasSpannedRestart = true;
       this.someDownMs = this.allDownMs = Infinity;

@@ -51,7 +51,10 @@ export class TokenSource {
 
   /** As after a laptop's sleep, the program's token has expired, its connections are gone, and it gets no new token. */
   async misbehave(program: Program): Promise<void> {
-    const stage = this.#stage, random = this.#random, stale = this.#token, durationMs = random.pick(DURATIONS_MS);
+    const stage = this.#stage;
+    const random = this.#random;
+    const stale = this.#token;
+    const durationMs = random.pick(DURATIONS_MS);
     const fail = () => Promise.reject(new TypeError("fetch failed"));
     const [name, misbehavior] = random.pick(Object.entries({
       "throws": fail,

@@ -20,7 +20,8 @@ export class CommittedRequests {
     if (index <= this.#lastIndex || this.#world.setup.startsDiverged) return;
     this.#lastIndex = index;
     if (type !== EntryType.NORMAL || data.length === 0) return;
-    const { member, sequence } = readEntry(data), key = `${member}/${sequence}/${digest}`;
+    const { member, sequence } = readEntry(data);
+    const key = `${member}/${sequence}/${digest}`;
     const earlier = this.#indexes.get(key);
     if (earlier !== undefined) this.#world.violation(`request ${key} is committed twice, at ${earlier} and ${index}`);
     this.#indexes.set(key, index);

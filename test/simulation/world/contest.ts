@@ -26,9 +26,11 @@ export function planContests(world: World, random: Random, startMs: number, endM
 
 function runContest(world: World, { time, machine }: Process, random: Random): void {
   const scheduler = Scheduler.of(time);
-  const contestants: Contestant[] = [], steps: number[] = [];
+  const contestants: Contestant[] = [];
+  const steps: number[] = [];
   const startMs = time.monotonicMs();
-  let spentMs = 0, isOver = false;
+  let spentMs = 0;
+  let isOver = false;
   const enter = (owner: Contestant["owner"], stepMs: number) => {
     const index = contestants.push({ owner, stepMs }) - 1;
     return () => {

@@ -51,7 +51,8 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
   },
   "leader cut off"(scene) {
     const { random, leader, follower, third, wait, excuse } = scene;
-    const ms = random.between(2, 4) * ELECTION_MS, restore = cut(scene, leader, [follower, third]);
+    const ms = random.between(2, 4) * ELECTION_MS;
+    const restore = cut(scene, leader, [follower, third]);
     // Its connections may need as long again to recover.
     excuse(leader, "it was cut off", 2 * ms);
     wait(ms);
@@ -103,7 +104,8 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     }
   },
   "follower cut off"(scene) {
-    const { random, leader, follower, third } = scene, ms = random.between(TICK_MS, LOSS_MS_MAX);
+    const { random, leader, follower, third } = scene;
+    const ms = random.between(TICK_MS, LOSS_MS_MAX);
     const restore = cut(scene, follower, [leader, third]);
     scene.excuse(follower, LOST_LINK, 2 * ms);
     scene.wait(ms);
@@ -119,7 +121,8 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     abortTransfer(scene);
   },
   "follower misses a failover, and gets a snapshot"(scene) {
-    const { leader, follower, third } = scene, processes = [leader.process!, third.process!];
+    const { leader, follower, third } = scene;
+    const processes = [leader.process!, third.process!];
     for (const process of processes) process.unheardBy = [follower.memberId];
     scene.excuse(follower, "it was cut off", 1000);
     scene.wait(700);
@@ -139,7 +142,8 @@ export const FAILOVER_EVENTS: Readonly<Record<string, (scene: Scene) => void>> =
     }
   },
   "password changed"(scene) {
-    const writer = scene.writers.find(({ user }) => user === scene.follower.name)!, password = `${writer.password}'`;
+    const writer = scene.writers.find(({ user }) => user === scene.follower.name)!;
+    const password = `${writer.password}'`;
     delay(scene, scene.follower, scene.leader, 800);
     scene.wait(600);
     if (administer(scene, scene.leader, Auth.method.userChangePassword, { name: writer.user, password })) {
@@ -166,7 +170,8 @@ export function replaceProgram({ world, random, leader, follower, third, wait }:
 
 /** The member returns before or after the election, perhaps as another program. A follower is slow to learn which. */
 function restart({ world, random, leader, follower, wait }: Scene, end: () => void): void {
-  const link = world.network.link(follower.name, leader.name), usual = { ...link };
+  const link = world.network.link(follower.name, leader.name);
+  const usual = { ...link };
   link.delayMinMs = link.delayMaxMs = 300;
   end();
   wait(random.pick([50, 2 * ELECTION_MS]));

@@ -68,7 +68,8 @@ export class FailoverWriter {
   }
 
   #logIn(process: Process): void {
-    const { user: name, password } = this, loginMs = this.#world.scheduler.nowMs;
+    const { user: name, password } = this;
+    const loginMs = this.#world.scheduler.nowMs;
     const bytes = toBinary(AuthenticateRequestSchema, create(AuthenticateRequestSchema, { name, password }));
     const options = { path: "/etcdserverpb.Auth/Authenticate", bytes, timeoutMs: LOGIN_MS };
     startCall(this.#world, process, options, (answer) => {
@@ -81,7 +82,9 @@ export class FailoverWriter {
 
   /** Calls arrive without a delay, so that they keep their order as on one connection. */
   #write(process: Process): void {
-    const { scheduler, story } = this.#world, login = this.#login!, key = `${this.user}/${this.writes.length}`;
+    const { scheduler, story } = this.#world;
+    const login = this.#login!;
+    const key = `${this.user}/${this.writes.length}`;
     const write: Write = { key, process, password: login.password, loginMs: login.loginMs, beganMs: scheduler.nowMs };
     this.writes.push(write);
     const put = create(PutRequestSchema, { key: utf8(key) });

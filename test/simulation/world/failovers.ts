@@ -60,7 +60,8 @@ const UNAPPLIED_COUNT_MAX = 30;
 
 /** Returns the world after its end. */
 export function runFailovers(options: SeedOptions): World {
-  const plan = PLANS[options.seed % PLANS.length], world = new World(options, plan.setup);
+  const plan = PLANS[options.seed % PLANS.length];
+  const world = new World(options, plan.setup);
   world.run(() => new Failovers(world, plan, new Random(options.seed).branch("failovers")).live());
   return world;
 }
@@ -89,7 +90,9 @@ class Failovers {
   }
 
   live(): void {
-    const world = this.#world, random = this.#random, { scheduler } = world;
+    const world = this.#world;
+    const random = this.#random;
+    const { scheduler } = world;
     for (const machine of world.machines) machine.start();
     if (!this.#awaitLeader()) return;
     this.#enableAuthentication();
@@ -120,7 +123,8 @@ class Failovers {
 
   /** Waits until all members run and have the same leader. */
   #awaitLeader(): boolean {
-    const world = this.#world, { scheduler, machines } = world;
+    const world = this.#world;
+    const { scheduler, machines } = world;
     const isLed = (): boolean => {
       const leader = world.leaderMachine();
       return leader?.process?.member?.isLeader === true &&
@@ -132,7 +136,9 @@ class Failovers {
   }
 
   #enableAuthentication(): void {
-    const world = this.#world, leader = world.leaderMachine()!, { method } = Auth;
+    const world = this.#world;
+    const leader = world.leaderMachine()!;
+    const { method } = Auth;
     const perm = { permType: Permission_Type.WRITE, key: utf8("m"), rangeEnd: utf8("n") };
     administer({ world }, leader, method.roleAdd, { name: "writer" });
     administer({ world }, leader, method.roleGrantPermission, { name: "writer", perm });
@@ -144,7 +150,10 @@ class Failovers {
   }
 
   #happen(name: string, event: (scene: Scene) => void): void {
-    const world = this.#world, random = this.#random, { scheduler } = world, leader = world.leaderMachine()!;
+    const world = this.#world;
+    const random = this.#random;
+    const { scheduler } = world;
+    const leader = world.leaderMachine()!;
     const others = world.machines.filter((machine) => machine !== leader);
     const [follower, third] = random.chance(0.5) ? others : others.reverse();
     const passwords = this.#writers.map(({ password }) => password);
@@ -167,10 +176,13 @@ class Failovers {
   }
 
   #judge({ writes }: FailoverWriter): void {
-    const world = this.#world, { store } = world.leaderMachine()!.process!.member!.keyspace, record = new RecordView();
+    const world = this.#world;
+    const { store } = world.leaderMachine()!.process!.member!.keyspace;
+    const record = new RecordView();
     let previous: { readonly write: Write; readonly revision: number } | undefined;
     for (const write of writes) {
-      const { key, end, canceledMs = Infinity } = write, fail = (text: string) => world.violation(`${key} ${text}`);
+      const { key, end, canceledMs = Infinity } = write;
+      const fail = (text: string) => world.violation(`${key} ${text}`);
       if (end?.error !== undefined) {
         const reason = this.#reasonFor(write, end.ms, end.error);
         if (reason === undefined) fail(`has failed at a healthy member: ${end.error}`);
@@ -205,7 +217,8 @@ class Failovers {
 
   /** The list of reasons for which a call may fail. Each follows from what the simulation did or saw. */
   #reasonFor(write: Write, endMs: number, error: string): string | undefined {
-    const { process, beganMs } = write, { raft } = this.#world.observations;
+    const { process, beganMs } = write;
+    const { raft } = this.#world.observations;
     const isDuring = (ms: number) => ms >= beganMs && ms <= endMs;
     if (write.canceledMs !== undefined) return "its caller left";
     if (error === INVALID_TOKEN) {

@@ -215,7 +215,8 @@ export class Faults {
 
   /** The power goes before the backlog is written, or while it is. The member may be stopping by then. */
   #endStalled(machine: Machine): void {
-    const world = this.#world, random = this.#random;
+    const world = this.#world;
+    const random = this.#random;
     if (world.isHealed) return;
     if (random.chance(0.3)) machine.crash();
     else {

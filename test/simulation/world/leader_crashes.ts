@@ -44,7 +44,8 @@ export class LeaderCrashes {
   /** Called before the leader sends anything about the step. */
   onStep(process: Process, step: LeaderStep): void {
     if (step !== this.#steps[0] || process.unheardBy !== undefined) return;
-    const world = this.#world, random = this.#random;
+    const world = this.#world;
+    const random = this.#random;
     const crashMs = world.scheduler.nowMs + random.between(UNHEARD_MS_MIN, UNHEARD_MS_MAX);
     if (crashMs >= this.#endMs) return;
     this.#steps.shift();

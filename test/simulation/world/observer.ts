@@ -380,7 +380,8 @@ function wrapDoors(): void {
     if (reading === undefined || message.type !== MessageType.PROPOSAL || process === undefined) {
       return receive.call(this, message);
     }
-    const arrivalMs = process.proposalsArriveMs ?? lateUntilMs.get(reading) ?? 0, { nowMs } = current!.scheduler;
+    const arrivalMs = process.proposalsArriveMs ?? lateUntilMs.get(reading) ?? 0;
+    const { nowMs } = current!.scheduler;
     if (arrivalMs <= nowMs) return receive.call(this, message);
     lateUntilMs.set(reading, arrivalMs);
     const late = structuredClone(message);

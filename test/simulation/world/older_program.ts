@@ -33,7 +33,8 @@ function withoutEpoch(message: Message): Message {
 /** Call it once. `current` gives the world that runs. */
 export function wrapOlderPrograms(current: () => World | undefined): void {
   const program = (): Program => current()?.entered?.program ?? "this release";
-  const isOlder = (): boolean => program() !== "this release", isEtcd = (): boolean => program() === "etcd";
+  const isOlder = (): boolean => program() !== "this release";
+  const isEtcd = (): boolean => program() === "etcd";
   const { supportsFencesAndLogouts, send } = PeerTransport.prototype;
   PeerTransport.prototype.send = function (this: PeerTransport, messages) {
     send.call(this, isOlder() ? messages.map(withoutReceipt).map(withoutEpoch) : messages);
@@ -63,7 +64,8 @@ export function wrapOlderPrograms(current: () => World | undefined): void {
   const { receive } = HandlerGate.prototype;
   HandlerGate.prototype.receive = function (this: HandlerGate, message) {
     if (!isOlder()) return receive.call(this, message);
-    const world = current()!, { machine, observer: { raft } } = world.entered!;
+    const world = current()!;
+    const { machine, observer: { raft } } = world.entered!;
     const fail = (what: string): void => world.violation(`${machine.name} runs ${program()}, and gets ${what}`);
     if (isEtcd() && isFenced(message)) fail("a fenced proposal");
     // An earlier process on this machine may have asked for a receipt, but not in a term that this one leads.

@@ -91,7 +91,8 @@ export class Spoiler {
   #look(machine: Machine): void {
     const world = this.#world;
     if (machine.isRetired) return;
-    const { process } = machine, { nowMs } = world.scheduler;
+    const { process } = machine;
+    const { nowMs } = world.scheduler;
     const readyCount = world.machines.filter((other) => other.process?.isReady).length;
     if (nowMs <= world.disturbedUntilMs || readyCount < world.newestMembers().length - 1) this.#peersMissingMs = nowMs;
     if (world.coverage.counts.has(READABLE_AGAIN)) this.#lackedPeers ??= nowMs < this.#peersMissingMs + RESPONSE_MS_MAX;

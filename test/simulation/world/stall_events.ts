@@ -55,7 +55,8 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
     });
   },
   "the leader stalls, and loses a link"(scene) {
-    const { random, leader, follower, third } = scene, gapMs = random.between(0, ELECTION_MS);
+    const { random, leader, follower, third } = scene;
+    const gapMs = random.between(0, ELECTION_MS);
     const cutLink = (): () => void => {
       // One of the two is cut off from the next leader, unless that is the third.
       for (const machine of [leader, follower]) scene.excuse(machine, "it was cut off", 2 * STALL_MS);
@@ -71,7 +72,8 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
     }, third);
   },
   "a former leader stalls, and its tail is replaced"(scene) {
-    const { world, leader, follower, third } = scene, restore = cut(scene, leader, [follower, third]);
+    const { world, leader, follower, third } = scene;
+    const restore = cut(scene, leader, [follower, third]);
     scene.excuse(leader, "it was cut off", ELECTION_MS);
     begin(world, leader, KV.method.put, { key: KEY }, () => {});
     const hasSuccessor = (): boolean => [follower, third].includes(world.leaderMachine()!);
@@ -96,7 +98,8 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
     );
   },
   "a follower stalls during a long defragmentation"(scene) {
-    const { world, random, leader, follower } = scene, rewriteMs = random.between(1, 3) * ELECTION_MS;
+    const { world, random, leader, follower } = scene;
+    const rewriteMs = random.between(1, 3) * ELECTION_MS;
     follower.stallDisk(world.scheduler.nowMs + rewriteMs, "new database");
     begin(world, follower, Maintenance.method.defragment, {}, () => {});
     // This many entries make a checkpoint due meanwhile.
@@ -105,7 +108,8 @@ export const STALL_EVENTS: Readonly<Record<string, (scene: Scene) => void>> = {
     whileStalled(scene, follower, () => {});
   },
   "a stalled follower misses entries, and gets a snapshot"(scene) {
-    const { world, leader, follower } = scene, process = leader.process!;
+    const { world, leader, follower } = scene;
+    const process = leader.process!;
     // The leader would otherwise send the entries from its WAL.
     process.cannotReadWal = true;
     whileStalled(scene, follower, () => {
@@ -145,7 +149,9 @@ const CALLS: Readonly<Record<string, (scene: Scene, machine: Machine) => boolean
 
 /** Stalls the WAL or the whole disk, and runs `during`. For the rest of the stall, `serving` must respond promptly. */
 function whileStalled(scene: Scene, machine: Machine, during: () => void, serving = machine): void {
-  const { world, random } = scene, { scheduler } = world, endMs = scheduler.nowMs + STALL_MS;
+  const { world, random } = scene;
+  const { scheduler } = world;
+  const endMs = scheduler.nowMs + STALL_MS;
   machine.stallDisk(endMs, random.chance(0.7) ? "WAL" : "all files");
   if (random.chance(0.3)) begin(world, machine, Maintenance.method.defragment, {}, () => {});
   during();
@@ -193,8 +199,11 @@ function callFor(scene: Scene, machine: Machine, durationMs: number, limitMs: nu
 }
 
 function call(scene: Scene, machine: Machine, limitMs: number): void {
-  const { world, random } = scene, name = random.pick(Object.keys(CALLS)), startMs = world.scheduler.nowMs;
-  const isDone = CALLS[name](scene, machine), tookMs = world.scheduler.nowMs - startMs;
+  const { world, random } = scene;
+  const name = random.pick(Object.keys(CALLS));
+  const startMs = world.scheduler.nowMs;
+  const isDone = CALLS[name](scene, machine);
+  const tookMs = world.scheduler.nowMs - startMs;
   world.coverage.count("judged: calls during a stall");
   if (isDone && tookMs <= limitMs) return;
   world.violation(

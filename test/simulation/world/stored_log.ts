@@ -48,7 +48,8 @@ export class StoredLog {
 
   /** This member leads, and has committed an entry of its own term. */
   checkCommit({ confState: { voters }, commitIndex: index, term }: Raft): void {
-    const world = this.#world, count = voters.filter((id) => world.storedLogs.get(id)?.has({ index, term })).length;
+    const world = this.#world;
+    const count = voters.filter((id) => world.storedLogs.get(id)?.has({ index, term })).length;
     if (2 * count > voters.length) return;
     world.violation(`${this.#name} commits entry ${index}, which is durable on ${count} of ${voters.length} voters`);
   }
@@ -115,13 +116,15 @@ export function wrapStorage(current: () => StoredLog | undefined): void {
   };
   const { append, saveSnapshot } = Wal.prototype;
   Wal.prototype.append = function (this: Wal, hardState, entries, mustSync) {
-    const log = current(), appended = append.call(this, hardState, entries, mustSync);
+    const log = current();
+    const appended = append.call(this, hardState, entries, mustSync);
     log?.onAppending(entries);
     appended.then(() => log?.onAppended(entries), () => {});
     return appended;
   };
   Wal.prototype.saveSnapshot = function (this: Wal, snapshot) {
-    const log = current(), saved = saveSnapshot.call(this, snapshot);
+    const log = current();
+    const saved = saveSnapshot.call(this, snapshot);
     log?.onRecording(snapshot);
     saved.then(() => log?.onRecorded(snapshot), () => {});
     return saved;

@@ -209,7 +209,8 @@ export class World {
 
   /** A leader is about to revoke a lease. Requests at random times would hardly ever overlap that, so one is made to. */
   onLeaseExpired(id: bigint): void {
-    const request = this.workload.onLease(id), delayMs = this.#random.exponential(2);
+    const request = this.workload.onLease(id);
+    const delayMs = this.#random.exponential(2);
     if (this.#clients.some((client) => client.hurry(request, delayMs))) this.coverage.count("races with an expiry");
   }
 

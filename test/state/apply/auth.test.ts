@@ -184,7 +184,10 @@ describe("users and roles", () => {
 });
 
 describe("access control", () => {
-  const a = utf8("a"), b = utf8("b"), c = utf8("c"), z = utf8("z");
+  const a = utf8("a");
+  const b = utf8("b");
+  const c = utf8("c");
+  const z = utf8("z");
   const put = (key: Uint8Array, lease = 0n, prevKv = false) => ({
     request: { case: "requestPut" as const, value: { key, lease, prevKv } },
   });

@@ -26,7 +26,11 @@ export interface ComparedCase {
   readonly holds: readonly [equal: boolean, greater: boolean, less: boolean, notEqual: boolean];
 }
 
-const VERSION = 0, CREATE = 1, MOD = 2, VALUE = 3, LEASE = 4;
+const VERSION = 0;
+const CREATE = 1;
+const MOD = 2;
+const VALUE = 3;
+const LEASE = 4;
 const EQUAL = [true, false, false, false] as const;
 const GREATER = [false, true, false, true] as const;
 const LESS = [false, false, true, true] as const;

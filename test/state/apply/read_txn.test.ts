@@ -93,7 +93,8 @@ describe("a transaction that only reads", () => {
 
 test("operations that each stay below a step do not add up to one long step", () => {
   const world = new World();
-  const value = "v".repeat(300_000), all = { key: utf8("a"), rangeEnd: utf8("c") };
+  const value = "v".repeat(300_000);
+  const all = { key: utf8("a"), rangeEnd: utf8("c") };
   for (const key of ["a", "b"]) world.put(key, value);
   const compare = { ...all, target: Compare_CompareTarget.VALUE, result: Compare_CompareResult.NOT_EQUAL };
   const sorted = { ...all, limit: 1n, keysOnly: true, sortTarget: RangeRequest_SortTarget.VALUE };

@@ -7,7 +7,8 @@ import { Keyspace } from "../../../src/state/keyspace/mod.ts";
 
 const NONE = { plain: "", hashed: "" };
 const permission = (key: string, rangeEnd = "", type = 2) => ({ type, key: utf8(key), rangeEnd: utf8(rangeEnd) });
-let keyspace: Keyspace, auth: AuthStore;
+let keyspace: Keyspace;
+let auth: AuthStore;
 
 beforeEach(() => {
   keyspace = new Keyspace({ electionTimeoutMs: 1000, revokeRetryMs: 1000, hashSeed: 0 });
@@ -89,7 +90,8 @@ test("the keys of a lease are checked once, and again after a foreign key or a l
 });
 
 test("a check in steps does not vouch for a key that was attached meanwhile", () => {
-  const access = leaseWithKeys(10_000), slow = access("ann");
+  const access = leaseWithKeys(10_000);
+  const slow = access("ann");
   expect(slow.next().done).toBe(false);
   keyspace.lessor.attach(1n, utf8("b"));
   finish(slow);

@@ -51,8 +51,8 @@ test("history counts until it is compacted, and a tombstone never", () => {
   remove(keyspace, "a");
   expect(keyspace.quota.used).toBe(one);
   // etcd keeps a tombstone at the compacted revision itself.
-  const job = keyspace.store.compact(keyspace.store.revision),
-    sizes = () => [keyspace.quota.used, keyspace.quota.grossSize];
+  const job = keyspace.store.compact(keyspace.store.revision);
+  const sizes = () => [keyspace.quota.used, keyspace.quota.grossSize];
   expect([...sizes(), keyspace.quota.hasRoomFor(keyspace.quota.limit - 1)]).toEqual([0, 36, true]);
   while (typeof job !== "string" && job.step(1000) !== "done");
   expect(sizes()).toEqual([0, 36]);

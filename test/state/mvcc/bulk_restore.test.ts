@@ -104,7 +104,8 @@ function runIndexedLife(seed: number): void {
     const [main, sub] = count === 0 ? [0, 0] : [next.rowMain(count), next.rowSub(count)];
     next.endBulkRestore(store.compactRevision);
     for (const cursor = store.openRevisions(0, store.endRow, 0); cursor.next();) {
-      const { row, valueSize } = cursor, value = new Uint8Array(valueSize);
+      const { row, valueSize } = cursor;
+      const value = new Uint8Array(valueSize);
       if ((store.rowMain(row) - main || store.rowSub(row) - sub) <= 0) continue;
       cursor.copyValue(value, 0, 0, valueSize);
       next.restoreRow(store.rowMain(row), store.rowSub(row), store.isTombstone(row), value);

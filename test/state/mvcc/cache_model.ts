@@ -22,7 +22,8 @@ interface Reader {
 
 export function runCacheModel(seed: number, stepCount: number): void {
   const random = new Random(seed);
-  const store = new Store(new SlabPool(SLAB_SIZE)), model = new ModelStore();
+  const store = new Store(new SlabPool(SLAB_SIZE));
+  const model = new ModelStore();
   // This store has the same rows without a file, so that the sizes can be compared.
   const whole = new Store(new SlabPool(SLAB_SIZE));
   const disk = new TestDisk(store, [1, 4000, 12_000, 50_000][seed % 4]);
@@ -38,7 +39,8 @@ export function runCacheModel(seed: number, stepCount: number): void {
       model.deleteRange(key, new Uint8Array(0));
       for (const each of [store, whole]) remove(each, key);
     } else {
-      const value = new Uint8Array(random.pick(SIZES)).fill(random.below(256)), lease = BigInt(random.below(2));
+      const value = new Uint8Array(random.pick(SIZES)).fill(random.below(256));
+      const lease = BigInt(random.below(2));
       model.put(key, value, lease);
       for (const each of [store, whole]) put(each, key, value, lease);
     }

@@ -155,7 +155,8 @@ test("a stream with very many watchers is closed in steps", () => {
 });
 
 test("a user catches up while a crowd of guests still waits for an event", () => {
-  const world = new World(), user = world.client();
+  const world = new World();
+  const user = world.client();
   const guests = Array.from({ length: 5000 }, () => world.client({ isGuest: true }));
   for (const guest of guests) guest.watch("a");
   world.settle();
@@ -170,7 +171,8 @@ test("a user catches up while a crowd of guests still waits for an event", () =>
 });
 
 test("guests that do not read leave a user's outbox its size", () => {
-  const world = new World(), user = world.client();
+  const world = new World();
+  const user = world.client();
   for (const client of [...Array.from({ length: 200 }, () => world.client({ isGuest: true })), user]) {
     client.watch("a");
     client.room = 0;

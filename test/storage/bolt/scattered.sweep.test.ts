@@ -18,9 +18,12 @@ const ORDERED = await fileOf(CONTENTS);
 
 /** The same state without checksums. The nodes below the bucket's root are shuffled, in runs of three. */
 async function scattered(): Promise<Uint8Array> {
-  const database = await opened(ORDERED), bytes = new Uint8Array(database.size), view = new DataView(bytes.buffer);
+  const database = await opened(ORDERED);
+  const bytes = new Uint8Array(database.size);
+  const view = new DataView(bytes.buffer);
   await database.snapshot().read(bytes, 0);
-  const runs: { page: number; node: Uint8Array }[][] = [], moved = new Map<number, number>();
+  const runs: { page: number; node: Uint8Array }[][] = [];
+  const moved = new Map<number, number>();
   const { rootPage } = (await database.bucket(utf8("key")))!;
   for (let page = 2, count = 0; page < rootPage; count++) {
     const end = page + 1 + view.getUint32(page * PAGE + 12, true);
@@ -46,7 +49,8 @@ async function scattered(): Promise<Uint8Array> {
 }
 
 async function sealed(plain: Uint8Array): Promise<Uint8Array> {
-  const seal = Seal.begin(plain)!, bytes = new Uint8Array(plain.length + PAGE);
+  const seal = Seal.begin(plain)!;
+  const bytes = new Uint8Array(plain.length + PAGE);
   seal.add(plain);
   bytes.set(plain);
   for (const part of seal.finish(await opened(plain))) bytes.set(part.bytes, part.position);

@@ -40,7 +40,8 @@ async function run(...args: string[]) {
       },
     ],
   };
-  let out = "", error = "";
+  let out = "";
+  let error = "";
   const console: Console = {
     program: "tool",
     out: (text) => void (out += text),

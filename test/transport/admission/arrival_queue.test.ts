@@ -4,7 +4,9 @@ import { ArrivalQueue, Scheduler, TimeAccount } from "../../../src/transport/adm
 import { ManualClock } from "../rpc/clock.ts";
 
 test("the newest address goes first, then addresses take turns, and a closed connection is left out", async () => {
-  const clock = new ManualClock(), queue = new ArrivalQueue(clock), served: string[] = [];
+  const clock = new ManualClock();
+  const queue = new ArrivalQueue(clock);
+  const served: string[] = [];
   for (let i = 0; i < BEGINNING_CONNECTIONS_MAX; i++) queue.noteBegun(new TimeAccount());
   for (const address of ["proxy:1", "proxy:2", "proxy:3", "closed:1", "page:1", "probe:1"]) {
     const leave = queue.add(address, () => served.push(address));
@@ -16,8 +18,12 @@ test("the newest address goes first, then addresses take turns, and a closed con
 });
 
 test("a burst begins only as fast as its connections get their turns", async () => {
-  const clock = new ManualClock(), scheduler = Scheduler.of(clock), queue = new ArrivalQueue(clock);
-  let begunCount = 0, doneCount = 0, openCountMax = 0;
+  const clock = new ManualClock();
+  const scheduler = Scheduler.of(clock);
+  const queue = new ArrivalQueue(clock);
+  let begunCount = 0;
+  let doneCount = 0;
+  let openCountMax = 0;
   const serve = (): void => {
     const account = new TimeAccount();
     openCountMax = Math.max(openCountMax, ++begunCount - doneCount);

@@ -96,12 +96,14 @@ describe("open calls", () => {
 describe("a connection that two users share", () => {
   function begin(connection: BudgetShare, name: string, isStream = false) {
     connection.tryBeginCall(0);
-    const share = connection.shareOfUser(name, name, isStream), client = share.charge("user");
+    const share = connection.shareOfUser(name, name, isStream);
+    const client = share.charge("user");
     return { share, end: () => (share.uncharge(client), connection.endCall(0)) };
   }
 
   test("limits each user's memory, and keeps no account after the calls", () => {
-    const budget = new Budget(undefined, { clientBytesMax: 8 * MIB }), connection = budget.share("10.0.0.1:1");
+    const budget = new Budget(undefined, { clientBytesMax: 8 * MIB });
+    const connection = budget.share("10.0.0.1:1");
     const calls = ["ann", "bob"].map((name) => begin(connection, name, true));
     const [ann, bob] = calls.map(({ share }) => new Reservation(share, Use.LASTING));
     while (ann.tryHold(MIB));
@@ -125,7 +127,8 @@ describe("a connection that two users share", () => {
   test("is in the way of other clients while a response to one of its users is unread", () => {
     const connection = new Budget().share("10.0.0.1:1");
     begin(connection, "ann");
-    const bob = begin(connection, "bob"), response = new Reservation(bob.share, Use.RESULT);
+    const bob = begin(connection, "bob");
+    const response = new Reservation(bob.share, Use.RESULT);
     response.tryHold(MIB);
     bob.end();
     expect(connection.isInTransit).toBe(true);

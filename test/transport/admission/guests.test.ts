@@ -3,7 +3,8 @@ import { Budget, type BudgetShare, Reservation, Use } from "../../../src/transpo
 import { newTally } from "../../../src/base/tally.ts";
 import { USER_ADDRESSES_MAX } from "../../../src/transport/admission/newcomers.ts";
 
-const MIB = 1024 * 1024, PAGE_SIZE = 8 * 1024;
+const MIB = 1024 * 1024;
+const PAGE_SIZE = 8 * 1024;
 const PROXY = "10.0.0.1:1";
 const CLOCK = { monotonicMs: () => 0 };
 
@@ -28,7 +29,8 @@ function asUser(share: BudgetShare): BudgetShare {
 /** Opens pages until one is refused. */
 function crowd(next: (i: number) => BudgetShare) {
   for (let count = 0;; count++) {
-    const last = asGuest(next(count)), limit = last.admitGuestRequest(0, last.charge("guests"));
+    const last = asGuest(next(count));
+    const limit = last.admitGuestRequest(0, last.charge("guests"));
     if (limit !== undefined) return { count, limit, last };
     expect(new Reservation(last, Use.LASTING).tryHold(PAGE_SIZE)).toBe(true);
   }
@@ -84,7 +86,8 @@ function flood(budget: Budget): number {
 }
 
 test.each([false, true])("pending connections leave some for a user's address (front thread: %p)", (hasFront) => {
-  const tally = hasFront ? newTally(1) : undefined, core = new Budget(undefined, WITH_GUESTS, tally);
+  const tally = hasFront ? newTally(1) : undefined;
+  const core = new Budget(undefined, WITH_GUESTS, tally);
   const front = hasFront ? new Budget(undefined, WITH_GUESTS, tally) : core;
   asUser(core.share(PROXY)).close();
   expect([flood(front), front.tryConnect(PROXY)]).toEqual([70, true]);
@@ -123,7 +126,8 @@ test("the responses and events of guests leave memory and request rate for a use
 });
 
 test("guests share one account of CPU time, which a connection leaves while a user calls on it", () => {
-  const budget = new Budget(), topOf = ({ time }: BudgetShare) => time.parent?.parent ?? time.parent;
+  const budget = new Budget();
+  const topOf = ({ time }: BudgetShare) => time.parent?.parent ?? time.parent;
   const [one, other] = [PROXY, "10.0.0.2:1"].map((address) => asGuest(budget.share(address)));
   one.reserve(MIB);
   expect(topOf(one)).toBe(topOf(other));
@@ -136,7 +140,8 @@ test("guests share one account of CPU time, which a connection leaves while a us
 });
 
 test("a guest's unread stream is ended before a user's that is older and larger", () => {
-  const budget = new Budget(16 * MIB), ended = new Set<string>();
+  const budget = new Budget(16 * MIB);
+  const ended = new Set<string>();
   asUser(connect(budget)).holdUnsent(() => ended.add("user")).keep({}, 2 * MIB);
   for (let i = 0; i < 20; i++) asGuest(connect(budget)).holdUnsent(() => ended.add("guest")).keep({}, MIB);
   budget.unsent.trim();

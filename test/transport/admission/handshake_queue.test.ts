@@ -11,8 +11,10 @@ import { ManualClock } from "../rpc/clock.ts";
 
 /** A member that has the maximum number of overdue handshakes from 10.0.0.1. */
 async function congested() {
-  const clock = new ManualClock(), budget = new Budget();
-  const begun: string[] = [], ends: (() => void)[] = [];
+  const clock = new ManualClock();
+  const budget = new Budget();
+  const begun: string[] = [];
+  const ends: (() => void)[] = [];
   const connect = (name: string, host = "10.0.0.1"): void =>
     HandshakeQueue.of(clock).add(budget.handshakesOf(`${host}:1000`)!, (onEnd) => {
       begun.push(name);
@@ -55,7 +57,8 @@ test("silent clients hold the others of their address back only briefly, and are
 
 /** A thread on which 200 handshakes have just arrived, and have used this iteration's turns. */
 function crowded(sourceOf = () => new HandshakeSource("clients")) {
-  const clock = new ManualClock(), begun: (number | string)[] = [];
+  const clock = new ManualClock();
+  const begun: (number | string)[] = [];
   const connect = (name: number | string, source = sourceOf()): void =>
     HandshakeQueue.of(clock).add(source, () => void begun.push(name));
   for (let i = 0; i < 200; i++) connect(i);
@@ -64,7 +67,8 @@ function crowded(sourceOf = () => new HandshakeSource("clients")) {
 }
 
 test("a crowd begins in order, a few in each iteration, and a probe after it does not wait", async () => {
-  const { clock, begun, connect } = crowded(), order = [];
+  const { clock, begun, connect } = crowded();
+  const order = [];
   connect("probe");
   while (await clock.turn()) {
     expect(begun.length).toBeLessThanOrEqual(HANDSHAKES_PER_ITERATION);
@@ -112,7 +116,8 @@ test("a handshake that needs many reads slows the queue for one iteration, but d
 });
 
 test("while the runtime has a backlog of handshakes to continue, only one begins per iteration", async () => {
-  const clock = new ManualClock(), reads: (() => void)[] = [];
+  const clock = new ManualClock();
+  const reads: (() => void)[] = [];
   for (let i = 0; i < 100; i++) {
     HandshakeQueue.of(clock).add(new HandshakeSource("clients"), (_onEnd, onRead) => reads.push(onRead!));
   }
@@ -130,8 +135,10 @@ test("clients that have left take no turn", () => {
 });
 
 test("a crowd without CPU time neither fills the scheduler nor holds up another lane", async () => {
-  const { clock, begun, connect } = crowded(), scheduler = Scheduler.of(clock);
-  const peer = new HandshakeSource("others"), tasks: (() => void)[] = [];
+  const { clock, begun, connect } = crowded();
+  const scheduler = Scheduler.of(clock);
+  const peer = new HandshakeSource("others");
+  const tasks: (() => void)[] = [];
   using _tryRun = spyOn(scheduler, "tryRun").mockImplementation((account) => account === peer.time);
   using _later = spyOn(scheduler, "later").mockImplementation((_account, task) => void tasks.push(task));
   await clock.settle();

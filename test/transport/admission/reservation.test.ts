@@ -19,7 +19,8 @@ function turn(): Promise<void> {
 }
 
 test("what does not fit waits, in order, and is granted as memory is released", async () => {
-  const budget = new Budget(16 * MIB), share = budget.share("a:1");
+  const budget = new Budget(16 * MIB);
+  const share = budget.share("a:1");
   const calls = Array.from({ length: 30 }, () => ask(share, MIB, Use.RESULT));
   expect(calls.filter(({ isGranted }) => isGranted).length).toBe(3);
   expect(budget.waitingCount).toBe(27);
@@ -32,7 +33,8 @@ test("what does not fit waits, in order, and is granted as memory is released", 
 });
 
 test("the requests of the connection with the overdraft are admitted with it, and leave space for others", async () => {
-  const budget = new Budget(), [first, second] = [budget.share("a:1"), budget.share("a:2")];
+  const budget = new Budget();
+  const [first, second] = [budget.share("a:1"), budget.share("a:2")];
   const bursts = [first, second].map((share) => Array.from({ length: 80 }, () => ask(share, MIB)));
   const grantedCounts = () => bursts.map((calls) => calls.filter(({ isGranted }) => isGranted).length);
   expect(grantedCounts()[0]).toBe(80);
@@ -85,14 +87,16 @@ test("a request larger than the whole budget is granted, one at a time", async (
 });
 
 test("a result that could never fit is refused and logged at once", () => {
-  const budget = new Budget(16 * MIB), refused: string[] = [];
+  const budget = new Budget(16 * MIB);
+  const refused: string[] = [];
   budget.onBytesRefused = (address) => refused.push(address);
   const reservation = new Reservation(budget.share("a:1"), Use.RESULT);
   expect([reservation.expect(17 * MIB), reservation.isOver, refused]).toEqual([undefined, true, ["a"]]);
 });
 
 test("small calls have room beside waiting large ones, and beside 200,000 watchers", () => {
-  const budget = new Budget(), share = budget.share("a:1");
+  const budget = new Budget();
+  const share = budget.share("a:1");
   const watchers = new Reservation(share, Use.LASTING);
   let count = 0;
   while (watchers.tryHold(512 + 100)) count++;
@@ -103,15 +107,18 @@ test("small calls have room beside waiting large ones, and beside 200,000 watche
 });
 
 test("15,000 browsers of one address and one user keep their calls and copied events, and leave space for others", () => {
-  const budget = new Budget(undefined, { connectionsMax: 17_500 }), size = 11 * 1024;
+  const budget = new Budget(undefined, { connectionsMax: 17_500 });
+  const size = 11 * 1024;
   const watch = (port: number) => {
-    const share = budget.share(`proxy:${port}`), held = new Reservation(share, Use.LASTING);
+    const share = budget.share(`proxy:${port}`);
+    const held = new Reservation(share, Use.LASTING);
     if (port % 2 === 0) share.setUser("page");
     const isAdmitted = held.tryHold(size);
     share.setUser("page");
     return { share, held, isAdmitted };
   };
-  const browsers = Array.from({ length: 15_000 }, (_, port) => watch(port)), [{ share }] = browsers;
+  const browsers = Array.from({ length: 15_000 }, (_, port) => watch(port));
+  const [{ share }] = browsers;
   expect(browsers.every(({ isAdmitted }) => isAdmitted && budget.tryConnect("proxy:1"))).toBe(true);
   expect(budget.isShortOf).toEqual({ bytes: false, connections: false });
   do browsers.push(watch(browsers.length)); while (browsers.at(-1)!.isAdmitted);
@@ -125,14 +132,16 @@ test("15,000 browsers of one address and one user keep their calls and copied ev
 });
 
 test("the operator is warned before a proxy on shared connections is refused a watch", () => {
-  const budget = new Budget(), held = new Reservation(budget.share("proxy:1"), Use.LASTING);
+  const budget = new Budget();
+  const held = new Reservation(budget.share("proxy:1"), Use.LASTING);
   held.tryHold(115 * MIB);
   expect(budget.isShortOf.bytes).toBe(false);
   expect([held.tryHold(12 * MIB), budget.isShortOf.bytes, held.tryHold(2 * MIB)]).toEqual([true, true, false]);
 });
 
 test("a waiter that leaves holds nothing, and blocks no other", async () => {
-  const budget = new Budget(16 * MIB), share = budget.share("a:1");
+  const budget = new Budget(16 * MIB);
+  const share = budget.share("a:1");
   const [first, second, third] = [1, 2, 3].map(() => ask(share, 10 * MIB));
   second.end();
   first.end();
@@ -141,7 +150,8 @@ test("a waiter that leaves holds nothing, and blocks no other", async () => {
 });
 
 test("the budget is stuck only while calls wait behind one that does not end", async () => {
-  const budget = new Budget(16 * MIB), share = budget.share("a:1");
+  const budget = new Budget(16 * MIB);
+  const share = budget.share("a:1");
   const first = ask(share, 10 * MIB);
   expect([budget.pollStuck(0), budget.pollStuck(STALL_MS)]).toEqual([false, false]);
   for (let i = 0; i < 2; i++) ask(share, 10 * MIB);
@@ -157,7 +167,8 @@ test.each([1, 2, 3])(
     const random = new SimulatedRandom(seed);
     const budget = new Budget(16 * MIB);
     const shares = Array.from({ length: 12 }, (_, i) => budget.share(`client-${i % 4}:${i}`));
-    const partsMax = 4, partSizeMax = MIB;
+    const partsMax = 4;
+    const partSizeMax = MIB;
     const call = async (share: BudgetShare): Promise<void> => {
       const stages = [Use.REQUEST, Use.RESULT, Use.CONVERSION].map((use) => new Reservation(share, use));
       for (const reservation of stages) {
@@ -185,7 +196,8 @@ test("a client whose watchers and small requests have filled its share can still
 });
 
 test("a client at its limit for watchers gets events without a wait, until they threaten the space for its calls", () => {
-  const share = new Budget().share("a:1"), watchers = new Reservation(share, Use.LASTING);
+  const share = new Budget().share("a:1");
+  const watchers = new Reservation(share, Use.LASTING);
   while (watchers.tryHold(32 * 1024));
   share.reserve(MIB);
   expect(share.isTight).toBe(false);

@@ -73,7 +73,9 @@ describe("fairness", () => {
   });
 
   test("more connections or jobs get a client no more time", async () => {
-    const thread = new Thread(), client = new TimeAccount(), busy = connection();
+    const thread = new Thread();
+    const client = new TimeAccount();
+    const busy = connection();
     const connections = Array.from({ length: 10 }, () => thread.greedy(connection(client), 0.2));
     const jobs = { ms: 0 };
     for (let i = 0; i < 10; i++) thread.greedy(busy, 0.2, jobs);
@@ -84,7 +86,9 @@ describe("fairness", () => {
   });
 
   test("an account above clients shares one part among them", async () => {
-    const thread = new Thread(), group = new TimeAccount(), grouped = { ms: 0 };
+    const thread = new Thread();
+    const group = new TimeAccount();
+    const grouped = { ms: 0 };
     for (let i = 0; i < 20; i++) thread.greedy(connection(new TimeAccount(group)), 0.2, grouped);
     const single = thread.greedy(connection(), 0.2);
     await thread.runFor(200);
@@ -92,7 +96,9 @@ describe("fairness", () => {
   });
 
   test("the promises that a step settles are charged to its account", async () => {
-    const thread = new Thread(), account = connection(), served = { ms: 0 };
+    const thread = new Thread();
+    const account = connection();
+    const served = { ms: 0 };
     void (async () => {
       for (;; served.ms += 3) thread.work((await thread.scheduler.wait(account), 3));
     })();
@@ -102,8 +108,12 @@ describe("fairness", () => {
   });
 
   test("inline work is charged too, and does not starve the queue of its own client", async () => {
-    const thread = new Thread(), client = new TimeAccount(), inline = connection(client), own = { ms: 0 };
-    const queued = thread.greedy(connection(client), 0.1), other = thread.greedy(connection(), 0.1);
+    const thread = new Thread();
+    const client = new TimeAccount();
+    const inline = connection(client);
+    const own = { ms: 0 };
+    const queued = thread.greedy(connection(client), 0.1);
+    const other = thread.greedy(connection(), 0.1);
     while (thread.nowMs < 300) {
       if (thread.scheduler.tryRun(inline)) own.ms += (thread.work(0.7), 0.7);
       await thread.iterate();
@@ -113,8 +123,12 @@ describe("fairness", () => {
   });
 
   test("a connection that moves to another client takes its jobs and writes along", async () => {
-    const thread = new Thread(), address = new TimeAccount(), user = new TimeAccount(), moved = connection(address);
-    const ofUser = thread.greedy(moved, 0.1), ofAddress = thread.greedy(connection(address), 0.1);
+    const thread = new Thread();
+    const address = new TimeAccount();
+    const user = new TimeAccount();
+    const moved = connection(address);
+    const ofUser = thread.greedy(moved, 0.1);
+    const ofAddress = thread.greedy(connection(address), 0.1);
     thread.greedy(connection(user), 0.1, ofUser);
     thread.scheduler.beginWrite(moved, 1);
     moved.moveTo(user);
@@ -124,7 +138,9 @@ describe("fairness", () => {
   });
 
   test("one long pause leaves a limited debt, and consensus work leaves none", async () => {
-    const thread = new Thread(), paused = connection(), beside = connection();
+    const thread = new Thread();
+    const paused = connection();
+    const beside = connection();
     thread.scheduler.tryRun(beside);
     thread.scheduler.tryRun(paused);
     thread.work(1000);
@@ -138,7 +154,8 @@ describe("fairness", () => {
 
 describe("latency", () => {
   test("a client that is alone runs inline with one callback per iteration, and leaves the thread idle", async () => {
-    const thread = new Thread(), client = new TimeAccount();
+    const thread = new Thread();
+    const client = new TimeAccount();
     for (let i = 0; i < 100; i++) {
       expect(thread.scheduler.tryRead(connection(client))).toBe(true);
       thread.work(0.05);
@@ -149,7 +166,9 @@ describe("latency", () => {
   });
 
   test("a connection that is alone needs no callback, yet has to yield, and is not charged for idle time", async () => {
-    const thread = new Thread(), alone = connection(), { scheduler } = thread;
+    const thread = new Thread();
+    const alone = connection();
+    const { scheduler } = thread;
     expect([scheduler.tryRun(alone), thread.deferred.length]).toEqual([true, 0]);
     while (scheduler.tryRun(alone)) thread.work(0.25);
     expect(thread.nowMs).toBe(2 * CREDIT_MS_MAX);
@@ -163,7 +182,8 @@ describe("latency", () => {
   test.each([["another client", false], ["another connection of the client", true]])(
     "%s runs inline beside a flood, whose slices are short only meanwhile",
     async (_, isSameClient) => {
-      const thread = new Thread(), client = new TimeAccount();
+      const thread = new Thread();
+      const client = new TimeAccount();
       const light = connection(isSameClient ? client : undefined);
       thread.greedy(connection(client), 0.125);
       await thread.runFor(20);
@@ -188,7 +208,8 @@ describe("latency", () => {
 
   test("background work and client work both get a step in every iteration", async () => {
     const thread = new Thread();
-    const background = thread.greedy(undefined, 5), clients = { ms: 0 };
+    const background = thread.greedy(undefined, 5);
+    const clients = { ms: 0 };
     for (let i = 0; i < 300; i++) thread.greedy(connection(), 5, clients);
     for (let i = 1; i <= 20; i++) {
       await thread.iterate();
@@ -221,7 +242,9 @@ describe("latency", () => {
 
 describe("order", () => {
   test("the tasks of an account run in the order submitted, also across a move", async () => {
-    const thread = new Thread(), account = connection(), order: number[] = [];
+    const thread = new Thread();
+    const account = connection();
+    const order: number[] = [];
     thread.greedy(connection(), 0.3);
     for (let i = 0; i < 200; i++) {
       thread.scheduler.later(account, () => {
@@ -234,7 +257,9 @@ describe("order", () => {
   });
 
   test("new input alternates with the other jobs of its connection", async () => {
-    const thread = new Thread(), account = connection(), { scheduler } = thread;
+    const thread = new Thread();
+    const account = connection();
+    const { scheduler } = thread;
     let order = "";
     const input: ClientJob = {
       isInput: true,
@@ -258,7 +283,10 @@ describe("order", () => {
 describe("writes in flight", () => {
   /** Each step of the input proposes a write of 0.5 ms. */
   async function flood(isContended: boolean) {
-    const thread = new Thread(), account = connection(), light = connection(), { scheduler } = thread;
+    const thread = new Thread();
+    const account = connection();
+    const light = connection();
+    const { scheduler } = thread;
     const writes = { count: 0 };
     if (isContended) scheduler.tryRun(light);
     scheduler.submit(account, {
@@ -291,7 +319,10 @@ describe("writes in flight", () => {
   });
 
   test("hold back queued input, but no other job, while applying is behind", async () => {
-    const thread = new Thread(), account = connection(), { scheduler } = thread, order: string[] = [];
+    const thread = new Thread();
+    const account = connection();
+    const { scheduler } = thread;
+    const order: string[] = [];
     scheduler.beginWrite(account, 0.25);
     scheduler.setApplyBehind(true);
     scheduler.submit(account, { isInput: true, step: () => (order.push("input"), "done") });

@@ -10,7 +10,9 @@ function hold(share: BudgetShare, size: number, owner: object = {}) {
 }
 
 test("the watchers of one encoding count it once, and take nothing from calls and watchers", () => {
-  const budget = new Budget(32 * MIB), share = budget.share("a:1"), encoding = {};
+  const budget = new Budget(32 * MIB);
+  const share = budget.share("a:1");
+  const encoding = {};
   const holders = Array.from({ length: 1000 }, () => hold(share, MIB, encoding));
   budget.unsent.trim();
   expect([budget.used, budget.pooledSize, share.isTight, share.isInTransit]).toEqual([MIB, 0, false, false]);
@@ -20,8 +22,10 @@ test("the watchers of one encoding count it once, and take nothing from calls an
 });
 
 test("a full space ends those who have held most for longest, and spares readers and small holders", async () => {
-  const budget = new Budget(32 * MIB), share = budget.share("a:1");
-  const small = hold(share, 1000), reader = hold(share, MIB);
+  const budget = new Budget(32 * MIB);
+  const share = budget.share("a:1");
+  const small = hold(share, 1000);
+  const reader = hold(share, MIB);
   const paused = Array.from({ length: 16 }, () => hold(share, MIB));
   reader.unsent.noteProgress();
   const latest = hold(share, MIB);
@@ -33,8 +37,10 @@ test("a full space ends those who have held most for longest, and spares readers
 });
 
 test("a holder that makes progress is ended only after the stalled ones, however much it holds", () => {
-  const budget = new Budget(32 * MIB), share = budget.share("a:1");
-  const paused = Array.from({ length: 64 }, () => hold(share, MIB / 8)), reader = hold(share, 4 * MIB);
+  const budget = new Budget(32 * MIB);
+  const share = budget.share("a:1");
+  const paused = Array.from({ length: 64 }, () => hold(share, MIB / 8));
+  const reader = hold(share, 4 * MIB);
   budget.unsent.trim(STALL_MS);
   reader.unsent.noteProgress();
   for (let i = 0; i < 1000; i++) hold(share, 9000);
@@ -43,15 +49,16 @@ test("a holder that makes progress is ended only after the stalled ones, however
 });
 
 test("one message may be larger than the space", () => {
-  const budget = new Budget(32 * MIB),
-    share = budget.share("a:1"),
-    holders = [hold(share, 40 * MIB), hold(share, 1000)];
+  const budget = new Budget(32 * MIB);
+  const share = budget.share("a:1");
+  const holders = [hold(share, 40 * MIB), hold(share, 1000)];
   budget.unsent.trim();
   expect(holders.some(({ isEnded }) => isEnded)).toBe(false);
 });
 
 test("the operator's limit for each client ends only that client's watchers", () => {
-  const budget = new Budget(undefined, { clientBytesMax: 4 * MIB }), share = budget.share("a:1");
+  const budget = new Budget(undefined, { clientBytesMax: 4 * MIB });
+  const share = budget.share("a:1");
   const other = hold(budget.share("b:1"), MIB);
   for (let i = 0; i < 8; i++) hold(share, MIB);
   budget.unsent.trim();
@@ -59,7 +66,9 @@ test("the operator's limit for each client ends only that client's watchers", ()
 });
 
 test.each(["one address", "many addresses"])("a flood of input from %s evicts only itself", async (source) => {
-  const budget = new Budget(1 << 20), evicted = new Set<string>(), other = budget.share("10.1.0.1:1");
+  const budget = new Budget(1 << 20);
+  const evicted = new Set<string>();
+  const other = budget.share("10.1.0.1:1");
   if (source === "many addresses") other.setUser("app");
   other.unreadInput(() => evicted.add("input")).set(100_000);
   other.holdUnsent(() => evicted.add("output")).keep({}, 500_000);

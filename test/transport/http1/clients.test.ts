@@ -6,7 +6,8 @@ import { CLIENT_RULES, type Http1Exchange } from "../../../src/transport/http1/m
 import { until } from "../../harness/until.ts";
 import { ClientPort, ScriptedStream } from "./support.ts";
 
-const GET = "GET / HTTP/1.1\r\nHost: x\r\n\r\n", OLD_GET = "GET / HTTP/1.0\r\n\r\n";
+const GET = "GET / HTTP/1.1\r\nHost: x\r\n\r\n";
+const OLD_GET = "GET / HTTP/1.0\r\n\r\n";
 const LARGE = "0123456789abcdef".repeat(40_000);
 const LONG_AFTER_MS = 10 * CLIENT_RULES.halfCloseMs;
 
@@ -35,8 +36,10 @@ function beginStream(exchange: Http1Exchange, text: string): void {
 
 /** One client, whose request waits for the test to respond. */
 async function ask(request: string, window = Infinity) {
-  const exchanges: Http1Exchange[] = [], port = new ClientPort((exchange) => exchanges.push(exchange));
-  const client = port.connect(window), aborts = { count: 0 };
+  const exchanges: Http1Exchange[] = [];
+  const port = new ClientPort((exchange) => exchanges.push(exchange));
+  const client = port.connect(window);
+  const aborts = { count: 0 };
   client.send(request);
   await port.clock.settle();
   exchanges[0].onAbort(() => aborts.count++);
@@ -78,7 +81,8 @@ describe("a half-close", () => {
   });
 
   test("behind a pipeline leaves every request its response", async () => {
-    const port = new ClientPort(echo), client = port.connect(10);
+    const port = new ClientPort(echo);
+    const client = port.connect(10);
     client.send(GET.repeat(3));
     client.halfClose();
     await port.clock.advance(LONG_AFTER_MS);
@@ -167,7 +171,8 @@ describe("a client that does not read", () => {
 });
 
 describe("input", () => {
-  const numbers = Array.from({ length: 3000 }, (_, i) => i), digits = numbers.join("");
+  const numbers = Array.from({ length: 3000 }, (_, i) => i);
+  const digits = numbers.join("");
 
   test.each([
     [
@@ -181,7 +186,9 @@ describe("input", () => {
       numbers.map((i) => responseOf(`/${i}`)).join(""),
     ],
   ])("of %s leaves other clients their time, and arrives whole", async (_, input, expected) => {
-    const port = new ClientPort(echo), { clock } = port, [busy, other] = [port.connect(), port.connect()];
+    const port = new ClientPort(echo);
+    const { clock } = port;
+    const [busy, other] = [port.connect(), port.connect()];
     clock.readingMs = 0.05;
     busy.send(input);
     for (let count = 1; count <= 3; count++) {
@@ -195,7 +202,8 @@ describe("input", () => {
     expect(busy.received).toBe(expected);
   });
 
-  const PIECES = Array.from({ length: 20 }, () => GET.repeat(100)), SIZE = PIECES.join("").length;
+  const PIECES = Array.from({ length: 20 }, () => GET.repeat(100));
+  const SIZE = PIECES.join("").length;
 
   test("of a paused body stays with the client", async () => {
     const { clock, client, exchange } = await ask(`POST / HTTP/1.1\r\nHost: x\r\nContent-Length: ${SIZE}\r\n\r\n`);
@@ -210,7 +218,8 @@ describe("input", () => {
   });
 
   test("behind a response that is not read stays with the client", async () => {
-    const port = new ClientPort(echo), client = port.connect(0);
+    const port = new ClientPort(echo);
+    const client = port.connect(0);
     client.send(...PIECES);
     await port.clock.advance(LONG_AFTER_MS);
     expect(client.unreadSize).toBe(SIZE - PIECES[0].length);
@@ -220,7 +229,8 @@ describe("input", () => {
 });
 
 test("blocked streams keep no buffer each, and get their own bytes later", async () => {
-  const exchanges: Http1Exchange[] = [], port = new ClientPort((exchange) => exchanges.push(exchange));
+  const exchanges: Http1Exchange[] = [];
+  const port = new ClientPort((exchange) => exchanges.push(exchange));
   const clients = Array.from({ length: 500 }, () => port.connect(10));
   for (const client of clients) client.send(GET);
   await port.clock.settle();
@@ -238,7 +248,8 @@ test("blocked streams keep no buffer each, and get their own bytes later", async
 });
 
 test("a stop that waits for idle connections serves one more request on each, and then ends the others", async () => {
-  const port = new ClientPort((exchange) => reply(exchange, "last")), [busy, idle] = [port.connect(), port.connect()];
+  const port = new ClientPort((exchange) => reply(exchange, "last"));
+  const [busy, idle] = [port.connect(), port.connect()];
   void port.server.stop(700, 100);
   await port.clock.advance(50);
   busy.send(GET);
@@ -250,7 +261,8 @@ test("a stop that waits for idle connections serves one more request on each, an
 
 describe("retire", () => {
   test("ends the chosen idle connections at once, and no others", async () => {
-    const port = new ClientPort(echo), clients = [port.connect(), port.connect()];
+    const port = new ClientPort(echo);
+    const clients = [port.connect(), port.connect()];
     let count = 0;
     port.server.retire(() => count++ === 0);
     await port.clock.settle();
@@ -304,7 +316,8 @@ describe("an upgrade", () => {
   });
 
   test("that is declined leaves the bytes behind it to the next request", async () => {
-    const port = new ClientPort(echo), client = port.connect();
+    const port = new ClientPort(echo);
+    const client = port.connect();
     client.send(OFFER + GET);
     await port.clock.settle();
     expect(client.received).toBe(responseOf("/").repeat(2));
@@ -333,7 +346,8 @@ describe("the end of a connection", () => {
   });
 
   test("is announced to a guest beyond the limit, so that a proxy does not use it again", async () => {
-    const { server, budget, clock } = new ClientPort(echo), client = new ScriptedStream("10.0.0.1:5000");
+    const { server, budget, clock } = new ClientPort(echo);
+    const client = new ScriptedStream("10.0.0.1:5000");
     server.serve(
       client,
       undefined,

@@ -32,7 +32,8 @@ export async function compareServers(
   inputs: readonly Input[],
   seenByOther: (input: Input, index: number) => Promise<SeenRequest[][]>,
 ): Promise<number> {
-  let oddCount = 0, agreedCount = 0;
+  let oddCount = 0;
+  let agreedCount = 0;
   for (const [index, input] of inputs.entries()) {
     try {
       const ours = await seenByUs([input.text]);

@@ -124,7 +124,8 @@ export class ClientPort {
 
   /** Each client has an address of its own. */
   connect(window = Infinity): ScriptedStream {
-    const number = ++this.#count, stream = new ScriptedStream(`10.0.${number >> 8}.${number & 255}:5000`);
+    const number = ++this.#count;
+    const stream = new ScriptedStream(`10.0.${number >> 8}.${number & 255}:5000`);
     stream.window = window;
     this.server.serve(stream);
     return stream;

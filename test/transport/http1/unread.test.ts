@@ -4,7 +4,9 @@ import { Budget } from "../../../src/transport/admission/mod.ts";
 import type { Http1Exchange } from "../../../src/transport/http1/mod.ts";
 import { ClientPort } from "./support.ts";
 
-const LIMIT = 1 << 20, PUT = "PUT / HTTP/1.1\r\nHost: x\r\n", FILL = "a".repeat(50_000);
+const LIMIT = 1 << 20;
+const PUT = "PUT / HTTP/1.1\r\nHost: x\r\n";
+const FILL = "a".repeat(50_000);
 const SIZED_PUT = `${PUT}Content-Length: 1000000\r\n\r\n`;
 
 /** The handler pauses at the first piece of a body, as one does that waits for memory. */

@@ -128,7 +128,8 @@ const issuerKeyId = (id: number): x509.Extension => extension("2.5.29.35", false
 
 /** Root CAs that share a subject, as kubeadm's do, and a leaf of the last. */
 async function namesakes(count: number, kind: "identified" | "anonymous"): Promise<Built> {
-  const subject = `CN=etcd-ca ${serialNumber}`, roots: Made[] = [];
+  const subject = `CN=etcd-ca ${serialNumber}`;
+  const roots: Made[] = [];
   for (let id = 1; id <= count; id++) {
     roots.push(await ca({ subject, extensions: kind === "identified" ? [keyId(id)] : [] }));
   }

@@ -3,7 +3,8 @@ import { withoutPrivateFacts } from "../../../src/base/conditions/condition.ts";
 import type { Certificate } from "../../../src/transport/tls/certificate.ts";
 import { clientCertificateCondition, ClientCertificates } from "../../../src/transport/tls/client_certificates.ts";
 
-const HOUR_MS = 3_600_000, DAY_MS = 24 * HOUR_MS;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
 
 /** A certificate that ends on day `endDay`. The tests begin on day 0. */
 function certificate(commonName: string, endDay: number, lifetimeDays = 365, more = {}): Certificate {

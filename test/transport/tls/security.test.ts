@@ -247,7 +247,8 @@ describe("the expiries", () => {
 
 test("the server log names a client whose certificate expires soon, once", async () => {
   const dates = { validFrom: new Date(Date.now() - 300 * 86_400_000), validUntil: new Date(Date.now() + 86_400_000) };
-  const job = await authority.issue("job", dates), tls = open().server(PORT);
+  const job = await authority.issue("job", dates);
+  const tls = open().server(PORT);
   for (let run = 0; run < 2; run++) {
     await tls.admit(shown(job), "127.0.0.1:1");
     tls.closed!("127.0.0.1:1");

@@ -56,7 +56,8 @@ describe("a token", () => {
   );
 
   test("carries its binding to another member, which also remembers it", async () => {
-    const binding = { user: "digest" }, verifier = open("HS256");
+    const binding = { user: "digest" };
+    const verifier = open("HS256");
     const token = await open("HS256").sign("ann", 7, binding);
     expect([await verifier.verify(token), verifier.known(token)]).toMatchObject([{ binding }, { binding }]);
   });

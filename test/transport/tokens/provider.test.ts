@@ -242,7 +242,8 @@ describe("keys", () => {
     await clock.settle();
     await clock.advance(1000);
     published = keySetOf(first, second);
-    const forged = await issue({}, second, { kid: "forged" }), valid = await issue({}, second);
+    const forged = await issue({}, second, { kid: "forged" });
+    const valid = await issue({}, second);
     const forgeries = Array.from(
       { length: PROVIDER_WAITERS_MAX - 1 },
       (_, i) => `${forged.slice(0, -8)}${`${i}`.padStart(3, "A")}${forged.slice(-5)}`,

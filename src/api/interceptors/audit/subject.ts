@@ -18,7 +18,8 @@ export function subjectText({ about, keys = [] }: AuditSubject): string {
 }
 
 function keysText(keys: Iterable<AuditedKey>): string {
-  let text = "", leftOutCount = 0;
+  let text = "";
+  let leftOutCount = 0;
   for (const { use, key, rangeEnd } of keys) {
     if (text.length > AUDIT_RANGES_SIZE_MAX) {
       leftOutCount++;

@@ -17,14 +17,16 @@ export function readName(invocation: Invocation, command: string): Uint8Array {
 export function readLimits(flags: FlagValues): Partial<NamespaceLimits> {
   return Object.fromEntries(
     NAMESPACE_LIMITS.filter((limit) => flags.isSet(flagOf(limit))).map((limit) => {
-      const { field, kind } = limit, name = flagOf(limit);
+      const { field, kind } = limit;
+      const name = flagOf(limit);
       return [field, kind === "switch" ? flags.boolean(name) : (kind === "size" ? readSize : readCount)(flags, name)];
     }),
   );
 }
 
 function readSize(flags: FlagValues, name: string): bigint {
-  const text = flags.string(name), size = parseSize(text);
+  const text = flags.string(name);
+  const size = parseSize(text);
   if (size !== undefined) return BigInt(size);
   throw badArguments(`invalid --${name} ${JSON.stringify(text)}: expected a size such as 1048576, 500MB or 2GiB`);
 }

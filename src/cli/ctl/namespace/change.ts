@@ -30,9 +30,10 @@ import { callService } from "./service.ts";
 
 export async function createNamespace(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
-  const name = readName(invocation, "create"), limits = readLimits(flags);
-  const prefix = readPrefix(flags, "A namespace requires --prefix, such as --prefix /acme/."),
-    each = flags.boolean("each");
+  const name = readName(invocation, "create");
+  const limits = readLimits(flags);
+  const prefix = readPrefix(flags, "A namespace requires --prefix, such as --prefix /acme/.");
+  const each = flags.boolean("each");
   if (each && flags.boolean("role")) {
     throw badArguments("--role cannot be used with --each: one role would give every tenant the keys of all others");
   }
@@ -75,8 +76,10 @@ function maintenance(session: Session): CallOptions {
 
 export async function updateNamespace(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
-  const name = readName(invocation, "update"), limits = readLimits(flags);
-  const child = flags.isSet("child") ? readBytes(flags.string("child")) : undefined, reset = flags.boolean("reset");
+  const name = readName(invocation, "update");
+  const limits = readLimits(flags);
+  const child = flags.isSet("child") ? readBytes(flags.string("child")) : undefined;
+  const reset = flags.boolean("reset");
   if (child === undefined && reset) throw badArguments("--reset requires --child with the name of a child");
   if (Object.keys(limits).length === 0 && !reset) {
     const names = NAMESPACE_LIMITS.map((limit) => `--${flagOf(limit)}`);
@@ -88,7 +91,8 @@ export async function updateNamespace(invocation: Invocation): Promise<void> {
   const response = child === undefined
     ? await callService(session, Namespaces.update, update)
     : await callService(session, Namespaces.updateChild, { update, child, reset });
-  const namespace = response.namespace!, tenant = response.children.at(0);
+  const namespace = response.namespace!;
+  const tenant = response.children.at(0);
   console.error(serverWarnings(response));
   requireLimits(tenant ?? namespace, limits);
   if (asJson) return printJson(console, tenant === undefined ? namespaceJson(namespace) : tenantJson(tenant));

@@ -2,7 +2,8 @@ import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import type { Command, Flag } from "../../../terminal/command_line/mod.ts";
 
 const LIMIT_FLAGS: readonly Flag[] = NAMESPACE_LIMITS.map((limit): Flag => {
-  const name = flagOf(limit), usage = `${limit.help} (0: unlimited)`;
+  const name = flagOf(limit);
+  const usage = `${limit.help} (0: unlimited)`;
   if (limit.kind === "switch") return { name, kind: "bool", usage: limit.help };
   return limit.kind === "size" ? { name, kind: "string", usage } : { name, kind: "uint64", usage };
 });

@@ -42,7 +42,8 @@ export function namespaceJson(namespace: Namespace, children?: readonly Namespac
 function usageCells({ usage, limits }: Measured, isSum: boolean): string[] {
   return MEASURED_LIMITS.map((row) => {
     const format = row.kind === "size" ? formatSize : String;
-    const amount = Number(usage?.[row.usage] ?? 0), limit = Number(limits?.[row.field] ?? 0);
+    const amount = Number(usage?.[row.usage] ?? 0);
+    const limit = Number(limits?.[row.field] ?? 0);
     const shared = row.name === "leases" && usage?.shared_leases ? `, and ${usage.shared_leases} shared` : "";
     if (limit === 0) return format(amount) + shared;
     if (isSum) return `${format(amount)} (${format(limit)} each)`;
@@ -93,7 +94,8 @@ export function namespaceText(namespace: Namespace, children: readonly Namespace
 
 /** Returns a warning for standard error if the namespace exceeds its quota or is still being counted. */
 export function warningsText(namespace: Namespace): string {
-  const { name, is_counting: isCounting } = namespace, warning = quotaWarning(namespace);
+  const { name, is_counting: isCounting } = namespace;
+  const warning = quotaWarning(namespace);
   if (warning !== undefined) return `Warning: ${warning}\n`;
   return isCounting ? `Warning: the keys of namespace ${keyText(name)} are still being counted\n` : "";
 }

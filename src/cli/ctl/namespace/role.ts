@@ -53,7 +53,8 @@ async function requireUnused(session: Session, role: string): Promise<void> {
 
 /** Reads the grants of the roles that may be other tenants than the namespace `name`. */
 export async function readGrants(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<PrefixGrant[]> {
-  const own = { role: utf8Text(name), prefix: utf8Text(prefix) }, all: PrefixGrant[] = [];
+  const own = { role: utf8Text(name), prefix: utf8Text(prefix) };
+  const all: PrefixGrant[] = [];
   // Reading thousands of roles is slow, so those that cannot make the prefix doubtful are skipped.
   const roles = (await session.call(Auth.roleList, {})).roles
     .filter((role) => !own.prefix.endsWith("/") || mayBeOtherTenant(own, role));

@@ -80,7 +80,8 @@ export function drawChart(element: HTMLElement, options: ChartOptions): () => vo
         {},
         ...lines.map(({ label, values }, index) => {
           const [name, dash] = STROKES[index % STROKES.length];
-          const stroke = colour(element, name), lonely = lonelyOf(values);
+          const stroke = colour(element, name);
+          const lonely = lonelyOf(values);
           const points = { show: lonely.length > 0, size: 4, width: 0, fill: stroke, filter: () => lonely };
           return { label, stroke, dash, width: 1.5, points, spanGaps: false };
         }),

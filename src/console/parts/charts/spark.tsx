@@ -1,9 +1,11 @@
-const WIDTH = 120, HEIGHT = 24;
+const WIDTH = 120;
+const HEIGHT = 24;
 
 /** A sparkline: the trend of a metric, without axes. NaN marks a missing sample. */
 export function Spark({ values }: { readonly values: readonly number[] }) {
   const max = Math.max(1, ...values.filter((value) => !Number.isNaN(value)));
-  let path = "", isDown = false;
+  let path = "";
+  let isDown = false;
   for (const [index, value] of values.entries()) {
     const isMeasured = !Number.isNaN(value);
     if (isMeasured) {

@@ -12,7 +12,8 @@ export async function changeRole(user: string, role: string, change: "grant" | "
   const set = (isHeld: boolean) =>
     isHeld ? writer.call(Auth.userGrantRole, { user, role }) : writer.call(Auth.userRevokeRole, { name: user, role });
   const { roles } = await etcd.call(Auth.userGet, { name: user }, { signal: readSignal() });
-  const isHeld = change === "grant", wasHeld = roles.includes(role);
+  const isHeld = change === "grant";
+  const wasHeld = roles.includes(role);
   const text = `${user} ${isHeld ? "has" : "does not have"} the role ${role}.`;
   if (isHeld === wasHeld) return { text };
   await set(isHeld);

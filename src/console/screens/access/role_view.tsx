@@ -122,7 +122,9 @@ const NOTHING = new Uint8Array(0);
 function Grant({ role }: { readonly role: string }) {
   const [scope, setScope] = useState<string>(SCOPES[0]);
   const [text, setText] = useState("");
-  const isPrefix = scope === SCOPES[0], isAll = scope === SCOPES[2], key = isAll ? NOTHING : keyBytes(text);
+  const isPrefix = scope === SCOPES[0];
+  const isAll = scope === SCOPES[2];
+  const key = isAll ? NOTHING : keyBytes(text);
   const submit = async (field: (name: string) => string) => {
     const permType = Number(field("kind"));
     const perm = { permType, ...isPrefix || isAll ? prefixRange(key) : { key, range_end: NOTHING } };
@@ -168,7 +170,8 @@ function Grant({ role }: { readonly role: string }) {
 
 export function NewRole() {
   const create = async (field: (name: string) => string) => {
-    const name = field("name"), of = `the role ${name}`;
+    const name = field("name");
+    const of = `the role ${name}`;
     await writer.call(Auth.roleAdd, { name });
     go("access", { role: name });
     const run = () => writer.call(Auth.roleDelete, { role: name }).then(() => go("access", { view: "roles" }));

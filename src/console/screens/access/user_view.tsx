@@ -24,7 +24,8 @@ export function UserView({ name, allRoles, mayChange }: UserViewProps) {
   // The store refuses to remove the user root, or its role, while authentication is enabled.
   const isProtected = name === ROOT && who.value!.is_access_control_enabled;
   const grant = async (field: (name: string) => string) => {
-    const role = field("role"), run = () => changeRole(name, role, "grant");
+    const role = field("role");
+    const run = () => changeRole(name, role, "grant");
     if (role !== ROOT) return await run();
     const text = `${name} will be able to read and write all keys, and to change users, roles and members.`;
     return ask({ title: `Grant the role root to ${name}?`, text, action: "Grant the role root", run });
@@ -182,7 +183,8 @@ function PasswordForm({ name }: { readonly name: string }) {
 
 export function NewUser() {
   const create = async (field: (name: string) => string) => {
-    const name = field("name"), of = `the user ${name}`;
+    const name = field("name");
+    const of = `the user ${name}`;
     await writer.call(Auth.userAdd, { name, password: field("password"), options: { no_password: false } });
     go("access", { user: name });
     const run = () => writer.call(Auth.userDelete, { name }).then(() => go("access"));

@@ -70,7 +70,8 @@ function EditorBox({ text, format, theirs, takesFocus, onChange, onOpen, onSave 
   const host = useRef<HTMLDivElement>(null);
   const [problem, setProblem] = useState("");
   useEffect(() => {
-    let editor: Editor | undefined, isClosed = false;
+    let editor: Editor | undefined;
+    let isClosed = false;
     import("../../parts/editor.ts").then(({ openEditor }) => {
       if (isClosed) return;
       editor = openEditor(host.current!, {
@@ -114,7 +115,8 @@ export interface KeyEditorProps {
 
 /** Edits a key and saves it by compare-and-swap. On a conflict, it shows both values side by side. */
 export function KeyEditor({ draft, onClose }: KeyEditorProps) {
-  const { name, format } = draft, key = keyBytes(name);
+  const { name, format } = draft;
+  const key = keyBytes(name);
   const base = useRef(draft.base!);
   /**
    * The mod revision that a save expects, or 0n if the key is gone. A conflict updates it but not the draft's revision,
@@ -143,8 +145,8 @@ export function KeyEditor({ draft, onClose }: KeyEditorProps) {
       if (latest === text) onClose();
       return savedAs(key, revision);
     }
-    const [now] = (await etcd.call(KV.range, { key }, { signal: readSignal() })).kvs,
-      theirs = now && newDraft(now)?.text;
+    const [now] = (await etcd.call(KV.range, { key }, { signal: readSignal() })).kvs;
+    const theirs = now && newDraft(now)?.text;
     const conflict = now === undefined
       ? await explainGone(key, base.current.hasLease)
       : theirs === undefined
@@ -217,7 +219,8 @@ export function NewKey({ folder }: { readonly folder: string }) {
     const saved = editor.current?.text() ?? text;
     // An untouched form is refused, since a second Enter on "New key" would submit it.
     if (name === "" || (name === folder && saved === "")) return setProblem("Enter a name for the key.");
-    const key = keyBytes(name), seconds = ttlOf(ttl.trim());
+    const key = keyBytes(name);
+    const seconds = ttlOf(ttl.trim());
     if (seconds === undefined) {
       return setProblem("The TTL must be a number of seconds or a duration such as 10m, or empty.");
     }

@@ -42,7 +42,8 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
   useEffect(() => void (chosenIndex < 0 && tree.reveal(chosen)), [chosen]);
 
   const newest = revision === "" ? overview.value?.revision : undefined;
-  const state = JSON.stringify([String(newest), permitted("read")]), refreshed = useRef("");
+  const state = JSON.stringify([String(newest), permitted("read")]);
+  const refreshed = useRef("");
   useEvery(REFRESH_MS, async () => {
     const hasFailed = rows.some((row) => isRest(row) && row.problem !== "");
     if ((state !== refreshed.current || hasFailed) && await tree.refresh(1)) refreshed.current = state;
@@ -52,7 +53,8 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
 
   const jump = async (event: SubmitEvent) => {
     event.preventDefault();
-    const to = String(new FormData(event.currentTarget as HTMLFormElement).get("to")), node = await tree.reveal(to);
+    const to = String(new FormData(event.currentTarget as HTMLFormElement).get("to"));
+    const node = await tree.reveal(to);
     // A folder can be chosen even if it has no keys, so that its deletion can be rolled back.
     if (to.endsWith("/")) go("keys", { folder: to, revision });
     else if (node !== undefined) go("keys", { [node.keyCount > 0n ? "folder" : "key"]: node.text, revision });
@@ -82,7 +84,8 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
   };
 
   const hasKeys = chosenIndex >= 0 && (rows[chosenIndex] as Node).keyCount > 0n;
-  const span = prefixSpan(keyBytes(chosen)), parent = chosen.slice(0, chosen.lastIndexOf("/") + 1);
+  const span = prefixSpan(keyBytes(chosen));
+  const parent = chosen.slice(0, chosen.lastIndexOf("/") + 1);
   return (
     <section class="list" aria-label="All keys">
       <div class="tools">

@@ -229,7 +229,8 @@ function askToTransfer(name: string, { key, mod_revision, lease }: KeyValue, act
       </>
     ),
     run: async (field) => {
-      const to = keyBytes(field("to")), other = keyText(to);
+      const to = keyBytes(field("to"));
+      const other = keyText(to);
       if (other === name) throw new Error("Enter another name.");
       const revision = await transfer(key, mod_revision, to, { isMove, lease: field("lease") ? lease : 0n });
       go("keys", { key: other });

@@ -31,8 +31,8 @@ const Rollback = lazy(async () => (await import("../../parts/rollback.tsx")).Rol
 export function Keys() {
   const { get } = route.value;
   const [key, folder, find, revision] = [get("key"), get("folder"), get("find"), get("revision")];
-  const isNew = get("new") !== "",
-    isRollback = get("rollback") !== "" && folder !== "" && mayChange(prefixSpan(keyBytes(folder)));
+  const isNew = get("new") !== "";
+  const isRollback = get("rollback") !== "" && folder !== "" && mayChange(prefixSpan(keyBytes(folder)));
   const parent = folder || key.slice(0, key.lastIndexOf("/") + 1);
   const roleNames = find === "" || who.value!.is_admin ? [] : who.value!.roles;
   const { value: roles = [] } = useLoaded(

@@ -84,7 +84,8 @@ export class Tree {
   async reveal(key: string): Promise<Node | undefined> {
     let path = "";
     const found = await Promise.all((key === "" ? [] : key.split(/(?<=\/)/)).map(async (name) => {
-      const parent = path, isReached = (other: string) => compareBytes(keyBytes(other), keyBytes(name)) >= 0;
+      const parent = path;
+      const isReached = (other: string) => compareBytes(keyBytes(other), keyBytes(name)) >= 0;
       path += name;
       if (name.endsWith("/")) this.toggle(path, true);
       await this.#update(parent, (folder) => {
@@ -188,6 +189,7 @@ function pagesOf(nodes: readonly Node[]): number {
 
 /** Returns a name shortly before `name`, because a listing begins after the name that it is given. */
 function justBefore(name: Uint8Array): Uint8Array {
-  const last = name.at(-1), head = name.subarray(0, -1);
+  const last = name.at(-1);
+  const head = name.subarray(0, -1);
   return last ? concatBytes([head, Uint8Array.of(last - 1, 0xff, 0xff)]) : head;
 }

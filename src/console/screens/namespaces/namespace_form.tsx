@@ -79,7 +79,8 @@ function openForm(edited: Edited | undefined): void {
 }
 
 function LimitField({ limit, value }: { readonly limit: LimitRow; readonly value: bigint | boolean | undefined }) {
-  const { field, kind, name } = limit, [label, hint] = LABELS[name];
+  const { field, kind, name } = limit;
+  const [label, hint] = LABELS[name];
   const common = { name: field, "aria-describedby": `hint-${field}` };
   const text = !value ? "" : kind === "size" ? exactSize(Number(value)) : String(value);
   return (
@@ -114,8 +115,11 @@ function amountOf({ kind, name }: LimitRow, text: string): bigint {
 }
 
 async function create(field: ReadField): Promise<Written> {
-  const name = keyBytes(field("name")), prefix = keyBytes(field("prefix")), each = field("each") !== "";
-  const limits = changedLimits(field, undefined), of = `namespace ${keyText(name)}`;
+  const name = keyBytes(field("name"));
+  const prefix = keyBytes(field("prefix"));
+  const each = field("each") !== "";
+  const limits = changedLimits(field, undefined);
+  const of = `namespace ${keyText(name)}`;
   const caution = await new PrefixCheck(prefix)
     .namespaceCaution((range) => etcd.call(KV.range, range, { signal: readSignal() }), each);
   const response = await writer.call(Namespaces.create, { name, prefix, each, limits });
@@ -125,7 +129,8 @@ async function create(field: ReadField): Promise<Written> {
 }
 
 async function update(field: ReadField, { name, child, limits: before, hasOwnLimits }: Edited): Promise<Written> {
-  const limits = changedLimits(field, before), of = `the limits of ${keyText(child ?? name)}`;
+  const limits = changedLimits(field, before);
+  const of = `the limits of ${keyText(child ?? name)}`;
   const send = (limits: Partial<NamespaceLimits>, reset: boolean) =>
     child === undefined
       ? writer.call(Namespaces.update, { name, ...limits })

@@ -65,7 +65,8 @@ function Ignored({ ignored }: { readonly ignored: readonly IgnoredNamespace[] })
 function FilteredTable({ namespaces }: { readonly namespaces: readonly Namespace[] }) {
   const [filter, setFilter] = useState("");
   const found = namespaces.filter(({ name, prefix }) => [name, prefix].some((one) => keyText(one).includes(filter)));
-  const shown = found.slice(0, ROWS_MAX), total = counted(namespaces.length, "namespace");
+  const shown = found.slice(0, ROWS_MAX);
+  const total = counted(namespaces.length, "namespace");
   return (
     <section class="section">
       <div class="tools">

@@ -33,9 +33,9 @@ const MEASURED_LIMITS = NAMESPACE_LIMITS.filter((limit) => limit.usage !== undef
 
 function quotasOf({ usage, limits, isSum }: UsageProps): Quota[] {
   return MEASURED_LIMITS.map((row) => {
-    const used = usage?.[row.usage] ?? 0n,
-      limit = limits?.[row.field] ?? 0n,
-      format = row.kind === "size" ? size : count;
+    const used = usage?.[row.usage] ?? 0n;
+    const limit = limits?.[row.field] ?? 0n;
+    const format = row.kind === "size" ? size : count;
     return {
       title: row.title,
       used: format(used),

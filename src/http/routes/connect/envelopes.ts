@@ -40,7 +40,8 @@ export class EnvelopeReader {
         else this.#size = this.#size * 256 + chunk[at++];
       }
       if (this.#size > this.#sizeMax) throw tooLarge(this.#sizeMax, this.#size);
-      const data = this.#data ??= new GrowingBytes(this.#size), part = chunk.subarray(at, at + this.#size - data.size);
+      const data = this.#data ??= new GrowingBytes(this.#size);
+      const part = chunk.subarray(at, at + this.#size - data.size);
       data.add(part);
       at += part.length;
       if (data.size < this.#size) return;

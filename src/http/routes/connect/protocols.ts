@@ -77,8 +77,8 @@ const acceptsGzip = rememberLast((value: string) => accepts(value, "gzip"));
 export function negotiate(protocol: Protocol, headers: ReadonlyMap<string, string>): Negotiated {
   const get = (name: string): string | null => headers.get(name) ?? null;
   const [encoding, accept] = encodingHeaders(protocol);
-  const accepted = get(accept),
-    { request, error } = compressionNegotiate([compressionGzip], get(encoding), null, accept);
+  const accepted = get(accept);
+  const { request, error } = compressionNegotiate([compressionGzip], get(encoding), null, accept);
   const timeout = protocol.isWeb
     ? web.parseTimeout(get("grpc-timeout"), Infinity)
     : connect.parseTimeout(get("connect-timeout-ms"), Infinity);

@@ -53,7 +53,8 @@ export class RpcRequest {
 
   /** Reads and decompresses the single request message of a unary or server-streaming method. */
   async readMessage(room: RequestRoom): Promise<Uint8Array> {
-    const { error, isRequestGzip } = this.negotiated, hold = (size: number) => room.add(size);
+    const { error, isRequestGzip } = this.negotiated;
+    const hold = (size: number) => room.add(size);
     if (error !== undefined) throw error;
     if (this.protocol.hasEnvelopes) return await this.#open(await this.#readOnlyEnvelope(room), hold);
     const bytes = await readBytes(this.http, room, () => tooLarge(this.#sizeMax));
@@ -65,7 +66,8 @@ export class RpcRequest {
    * memory runs out.
    */
   async readMessages(reservation: Reservation, take: (message: Uint8Array) => Promise<void>): Promise<void> {
-    const envelopes = new EnvelopeReader(this.#sizeMax), text = this.protocol.isText ? new Base64Reader() : undefined;
+    const envelopes = new EnvelopeReader(this.#sizeMax);
+    const text = this.protocol.isText ? new Base64Reader() : undefined;
     const hold = (size: number): undefined => {
       if (!reservation.tryHold(size)) throw NO_BUFFER_SPACE;
     };
@@ -95,13 +97,15 @@ export class RpcRequest {
 
   /** Encodes a request that arrived as JSON into protobuf. Throws if the result exceeds `maxRequestSize`. */
   encode(message: Message): Uint8Array {
-    const bytes = toBinary(this.descriptor.input, message), { maxRequestSize } = this.#options;
+    const bytes = toBinary(this.descriptor.input, message);
+    const { maxRequestSize } = this.#options;
     if (bytes.length > maxRequestSize) throw tooLarge(maxRequestSize, bytes.length);
     return bytes;
   }
 
   async #readOnlyEnvelope(room: RequestRoom): Promise<EnvelopedMessage> {
-    const envelopes = new EnvelopeReader(this.#sizeMax), text = this.protocol.isText ? new Base64Reader() : undefined;
+    const envelopes = new EnvelopeReader(this.#sizeMax);
+    const text = this.protocol.isText ? new Base64Reader() : undefined;
     let only: EnvelopedMessage | undefined;
     await readBody(this.http, room, (chunk) => {
       for (const envelope of envelopes.read(text?.read(chunk) ?? chunk)) {

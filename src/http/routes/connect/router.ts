@@ -25,14 +25,17 @@ export function throughRouter(method: UnaryMethod, descriptor: DescMethod): (req
   const [handler] = createConnectRouter(options)
     .rpc(descriptor as DescMethodUnary, (message, { values }) => values.get(INVOKE)!(message)).handlers;
   return async (request) => {
-    const { http, protocol } = request, room = request.openRoom(), bytes = await request.readMessage(room);
+    const { http, protocol } = request;
+    const room = request.openRoom();
+    const bytes = await request.readMessage(room);
     // Methods take protobuf bytes, so only a JSON request is encoded. A protobuf request is passed on as it arrived.
     const contextValues = createContextValues()
       .set(INVOKE, (message) => invoke(request, method, protocol.isJson ? request.encode(message) : bytes, room));
     // The router gets no protobuf, since the method decodes or rejects it as for native gRPC. The library's decoder
     // cannot yield, and takes 0.6 s for 2 MB of tiny fields.
     const response = await handler({ ...routerRequest(request, protocol.isJson ? bytes : EMPTY_BYTES), contextValues });
-    const { status, header = new Headers() } = response, body = concatBytes(await Array.fromAsync(response.body ?? []));
+    const { status, header = new Headers() } = response;
+    const body = concatBytes(await Array.fromAsync(response.body ?? []));
     header.delete("content-length");
     if (protocol.isText) header.set("content-type", protocol.contentType);
     return wholeResponse(http, { status, fields: [...header], body: protocol.isText ? toText(body) : body });
@@ -63,6 +66,7 @@ function routerRequest({ protocol, negotiated, http }: RpcRequest, message: Uint
   const header = new Headers({ "content-type": protocol.isText ? "application/grpc-web" : protocol.contentType });
   if (negotiated.isResponseGzip) header.set(encodingHeaders(protocol)[1], compressionGzip.name);
   const body = createAsyncIterable([protocol.hasEnvelopes ? encodeEnvelope(0, message) : message]);
-  const url = `http://localhost${http.path}`, { signal } = new AbortController();
+  const url = `http://localhost${http.path}`;
+  const { signal } = new AbortController();
   return { httpVersion: http.version, method: http.method, url, header, body, signal };
 }

@@ -68,7 +68,8 @@ function routeOf(method: Method, descriptor: DescMethod, options: ConnectOptions
 }
 
 async function serveDirect(request: RpcRequest, method: UnaryMethod): Promise<Response> {
-  const { http } = request, room = request.openRoom();
+  const { http } = request;
+  const room = request.openRoom();
   const response = await request.readMessage(room)
     .then((message) => call(http, method, request.asProtobuf(message), room, request.context));
   return respond(http, method.path, response, new ConnectFormat(request));

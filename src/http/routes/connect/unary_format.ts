@@ -57,7 +57,8 @@ export class ConnectFormat implements UnaryFormat {
   encode(message: Uint8Array): Content {
     const { descriptor, protocol } = this.#request;
     const plain = protocol.isJson ? messageToJson(descriptor.output, message, "json") : message;
-    const isGzip = this.#isGzip(plain.length), data = isGzip ? this.#compressed(message, plain) : plain;
+    const isGzip = this.#isGzip(plain.length);
+    const data = isGzip ? this.#compressed(message, plain) : plain;
     const fields = this.#fields(isGzip);
     if (!protocol.isWeb) return { fields, body: data };
     const body = concatBytes([
@@ -69,7 +70,9 @@ export class ConnectFormat implements UnaryFormat {
   }
 
   async pieces(message: LocalMessage, { request, room, isWhole }: Conversion): Promise<PiecedContent> {
-    const { descriptor, protocol } = this.#request, { isJson } = protocol, isGzip = this.#isGzip(sizeOf(message));
+    const { descriptor, protocol } = this.#request;
+    const { isJson } = protocol;
+    const isGzip = this.#isGzip(sizeOf(message));
     let pieces: Iterable<Piece> = isJson
       ? jsonPieces(descriptor.output, message, "json")
       : messagePieces(message, UNARY_PIECE_SIZE);

@@ -42,7 +42,8 @@ const CREDENTIALS = ["cookie", "authorization", "token"];
 /** Everything below /console/. See mod.ts for its rules. */
 export function consoleRoutes(options: ConsoleRouteOptions): HttpApp {
   const { isOn, checkHost } = options;
-  const files = new StaticFiles(options.files), sessions = new Sessions(options);
+  const files = new StaticFiles(options.files);
+  const sessions = new Sessions(options);
   const paths = new Set(options.methods.map(({ path }) => API_PATH + path.slice(1)));
   const routes = new Hono<HttpEnvironment>();
   // Only browsers are redirected to the console. Programs that probe the root get etcd's 404.
@@ -63,7 +64,8 @@ export function consoleRoutes(options: ConsoleRouteOptions): HttpApp {
   });
   routes.all(`${API_PATH}session`, ({ env }) => sessions.respond(env));
   routes.use(`${API_PATH}*`, async ({ env: request }, next) => {
-    const { method, path, headers } = request, token = sessions.tokenOf(request);
+    const { method, path, headers } = request;
+    const token = sessions.tokenOf(request);
     if (!paths.has(path)) return notFound();
     if (method !== "POST" || !CONNECT_TYPE.test(withoutParameters(headers.get("content-type")))) {
       return connectErrorResponse(request, NO_CONNECT);

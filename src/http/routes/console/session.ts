@@ -59,7 +59,8 @@ export class Sessions {
    * computer.
    */
   async #end(request: HttpRequest): Promise<Response> {
-    const token = this.tokenOf(request), ended = token === undefined ? undefined : this.#central.logOut(token, request);
+    const token = this.tokenOf(request);
+    const ended = token === undefined ? undefined : this.#central.logOut(token, request);
     const response = await ended?.catch((reason) => connectErrorResponse(request, reason)) ?? noContent();
     return this.#withCookie(response, "", request, "; Max-Age=0");
   }

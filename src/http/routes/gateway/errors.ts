@@ -38,7 +38,8 @@ export function statusJson(status: RpcError): string {
  * also gets Access-Control-Expose-Headers, since the gateway's usual CORS headers would hide Retry-After from pages.
  */
 export function errorFields({ details }: RpcError): HttpField[] {
-  const waitMs = retryAfterMs(details), type: HttpField = ["content-type", "application/json"];
+  const waitMs = retryAfterMs(details);
+  const type: HttpField = ["content-type", "application/json"];
   if (waitMs === undefined) return [type];
   return [type, ["retry-after", retryAfterHeader(waitMs)], ["access-control-expose-headers", "retry-after"]];
 }

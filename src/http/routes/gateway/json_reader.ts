@@ -22,7 +22,8 @@ const SHORT_STRING_SIZE_MAX = 64;
  * The encoder copies a message once per enclosing message, so in a request that is nested deeper than FREE_DEPTH_MAX,
  * the depth times the request's size must not exceed MOVED_SIZE_MAX.
  */
-const FREE_DEPTH_MAX = 16, MOVED_SIZE_MAX = 2 ** 30;
+const FREE_DEPTH_MAX = 16;
+const MOVED_SIZE_MAX = 2 ** 30;
 
 /** Thrown for JSON that does not match the message type, with protojson's error message. */
 export class JsonMessageError extends Error {
@@ -237,8 +238,11 @@ class Reader {
   }
 
   #string(): string {
-    const bytes = this.#bytes, start = this.#position;
-    let i = start + 1, hasEscapes = false, bits = 0;
+    const bytes = this.#bytes;
+    const start = this.#position;
+    let i = start + 1;
+    let hasEscapes = false;
+    let bits = 0;
     for (; bytes[i] !== 0x22; i++) {
       bits |= bytes[i];
       if (bytes[i] !== 0x5c) continue;
@@ -284,7 +288,8 @@ class Reader {
 
   /** The column counts code points. The text before `position` has been read, so it is valid UTF-8. */
   #place(position: number): string {
-    let line = 1, column = 1;
+    let line = 1;
+    let column = 1;
     for (let i = 0; i < position; i++) {
       if (this.#bytes[i] === 0x0a) {
         line++;

@@ -37,7 +37,9 @@ export async function readMessage(
   type: MessageType,
 ): Promise<Uint8Array> {
   const values = new JsonValues();
-  let message: Uint8Array | undefined, size = 0, checked: Promise<void> | undefined;
+  let message: Uint8Array | undefined;
+  let size = 0;
+  let checked: Promise<void> | undefined;
   const take = (chunk: Uint8Array): void => {
     values.feed(chunk);
     message = protobufOf(values.next(), type);
@@ -63,7 +65,9 @@ export async function forwardMessages(
   reservation: Reservation,
   type: MessageType,
 ): Promise<void> {
-  let values: JsonValues | undefined = new JsonValues(), heldSize = 0, checked: Promise<void> | undefined;
+  let values: JsonValues | undefined = new JsonValues();
+  let heldSize = 0;
+  let checked: Promise<void> | undefined;
   const stop = (): void => {
     values = undefined;
     reservation.end();

@@ -44,7 +44,8 @@ export function gatewayRoutes(options: ServiceOptions): HttpApp {
   const methods = new Map(options.methods.map((method) => [method.path, method]));
   const routes = new Hono<HttpEnvironment>();
   for (const [path, target] of Object.entries(GATEWAY_ROUTES)) {
-    const method = methods.get(target), descriptor = descriptors.get(target);
+    const method = methods.get(target);
+    const descriptor = descriptors.get(target);
     if (method !== undefined && descriptor === undefined) throw new Error(`no descriptor for ${target}`);
     const route = method && routeOf(method, descriptor!, options);
     routes.all(path, ({ env }) => sendPatroniAway(env) ?? serve(env, route));
@@ -111,7 +112,8 @@ function streamRoute(method: StreamMethod, { output }: DescMethod, type: Message
       return new StreamResponse(options, (stream) => void stream.call(method, message, context));
     }
     return new StreamResponse(options, (stream) => {
-      const call = stream.call(method, undefined, context), reservation = new Reservation(request.budget);
+      const call = stream.call(method, undefined, context);
+      const reservation = new Reservation(request.budget);
       stream.keep(reservation);
       void forwardMessages(request, call, reservation, type);
     });

@@ -9,7 +9,8 @@ import { STREAMED_PIECE_SIZE, type StreamFormat, withSize } from "../../call/mod
 import { errorFields, httpStatusOf, statusJson } from "./errors.ts";
 import { RESPONSE_FIELDS } from "./unary_format.ts";
 
-const RESULT_START = utf8('{"result":'), RESULT_END = utf8("}\n");
+const RESULT_START = utf8('{"result":');
+const RESULT_END = utf8("}\n");
 
 export function lineFormat(output: DescMessage): StreamFormat {
   return {

@@ -56,7 +56,8 @@ function chosenProtocol({ headers }: HttpRequest): string | undefined {
 function fieldsOf(headers: ReadonlyMap<string, string>): HttpField[] {
   const fields: HttpField[] = [...headers].filter(([name]) => name === "origin" || name === "referer");
   // This avoids a regular expression, since one that is anchored at the end takes seconds for 64 KB of spaces.
-  const protocol = headers.get("sec-websocket-protocol") ?? "", at = protocol.toLowerCase().indexOf(TOKEN_PROTOCOL);
+  const protocol = headers.get("sec-websocket-protocol") ?? "";
+  const at = protocol.toLowerCase().indexOf(TOKEN_PROTOCOL);
   const token = cookieOf(headers.get("cookie"), "token") ??
     (at < 0 ? undefined : protocol.slice(at + TOKEN_PROTOCOL.length));
   return token === undefined ? fields : [...fields, ["authorization", copyOfText(`Bearer ${token.trim()}`)]];

@@ -41,7 +41,11 @@ export function jsonLimits(
   return { valuesMax, sizeMax: Math.max(JSON_SIZE_MIN, base64Size + JSON_VALUE_SIZE * valuesMax) };
 }
 
-const QUOTE = 0x22, BACKSLASH = 0x5c, COMMA = 0x2c, BRACKET = 0x5b, BRACE = 0x7b;
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const COMMA = 0x2c;
+const BRACKET = 0x5b;
+const BRACE = 0x7b;
 const decoder = new TextDecoder();
 
 /**
@@ -49,7 +53,10 @@ const decoder = new TextDecoder();
  * little, so this size and the number of values limit the time of a conversion. Throws if there are too many values.
  */
 export function measureJson(json: Uint8Array, valuesMax: number): number {
-  let valueCount = 1, valueSize = 0, size = 0, isInString = false;
+  let valueCount = 1;
+  let valueSize = 0;
+  let size = 0;
+  let isInString = false;
   for (let i = 0; i < json.length; i++) {
     const byte = json[i];
     if (byte === QUOTE) isInString = !isInString;

@@ -2,7 +2,9 @@ import { base64, utf8 } from "../../../base/bytes.ts";
 import { UNARY_PIECE_SIZE } from "../../call/mod.ts";
 
 const BASE64 = utf8("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
-const QUOTE = 0x22, ZERO = 0x30, PADDING = 0x3d;
+const QUOTE = 0x22;
+const ZERO = 0x30;
+const PADDING = 0x3d;
 /** From this many bytes on, the runtime's base64 encoder is faster than a loop, although it allocates a string. */
 const NATIVE_SIZE_MIN = 512;
 const encoder = new TextEncoder();
@@ -30,7 +32,8 @@ export class JsonOutput {
   }
 
   ascii(text: string): void {
-    const bytes = this.#room(text.length), at = this.size;
+    const bytes = this.#room(text.length);
+    const at = this.size;
     for (let i = 0; i < text.length; i++) bytes[at + i] = text.charCodeAt(i);
     this.size = at + text.length;
   }
@@ -42,7 +45,9 @@ export class JsonOutput {
   /** Writes an unsigned varint as a quoted decimal number. Every response has two 64-bit IDs, and bigints are slow. */
   quotedVarint(source: Uint8Array, start: number, end: number): void {
     // Each of these holds seven decimal digits, so that multiplying it by 128 cannot exceed 31 bits.
-    let high = 0, middle = 0, low = 0;
+    let high = 0;
+    let middle = 0;
+    let low = 0;
     for (let i = end - 1; i >= start; i--) {
       low = low << 7 | source[i] & 0x7f;
       middle = (middle << 7) + (low / 10_000_000 | 0);
@@ -61,7 +66,8 @@ export class JsonOutput {
     const size = 4 * Math.ceil((end - start) / 3);
     if (end - start >= NATIVE_SIZE_MIN) return this.utf8(base64(source.subarray(start, end)), size);
     const bytes = this.#room(size);
-    let at = this.size, i = start;
+    let at = this.size;
+    let i = start;
     for (; i < end; i += 3) {
       const bits = source[i] << 16 | (i + 1 < end ? source[i + 1] << 8 : 0) | (i + 2 < end ? source[i + 2] : 0);
       bytes[at++] = BASE64[bits >> 18];
@@ -77,7 +83,8 @@ export class JsonOutput {
   #digits(value: number, countMin: number): void {
     let count = 1;
     for (let limit = 10; limit <= value || count < countMin; limit *= 10) count++;
-    const bytes = this.#room(count), start = this.size;
+    const bytes = this.#room(count);
+    const start = this.size;
     for (let at = this.size += count; at > start; value = value / 10 | 0) bytes[--at] = ZERO + value % 10;
   }
 

@@ -238,7 +238,8 @@ function writeClosing(last: FieldPlan | undefined): void {
 function writeValue(field: FieldPlan, reader: WireReader): void {
   const { kind } = field;
   if (!field.isPackable) {
-    const end = reader.length() + reader.position, start = reader.position;
+    const end = reader.length() + reader.position;
+    const start = reader.position;
     reader.position = end;
     if (field.message !== undefined) return writeObject(planOf(field.message, field.style), reader, start, end);
     if (kind === ScalarType.BYTES) {

@@ -51,7 +51,8 @@ export class Calls {
     this.peer = peer;
     this.budget = budget;
     this.#request = request;
-    const token = headers.get("authorization"), trace = headers.get("traceparent");
+    const token = headers.get("authorization");
+    const trace = headers.get("traceparent");
     if (token !== undefined) this.metadata.set("authorization", token);
     if (trace !== undefined) this.metadata.set("traceparent", trace);
     if (headers.get("hasleader") === "true") this.metadata.set("hasleader", "true");

@@ -52,7 +52,8 @@ export function badRequest(detail: string): RpcError {
 }
 
 export function problemOf(error: RpcError, isWrite = false): Problem {
-  const { reason, applied } = factsOf(error), status = STATUSES[reason] ?? httpStatusOf(error.code);
+  const { reason, applied } = factsOf(error);
+  const status = STATUSES[reason] ?? httpStatusOf(error.code);
   return {
     title: statusText(status),
     status,

@@ -81,7 +81,8 @@ function* nextField(cursor: Cursor, wanted: number): Pieces<number> {
 function* survey(cursor: Cursor, end: number): Pieces<LargeEvent> {
   const isDelete = (yield* cursor.field()).field === EventSchema.field.type.number;
   if (isDelete) yield* cursor.field();
-  const numbers: number[] = [], texts: LargeEvent["texts"] = {};
+  const numbers: number[] = [];
+  const texts: LargeEvent["texts"] = {};
   while (cursor.position < end) {
     const { field, size, head } = yield* cursor.field();
     const name = field === KeyValueSchema.field.key.number ? "key" : "value";

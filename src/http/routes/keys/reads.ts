@@ -15,7 +15,8 @@ export type KeyRange = Pick<RangeRequest, "key" | "rangeEnd">;
 
 export async function get(request: HttpRequest, query: Query, calls: Calls): Promise<Content> {
   const { key, revision, serializable } = parametersOf("a get", query);
-  const wanted = conditionOf(request, "if-match"), known = conditionOf(request, "if-none-match");
+  const wanted = conditionOf(request, "if-match");
+  const known = conditionOf(request, "if-none-match");
   const { kvs: [entry] } = await calls.call(KV.method.range, { key, revision, serializable });
   if (entry === undefined) throw KEY_NOT_FOUND;
   const etag = etagOf(calls.services.clusterId, entry);

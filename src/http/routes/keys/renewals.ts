@@ -24,7 +24,8 @@ export async function renew(request: HttpRequest, query: Query, calls: Calls): P
   if (!Array.isArray(etags) || etags.length > 1) throw badRequest("a renewal needs the header if-match with one ETag");
   await readNoBody(request, "a renewal");
 
-  const [etag] = etags, revision = modRevisionOf(calls.services.clusterId, etag);
+  const [etag] = etags;
+  const revision = modRevisionOf(calls.services.clusterId, etag);
   if (revision === undefined) throw NOT_RENEWED;
   calls.part = { isFollowUp: false, isRenewal: true };
   // Both reads are linearizable: this member may not yet have applied the write that acquired the lock, or that took it

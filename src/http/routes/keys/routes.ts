@@ -56,7 +56,9 @@ function routeOf(keys: KeysOptions, { methods, checkHost, stopSignal }: KeysRout
     // Check the Host header to detect DNS rebinding. A web page's GET to its own origin has no Origin header to check.
     const unknownHost = request.isBrowser && !request.isSecure ? checkHost(request.host) : undefined;
     if (unknownHost !== undefined) throw unknownHost;
-    const { method } = request, query = queryOf(request), calls = new Calls(services, request);
+    const { method } = request;
+    const query = queryOf(request);
+    const calls = new Calls(services, request);
     if (method === "POST" && isSet(query, "renew")) return renew(request, query, calls);
     if ("renew" in query) throw badRequest("a renewal is POST /kv/KEY?renew");
     if (method === "PUT") return put(request, query, calls, keys.valueSizeMax);

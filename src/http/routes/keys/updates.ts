@@ -38,7 +38,8 @@ export function encodeUpdate(message: Uint8Array): Uint8Array {
 function entriesStartOf(message: Uint8Array): number {
   const reader = new WireReader(message);
   for (;;) {
-    const start = reader.position, tag = reader.nextTag();
+    const start = reader.position;
+    const tag = reader.nextTag();
     if (tag === 0 || tag === ObserveResponseTag.entries) return start;
     reader.skip(tag);
   }

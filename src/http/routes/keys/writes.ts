@@ -32,7 +32,8 @@ export async function put(request: HttpRequest, query: Query, calls: Calls, valu
   if (header !== undefined) throw badRequest(`a put does not support the header ${header}`);
   const tooLarge = () => ownError("VALUE_TOO_LARGE", { detail: valueSizeMax });
   const room = new RequestRoom(request, valueSizeMax);
-  const value = await readBytes(request, room, tooLarge), compare = await comparisonsOf(request, key, calls);
+  const value = await readBytes(request, room, tooLarge);
+  const compare = await comparisonsOf(request, key, calls);
   const write = async (lease?: bigint): Promise<bigint> => {
     const call = (lease === undefined ? calls.call : calls.complete).bind(calls);
     // An unconditional put avoids a transaction, which would need read permission.
@@ -74,7 +75,8 @@ async function deleteKey(calls: Calls, key: Uint8Array, compare: Comparison[]): 
 }
 
 async function comparisonsOf(request: HttpRequest, key: Uint8Array, calls: Calls): Promise<Comparison[]> {
-  const wanted = conditionOf(request, "if-match"), known = conditionOf(request, "if-none-match");
+  const wanted = conditionOf(request, "if-match");
+  const known = conditionOf(request, "if-none-match");
   if (Array.isArray(known)) throw badRequest("the header if-none-match of a put must be *");
   if (Array.isArray(wanted) && wanted.length > 1) throw badRequest("the header if-match of a write takes one ETag");
   const modRevision = (result: Result, value: bigint): Comparison => {
@@ -92,7 +94,8 @@ async function comparisonsOf(request: HttpRequest, key: Uint8Array, calls: Calls
  * count against the namespace's rate limit.
  */
 async function revisionOf(etag: string, key: Uint8Array, calls: Calls): Promise<bigint> {
-  const { clusterId } = calls.services, revision = modRevisionOf(clusterId, etag) ?? NO_REVISION;
+  const { clusterId } = calls.services;
+  const revision = modRevisionOf(clusterId, etag) ?? NO_REVISION;
   try {
     const newest = (await calls.call(Inspect.method.history, { key, limit: 1n })).changes[0]?.kv;
     return newest?.modRevision === revision && etagOf(clusterId, newest) !== etag ? NO_REVISION : revision;

@@ -14,12 +14,15 @@ export const MAC_SYMBOLS: Readonly<Record<"flock" | "fcntl" | "__error", Signatu
 };
 
 /** F_PREALLOCATE, F_ALLOCATEALL and F_PEOFPOSMODE */
-const PREALLOCATE = 42, ALL_OR_NOTHING = 4, FROM_END = 3;
+const PREALLOCATE = 42;
+const ALL_OR_NOTHING = 4;
+const FROM_END = 3;
 
 /** Reserves `size` more bytes behind the end of the file. Returns fcntl's result. */
 export function preallocate({ fcntl }: Library<"fcntl">, fd: number, size: number): unknown {
   // fstore_t: int flags, int position mode, off_t offset, off_t length, off_t bytes allocated.
-  const store = new Uint8Array(32), view = new DataView(store.buffer);
+  const store = new Uint8Array(32);
+  const view = new DataView(store.buffer);
   view.setUint32(0, ALL_OR_NOTHING, true);
   view.setInt32(4, FROM_END, true);
   view.setBigInt64(16, BigInt(size), true);
@@ -45,7 +48,8 @@ export class DriveFlusher {
    * if the thread fails. `fd` must stay open until then.
    */
   flush(fd: number): Promise<number> {
-    const worker = this.#worker ??= this.#start(), result = Promise.withResolvers<number>();
+    const worker = this.#worker ??= this.#start();
+    const result = Promise.withResolvers<number>();
     this.#pending.push(result);
     worker.ref();
     worker.postMessage(fd);

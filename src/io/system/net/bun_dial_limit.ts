@@ -18,7 +18,8 @@ export function withDialLimit(dial: Dial): Dial {
       abandoned.delete(target);
       signal.throwIfAborted();
     }
-    const attempt = dial(to, signal), abandon = (): void => void abandoned.set(target, attempt);
+    const attempt = dial(to, signal);
+    const abandon = (): void => void abandoned.set(target, attempt);
     signal.addEventListener("abort", abandon);
     try {
       return await attempt;

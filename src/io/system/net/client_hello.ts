@@ -23,7 +23,8 @@ export function readClientHello(bytes: Uint8Array): ClientHello {
   let serverName = "";
   const protocols: string[] = [];
   while (!extensions.isAtEnd) {
-    const type = extensions.integer(2), body = extensions.vector(2);
+    const type = extensions.integer(2);
+    const body = extensions.vector(2);
     // The extension holds a list with one entry: a type byte, then the host name (RFC 6066, section 3).
     if (type === SERVER_NAME) serverName = body.vector(2).skip(1).vector(2).text();
     if (type !== ALPN) continue;

@@ -12,7 +12,8 @@ export interface ShownCertificate {
  * read from `session`, Bun's serialized TLS session, and appended.
  */
 export function shownChain(own: ShownCertificate | null | undefined, session?: Uint8Array): Uint8Array[] {
-  const chain: Uint8Array[] = [], reported: Uint8Array[] = [];
+  const chain: Uint8Array[] = [];
+  const reported: Uint8Array[] = [];
   for (let next = own ?? undefined; next?.raw !== undefined; next = next.issuerCertificate) {
     reported.push(next.raw);
     const isRoot = next.issuerCertificate === next;

@@ -52,7 +52,8 @@ export async function openWindowsCalls(): Promise<WindowsCalls> {
       if (Number(handle) === INVALID_HANDLE) return false;
       // FILE_RENAME_INFO has 24 bytes: the flags at offset 0, a directory handle at 8, the name's size without its
       // terminator at 16, and the name from 20 on.
-      const name = widePath(to), info = Buffer.alloc(24 + name.length);
+      const name = widePath(to);
+      const info = Buffer.alloc(24 + name.length);
       info.writeUInt32LE(REPLACE_AS_POSIX, 0);
       info.writeUInt32LE(name.length - 2, 16);
       info.set(name, 20);

@@ -21,7 +21,8 @@ import { cleanPath, parentOf } from "../../path.ts";
 const REPLACED = ".keelson-replaced";
 const REMOVED = ".keelson-removed.tmp";
 /** The polling interval, and the most polls, while waiting for a replacement that is between steps 1 and 2 above. */
-const WAIT_MS = 10, WAIT_COUNT_MAX = 3000;
+const WAIT_MS = 10;
+const WAIT_COUNT_MAX = 3000;
 
 /**
  * A directory can be flushed only with write access, which users lack for `C:\` although they may create folders there.

@@ -82,7 +82,9 @@ export class PendingProposals extends Sender<Proposal> {
    */
   add(operation: number, body: Uint8Array, settle: Settle, source: Source, checkedTerm: number): void {
     if (this.#isStopped) return settle(undefined, "stopped");
-    const { ids, options, nowMs } = this.#parts, id = ids.next(), sinceMs = nowMs();
+    const { ids, options, nowMs } = this.#parts;
+    const id = ids.next();
+    const sinceMs = nowMs();
     const data = encodeRaftRequest(operation, body, id, encodeRequester(source.requester));
     if (data.length > options.requestSizeMax) return settle(undefined, "request_too_large");
     // A member that is connected to its leader rarely lags, so only changes of users and roles always wait for a read.
@@ -125,7 +127,8 @@ export class PendingProposals extends Sender<Proposal> {
 
   /** Tells the caller the outcome of an entry that was applied at `nowMs`. */
   settle(member: number, sequence: number, outcome: Outcome, nowMs: number): void {
-    const proposal = this.#find(member, sequence), isRefused = outcome.error === "auth_old_revision";
+    const proposal = this.#find(member, sequence);
+    const isRefused = outcome.error === "auth_old_revision";
     if (isRefused) this.#pause.onRefused(nowMs, proposal !== undefined);
     if (proposal === undefined) return;
     const { statistics, timeoutMs } = this.#parts;
@@ -240,7 +243,8 @@ export class PendingProposals extends Sender<Proposal> {
    * revision. Returns an error instead if the caller is now refused.
    */
   #renew(proposal: Proposal): AuthError | undefined {
-    const { ids, identifyAgain } = this.#parts, { operation, source } = proposal;
+    const { ids, identifyAgain } = this.#parts;
+    const { operation, source } = proposal;
     const { body } = decodeRaftRequest(proposal.data);
     const requester = identifyAgain(source.caller!, operation, body, source.requester);
     if (typeof requester === "string") return requester;

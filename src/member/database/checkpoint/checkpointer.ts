@@ -288,7 +288,8 @@ export class Checkpointer {
     if (cause === "refresh" && lacksReserve(space.ledger) && !fitsRewrite(space.ledger)) cause = undefined;
     if (isMeasuring && this.#wouldFreeSpace) cause ??= "due";
     if (cause === undefined) return;
-    const { ledger } = space, plan = planOf(ledger, cause === "defragmentation" || !file.canAppend);
+    const { ledger } = space;
+    const plan = planOf(ledger, cause === "defragmentation" || !file.canAppend);
     // A request never waits for a reader that is not ended, and an operator's rewrite ends none.
     if (plan.missingSize > 0 && (!plan.endsReaders || cause === "defragmentation")) {
       const what = "a new database file beside an old one that is still being read";

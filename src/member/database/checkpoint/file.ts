@@ -192,7 +192,8 @@ export class CheckpointFile {
     let capture = first;
     let storedSize = 0;
     const next = async (written: BoltDatabase): Promise<Appendix | undefined> => {
-      const { locations } = parts[0], last = parts.at(-1)!;
+      const { locations } = parts[0];
+      const last = parts.at(-1)!;
       last.release();
       storedSize += last.passedSize;
       if (last !== parts[0]) addLocations(locations, last.locations);

@@ -88,7 +88,8 @@ export function planOf(ledger: Ledger, mustRewrite: boolean = false): Plan {
 
 function planOfCheckpoint(ledger: Ledger, mustRewrite: boolean): Plan {
   const { capacity, reserveSize, heldSize, keptSize, freeingSize, pendingSize, freshSize } = ledger;
-  const rewriteLack = -sizeBeside(freshSize, ledger), besideRewrite = sizeBesideRewrite(freshSize, ledger);
+  const rewriteLack = -sizeBeside(freshSize, ledger);
+  const besideRewrite = sizeBesideRewrite(freshSize, ledger);
   // An append may use the reserve only if a rewrite can free it again.
   const besideAppend = sizeBeside(pendingSize, ledger) - (besideRewrite < 0 ? reserveSize : 0);
 
@@ -113,7 +114,8 @@ function planOfCheckpoint(ledger: Ledger, mustRewrite: boolean): Plan {
 }
 
 function planBeside(rewrite: RunningRewrite, ledger: Ledger): Plan {
-  const leftSize = sizeBesideRewrite(rewrite.size, ledger), indexSpareSize = indexSpareSizeOf(leftSize, ledger);
+  const leftSize = sizeBesideRewrite(rewrite.size, ledger);
+  const indexSpareSize = indexSpareSizeOf(leftSize, ledger);
   const action = withMargin(ledger.pendingSize) > leftSize ? "wait" : "append";
   const holdsPuts = (ledger.walGrowthSize > 0 || rewrite.isPassed) && crowds(rewrite.size, ledger);
   return { action, missingSize: 0, endsReaders: false, indexSpareSize, holdsPuts };

@@ -114,7 +114,8 @@ export class Schedule {
 
   /** Whether compactions come so often that one later rewrite of the file costs less than a checkpoint for each. */
   prefersRewrite(nowMs: number): boolean {
-    const { options: { checkpointLogSize = LOG_SIZE }, file } = this.#parts, { atMs, tookMs } = this.#checkpoint;
+    const { options: { checkpointLogSize = LOG_SIZE }, file } = this.#parts;
+    const { atMs, tookMs } = this.#checkpoint;
     return nowMs - atMs < FREQUENT_FACTOR * tookMs && file.freshSize <= CHEAP_REWRITE_SHARE * checkpointLogSize;
   }
 

@@ -38,7 +38,8 @@ export class DatabaseSpace {
     const { pendingSize, pendingRowsSize, freshSize, runningRewrite: rewrite } = file;
     const files = { size: database.size, ...database.replacedSizes, indexSize: index.size + nextIndex.size, rewrite };
     const needs = { pendingSize, pendingRowsSize, freshSize, usedSize: quota.grossSize, quotaSize: quota.limit };
-    const capacity = this.#measured.capacity - files.keptSize, keptSize = files.keptSize + this.#measured.copySize;
+    const capacity = this.#measured.capacity - files.keptSize;
+    const keptSize = files.keptSize + this.#measured.copySize;
     const overheadSize = this.isPutOff ? this.#putOff.overheadSize : 0;
     return { ...this.#measured, ...files, ...needs, capacity, keptSize, overheadSize };
   }
@@ -62,7 +63,8 @@ export class DatabaseSpace {
   async measure(): Promise<void> {
     const { options: { disk, walsMax, walSegmentSize = SEGMENT_SIZE }, directory } = this.#parts;
     const count = ++this.#measureCount;
-    const copySize = await this.#measureCopy(), walSpace = await freeSpace(disk, directory.walPath);
+    const copySize = await this.#measureCopy();
+    const walSpace = await freeSpace(disk, directory.walPath);
     let space = await freeSpace(disk, directory.path);
     const measured = () => ({
       capacity: this.#capacity(space.freeSize),
@@ -106,7 +108,8 @@ export class DatabaseSpace {
 
   /** Returns the size of the copy that the backup is uploading, or 0. Undefined means that no backup uses this volume. */
   async #measureCopy(): Promise<number | undefined> {
-    const { options: { disk }, directory } = this.#parts, path = `${directory.path}/${BACKUP_DIRECTORY_NAME}`;
+    const { options: { disk }, directory } = this.#parts;
+    const path = `${directory.path}/${BACKUP_DIRECTORY_NAME}`;
     const sizeOf = (path: string) => disk.stat(path).then((stat) => stat?.size, () => undefined);
     const isHere = await sizeOf(path) !== undefined &&
       isSameVolume(await freeSpace(disk, path), await freeSpace(disk, directory.path));
@@ -114,7 +117,8 @@ export class DatabaseSpace {
   }
 
   #capacity(freeSize: number): number {
-    const { database, index } = this.#parts.directory, { heldSize, keptSize, freeingSize } = database.replacedSizes;
+    const { database, index } = this.#parts.directory;
+    const { heldSize, keptSize, freeingSize } = database.replacedSizes;
     const capacity = freeSize + database.size + heldSize + keptSize + index.size;
     // A replaced file is freed gradually. Its space counts as available, but `freeSize` may include all of it, or none
     // yet. So keep the last measured capacity, clamped between the results for those two cases.

@@ -87,7 +87,8 @@ export class CheckpointWriter {
   }
 
   append(durable: Durable<Capture>): Promise<Saved> {
-    const { file, copies } = this.#parts, capture = durable.value;
+    const { file, copies } = this.#parts;
+    const capture = durable.value;
     const pace = this.pace(capture);
     return copies.run(pace, () => "blocking", async (copy) => {
       copy.begin();

@@ -15,7 +15,8 @@ import { CALL_PATIENCE_MS, type UpstreamMember } from "./upstream_member.ts";
 import { readWatchMessage, type WatchMessage } from "./watch_message.ts";
 
 /** The initial and the maximum interval between two progress requests. */
-const PROXY_PROGRESS_MS = 100, PROXY_PROGRESS_MS_MAX = 10_000;
+const PROXY_PROGRESS_MS = 100;
+const PROXY_PROGRESS_MS_MAX = 10_000;
 /**
  * Milliseconds for which an established stream waits for a failing member. The wait is long enough for a process pause
  * or a defragmentation, because moving to another member has a cost. Like a lost connection, it ends the watchers whose

@@ -160,7 +160,8 @@ function malformed(error: unknown): RpcError {
 
 /** Returns a method that forwards a unary or server-streaming RPC. */
 export function forwardedMethod(upstream: Upstream, rpc: DescMethod, translation: Translation = AS_IT_IS): Method {
-  const kind = rpc.methodKind, path = pathOf(rpc);
+  const kind = rpc.methodKind;
+  const path = pathOf(rpc);
   if (kind === "unary") {
     return { kind, path, handle: (call, request) => forwardCall(upstream, call, request.slice(), { translation }) };
   }

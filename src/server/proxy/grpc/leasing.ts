@@ -147,7 +147,8 @@ export class Leasing {
 
   /** Executes a write once no other proxy owns its keys. `write` is the decoded `request`. */
   write(call: UnaryCall, request: Uint8Array, write: Write, options: ForwardOptions): void | Promise<void> {
-    const written = writtenBy(write), isTxn = write.kind === "txn";
+    const written = writtenBy(write);
+    const isTxn = write.kind === "txn";
     // A write with an empty key changes nothing, because the cluster refuses it.
     const changesNothing = isTxn ? written.length === 0 : written[0].key.length === 0;
     if (changesNothing) return forwardCall(this.#options.upstream, call, request, options);
@@ -229,7 +230,9 @@ export class Leasing {
   /** Reads a key, and tries to become its owner by creating its leasing key, so that this proxy may cache it. */
   async #acquire(ask: Ask, range: Range, request: Uint8Array, options: ForwardOptions): Promise<Uint8Array> {
     const { key } = range;
-    const id = latin1(key), leasingKey = this.#leasingKey(key), lease = this.#lease!;
+    const id = latin1(key);
+    const leasingKey = this.#leasingKey(key);
+    const lease = this.#lease!;
     const verifiedMs = this.#options.clock.monotonicMs();
     this.#acquiring.set(id, 0n);
     try {
@@ -263,7 +266,8 @@ export class Leasing {
 
   /** Writes one key. If this proxy owns the key, it keeps the ownership. */
   async #writeOne(ask: Ask, key: Uint8Array, operation: Init<RequestOp>): Promise<Responded> {
-    const id = latin1(key), leasingKey = this.#leasingKey(key);
+    const id = latin1(key);
+    const leasingKey = this.#leasingKey(key);
     for (;;) {
       const owned = this.#owned.get(id);
       const gone = this.#whenGone(id);

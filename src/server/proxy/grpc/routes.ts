@@ -164,7 +164,8 @@ function throughCache(pick: (kv: KvHandlers) => KvHandlers[keyof KvHandlers]): R
 /** Returns the methods that the proxy serves, except for the `BUILT_ON` ones. */
 export function routedMethods(upstream: Upstream, handlers: Handlers, namespace: Namespace | undefined): Method[] {
   return [...ROUTES].flatMap(([rpc, { action, inNamespace }]): Method | [] => {
-    const path = pathOf(rpc), change = namespace && inNamespace;
+    const path = pathOf(rpc);
+    const change = namespace && inNamespace;
     if (action === "built on" || action === "not served" || change === "not served") return [];
     if (typeof change === "object") return { kind: rpc.methodKind, path, handle: () => Promise.reject(change) };
     const translation = change && namespace?.translation(path);

@@ -262,7 +262,9 @@ class WatchSession implements ProgressListener {
    * later fragments of a response (`isRest`), which may begin within a revision.
    */
   sendEvents(watcher: ClientWatcher, response: SharedResponse, isRest: boolean): boolean {
-    const { budget } = this.call, { body } = response, { room: granted, idField } = watcher;
+    const { budget } = this.call;
+    const { body } = response;
+    const { room: granted, idField } = watcher;
     watcher.room = undefined;
     if (granted === undefined && body.length <= PROXY_COPIED_SIZE_MAX && !budget.isTight) {
       this.send(response, idField);
@@ -289,7 +291,8 @@ class WatchSession implements ProgressListener {
   progressed(message: WatchMessage): boolean {
     // Before the stream ends, only the watchers that could not resume need this revision. To wait for all could take too
     // long, because they may be on several upstream streams, which seldom report the same revision of a busy cluster.
-    const compactRevision = this.#endingCompactRevision, isEnding = compactRevision !== undefined;
+    const compactRevision = this.#endingCompactRevision;
+    const isEnding = compactRevision !== undefined;
     const watchers = [...this.#watchers.values()].filter((each) => !isEnding || each.resumeRevision < compactRevision);
     if (this.#unconfirmed.size > 0) return false;
     if (!watchers.every((watcher) => this.#group.hasSent(watcher, message.revision))) return false;

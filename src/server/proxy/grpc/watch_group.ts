@@ -25,7 +25,8 @@ import { SharedResponse, type WatchMessage } from "./watch_message.ts";
 /** The maximum number of catch-up feeds that wait to join a shared feed which was created for them. */
 const JOINING_MAX = 8;
 /** The delay and the maximum number of retries for a catch-up feed that a member refuses because of a limit. */
-const CATCH_UP_RETRY_MS = 200, CATCH_UP_REFUSALS_MAX = 150;
+const CATCH_UP_RETRY_MS = 200;
+const CATCH_UP_REFUSALS_MAX = 150;
 const WATCHER_LIMITS: readonly EtcdError["reason"][] = [
   "TOO_MANY_WATCHERS",
   "TOO_MANY_STREAMS",

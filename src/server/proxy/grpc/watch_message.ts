@@ -37,9 +37,16 @@ export interface WatchMessage {
  */
 export function readWatchMessage(bytes: Uint8Array): WatchMessage {
   const reader = new WireReader(bytes);
-  let watchId = 0, firstRevision = 0, compactRevision = 0, idStart = 0, idEnd = 0;
-  let isCreated = false, isCanceled = false, isFragment = false;
-  let header: Uint8Array = new Uint8Array(0), cancelReason = "";
+  let watchId = 0;
+  let firstRevision = 0;
+  let compactRevision = 0;
+  let idStart = 0;
+  let idEnd = 0;
+  let isCreated = false;
+  let isCanceled = false;
+  let isFragment = false;
+  let header: Uint8Array = new Uint8Array(0);
+  let cancelReason = "";
   let last: Uint8Array | undefined;
   for (let start = 0, tag = reader.nextTag(); tag !== 0; start = reader.position, tag = reader.nextTag()) {
     switch (tag >>> 3) {

@@ -353,7 +353,8 @@ export class RowSearch {
   }
 
   #limitWithin(sizeMax: number): number {
-    const { limit } = this.#query, end = limit > 0 ? Math.min(limit, this.rowCount) : this.rowCount;
+    const { limit } = this.#query;
+    const end = limit > 0 ? Math.min(limit, this.rowCount) : this.rowCount;
     for (let count = 0, size = 0; count < end; count++) {
       size += this.#state.recordSize(this.rows[count], this.#form);
       if (size > sizeMax) return Math.max(1, count);

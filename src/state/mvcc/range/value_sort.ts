@@ -81,10 +81,13 @@ export class ValueSort {
    */
   *#merge(target: Float64Array, start: number, middle: number, end: number): Steps<void> {
     const rows = this.#rows;
-    let left = start, right = middle, place = start;
+    let left = start;
+    let right = middle;
+    let place = start;
     while (left < middle && right < end) {
       if (this.#state.hasStubs) {
-        const leftWindow = this.#leftWindow, rightWindow = this.#rightWindow;
+        const leftWindow = this.#leftWindow;
+        const rightWindow = this.#rightWindow;
         if (left >= leftWindow.end) leftWindow.loadFrom(rows, left, rows.length);
         if (right >= rightWindow.end) rightWindow.loadFrom(rows, right, rows.length);
         if (leftWindow.wait !== undefined) yield leftWindow.wait;

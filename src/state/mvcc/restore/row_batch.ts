@@ -97,7 +97,9 @@ export class RowBatches {
    */
   #writeRow(at: number, descriptor: number): number {
     const { history, view } = this.#state;
-    const cursor = this.#cursor, locations = this.#locations, descriptors = this.#descriptors;
+    const cursor = this.#cursor;
+    const locations = this.#locations;
+    const descriptors = this.#descriptors;
     const position = history.get(cursor.row);
     const { chunk } = history;
     const location = cursor.needsLocation ? locations.indexOf(cursor.row) : -1;

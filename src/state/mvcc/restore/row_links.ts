@@ -57,7 +57,8 @@ export class RowLinks {
    */
   putBefore(row: number, successor: number = END): void {
     const fields = this.#fields;
-    const key = fields[row * FIELDS + KEY], parent = fields[successor * FIELDS + KEY];
+    const key = fields[row * FIELDS + KEY];
+    const parent = fields[successor * FIELDS + KEY];
     assert(fields[key + SIZE] === 0, "a key enters the tree once");
     if (fields[parent + SIZE] === 0) return;
     fields[key + SIZE] = 1;
@@ -85,7 +86,8 @@ export class RowLinks {
   }
 
   #entriesOutsideTree(): number[] {
-    const fields = this.#fields, entries: number[] = [];
+    const fields = this.#fields;
+    const entries: number[] = [];
     for (let key = FIELDS, end = this.#state.history.nextRow * FIELDS; key < end; key += FIELDS) {
       if (fields[key + SIZE] === 0 && fields[key + KEY] === key) entries.push(fields[key + ENTRY]);
     }
@@ -97,15 +99,19 @@ export class RowLinks {
    * as long.
    */
   #entriesInOrder(): Int32Array {
-    const fields = this.#fields, edges = this.#edges, end = this.#edgesEnd;
+    const fields = this.#fields;
+    const edges = this.#edges;
+    const end = this.#edgesEnd;
     const entries = new Int32Array(end / 2);
     for (let at = end - 2; at >= 0; at -= 2) fields[edges[at + 1] + SIZE] += fields[edges[at] + SIZE];
     // The second pass reuses SIZE: once a key is placed, it holds the index in `entries` at which the subtree of the
     // key's next child begins.
     fields[END + SIZE] = 0;
     for (let at = 0; at < end; at += 2) {
-      const key = edges[at], parent = edges[at + 1];
-      const start = fields[parent + SIZE], size = fields[key + SIZE];
+      const key = edges[at];
+      const parent = edges[at + 1];
+      const start = fields[parent + SIZE];
+      const size = fields[key + SIZE];
       fields[parent + SIZE] = start + size;
       fields[key + SIZE] = start;
       entries[start + size - 1] = fields[key + ENTRY];

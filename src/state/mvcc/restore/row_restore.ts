@@ -165,7 +165,8 @@ export class RowRestore {
     const { history, index, slabs } = this.#state;
     const { bytes, keyStart, keyEnd } = this.#view;
     assert(main >= history.lastMain, "revisions are restored in order");
-    const found = index.find(bytes, keyStart, keyEnd - keyStart), before = Math.abs(found);
+    const found = index.find(bytes, keyStart, keyEnd - keyStart);
+    const before = Math.abs(found);
     const row = history.append(main, sub, flags, before, slabs.slab, slabs.offset);
     const entry = (flags & TOMBSTONE) === 0 ? row : -row;
     this.#state.liveKeySize += (Number(entry > 0) - Number(found > 0)) * (keyEnd - keyStart);

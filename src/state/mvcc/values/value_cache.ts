@@ -162,7 +162,8 @@ export class ValueCache {
   /** Moves an evictable record that is in memory to the newest slab, and returns its size. */
   move(chunk: HistoryChunk, position: number): number {
     const { slabs } = this.#history;
-    const from = chunk.valueSlabAt(position), start = chunk.valueOffsetAt(position);
+    const from = chunk.valueSlabAt(position);
+    const start = chunk.valueOffsetAt(position);
     const size = recordSizeAt(slabs.buffers[from], start);
     this.#keep(chunk, position, slabs.buffers[from].subarray(start, start + size));
     if (chunk.isStub(position)) chunk.setCopyAddress(position, slabs.slab, slabs.offset);
@@ -176,7 +177,8 @@ export class ValueCache {
     const { slabs, files } = this.#history;
     const row = chunk.rowAt(position);
     if (files.damaged.has(row)) return false;
-    const slab = chunk.valueSlabAt(position), start = chunk.valueOffsetAt(position);
+    const slab = chunk.valueSlabAt(position);
+    const start = chunk.valueOffsetAt(position);
     const bytes = slabs.buffers[slab];
     const size = recordSizeAt(bytes, start);
     if (chunk.isStub(position)) this.copiedSize -= size;

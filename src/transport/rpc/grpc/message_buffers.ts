@@ -14,7 +14,8 @@ export class MessageBuffers {
   /** Returns exactly `size` bytes, which may hold an earlier message. */
   take(size: number): Uint8Array {
     if (this.#lent.length === POOLED_MESSAGES_MAX) return new Uint8Array(size);
-    const buffer = this.#pool.take(size), view = buffer.subarray(0, size);
+    const buffer = this.#pool.take(size);
+    const view = buffer.subarray(0, size);
     this.#lent.push({ view, buffer });
     return view;
   }

@@ -111,7 +111,8 @@ export class Http2Connection implements ByteStreamListener {
     if (this.#state === ENDED) return;
     this.#pings.hasRead = true;
     this.#activate();
-    const reader = this.#reader, wasDeferred = reader.isDeferred;
+    const reader = this.#reader;
+    const wasDeferred = reader.isDeferred;
     if (!wasDeferred && this.#shared.scheduler.tryRead(this.#budget.time)) this.#read(bytes);
     else {
       reader.keep(bytes, 0);
@@ -288,7 +289,8 @@ export class Http2Connection implements ByteStreamListener {
         continue;
       }
       stream.stall = updateStall(stream.stall, stream.sentSize + (isUnread ? 0 : stream.receivedSize), nowMs);
-      const { sinceMs } = stream.stall, isInTheWay = isStuck && this.#holdsReservation(stream);
+      const { sinceMs } = stream.stall;
+      const isInTheWay = isStuck && this.#holdsReservation(stream);
       if (isIncomplete) requestMovedMs = Math.max(requestMovedMs, sinceMs);
       if (stream.isResponseSent) {
         if (nowMs - sinceMs >= STALL_MS) stream.reset(ErrorCode.NO_ERROR);

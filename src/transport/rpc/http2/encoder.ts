@@ -88,7 +88,8 @@ export class HpackEncoder {
     for (let index = nameIndex; nameIndex > 0 && STATIC_TABLE[index]?.name === name; index++) {
       if (STATIC_TABLE[index].value === value) return block.integer(0x80, 7, index);
     }
-    const key = mayInsert || this.#inserted.size > 0 ? `${name}\0${value}` : "", ordinal = this.#inserted.get(key);
+    const key = mayInsert || this.#inserted.size > 0 ? `${name}\0${value}` : "";
+    const ordinal = this.#inserted.get(key);
     if (ordinal !== undefined) return block.integer(0x80, 7, STATIC_TABLE.length + this.#inserted.size - 1 - ordinal);
     const size = name.length + value.length + 32;
     if (mayInsert && this.#tableSize + size <= this.#tableSizeMax) {
@@ -118,7 +119,8 @@ class Block {
   string(text: string): void {
     const { bytes, size: start } = this;
     this.integer(0x00, 7, text.length);
-    let units = 0, at = this.size;
+    let units = 0;
+    let at = this.size;
     for (let i = 0; i < text.length; i++) units |= bytes[at++] = text.charCodeAt(i);
     this.size = at;
     if (units <= 0xff) return;
@@ -131,7 +133,8 @@ class Block {
 
   /** Writes an integer with a prefix (RFC 7541, section 5.1). */
   integer(pattern: number, prefixBits: number, value: number): void {
-    const { bytes } = this, mask = (1 << prefixBits) - 1;
+    const { bytes } = this;
+    const mask = (1 << prefixBits) - 1;
     bytes[this.size++] = pattern | Math.min(value, mask);
     if (value < mask) return;
     let rest = value - mask;

@@ -118,7 +118,8 @@ export class Http2Exchange implements HttpExchange {
    * returns the released bytes, which the caller must charge to the budget itself.
    */
   beginStream(isWatch: boolean): number {
-    const stream = this.#stream, { cost } = stream;
+    const stream = this.#stream;
+    const { cost } = stream;
     this.headers = [];
     stream.awaitsRequestEnd = false;
     stream.mayPause = true;
@@ -220,7 +221,8 @@ class ExchangeHandler implements StreamHandler {
   }
 
   onEnd(): void {
-    const exchange = this.#exchange, { endListener } = exchange;
+    const exchange = this.#exchange;
+    const { endListener } = exchange;
     exchange.dataListener = exchange.endListener = undefined;
     endListener?.();
   }

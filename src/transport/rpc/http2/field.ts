@@ -34,7 +34,8 @@ export const HOST: FieldKind = fieldKind("host");
 /** Fields that belong to a connection and make a request malformed (RFC 9113, section 8.2.2). */
 const CONNECTION_SPECIFIC = new Set(["connection", "proxy-connection", "keep-alive", "transfer-encoding", "upgrade"]);
 
-const OK = 1, INNER_ONLY = 2;
+const OK = 1;
+const INNER_ONLY = 2;
 /** For each byte: may it be in a field name, in a field value? Space and tab may not begin or end a value. */
 const nameBytes = new Uint8Array(256);
 const valueBytes = new Uint8Array(256);
@@ -105,7 +106,8 @@ export function fieldNamed(name: string, isValid: boolean): HeaderField {
 
 /** The names of fields that are not secret and that many browsers have in common, and the limits of their cache. */
 const COMMON_NAME = /^(?:sec-|accept|(?:user-agent|origin|priority|connect-protocol-version)$)/;
-const COMMON_FIELDS_MAX = 512, COMMON_FIELD_SIZE_MAX = 256;
+const COMMON_FIELDS_MAX = 512;
+const COMMON_FIELD_SIZE_MAX = 256;
 const commonFields = new Map<string, HeaderField>();
 
 /**

@@ -24,7 +24,8 @@ export class ResetLimit {
   /** Counts one reset. Throws a ConnectionError, which ends the connection, if it exceeds the limit. */
   count(): void {
     if (this.#leftCount < 1) {
-      const nowMs = this.#clock.monotonicMs(), moreCount = (nowMs - this.#refilledMs) / 1000 * HTTP2_RESETS_PER_SECOND;
+      const nowMs = this.#clock.monotonicMs();
+      const moreCount = (nowMs - this.#refilledMs) / 1000 * HTTP2_RESETS_PER_SECOND;
       this.#leftCount = Math.min(HTTP2_RESETS_MAX, this.#leftCount + moreCount);
       this.#refilledMs = nowMs;
       if (this.#leftCount < 1) throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "too many resets");

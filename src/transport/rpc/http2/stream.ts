@@ -213,7 +213,8 @@ export class Http2Stream extends SendQueue {
    * pause.
    */
   tryWriteNow(bytes: Uint8Array): boolean {
-    const { turns, writer } = this.#table, size = bytes.length;
+    const { turns, writer } = this.#table;
+    const size = bytes.length;
     writer.mayPause = true;
     if (size > DEFAULT_FRAME_SIZE || size > this.sendWindow || !this.isQueueEmpty) return false;
     if (writer.isBlocked || !turns.hasRoomFor(size)) return false;

@@ -212,7 +212,8 @@ export class FrontLane extends Lane {
   #tellMetadata(metadata: Metadata): void {
     const firsts = new Map<string, string>();
     for (const [name, value] of metadata.entries()) if (!firsts.has(name)) firsts.set(name, value);
-    const text = JSON.stringify([...firsts]), cost = metadataCost(text.length, firsts.size);
+    const text = JSON.stringify([...firsts]);
+    const cost = metadataCost(text.length, firsts.size);
     if (text !== this.#metadataText && !this.trySend(ToCore.METADATA, 0, cost, utf8(text))) throw NO_BUFFER_SPACE;
     this.#keepMetadata(metadata, text, cost);
   }

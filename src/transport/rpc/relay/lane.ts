@@ -25,7 +25,8 @@ export abstract class Lane implements Sender {
     this.link = link;
     this.id = id;
     this.share = share;
-    const requests = new ByteQueue(share, RELAY_BACKLOG_SIZE_MIN), responses = new ByteQueue(share);
+    const requests = new ByteQueue(share, RELAY_BACKLOG_SIZE_MIN);
+    const responses = new ByteQueue(share);
     this.unsent = thread === "front" ? requests : responses;
     this.unread = thread === "front" ? responses : requests;
   }
@@ -100,7 +101,8 @@ export abstract class Lane implements Sender {
       const start = at + RECORD_HEAD_SIZE;
       const next = start + view.getUint32(at, true);
       if (next > end) break;
-      const kind = view.getInt32(at + 4, true), id = view.getInt32(at + 8, true);
+      const kind = view.getInt32(at + 4, true);
+      const id = view.getInt32(at + 8, true);
       continues = this.take(kind, id, view.getFloat64(at + 12, true), bytes.subarray(start, next));
       at = next;
     }

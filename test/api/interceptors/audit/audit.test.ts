@@ -160,7 +160,8 @@ describe("with users", () => {
   test("only the refusals of unidentified callers and failed logins are sampled", async () => {
     expect(new Set(lines.kinds.splice(0))).toEqual(new Set([undefined]));
     for (const [shown, kind] of [[undefined, "request"], [withToken("x.1"), "request"], [ann, undefined]] as const) {
-      const watch = server.stream(Watch.method.watch, undefined, shown), denied = { key: utf8("z") };
+      const watch = server.stream(Watch.method.watch, undefined, shown);
+      const denied = { key: utf8("z") };
       watch.send({ requestUnion: { case: "createRequest", value: denied } });
       await watch.next();
       await server.errorOf(KV.method.put, denied, shown);

@@ -340,7 +340,8 @@ describe("a connection", () => {
   });
 
   test("that may lead to the wrong member is reused for only five seconds", () => {
-    const world = new ClientWorld(), request = { ...get(), mayBeMisdirected: true };
+    const world = new ClientWorld();
+    const request = { ...get(), mayBeMisdirected: true };
     for (let i = 0; i < 2; i++) world.exchange(request, OK);
     world.run(6000);
     world.exchange(get(), OK);

@@ -3,8 +3,11 @@ import { utf8 } from "../../../../src/base/bytes.ts";
 import { prefixRange } from "../../../../src/client/mod.ts";
 import { covers, rangeText, rolesThatAllow } from "../../../../src/console/screens/access/permissions.ts";
 
-const NONE = new Uint8Array(0), ZERO = new Uint8Array(1);
-const READ = 0, WRITE = 1, BOTH = 2;
+const NONE = new Uint8Array(0);
+const ZERO = new Uint8Array(1);
+const READ = 0;
+const WRITE = 1;
+const BOTH = 2;
 
 test("ranges are told in words, and cover what they say", () => {
   const cases = [

@@ -18,7 +18,8 @@ import { RING_SIZE } from "../../../harness/relay.ts";
 import { until } from "../../../harness/until.ts";
 import { RawConnection, startDoors } from "../../support.ts";
 
-const { range } = KV.method, { watch } = Watch.method;
+const { range } = KV.method;
+const { watch } = Watch.method;
 
 /** Makes its reader wait at other places in each pass, as a body on disk or on another thread does. */
 class Body implements MessageBody {
@@ -75,11 +76,15 @@ const FORMS = [
 ];
 
 describe.each(FORMS)("%s as %s", (_, type, method) => {
-  const isJson = type.endsWith("json"), isText = type.includes("text"), isWeb = type.startsWith("grpc");
-  const hasEnvelopes = type.includes("+"), prefix = isWeb ? "grpc-" : hasEnvelopes ? "connect-" : "";
+  const isJson = type.endsWith("json");
+  const isText = type.includes("text");
+  const isWeb = type.startsWith("grpc");
+  const hasEnvelopes = type.includes("+");
+  const prefix = isWeb ? "grpc-" : hasEnvelopes ? "connect-" : "";
 
   function open(accepted: string) {
-    const message = utf8(isJson ? "{}" : ""), bytes = Buffer.from(hasEnvelopes ? encodeEnvelope(0, message) : message);
+    const message = utf8(isJson ? "{}" : "");
+    const bytes = Buffer.from(hasEnvelopes ? encodeEnvelope(0, message) : message);
     return session.request({
       ":method": "POST",
       ":path": pathOf(method),
@@ -127,7 +132,8 @@ describe.each(FORMS)("%s as %s", (_, type, method) => {
     body = bodyWith(method, randomBytes(6_000_000));
     const stream = open("gzip").on("error", () => {});
     await until(() => stream.read(1000) !== null);
-    const { position } = body, { used } = server.budget;
+    const { position } = body;
+    const { used } = server.budget;
     stream.destroy();
     expect(position).toBeLessThan(body.size);
     // Unary protobuf is compressed up to 1 MiB ahead, and a front thread also holds two pieces of its relay.
@@ -148,9 +154,9 @@ test("large protobuf is compressed for gRPC-Web without being held whole", async
 });
 
 test("compressing for slow readers leaves most of the memory in transit to other calls", async () => {
-  const budget = new Budget(32 << 20),
-    message = randomBytes(2 << 20),
-    request = { wait: async () => {}, isOver: false };
+  const budget = new Budget(32 << 20);
+  const message = randomBytes(2 << 20);
+  const request = { wait: async () => {}, isOver: false };
   for (let i = 0; i < 15; i++) {
     const room = new ConversionRoom(budget.share(`10.0.0.${i}:1`), pathOf(range));
     await gzipWithSize(message, room, request);
@@ -184,7 +190,8 @@ describe.each([false, true])("a large compressed event (JSON: %p)", (isJson) => 
   });
 
   test("is encoded once for the watchers beyond the first few", () => {
-    const shared: Uint8Array[] = [], room = new Reservation(new Budget().share("client"));
+    const shared: Uint8Array[] = [];
+    const room = new Reservation(new Budget().share("client"));
     for (let watcher = 0; watcher < 30; watcher++) {
       Array.from(sharedPieces(format, bodyWith(watch, new Uint8Array(300_000)), room, (bytes) => shared.push(bytes)));
     }

@@ -276,7 +276,8 @@ for (const protocol of ["Connect with JSON", "Connect with protobuf", "gRPC-Web"
 
 /** Takes the memory in transit, and the overdraft of one stage. Returns what releases them. */
 function takeAllRoom(use: Use): () => void {
-  const other = server.budget.share("other"), { limit } = server.budget.transitPool;
+  const other = server.budget.share("other");
+  const { limit } = server.budget.transitPool;
   other.addTransit(limit);
   const overdraft = new Reservation(other, use);
   overdraft.expect(100_000);
@@ -362,7 +363,8 @@ test.each(["/etcdserverpb.KV/Put", "/keelson.v1.Watch/Watch"])("%s is served in 
 });
 
 test.each([3, 5, 6])("an envelope that ends after %d of its 7 bytes is refused", async (size) => {
-  const body = Uint8Array.of(0, 0, 0, 0, 2, 10, 0).slice(0, size), headers = { "content-type": "application/grpc-web" };
+  const body = Uint8Array.of(0, 0, 0, 0, 2, 10, 0).slice(0, size);
+  const headers = { "content-type": "application/grpc-web" };
   const response = await fetch(`${server.url}/etcdserverpb.KV/Put`, { method: "POST", headers, body });
   expect(await response.text()).toContain("incomplete%20envelope\r\ngrpc-status: 3");
 });

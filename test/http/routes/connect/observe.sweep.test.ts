@@ -16,8 +16,10 @@ test.each<[string, (baseUrl: string) => Transport]>([
   ["Connect", (baseUrl) => createConnectTransport({ ...OPTIONS, baseUrl, acceptCompression: [] })],
   ["Connect with JSON", (baseUrl) => createConnectTransport({ ...OPTIONS, baseUrl, useBinaryFormat: false })],
 ])("%s carries a state and a revision above 4 MiB, and ends with an error", async (_, transportTo) => {
-  const server = await startServer(), grpc = await Client.open(server.port);
-  const watch = createClient(KeelsonWatch, transportTo(server.url)), map = new LiveMap();
+  const server = await startServer();
+  const grpc = await Client.open(server.port);
+  const watch = createClient(KeelsonWatch, transportTo(server.url));
+  const map = new LiveMap();
   const failureOf = (next: Promise<unknown>) =>
     next.then(() => new ConnectError("none"), (error) => ConnectError.from(error));
   for (let i = 0; i < 11; i++) await grpc.call(KV.method.put, { key: bytes(`p/${i}/`.padEnd(400_000, "k")) });

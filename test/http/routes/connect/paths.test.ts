@@ -23,7 +23,8 @@ const RANGE: Method = {
   kind: "unary",
   path: PATH,
   async handle(call, bytes) {
-    const { key, limit } = decodeRequest(bytes), action = Buffer.from(key).toString();
+    const { key, limit } = decodeRequest(bytes);
+    const action = Buffer.from(key).toString();
     if (action === "refuse") throw ownError("NAMESPACE_QUOTA_EXCEEDED", { metadata: { limit: "keys" }, waitMs: 1500 });
     if (action === "fail") throw new RpcError(Code.OUT_OF_RANGE, "etcdserver: ünusual 100%");
     if (action === "hang") return;
@@ -88,7 +89,9 @@ const CALLS: [name: string, call: Call, code: Code | { json: Code; proto: Code }
 const TYPES = ["proto", "json", "grpc-web+proto", "grpc-web+json", "grpc-web-text"];
 
 describe.each(TYPES.flatMap((type) => [[type, "identity"], [type, "gzip"]]))("%s with %s", (type, accepted) => {
-  const isJson = type.endsWith("json"), isWeb = type.startsWith("grpc-web"), isText = type.endsWith("text");
+  const isJson = type.endsWith("json");
+  const isWeb = type.startsWith("grpc-web");
+  const isText = type.endsWith("text");
 
   function send(url: string, { key = "", limit = 0, message, timeout, encoding = accepted, cutSize = 0 }: Call) {
     const request = create(RangeRequestSchema, { key: Buffer.from(key), limit: BigInt(limit) });
@@ -123,7 +126,8 @@ describe.each(TYPES.flatMap((type) => [[type, "identity"], [type, "gzip"]]))("%s
 
   test.each(CALLS)("%s", async (_, call, code) => {
     // The runtime warns of a timer that is too long, in a line that would break the JSON log.
-    const warnings: Error[] = [], warn = (warning: Error) => warnings.push(warning);
+    const warnings: Error[] = [];
+    const warn = (warning: Error) => warnings.push(warning);
     process.on("warning", warn);
     const responses = await Promise.all(servers.map(({ url }) => send(url, call))).finally(() =>
       process.off("warning", warn)

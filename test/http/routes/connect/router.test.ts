@@ -7,7 +7,8 @@ import { KV, type TxnRequest } from "../../../../src/gen/etcdserverpb/kv_pb.ts";
 import { pathOf } from "../../../../src/transport/rpc/call/mod.ts";
 import { startServer } from "../../support.ts";
 
-const { put, txn } = KV.method, { userGet } = Auth.method;
+const { put, txn } = KV.method;
+const { userGet } = Auth.method;
 const server = await startServer();
 afterAll(() => server.stop());
 

@@ -89,7 +89,8 @@ test("the cookie is Secure if the page uses HTTPS through a proxy that terminate
 });
 
 test("a second login ends the token that it replaces, and signing out with that reports no success", async () => {
-  const cookie = (await cookieOf("alice")).split(";")[0], headers = { ...JSON_HEADERS, cookie, origin: server.url };
+  const cookie = (await cookieOf("alice")).split(";")[0];
+  const headers = { ...JSON_HEADERS, cookie, origin: server.url };
   const send = (method: string, body?: string) => fetch(`${server.url}/console/api/session`, { method, headers, body });
   expect((await send("POST", JSON.stringify({ name: "alice", password: "alice" }))).status).toBe(204);
   const out = await send("DELETE");
@@ -120,10 +121,12 @@ test("requests that another page could make are refused, cookie or not", async (
 });
 
 test("over TLS, a page from the same host without TLS is foreign, even if --cors allows it", async () => {
-  const { ca, security } = await loopbackSecurity(), urls = [{ ...tcpUrl(0), scheme: "https" as const }];
+  const { ca, security } = await loopbackSecurity();
+  const urls = [{ ...tcpUrl(0), scheme: "https" as const }];
   const opened = await ClientServer.open({ network: systemNetwork, urls, httpUrls: [], security });
   const console = { isOn: () => true, methods: [], files: () => Promise.resolve([]), cookie: "keelson-test" };
-  const secure = await startDoors([], { cors: ["*"], console }, urls, [], opened), host = `127.0.0.1:${secure.port}`;
+  const secure = await startDoors([], { cors: ["*"], console }, urls, [], opened);
+  const host = `127.0.0.1:${secure.port}`;
   const logOutFrom = async (origin: string) => {
     const request = { method: "DELETE", headers: { ...JSON_HEADERS, origin }, ca };
     return (await askHttp2(`https://${host}`, "/console/api/session", request)).status;

@@ -61,7 +61,8 @@ test("over Connect a very long number is refused before it is read, and a value 
 test("a watch response of several megabytes is one HTTP chunk", async () => {
   const post = (path: string, body: unknown) =>
     fetch(`${server.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
-  const key = btoa("large"), value = btoa("v".repeat(900_000));
+  const key = btoa("large");
+  const value = btoa("v".repeat(900_000));
   let revision = 0;
   for (let i = 0; i < 3; i++) revision = Number((await (await post("kv/put", { key, value })).json()).header.revision);
   const body = JSON.stringify({ create_request: { key, start_revision: revision - 2 } });

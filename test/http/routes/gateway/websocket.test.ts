@@ -74,7 +74,8 @@ test("events come as they happen", async () => {
 test("a socket is read while other streams use up their time in every turn", async () => {
   let isBusy = true;
   const busy = (async () => {
-    const scheduler = Scheduler.of(systemClock), account = new TimeAccount();
+    const scheduler = Scheduler.of(systemClock);
+    const account = new TimeAccount();
     while (isBusy) await scheduler.pace(account);
   })();
   const connection = await open("/v3/watch");

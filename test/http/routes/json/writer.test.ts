@@ -142,7 +142,8 @@ test("a conversion that waits, or has failed, leaves nothing in that of another 
   const kvs = Array.from({ length: 50 }, () => ({ key: bytes("secret") }));
   const wire = toBinary(RangeResponseSchema, create(RangeResponseSchema, { kvs }));
   const body = bodyOf(wire);
-  let readCount = 0, text = "";
+  let readCount = 0;
+  let text = "";
   const slow: MessageBody = {
     ...body,
     read: (target) => ++readCount % 3 === 0 ? body.read(target) : 0,

@@ -15,7 +15,8 @@ import { until } from "../../../harness/until.ts";
 import { bytes, Client, encode, text } from "../../../processes/client.ts";
 import { ask, RawConnection, startServer } from "../../support.ts";
 
-const RANGE = pathOf(KV.method.range), RANGE_REQUEST = { key: bytes("app/"), rangeEnd: bytes("app0") };
+const RANGE = pathOf(KV.method.range);
+const RANGE_REQUEST = { key: bytes("app/"), rangeEnd: bytes("app0") };
 const BODY = text(encode(RangeRequestSchema, RANGE_REQUEST));
 const REQUESTS = {
   EventSource: "GET /kv?prefix=app/&watch HTTP/1.0\r\n\r\n",
@@ -24,7 +25,8 @@ const REQUESTS = {
 
 /** A member with the smallest budget. With `parked`, its ranges wait there, as a follower's do for a slow leader. */
 async function startMember(stateSize: number, parked?: { call: Pick<Call, "isClosed">; resume(): void }[]) {
-  const keys = { clusterId: "c1", valueSizeMax: 1 << 20 }, budget = new Budget(BUFFERED_BYTES_MIN);
+  const keys = { clusterId: "c1", valueSizeMax: 1 << 20 };
+  const budget = new Budget(BUFFERED_BYTES_MIN);
   const server = await startServer({ keys, budget });
   const grpc = await Client.open(server.port);
   await grpc.call(KV.method.put, { key: bytes("app/a"), value: bytes("the end".padStart(stateSize, "v")) });
@@ -41,9 +43,11 @@ async function startMember(stateSize: number, parked?: { call: Pick<Call, "isClo
 test.each(
   [["EventSource", 60_000], ["EventSource", 100_000], ["observe", 60_000], ["observe", 100_000]] as const,
 )("reads of %s that end at once leave space for another client's watchers: %d bytes", async (kind, size) => {
-  const pageCount = 250, parked: Parameters<typeof startMember>[1] = [];
+  const pageCount = 250;
+  const parked: Parameters<typeof startMember>[1] = [];
   await using server = await startMember(size, parked);
-  const bystander = server.budget.share("10.0.0.1:1"), served = new Set<number>();
+  const bystander = server.budget.share("10.0.0.1:1");
+  const served = new Set<number>();
   expect(new Reservation(bystander, Use.LASTING).tryHold(3 << 20)).toBe(true);
   // Each page counts as another address.
   server.budget.share = (peer) => Budget.prototype.share.call(server.budget, peer.replace(":", "-"));
@@ -54,7 +58,8 @@ test.each(
     return socket.on("data", (data) => (tail = tail.slice(-10) + data).includes("the end") && served.add(i));
   });
   await until(() => parked.length === pageCount);
-  const limits = new Set(), notePeak = server.budget.notePeak.bind(server.budget);
+  const limits = new Set();
+  const notePeak = server.budget.notePeak.bind(server.budget);
   server.budget.notePeak = () => (limits.add(bystander.lastingLimit(1024)), notePeak());
   for (const { resume } of parked) resume();
   await until(() => served.size === pageCount || server.budget.refusals.bytes > 0);
@@ -90,7 +95,8 @@ test("states that share their text each have their own revision and values", () 
 
 test("a shared state has the current header, and reaches no caller without the permission", async () => {
   await using server = await startMember(30_000);
-  const { grpc, url } = server, headers = { "content-type": "application/proto", "accept-encoding": "gzip" };
+  const { grpc, url } = server;
+  const headers = { "content-type": "application/proto", "accept-encoding": "gzip" };
   const read = () => ask(url, RANGE, { method: "POST", headers, body: BODY, isBinary: true });
   for (const key of ["other", "other", "app/b"]) {
     await grpc.call(KV.method.put, { key: bytes(key) });

@@ -194,7 +194,8 @@ test("pages are limited in length and in size, stay at one revision, and are gon
 });
 
 test("a rate limit counts the bytes of a page, not those of the keys behind it", async () => {
-  const budget = new Budget(undefined, { requestsMax: 1e9 }), limited = await startServer({ keys, budget });
+  const budget = new Budget(undefined, { requestsMax: 1e9 });
+  const limited = await startServer({ keys, budget });
   for (let i = 0; i < 30; i++) await ask(limited.url, `/kv/${i}`, { method: "PUT", body: "x".repeat(100_000) });
   const add = spyOn(budget.requests, "add");
   const { body } = await ask(limited.url, "/kv?prefix=");
@@ -205,7 +206,8 @@ test("a rate limit counts the bytes of a page, not those of the keys behind it",
 
 test("children are the keys and folders of one level", async () => {
   for (const key of ["a", "b/1", "b/2/x", "c"]) await send(`PUT /kv/tree/${key}`);
-  const first = await json("/kv?prefix=tree/&children&limit=2"), second = await json(`/kv${first.next}`);
+  const first = await json("/kv?prefix=tree/&children&limit=2");
+  const second = await json(`/kv${first.next}`);
   expect(first.children).toEqual([{ name: "a", key: "tree/a" }, { name: "b/", prefix: "tree/b/", count: 2 }]);
   expect(second).toEqual({ revision: first.revision, children: [{ name: "c", key: "tree/c" }] });
 });
@@ -242,7 +244,8 @@ test("any key and value cross between HTTP and gRPC unchanged, and no other key 
     for (const other of near) {
       if (other !== text && other !== "") await grpc.call(KV.method.put, { key: bytesFromLatin1(other) });
     }
-    const others = await stored(), put = await send(`PUT ${target}`, {}, value);
+    const others = await stored();
+    const put = await send(`PUT ${target}`, {}, value);
     if (start === "/kv/" && text.split("/").some((segment) => ["", ".", ".."].includes(segment))) {
       for (const { status, body } of [put, await send(`GET ${target}`), await send(`DELETE ${target}`)]) {
         expect([status, body, await stored()]).toEqual([400, expect.stringContaining("/kv?key="), others]);

@@ -31,11 +31,13 @@ test.each<[name: string, line: string, header: string, expected: string, leaseCh
   ["children", "GET /kv?prefix=NAME/&children", "Accept: */*", '"name":"b"', 0],
   ["watch", "GET /kv?prefix=NAME/&watch", "Last-Event-ID: c1--999999", '"deleted":true', 0],
 ])("the last allowance of a client and of a tenant serves a whole request: %s", async (name, line, ...rest) => {
-  const [header, expected, leaseChange] = rest, large = "x".repeat(200_000);
+  const [header, expected, leaseChange] = rest;
+  const large = "x".repeat(200_000);
   const { etag } = (await put(`/kv/${name}/a?ttl=1h`, {}, large)).headers;
   await put(`/kv/${name}/b`, {}, large);
   await limit(name, { requestsPerSecond: 1n });
-  const before = await leaseCount(), connection = new RawConnection(server.port);
+  const before = await leaseCount();
+  const connection = new RawConnection(server.port);
   const admitRequest = spyOn(BudgetShare.prototype, "admitRequest").mockReturnValue({ limit: "requests", waitMs: 1 });
   try {
     admitRequest.mockReturnValueOnce(undefined);
@@ -76,7 +78,8 @@ test("a lease counts for the tenant of its key, which can renew that key at its 
 
 test("puts with a TTL whose clients leave at any moment keep no lease but the key's", async () => {
   await put("/kv/left?ttl=1h");
-  const before = await leaseCount(), index = await raftIndex();
+  const before = await leaseCount();
+  const index = await raftIndex();
   for (let i = 0; i < 30; i++) {
     const connection = new RawConnection(server.port);
     await new Promise((resolve) =>

@@ -10,7 +10,8 @@ import { gateway } from "../../../processes/gateway.ts";
 import { ask, startServer } from "../../support.ts";
 
 const keys = { clusterId: "c1", valueSizeMax: 1 << 20 };
-const budget = new Budget(undefined, { requestsMax: 1e9 }), server = await startServer({ keys, budget });
+const budget = new Budget(undefined, { requestsMax: 1e9 });
+const server = await startServer({ keys, budget });
 const grpc = await Client.open(server.port);
 afterAll(async () => {
   grpc.close();
@@ -25,7 +26,8 @@ const raftIndex = async () => (await grpc.call(Maintenance.method.status, {})).r
 const LOST = { status: 412, body: expect.stringContaining("KEY_NOT_RENEWED") };
 
 test("a renewal is a keep-alive of the key's lease, keeps its ETag, and costs no entry", async () => {
-  const etag = await put("a?ttl=1h"), index = await raftIndex();
+  const etag = await put("a?ttl=1h");
+  const index = await raftIndex();
   using keepAlive = spyOn(StateLeases.prototype, "renew");
   expect(await renew("a", etag)).toMatchObject({ status: 204, headers: { etag } });
   const { kvs: [{ lease }] } = await grpc.call(KV.method.range, { key: bytes("a") });
@@ -33,7 +35,8 @@ test("a renewal is a keep-alive of the key's lease, keeps its ETag, and costs no
 });
 
 test("a key that is missing, has another ETag or has no TTL is not renewed", async () => {
-  const old = await put("b?ttl=1h"), etag = await put("b?ttl=1h");
+  const old = await put("b?ttl=1h");
+  const etag = await put("b?ttl=1h");
   using keepAlive = spyOn(StateLeases.prototype, "renew");
   for (const other of [old, etag.replace("c1", "c2"), etag.replace(/\w+"/, '0"')]) {
     expect(await renew("b", other)).toMatchObject(LOST);
@@ -48,7 +51,8 @@ test.each<[string, (ID: bigint) => Promise<unknown>]>([
   ["replaced", (lease) => grpc.call(KV.method.put, { key: bytes("c"), value: bytes("me"), lease })],
   ["revoked", (ID) => grpc.call(Lease.method.leaseRevoke, { ID })],
 ])("a lock that is %s while its keep-alive waits is reported as lost", async (_, takeAway) => {
-  const etag = await put("c?ttl=1h"), original = StateLeases.prototype.renew;
+  const etag = await put("c?ttl=1h");
+  const original = StateLeases.prototype.renew;
   using keepAlive = spyOn(StateLeases.prototype, "renew");
   keepAlive.mockImplementation(function (this: StateLeases, ...args) {
     void takeAway(args[1]).then(() => original.apply(this, args));
@@ -57,9 +61,11 @@ test.each<[string, (ID: bigint) => Promise<unknown>]>([
 });
 
 test("rate limits neither refuse nor count a renewal, and still refuse everything else", async () => {
-  const etag = await put("team/lock?ttl=1h"), limits = { requestsPerSecond: 1n };
+  const etag = await put("team/lock?ttl=1h");
+  const limits = { requestsPerSecond: 1n };
   await grpc.call(Namespaces.method.create, { name: bytes("team"), prefix: bytes("team/"), limits });
-  using admitRequest = spyOn(BudgetShare.prototype, "admitRequest"), add = spyOn(budget.requests, "add");
+  using admitRequest = spyOn(BudgetShare.prototype, "admitRequest");
+  using add = spyOn(budget.requests, "add");
   admitRequest.mockReturnValue({ limit: "requests", waitMs: 1 });
   for (let i = 0; i < 10; i++) expect((await renew("team/lock", etag)).status).toBe(204);
   expect(add).not.toBeCalled();
@@ -67,7 +73,8 @@ test("rate limits neither refuse nor count a renewal, and still refuse everythin
 });
 
 test("a renewal needs a user who may read and write the key, even if it is public", async () => {
-  const own = await startServer({ keys }, { guestRole: "READ" }), etag = await put("lock?ttl=1h", own);
+  const own = await startServer({ keys }, { guestRole: "READ" });
+  const etag = await put("lock?ttl=1h", own);
   const names = ["READ", "WRITE", "READWRITE"];
   for (const name of names) {
     await gateway(own.url, "auth/role/add", { name });

@@ -109,14 +109,16 @@ test("the parameter lastEventId is the position, unless the header has one", asy
 
 test("no message of the state exceeds 64 KiB, however much its values grow as JSON", async () => {
   const pairs = Array.from({ length: 100 }, (_, i): [string, string] => [`e/${100 + i}`, "€€\0".repeat(300)]);
-  const revision = await write(...pairs), stream = new Stream("/kv?prefix=e/&watch");
+  const revision = await write(...pairs);
+  const stream = new Stream("/kv?prefix=e/&watch");
   const entries = (await stream.eventsUpTo(revision)).flatMap(({ entries = [] }) => entries);
   expect(entries.map(({ key, value }) => [key, value])).toEqual(pairs);
   expect(Math.max(...stream.text.split("\n\n").map(({ length }) => length))).toBeLessThan(64 * 1024);
 });
 
 test("a large event has the same entries as a list", async () => {
-  const longKey = `large/${"ü".repeat(20_000)}`, unfinished = bytes("€".repeat(30_000)).subarray(0, -1);
+  const longKey = `large/${"ü".repeat(20_000)}`;
+  const unfinished = bytes("€".repeat(30_000)).subarray(0, -1);
   const start = await write([`${longKey}/gone`, "x"]);
   await write(
     ["large/a", "small"],
@@ -140,7 +142,8 @@ test("a large event has the same entries as a list", async () => {
 });
 
 test("a member that stops says so, and leaves the response incomplete", async () => {
-  const stopping = await startServer({ keys }), connection = new RawConnection(stopping.port);
+  const stopping = await startServer({ keys });
+  const connection = new RawConnection(stopping.port);
   connection.send("GET /kv/a?watch HTTP/1.1\r\nHost: localhost\r\n\r\n");
   await connection.until((text) => text.includes("synced"));
   await stopping.stop();

@@ -247,10 +247,12 @@ test("the metrics port decodes and cleans a path as the client port does", async
 });
 
 test("idle connections to the metrics port make way for a probe, and that is logged", async () => {
-  const log = new RecordingLog(), metrics = () => Promise.resolve(new Uint8Array(0));
+  const log = new RecordingLog();
+  const metrics = () => Promise.resolve(new Uint8Array(0));
   const monitoring = await OperationsServer.open({ network: systemNetwork, urls: [tcpUrl(0)], log });
   monitoring.start({ status, statistics: new OperationsMetrics(), log, metrics, clock: systemClock });
-  const [host, port] = monitoring.addresses[0].split(":"), idle: Socket[] = [];
+  const [host, port] = monitoring.addresses[0].split(":");
+  const idle: Socket[] = [];
   for (let i = 0; i < 40; i++) {
     idle.push(connect(Number(port), host).on("error", () => {}).resume());
     await once(idle[i], "connect");

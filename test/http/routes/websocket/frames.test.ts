@@ -62,7 +62,8 @@ test("a message that its connection has no room for is the last", () => {
 /** A client that reads nothing, so no write to its socket ever completes. */
 function deafClient() {
   const budget = new Budget();
-  let listener!: ByteStreamListener, isPaused = false;
+  let listener!: ByteStreamListener;
+  let isPaused = false;
   const server = new Http1Server({
     clock: systemClock,
     budget,

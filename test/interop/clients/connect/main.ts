@@ -71,7 +71,8 @@ const UNARY: Record<string, Check> = {
     const kv = createClient(KV, transport);
     const value = new Uint8Array(100_000);
     for (let i = 0; i < 30; i++) await kv.put({ key: text(`${prefix}s${String(i).padStart(2, "0")}`), value });
-    let keys = 0, chunks = 0;
+    let keys = 0;
+    let chunks = 0;
     for await (const chunk of kv.rangeStream({ key: text(`${prefix}s`), rangeEnd: text(`${prefix}t`) })) {
       keys += chunk.rangeResponse?.kvs.length ?? 0;
       chunks++;

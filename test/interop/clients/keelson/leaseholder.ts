@@ -20,7 +20,8 @@ async function clientAtMember(): Promise<Client> {
   }
 }
 
-const etcd = await clientAtMember(), lease = await etcd.lease(Number(ttl));
+const etcd = await clientAtMember();
+const lease = await etcd.lease(Number(ttl));
 lease.lost.addEventListener("abort", () => console.log("lost"));
 console.log(`lease ${lease.id}`);
 for (;; await Bun.sleep(100)) {

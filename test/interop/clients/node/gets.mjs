@@ -2,7 +2,8 @@
 import process from "node:process";
 
 const OPEN_CALLS = 64;
-const KEY = "gets", VALUE = "x".repeat(256);
+const KEY = "gets";
+const VALUE = "x".repeat(256);
 
 const [module, url, seconds] = process.argv.slice(2);
 const { connect, Etcd3 } = await import(module);

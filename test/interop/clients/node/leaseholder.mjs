@@ -15,7 +15,8 @@ const client = new Etcd3({
 
 // The client chooses the member of a keep-alive stream, so leases are granted until one is renewed at the given member.
 while (true) {
-  const lease = client.lease(Number(ttl)), [{ ID, header }] = await once(lease, "keepaliveSucceeded");
+  const lease = client.lease(Number(ttl));
+  const [{ ID, header }] = await once(lease, "keepaliveSucceeded");
   if (header.member_id === member) {
     lease.on("lost", () => console.log("lost"));
     console.log(`lease ${ID}`);

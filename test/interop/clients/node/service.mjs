@@ -19,8 +19,10 @@ const lock = await etcd.lock(`app/locks/${name}`);
 const readHeld = () => Promise.all([registration, lock].map(({ key }) => etcd.get(key)));
 const held = await readHeld();
 const observer = await etcd.observe(PREFIX);
-const watched = [], acknowledged = [];
-let failedCount = 0, isStopping = false;
+const watched = [];
+const acknowledged = [];
+let failedCount = 0;
+let isStopping = false;
 process.on("SIGTERM", () => isStopping = true);
 
 void watch();
@@ -42,7 +44,8 @@ function followedRevision() {
 
 async function write() {
   for (let i = 0; !isStopping; i++) {
-    const key = `${PREFIX}${name}/${i}`, value = `${i}`;
+    const key = `${PREFIX}${name}/${i}`;
+    const value = `${i}`;
     try {
       const modRevision = await etcd.put(key, value);
       acknowledged.push({ key, value, modRevision });
@@ -61,7 +64,8 @@ async function write() {
 
 async function compare() {
   const sorted = (entries) => [...entries].sort((a, b) => a.modRevision - b.modRevision);
-  const stored = sorted(await etcd.list(PREFIX)), revision = stored.at(-1).modRevision;
+  const stored = sorted(await etcd.list(PREFIX));
+  const revision = stored.at(-1).modRevision;
   const lineOf = ({ key, value, modRevision }) => `${key}=${value} at ${modRevision}`;
   // Another service may still be writing.
   const linesOf = (entries) => entries.filter(({ modRevision }) => modRevision <= revision).map(lineOf);

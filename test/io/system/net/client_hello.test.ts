@@ -7,7 +7,8 @@ import { readClientHello } from "../../../../src/io/system/net/client_hello.ts";
 test("a ClientHello gives its name and protocols, and a truncated or damaged one throws nothing", async () => {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
-  const { port } = server.address() as AddressInfo, protocols = ["h2", "http/1.1"];
+  const { port } = server.address() as AddressInfo;
+  const protocols = ["h2", "http/1.1"];
   const client = connect({ host: "127.0.0.1", port, servername: "app.example", ALPNProtocols: protocols });
   const [socket] = await once(server, "connection");
   const hello = new Uint8Array((await once(socket, "data"))[0]);

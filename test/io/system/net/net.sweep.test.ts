@@ -176,7 +176,8 @@ describe.each(PAIRS)("%s", (_name, open) => {
     const recorder = listen(stream);
     // More than the client's buffers take, and less than the system keeps for the sender.
     const sent = 1_000_000;
-    let received = 0, isEnded = false;
+    let received = 0;
+    let isEnded = false;
     client.on("data", (bytes: Uint8Array) => received += bytes.length).on("end", () => isEnded = true).pause();
     if (!stream.write(new Uint8Array(sent))) await until(() => recorder.events.includes("drain"));
     stream.end();
@@ -406,7 +407,8 @@ describe.each(NETWORKS)("connecting with %s", (_name, network) => {
   });
 
   test("who does not answer in time is given up, and dropped if it answers later", async () => {
-    const server = await startStalledServer(), { port } = server;
+    const server = await startStalledServer();
+    const { port } = server;
     checkAfterTest(() => server.stop());
     // Connections fill the accept queue, until one gets no response.
     let openCount = 0;

@@ -2,7 +2,12 @@
 import { dlopen } from "bun:ffi";
 import { readdirSync } from "node:fs";
 
-const IPPROTO_TCP = 6, TCP_NODELAY = 1, TCP_KEEPIDLE = 4, TCP_KEEPINTVL = 5, TCP_KEEPCNT = 6, TCP_NOTSENT_LOWAT = 25;
+const IPPROTO_TCP = 6;
+const TCP_NODELAY = 1;
+const TCP_KEEPIDLE = 4;
+const TCP_KEEPINTVL = 5;
+const TCP_KEEPCNT = 6;
+const TCP_NOTSENT_LOWAT = 25;
 /** The size of `struct sockaddr_in6`. Both families have the port at byte 2. */
 const ADDRESS_SIZE = 28;
 

@@ -4,7 +4,9 @@ import { CallerWaits, TRUSTED_TOKENS_MS } from "../../../../src/member/common/pr
 import type { Proposal } from "../../../../src/member/common/proposals/proposal.ts";
 
 function setUp() {
-  const reads: Read[] = [], pending: Proposal[] = [], clock = { nowMs: 0 };
+  const reads: Read[] = [];
+  const pending: Proposal[] = [];
+  const clock = { nowMs: 0 };
   const parts = {
     nowMs: () => clock.nowMs,
     wake() {},
@@ -22,15 +24,16 @@ function setUp() {
 }
 
 test("a write from an earlier term waits for a read that began after its arrival", () => {
-  const { reads, add } = setUp(),
-    [first, second, current, own] = [add("none", 1), add("none", 0), add("none", 2), add(undefined, 0)];
+  const { reads, add } = setUp();
+  const [first, second, current, own] = [add("none", 1), add("none", 0), add("none", 2), add(undefined, 0)];
   expect([first(), second(), current(), own(), reads.length]).toEqual([true, true, false, false, 1]);
   reads[0](undefined);
   expect([first(), second()]).toEqual([false, true]);
 });
 
 test("a read that fails releases no write", () => {
-  const { reads, add } = setUp(), isHeld = add("none", 1);
+  const { reads, add } = setUp();
+  const isHeld = add("none", 1);
   reads[0]("timeout");
   expect(isHeld()).toBe(true);
 });

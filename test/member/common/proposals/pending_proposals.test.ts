@@ -10,7 +10,8 @@ import { seededEntropy } from "../../../harness/member.ts";
 const TIMEOUT_MS = 7000;
 
 test("proposals that have timed out leave the queue, also while there is no leader", () => {
-  const statistics = new Statistics(), keyspace = { auth: { revision: 1 } } as never;
+  const statistics = new Statistics();
+  const keyspace = { auth: { revision: 1 } } as never;
   let nowMs = 0;
   const proposals = new PendingProposals({
     ids: new RequestIds(1n, 0),
@@ -28,7 +29,8 @@ test("proposals that have timed out leave the queue, also while there is no lead
   proposals.expire(TIMEOUT_MS + 1, TIMEOUT_MS, () => "timeout");
   expect([errors, statistics.failedProposalCount]).toEqual([["not_taken", "not_taken"], 2]);
 
-  const { queuedSize, pendingSize } = proposals, sizes: number[] = [];
+  const { queuedSize, pendingSize } = proposals;
+  const sizes: number[] = [];
   proposals.drain(TIMEOUT_MS + 1, {
     term: 1,
     isFenced: true,
@@ -52,7 +54,8 @@ test("a proposal that grows when its caller is identified again leaves no bytes 
   } as never);
   const source = { ...OWN_SOURCE, caller: ANONYMOUS, requester: { username: "ann", authRevision: auth.revision } };
   proposals.add(RaftOperation.PUT, new Uint8Array(3), () => {}, source, 1);
-  const firstSize = proposals.pendingSize, sizes: number[] = [];
+  const firstSize = proposals.pendingSize;
+  const sizes: number[] = [];
   // This revision takes one more byte in the entry.
   auth.revision = 128;
   proposals.drain(0, {

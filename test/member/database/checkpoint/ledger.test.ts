@@ -10,10 +10,13 @@ import {
 import { seeds } from "../../../harness/seeds.ts";
 import { Random } from "../../../state/mvcc/support.ts";
 
-const DATA_SIZE = 100e6, RECOMMENDED_FACTOR = 3.3, PUT_SIZE_MAX = 1e6;
+const DATA_SIZE = 100e6;
+const RECOMMENDED_FACTOR = 3.3;
+const PUT_SIZE_MAX = 1e6;
 
 function ledgerOf(random: Random, factor: number): Ledger {
-  const capacity = factor * DATA_SIZE, walGrowthSize = random.pick([0, 256e6]);
+  const capacity = factor * DATA_SIZE;
+  const walGrowthSize = random.pick([0, 256e6]);
   const files = { size: DATA_SIZE, heldSize: 0, keptSize: 0, freeingSize: 0, indexSize: 0 };
   const limits = { quotaSize: Infinity, baseReserveSize: Infinity };
   const needs = {
@@ -29,7 +32,8 @@ function ledgerOf(random: Random, factor: number): Ledger {
 test.each(seeds([1, 2, 3]))(
   "with slow readers, every checkpoint is written, and a rewrite always fits (seed %p)",
   (seed) => {
-    const random = new Random(seed), counts = { append: 0, rewrite: 0, wait: 0, ended: 0 };
+    const random = new Random(seed);
+    const counts = { append: 0, rewrite: 0, wait: 0, ended: 0 };
     for (let life = 0; life < 100; life++) {
       let ledger = ledgerOf(random, random.pick([2.3, 2.6, RECOMMENDED_FACTOR, 8]));
       for (let waitCount = 0, step = 0; step < 100; step++) {
@@ -45,8 +49,8 @@ test.each(seeds([1, 2, 3]))(
           continue;
         }
         waitCount = 0;
-        const indexSize = indexSpareSize < 0 ? 0 : ledger.indexSize,
-          addedSize = action === "append" ? pendingSize : freshSize;
+        const indexSize = indexSpareSize < 0 ? 0 : ledger.indexSize;
+        const addedSize = action === "append" ? pendingSize : freshSize;
         expect(size + heldSize + freeingSize + indexSize + addedSize).toBeLessThanOrEqual(capacity);
         const isRead = random.below(2) === 0;
         const replaced = isRead ? { heldSize: heldSize + size } : { freeingSize: freeingSize + size };
@@ -62,11 +66,13 @@ test.each(seeds([1, 2, 3]))(
 test.each(seeds([1, 2, 3]))(
   "a reader is ended only if an append would take the reserve or the space of a rewrite (seed %p)",
   (seed) => {
-    const random = new Random(seed), upTo = (factor: number) => random.below(factor * DATA_SIZE);
+    const random = new Random(seed);
+    const upTo = (factor: number) => random.below(factor * DATA_SIZE);
     for (let i = 0; i < 10_000; i++) {
       const sizes = { size: DATA_SIZE + upTo(2), heldSize: upTo(2), pendingSize: upTo(0.5), indexSize: upTo(0.2) };
       const ledger = { ...ledgerOf(random, 1 + random.below(70) / 10), ...sizes };
-      const { action, endsReaders } = planOf(ledger), { capacity, size, heldSize, pendingSize, reserveSize } = ledger;
+      const { action, endsReaders } = planOf(ledger);
+      const { capacity, size, heldSize, pendingSize, reserveSize } = ledger;
       if (action === "append" && fitsRewrite(ledger)) {
         expect(fitsRewrite({ ...ledger, size: size + pendingSize }))
           .toBe(true);
@@ -81,7 +87,8 @@ test.each(seeds([1, 2, 3]))(
 test.each(seeds([1, 2, 3]))(
   "no append takes the space in which a rewrite fits once a peer or the backup has read its file (seed %p)",
   (seed) => {
-    const random = new Random(seed), upTo = (factor: number) => random.below(factor * DATA_SIZE);
+    const random = new Random(seed);
+    const upTo = (factor: number) => random.below(factor * DATA_SIZE);
     let waitCount = 0;
     for (let i = 0; i < 10_000; i++) {
       const sizes = { size: DATA_SIZE + upTo(1), keptSize: upTo(2), pendingSize: upTo(0.5) };
@@ -106,7 +113,8 @@ function realSizeOf(estimate: number, random: Random): number {
 
 /** Returns a ledger whose sizes are unrelated to each other, on a disk that may be far too small. */
 function anyLedger(random: Random): Ledger {
-  const upTo = (factor: number) => random.below(factor * DATA_SIZE), pendingSize = upTo(random.pick([0.05, 0.5]));
+  const upTo = (factor: number) => random.below(factor * DATA_SIZE);
+  const pendingSize = upTo(random.pick([0.05, 0.5]));
   const files = { size: DATA_SIZE + upTo(random.pick([0.1, 1])), heldSize: random.pick([0, upTo(2)]) };
   const ledger = ledgerOf(random, 1.5 + random.below(400) / 100);
   return { ...ledger, ...files, indexSize: upTo(0.2), pendingSize, pendingRowsSize: pendingSize };
@@ -118,7 +126,8 @@ test.each(seeds([1, 2, 3]))(
     const random = new Random(seed);
     let lastCount = 0;
     for (let i = 0; i < 10_000; i++) {
-      const ledger = anyLedger(random), { capacity, size, pendingSize, freshSize } = ledger;
+      const ledger = anyLedger(random);
+      const { capacity, size, pendingSize, freshSize } = ledger;
       const freeSize = capacity - size - realSizeOf(freshSize, random);
       if (freeSize <= 0 || freeSize >= realSizeOf(pendingSize, random)) continue;
       lastCount++;
@@ -147,10 +156,12 @@ test.each(seeds([1, 2, 3]))(
 test.each(seeds([1, 2, 3]))(
   "beside a running rewrite, neither an append nor the index files take the space of the new file (seed %p)",
   (seed) => {
-    const random = new Random(seed), counts = { append: 0, rewrite: 0, wait: 0 };
+    const random = new Random(seed);
+    const counts = { append: 0, rewrite: 0, wait: 0 };
     for (let i = 0; i < 10_000; i++) {
       const rewrite = { size: DATA_SIZE + random.below(0.5 * DATA_SIZE), isPassed: random.below(2) === 0 };
-      const ledger = { ...anyLedger(random), rewrite }, { action, endsReaders, indexSpareSize } = planOf(ledger);
+      const ledger = { ...anyLedger(random), rewrite };
+      const { action, endsReaders, indexSpareSize } = planOf(ledger);
       const leftSize = rewriteCapacity(ledger) - ledger.size - ledger.heldSize - realSizeOf(rewrite.size, random);
       counts[action]++;
       expect(endsReaders).toBe(false);
@@ -164,7 +175,8 @@ test.each(seeds([1, 2, 3]))(
 test.each(seeds([1, 2, 3]))(
   "with inexact sizes and puts during each rewrite, the files never exceed the disk (seed %p)",
   (seed) => {
-    const random = new Random(seed), counts = { rewrite: 0, passed: 0, held: 0 };
+    const random = new Random(seed);
+    const counts = { rewrite: 0, passed: 0, held: 0 };
     const withPuts = (ledger: Ledger, size: number): Ledger => ({
       ...ledger,
       pendingSize: size,
@@ -174,7 +186,8 @@ test.each(seeds([1, 2, 3]))(
       withPuts({ ...ledger, size: ledger.size + realSizeOf(ledger.pendingSize, random) }, 0);
     for (let life = 0; life < 40; life++) {
       let ledger = ledgerOf(random, random.pick([2.3, 2.6, RECOMMENDED_FACTOR, 4, 8]));
-      const { capacity } = ledger, walSizeMax = capacity - rewriteCapacity(ledger);
+      const { capacity } = ledger;
+      const walSizeMax = capacity - rewriteCapacity(ledger);
       for (let step = 0; step < 30; step++) {
         ledger = withPuts(ledger, ledger.pendingSize + random.below(0.2 * DATA_SIZE));
         if (planOf(ledger).action === "append") {
@@ -183,8 +196,10 @@ test.each(seeds([1, 2, 3]))(
         }
         counts.rewrite++;
         // The new file gets the later rows only if an append has passed it. A WAL on the same disk gets them all.
-        let isPassed = false, addedSize = 0;
-        const firstSize = realSizeOf(DATA_SIZE, random), newSize = () => firstSize + (isPassed ? addedSize : 0);
+        let isPassed = false;
+        let addedSize = 0;
+        const firstSize = realSizeOf(DATA_SIZE, random);
+        const newSize = () => firstSize + (isPassed ? addedSize : 0);
         for (let turn = random.below(300); turn >= 0; turn--) {
           const rewrite = { size: DATA_SIZE + addedSize, isPassed };
           const { action, holdsPuts } = planOf({ ...ledger, rewrite });
@@ -211,12 +226,15 @@ test.each(seeds([1, 2, 3]))(
 test.each(seeds([1, 2, 3]))(
   "on a disk of the recommended size, the backup's copy fits after every checkpoint (seed %p)",
   (seed) => {
-    const random = new Random(seed), counts = { append: 0, rewrite: 0, wait: 0 };
+    const random = new Random(seed);
+    const counts = { append: 0, rewrite: 0, wait: 0 };
     for (let life = 0; life < 100; life++) {
-      const empty = ledgerOf(random, RECOMMENDED_FACTOR), baseReserveSize = empty.reserveSize;
+      const empty = ledgerOf(random, RECOMMENDED_FACTOR);
+      const baseReserveSize = empty.reserveSize;
       let ledger: Ledger = { ...empty, baseReserveSize, indexSize: random.pick([0, 0.25, 0.5]) * DATA_SIZE };
       for (let step = 0; step < 100; step++) {
-        const pendingSize = random.below(0.3 * DATA_SIZE), { action } = planOf({ ...ledger, pendingSize });
+        const pendingSize = random.below(0.3 * DATA_SIZE);
+        const { action } = planOf({ ...ledger, pendingSize });
         ledger = { ...ledger, size: action === "append" ? ledger.size + pendingSize : DATA_SIZE };
         counts[action]++;
         expect(2 * ledger.size + ledger.indexSize + baseReserveSize).toBeLessThanOrEqual(ledger.capacity);
@@ -232,7 +250,8 @@ test.each(seeds([1, 2, 3]))(
 test.each(seeds([1, 2, 3]))("a backup changes no plan if its copy can never fit, or fits anyway (seed %p)", (seed) => {
   const random = new Random(seed);
   for (let i = 0; i < 1000; i++) {
-    const small = anyLedger(random), large = { ...small, capacity: 20 * DATA_SIZE };
+    const small = anyLedger(random);
+    const large = { ...small, capacity: 20 * DATA_SIZE };
     expect(planOf({ ...small, baseReserveSize: small.capacity })).toEqual(planOf(small));
     expect(planOf({ ...large, baseReserveSize: DATA_SIZE }).action).toBe(planOf(large).action);
   }

@@ -73,7 +73,8 @@ test("checkpoints stay small although clients could write ten times as fast", ()
   const step = 1 << 20;
   let size = BACK_PRESSURE_FREE_SIZE;
   for (let checkpoint = 0; checkpoint < 20; checkpoint++) {
-    const logSize = wal.writtenSize, pace = copy("blocking");
+    const logSize = wal.writtenSize;
+    const pace = copy("blocking");
     pace.begin();
     for (let written = 0; written < size; pace.onProgress(written += step, size)) {
       if (!pace.throttleWrites(state.nowMs += 10)) wal.writtenSize += 10 * step;

@@ -50,11 +50,14 @@ export const autopilotLargeWipe: Case = {
     await deployment.untilLeader(0);
     await load(deployment);
     using client = deployment.connect(0);
-    let isHealed = false, writeCount = 0, slowestMs = 0;
+    let isHealed = false;
+    let writeCount = 0;
+    let slowestMs = 0;
     const failures: unknown[] = [];
     const writing = (async () => {
       for (; !isHealed; await delay(WRITE_PAUSE_MS)) {
-        const sinceMs = performance.now(), signal = AbortSignal.timeout(WRITE_MS_MAX);
+        const sinceMs = performance.now();
+        const signal = AbortSignal.timeout(WRITE_MS_MAX);
         await client.put(`/writes/${writeCount++}`, "v", { signal }).catch((error) => failures.push(error));
         slowestMs = Math.max(slowestMs, performance.now() - sinceMs);
       }

@@ -7,12 +7,14 @@ import { until } from "../../../harness/until.ts";
 import { startServer } from "../../../http/support.ts";
 import { startProxy } from "./support.ts";
 
-const server = await startServer(), direct = connect(server.url);
+const server = await startServer();
+const direct = connect(server.url);
 afterAll(() => direct.close().then(() => server.stop()));
 
 /** Writes `key` through a new proxy, and then freezes its member. */
 async function freezeAfterWrite(key: string) {
-  const member = await CuttingProxy.start(server.port), balancer = await CuttingProxy.start(member.port);
+  const member = await CuttingProxy.start(server.port);
+  const balancer = await CuttingProxy.start(member.port);
   const proxy = await startProxy(balancer.url);
   const etcd = proxy.connect();
   await etcd.put(key, "1");

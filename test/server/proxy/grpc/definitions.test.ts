@@ -22,7 +22,10 @@ import { startProxy, type TestProxy } from "./support.ts";
 
 const KEY = "key";
 
-let member: TestServer, leasing: TestProxy, direct: Client, proxied: Client;
+let member: TestServer;
+let leasing: TestProxy;
+let direct: Client;
+let proxied: Client;
 beforeAll(async () => {
   member = await startServer();
   direct = connect(member.url);
@@ -87,7 +90,8 @@ test("a field that could hold a key has a rule in namespace.ts, and routes.ts tr
 /** Values other than the default, on both sides of what KEY holds. */
 function samplesOf(field: DescField): unknown[] {
   if (field.fieldKind === "enum") return field.enum.values.slice(1).map(({ number }) => number);
-  const numbers = [1, 2, 3, 4, 5, 1000], texts = ["a", "k", "v", "value", "z"];
+  const numbers = [1, 2, 3, 4, 5, 1000];
+  const texts = ["a", "k", "v", "value", "z"];
   const samples: Partial<Record<ScalarType, unknown[]>> = {
     [ScalarType.BOOL]: [true],
     [ScalarType.INT32]: [-1, ...numbers],
@@ -117,7 +121,8 @@ for (const field of kv.RangeRequestSchema.fields) {
 
   if (field === kv.RangeRequestSchema.field.serializable) continue;
   test(`the cache key (rangeQueryId) includes RangeRequest.${field.name}`, () => {
-    const cache = new RangeCache(), values = [undefined, ...samplesOf(field)];
+    const cache = new RangeCache();
+    const values = [undefined, ...samplesOf(field)];
     for (const value of values) {
       const request = decodeRangeRequest(encodedRange({ serializable: true, [field.localName]: value }));
       cache.add(request, "", utf8("response"), 1, 0);

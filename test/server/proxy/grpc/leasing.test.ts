@@ -13,7 +13,8 @@ const PREFIX = "leasing/";
 let member: TestServer;
 let direct: Client;
 let proxies: TestProxy[];
-let one: Client, other: Client;
+let one: Client;
+let other: Client;
 beforeAll(async () => {
   member = await startServer();
   direct = connect(member.url);

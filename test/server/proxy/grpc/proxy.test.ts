@@ -57,8 +57,10 @@ test("puts, reads, transactions, leases and locks work as with a member", async 
 });
 
 test("Lock and Observe read no cached queue, and outlast a compaction while the proxy reconnects", async () => {
-  const link = await CuttingProxy.start(member.port), own = await startProxy(link.url, { nowMs: () => 0 });
-  const held = await direct.lock("queue"), body = JSON.stringify({ name: btoa("queue") });
+  const link = await CuttingProxy.start(member.port);
+  const own = await startProxy(link.url, { nowMs: () => 0 });
+  const held = await direct.lock("queue");
+  const body = JSON.stringify({ name: btoa("queue") });
   const waiting = fetch(`${own.doors.url}/v3/lock/lock`, { method: "POST", body });
   const { body: leaders } = await fetch(`${own.doors.url}/v3/election/observe`, { method: "POST", body });
   await until(() => own.upstream.createdCount === 2);
@@ -93,7 +95,8 @@ test("the other doors are served, too", async () => {
 });
 
 test("a client's probe fails once the proxy is cut off from its cluster", async () => {
-  const link = await CuttingProxy.start(member.port), own = await startProxy(link.url);
+  const link = await CuttingProxy.start(member.port);
+  const own = await startProxy(link.url);
   const transport = new GrpcTransport(own.doors.url);
   expect(await probe(transport)).toBe(true);
   link.close();
@@ -232,7 +235,9 @@ test("a range for which an old answer will do is asked of the member once, until
 });
 
 test.each(["success", "failure"])("a put in a transaction's %s branch ends the cached response", async (branch) => {
-  const etcd = proxy.connect(), name = `cached in ${branch}`, key = new TextEncoder().encode(name);
+  const etcd = proxy.connect();
+  const name = `cached in ${branch}`;
+  const key = new TextEncoder().encode(name);
   const read = async () => (await etcd.get(name, { isSerializable: true }))?.version;
   await etcd.put(name, "1");
   expect(await read()).toBe(1);

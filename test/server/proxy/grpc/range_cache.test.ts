@@ -41,7 +41,8 @@ test("an answer is kept until one of its keys changes", () => {
 });
 
 test("a negative revision means the current one, so a write ends its response", () => {
-  const cache = new RangeCache(), request = range("a", "", { revision: -1 });
+  const cache = new RangeCache();
+  const request = range("a", "", { revision: -1 });
   cache.add(request, "", utf8("one"), 5, 0);
   cache.forget(utf8("a"), NONE, 6);
   expect(cache.get(request, "", 0)).toBeUndefined();

@@ -11,7 +11,8 @@ import { until } from "../../../harness/until.ts";
 import { startServer } from "../../../http/support.ts";
 import { startProxy } from "./support.ts";
 
-const REFUSED = "etcdserver: invalid auth token", ENDED = "WATCH_CREDENTIALS_EXPIRED";
+const REFUSED = "etcdserver: invalid auth token";
+const ENDED = "WATCH_CREDENTIALS_EXPIRED";
 
 /** The member's view of each token. A test lets one expire by changing that. */
 const people = new Map<string, { -readonly [Key in keyof Person]: Person[Key] }>();
@@ -32,7 +33,8 @@ describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route
   const ringSize = route === "a front thread" ? 1 << 20 : undefined;
   const member = await startServer((all) => (methods = all, { ringSize }), { providerTokens });
   const proxy = route === "the proxy" ? await startProxy(member.url) : undefined;
-  const root = connect(member.url, { user: "root", password: "root" }), connections: GrpcTransport[] = [];
+  const root = connect(member.url, { user: "root", password: "root" });
+  const connections: GrpcTransport[] = [];
   await root.call(Auth.userAdd, { name: "root", password: "root" });
   await root.call(Auth.userGrantRole, { user: "root", role: "root" });
   await root.call(Auth.enable, {});
@@ -48,7 +50,10 @@ describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route
 
   /** Opens a stream as a new user. Its token has expired for all but the member, which accepts it until `expire`. */
   function open() {
-    const user = `user ${people.size}`, token = tokenOf(user, -60), connection = newConnection(), seen: string[] = [];
+    const user = `user ${people.size}`;
+    const token = tokenOf(user, -60);
+    const connection = newConnection();
+    const seen: string[] = [];
     const call = connection.open(Watch.watch.path, [["token", token], ["client-api-version", "3.7"]], {
       onMessage(message) {
         const { watch_id, created, cancel_reason, events, header } = Watch.watch.response.decode(message);
@@ -69,7 +74,8 @@ describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route
   }
 
   test("the stream ends without progress if its watchers can resume, and no request counts as failed", async () => {
-    const stream = open(), { endedCounts } = methods.find(({ path }) => path === Watch.watch.path)!.metrics!;
+    const stream = open();
+    const { endedCounts } = methods.find(({ path }) => path === Watch.watch.path)!.metrics!;
     await stream.create("quiet");
     for (const value of "123") await root.put("other", value);
     stream.expire();
@@ -80,7 +86,8 @@ describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route
   });
 
   test("only a watcher that would resume at a compacted revision gets progress", async () => {
-    const stream = open(), before = (await root.list("other")).revision;
+    const stream = open();
+    const before = (await root.list("other")).revision;
     await stream.create("quiet", { watch_id: 1n });
     await stream.create("busy", { watch_id: 2n });
     await stream.create("quiet", { watch_id: 3n, start_revision: BigInt(before + 2) });
@@ -113,7 +120,8 @@ describe.each(["a member", "a front thread", "the proxy"])("at %s", async (route
   if (proxy !== undefined) return;
 
   test("a token on another connection also counts after a login on the stream's own", async () => {
-    const stream = open(), login = Auth.authenticate.request.encode({ name: "root", password: "root" });
+    const stream = open();
+    const login = Auth.authenticate.request.encode({ name: "root", password: "root" });
     await stream.create("quiet");
     await callUnary(stream.connection, Auth.authenticate.path, login, [], undefined);
     stream.expire();

@@ -25,7 +25,8 @@ class Member implements Transport {
   }
 
   open(...[path, , listener]: Parameters<Transport["open"]>) {
-    const isProbe = path.includes("Health"), error = this.error ?? (isProbe ? this.probeError : undefined);
+    const isProbe = path.includes("Health");
+    const error = this.error ?? (isProbe ? this.probeError : undefined);
     if (!isProbe) this.callCount++;
     const end = () => {
       if (this.isSilent) return;
@@ -78,7 +79,8 @@ test.each([
 });
 
 test("a read or login leaves a member that hangs, but not while data arrives, and a write times out there", async () => {
-  const { clock, members: [a, b], upstream } = start("a", "b"), ended: string[] = [];
+  const { clock, members: [a, b], upstream } = start("a", "b");
+  const ended: string[] = [];
   a.isSilent = true;
   for (const { path } of [KV.range, Auth.authenticate, KV.put]) {
     upstream.call({ path, request: new Uint8Array(1), headers: [], onDone: () => ended.push(path) });
@@ -107,7 +109,8 @@ test("a renewal that waits at a healthy member is repeated once when another mem
 });
 
 test("renewals beyond the limit wait in the proxy, where repetitions share them", async () => {
-  const { clock, members: [a], upstream } = start("a"), count = PROXY_RENEWALS_MAX + 1;
+  const { clock, members: [a], upstream } = start("a");
+  const count = PROXY_RENEWALS_MAX + 1;
   a.delay = (respond) => clock.after(100, respond);
   const stream = startStream(new KeepAlives(upstream).method as StreamMethod, undefined);
   const ids = [...Array(count).keys(), count - 1];
@@ -120,7 +123,8 @@ test("renewals beyond the limit wait in the proxy, where repetitions share them"
 });
 
 test("a member that always responds late stays out", async () => {
-  const { clock, members: [a], upstream } = start("a", "b"), chosen = new Set();
+  const { clock, members: [a], upstream } = start("a", "b");
+  const chosen = new Set();
   a.delay = (respond) => clock.after(1200, respond);
   await clock.advance(2000);
   clock.every(50, () => chosen.add(upstream.next().transport.endpoint));

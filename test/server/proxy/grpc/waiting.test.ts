@@ -12,7 +12,8 @@ import { startProxy, type TestProxy } from "./support.ts";
 
 const BUDGET = 4_000_000;
 const COUNT = 30;
-const key = utf8("large"), value = new Uint8Array(300_000).fill(7);
+const key = utf8("large");
+const value = new Uint8Array(300_000).fill(7);
 
 let member: TestServer;
 let proxy: TestProxy;

@@ -159,7 +159,8 @@ test("a second watcher joins the first one, and neither hears anything twice", (
 
 /** A watcher of the present (feed 1), and one of revision 3 that is catching up (feed 3). */
 function startWithCatchUp() {
-  const started = start(), { member, group } = started;
+  const started = start();
+  const { member, group } = started;
   const [present, past] = [new RecordingWatcher(), new RecordingWatcher(3)];
   group.add(present);
   member.create(1n, 10);
@@ -213,7 +214,8 @@ test("a compacted watcher leaves nothing at the member that would stop progress 
 });
 
 test("a watcher of a future revision starts at the present on the member, and skips the events before its own", () => {
-  const { member, group } = start(), future = new RecordingWatcher(13);
+  const { member, group } = start();
+  const future = new RecordingWatcher(13);
   group.add(future);
   member.create(1n, 10);
   member.put(1n, [11]);
@@ -239,7 +241,8 @@ test("a watcher that is catching up continues while the shared stream ends or re
 test.each(["alone", "beside a shared feed"])(
   "a watcher whose shared feed is refused gets progress from its catch-up feed, %s",
   async (setting) => {
-    const { member, clock, group } = start(), revisions: number[] = [];
+    const { member, clock, group } = start();
+    const revisions: number[] = [];
     const watchers = [...setting === "alone" ? [] : [new RecordingWatcher(0, "other")], new RecordingWatcher(3)];
     for (const watcher of watchers) group.add(watcher);
     for (const id of member.openIds) member.create(id, 10);
@@ -274,7 +277,8 @@ test("a watcher on a catch-up feed gets progress only at that feed's own revisio
 });
 
 test("of a crowd that resumes, only a few watchers at a time hold two of the member's", () => {
-  const { member, group } = start(), crowd = Array.from({ length: 70 }, (_, i) => new RecordingWatcher(3, `k${i}`));
+  const { member, group } = start();
+  const crowd = Array.from({ length: 70 }, (_, i) => new RecordingWatcher(3, `k${i}`));
   group.add(new RecordingWatcher());
   const confirmed = new Set<bigint>();
   let openMax = 0;
@@ -296,7 +300,8 @@ test("of a crowd that resumes, only a few watchers at a time hold two of the mem
 });
 
 test("a repeated cancellation of a stream's first watcher leaves the next one alone", async () => {
-  const { member, clock, upstream } = start(), seen: unknown[] = [];
+  const { member, clock, upstream } = start();
+  const seen: unknown[] = [];
   const call = startStream(new WatchService(upstream).method() as StreamMethod, undefined);
   call.deliverTo({
     take(message) {
@@ -325,7 +330,8 @@ test("a lost stream for catching up is resumed alone", async () => {
 });
 
 test("a watcher that has caught up before a lost connection gets progress without another write", async () => {
-  const { member, clock, group } = start(), past = new RecordingWatcher(3);
+  const { member, clock, group } = start();
+  const past = new RecordingWatcher(3);
   group.add(past);
   member.create(1n, 10);
   const lost = member.streams[1];
@@ -357,7 +363,8 @@ test("after a lost connection it goes on with the first revision that was not se
 });
 
 test("a watcher outlasts a lost connection if just the revisions that it has had are compacted", async () => {
-  const { member, clock, group } = start(), watcher = new RecordingWatcher();
+  const { member, clock, group } = start();
+  const watcher = new RecordingWatcher();
   group.add(watcher);
   member.create(1n, 10);
   member.listener!.onEnd(new EtcdError("UNAVAILABLE", "gone"));
@@ -374,7 +381,8 @@ test.each(
     ["NAMESPACE_QUOTA_EXCEEDED", 'namespace "a" is limited to 2 watchers'],
   ] as const,
 )("a confirmed watcher whose catching up meets %s tries again for 30 s", async (reason, detail) => {
-  const { member, clock, past } = startWithCatchUp(), { message } = ownError(reason, { detail });
+  const { member, clock, past } = startWithCatchUp();
+  const { message } = ownError(reason, { detail });
   for (let count = 0; count <= 150; count++) {
     expect([past.seen, member.streams.at(-1)!.startRevisions]).toEqual([["created"], [3n]]);
     if (count === 0) {
@@ -390,7 +398,8 @@ test.each(
 test.each([["3.4.23", false], ["3.5.7", false], ["3.5.8", true], ["3.5.21", true]])(
   "whether a progress response of etcd %s ends the catching up: %p",
   async (version, isReliable) => {
-    const { member, clock, group } = start(), past = new RecordingWatcher(3);
+    const { member, clock, group } = start();
+    const past = new RecordingWatcher(3);
     member.version = version;
     group.add(past);
     member.create(1n, 10);
@@ -437,7 +446,8 @@ test("a client's watchers are confirmed or refused in its order, and get the ids
 test.each([["new", 0], ["running", 14_000]])(
   "a %s stream waits %d ms for a silent member, and then moves",
   async (kind, waitMs) => {
-    const other = new ScriptedMember(), { member, clock, group } = start([], [other]);
+    const other = new ScriptedMember();
+    const { member, clock, group } = start([], [other]);
     group.add(new RecordingWatcher());
     if (kind === "running") member.create(1n, 10);
     member.isSilent = true;
@@ -449,7 +459,8 @@ test.each([["new", 0], ["running", 14_000]])(
 );
 
 test.each([2000, 7000])("a new client's watch avoids a stream whose member has been silent for %d ms", async (ms) => {
-  const other = new ScriptedMember(), { member, clock, upstream } = start([], [other]);
+  const other = new ScriptedMember();
+  const { member, clock, upstream } = start([], [other]);
   const method = new WatchService(upstream).method() as StreamMethod;
   const watch = () => startStream(method, undefined).write(Watch.watch.request.encode({ create_request: {} }));
   watch();
@@ -465,7 +476,8 @@ test.each([2000, 7000])("a new client's watch avoids a stream whose member has b
 });
 
 test("a watcher that has joined later outlasts the compaction of its feed, and gets no earlier progress", () => {
-  const { member, group } = start(), [early, late] = [new RecordingWatcher(), new RecordingWatcher(21)];
+  const { member, group } = start();
+  const [early, late] = [new RecordingWatcher(), new RecordingWatcher(21)];
   group.add(early);
   member.create(1n, 1);
   group.add(late);
@@ -479,13 +491,15 @@ test("a watcher that has joined later outlasts the compaction of its feed, and g
 });
 
 test("a request that is too large never enters the shared stream", () => {
-  const { member, group } = start(), large = new RecordingWatcher(0, "k".repeat(100));
+  const { member, group } = start();
+  const large = new RecordingWatcher(0, "k".repeat(100));
   group.add(large);
   expect([large.seen, member.requests]).toEqual([["failed: trying to send message larger than max (102 vs. 100)"], []]);
 });
 
 test("fragments are delivered together, so a lost connection or another stream cannot come between them", async () => {
-  const { member, clock, group } = start(), watcher = new RecordingWatcher();
+  const { member, clock, group } = start();
+  const watcher = new RecordingWatcher();
   group.add(watcher);
   member.create(1n, 10);
   member.put(1n, [11], { fragment: true });
@@ -554,7 +568,8 @@ test("a watcher that leaves before it was created is cancelled", () => {
 });
 
 test("a watcher that catches up during an election lasts as long as the shared stream does", async () => {
-  const { member, clock, group } = start([["hasleader", "true"]]), past = new RecordingWatcher(3);
+  const { member, clock, group } = start([["hasleader", "true"]]);
+  const past = new RecordingWatcher(3);
   const noLeader = new EtcdError("UNAVAILABLE", "etcdserver: no leader");
   group.add(new RecordingWatcher());
   member.create(1n, 10);

@@ -59,7 +59,8 @@ export const CAPACITY: readonly Event[] = [
     needs: ["memory"],
     run: ({ site, machine }) =>
       exclusively([machine], async () => {
-        const { computer, process } = machine, { memoryLimit } = computer;
+        const { computer, process } = machine;
+        const { memoryLimit } = computer;
         const smaller = Math.max(MEMORY_LIMIT_MIN, Math.ceil(0.7 * (process?.memorySize ?? 0)));
         if (process === undefined || process.memorySize < smaller) return;
         site.episode.hadFault = true;

@@ -40,7 +40,8 @@ async function resize({ site, random }: Scene): Promise<void> {
 }
 
 export async function scale(site: Site, replicas: number): Promise<void> {
-  const { machines, episode } = site, before = site.replicas;
+  const { machines, episode } = site;
+  const before = site.replicas;
   site.tell(() => `${replicas} machines run`);
   site.replicas = replicas;
   for (const machine of machines.slice(replicas, before)) {
@@ -92,7 +93,8 @@ function loseDisks({ site, random }: Scene, machines: readonly Machine[]): Promi
 
 /** One member restarts with a typo in its list. The member that it no longer lists may then lose its disk. */
 async function mistype(scene: Scene): Promise<void> {
-  const { site, random, machine } = scene, { episode, running } = site;
+  const { site, random, machine } = scene;
+  const { episode, running } = site;
   if (episode.hadResize || running.some(({ mistyped }) => mistyped)) return;
   const other = machine.mistyped = random.pick(running.filter((one) => one !== machine));
   episode.hadFault = true;

@@ -80,7 +80,8 @@ async function revert(
   moment: Moment,
   machines: readonly Machine[],
 ): Promise<void> {
-  const { episode } = site, reverted = machines.filter((machine) => moment.volumes.has(machine));
+  const { episode } = site;
+  const reverted = machines.filter((machine) => moment.volumes.has(machine));
   const others = site.running.filter((machine) => !reverted.includes(machine));
   const circumstance = random.pick(["none", "none", "no network", "others off"]);
   const isQuorum = 2 * reverted.length > moment.volumes.size;
@@ -105,7 +106,8 @@ function revertToAnyMoment(scene: Scene, machines: readonly Machine[]): Promise<
 
 /** Members start on empty directories meanwhile, and may found a cluster or restore the backup there. */
 async function unmountAll({ site, random, durationMs }: Scene): Promise<void> {
-  const { episode, running } = site, volumes = running.map(({ computer }) => computer.snapshot());
+  const { episode, running } = site;
+  const volumes = running.map(({ computer }) => computer.snapshot());
   episode.hadOldDisk = episode.hadTwoClusters = true;
   for (const machine of running) site.replaceVolume(machine);
   await site.sleep(4000 + 2 * durationMs);
@@ -155,7 +157,8 @@ export const OLD_DISKS: readonly Event[] = [
     needs: ["old-disks"],
     isPossible: (_, { earlier }) => earlier.length > 0,
     run(scene) {
-      const { site, random, oldDisks } = scene, moment = random.pick(oldDisks.earlier);
+      const { site, random, oldDisks } = scene;
+      const moment = random.pick(oldDisks.earlier);
       return revert(scene, moment, [random.pick(site.running.filter((machine) => moment.volumes.has(machine)))]);
     },
   }),

@@ -41,7 +41,8 @@ async function sometimesAsEtcdutl({ site, random, machine }: Scene): Promise<voi
 }
 
 function restoreCluster(scene: Scene): Promise<void> {
-  const { site, machine } = scene, source = sourceOf(scene);
+  const { site, machine } = scene;
+  const source = sourceOf(scene);
   return whileStopped(site.running, async () => {
     for (const other of site.running) moveAway(site, other);
     const isRestored = await restore(site, machine, source);
@@ -88,7 +89,8 @@ export const RESTORES: readonly Event[] = [
     needs: ["restores"],
     isPossible: hasPeers,
     run(scene) {
-      const { site } = scene, source = sourceOf(scene);
+      const { site } = scene;
+      const source = sourceOf(scene);
       return whileStopped(site.running, async () => {
         for (const machine of site.running) moveAway(site, machine);
         for (const machine of site.running) await restore(site, machine, source);

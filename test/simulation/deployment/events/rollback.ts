@@ -18,14 +18,16 @@ const COMMAND_MS = 30_000;
 
 /** Whatever stops a rollback, its plan file leads to the wanted state or back to the one before. Concurrent writes win. */
 export async function rollBack(scene: Scene): Promise<void> {
-  const { site, random } = scene, { episode, setup } = site;
+  const { site, random } = scene;
+  const { episode, setup } = site;
   if (episode.hadRollback) return;
   episode.hadRollback = true;
   const anyValue = () => random.chance(0.4) ? undefined : `${random.within(1, 9)}`.repeat(random.within(1, 1500));
   const good = await write(scene, new Map(KEYS.map((key) => [key, anyValue()])));
   const mistake = good && await write(scene, new Map(KEYS.map((key) => [key, anyValue()])));
   if (good === undefined || mistake === undefined) return;
-  const wanted = good.after, mistaken = mistake.after;
+  const wanted = good.after;
+  const mistaken = mistake.after;
   const planned = KEYS.filter((key) => wanted.get(key) !== mistaken.get(key));
   // Nothing tells its delete from the plan's own, so it deletes only keys that both states have.
   const rivalValue = (key: string) => wanted.has(key) && mistaken.has(key) && random.chance(0.4) ? undefined : "rival";
@@ -41,8 +43,8 @@ export async function rollBack(scene: Scene): Promise<void> {
     rivalWrite = writeAfterPreview(scene, process, rival);
   });
   // A command that exits with 0 is checked whatever it has printed.
-  const { code, stdout, stderr } = result,
-    isFinished = code === 0 || (code !== undefined && stdout.includes("Finished in"));
+  const { code, stdout, stderr } = result;
+  const isFinished = code === 0 || (code !== undefined && stdout.includes("Finished in"));
   site.coverage.count(`rollback: ${code === undefined ? "killed" : `exit code ${code}`}`);
   if ((code !== undefined || killMs === COMMAND_MS) && !isFinished && !site.excuses("failed request")) {
     site.fail("command", `a rollback fails in a calm cluster: ${stderr}`);
@@ -79,7 +81,8 @@ export async function rollBack(scene: Scene): Promise<void> {
 
 /** The command may be held up meanwhile, as it is by an operator who reads the preview. */
 async function writeAfterPreview(scene: Scene, process: Process, change: State): ReturnType<typeof write> {
-  const { site, random } = scene, hasPreview = (): boolean => process.stdout.text.includes(" to create, ");
+  const { site, random } = scene;
+  const hasPreview = (): boolean => process.stdout.text.includes(" to create, ");
   await site.until(COMMAND_MS, 2, () => Promise.resolve(hasPreview() || process.exit !== undefined));
   if (change.size > 0 && random.chance(0.7)) process.time.pauseUntil(site.nowMs + 100);
   return await write(scene, change);

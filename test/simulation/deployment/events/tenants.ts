@@ -21,7 +21,8 @@ async function exceedLimits({ site, random, machine }: Scene): Promise<void> {
   await site.call(machine, KV.deleteRange, prefixRange(SMALL_PREFIX));
   // The namespace is lost with the data.
   if (found instanceof EtcdError || site.excuses("operator")) return;
-  const size = found.kvs.reduce((sum, { value }) => sum + value.length, 0), slack = site.replicas;
+  const size = found.kvs.reduce((sum, { value }) => sum + value.length, 0);
+  const slack = site.replicas;
   if (found.kvs.length > SMALL_LIMITS.keys + slack || size > SMALL_LIMITS.bytes + slack * 3000) {
     site.fail("limit", `a tenant has ${found.kvs.length} keys with ${size} bytes`);
   }
@@ -35,7 +36,8 @@ async function churn({ site, machine }: Scene): Promise<void> {
 /** Far more bytes at once than a member may buffer. Its clients wait their turn, and none is refused. */
 async function burst({ site, random, machine }: Scene): Promise<void> {
   const { episode, setup } = site;
-  const value = new Uint8Array(random.pick([40_000, 90_000])).fill(3), key = utf8("/burst");
+  const value = new Uint8Array(random.pick([40_000, 90_000])).fill(3);
+  const key = utf8("/burst");
   // A write of this size would not fit into a small quota.
   const writes = setup.bulk === undefined && random.chance(0.5);
   episode.hadWriteBurst ||= writes;

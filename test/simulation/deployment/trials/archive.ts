@@ -43,7 +43,8 @@ export class Archive {
   /** Writes, and waits until one of the newest objects has that write. */
   async sync(): Promise<void> {
     await this.write();
-    const { objects } = this.#rig.site.cloud, { token } = this.writes.at(-1)!;
+    const { objects } = this.#rig.site.cloud;
+    const { token } = this.writes.at(-1)!;
     const isStored = () => Promise.resolve(tokensIn([...objects.values()].slice(-8)).has(token));
     await this.#rig.eventually("the upload of a write", CATCH_UP_MS, isStored);
   }
@@ -57,7 +58,9 @@ export class Archive {
 
   /** How many writes that state has, or why it cannot be restored. The command has the first member's clock. */
   async restore(target: readonly string[], url = URL): Promise<number | string> {
-    const rig = this.#rig, { laptop } = rig.site, output = `/tmp/trial-${rig.site.nowMs}.db`;
+    const rig = this.#rig;
+    const { laptop } = rig.site;
+    const output = `/tmp/trial-${rig.site.nowMs}.db`;
     const skewMs = rig.members[0].computer.time.wallMs() - laptop.time.wallMs();
     laptop.time.wallOffsetMs += skewMs;
     const { code, stderr } = await rig.site.run(["backup", "restore", "--from", url, ...target, "--output", output]);
@@ -72,14 +75,15 @@ export class Archive {
 
   /** Copies the backup, and removes, empties or alters one object of the copy. Returns the copy's URL. */
   damagedCopy(): string {
-    const { random, site } = this.#rig, { objects } = site.cloud;
+    const { random, site } = this.#rig;
+    const { objects } = site.cloud;
     for (const url of objects.keys()) if (url.startsWith(COPY_URL)) objects.delete(url);
     const urls = [...objects.keys()].sort().map((url) => {
       objects.set(url.replace(URL, COPY_URL), objects.get(url)!);
       return url.replace(URL, COPY_URL);
     });
-    const url = random.pick(urls.filter((url) => /\/(base|log|entries|timelines)\//.test(url))),
-      bytes = objects.get(url)!.slice();
+    const url = random.pick(urls.filter((url) => /\/(base|log|entries|timelines)\//.test(url)));
+    const bytes = objects.get(url)!.slice();
     bytes[random.below(bytes.length)] ^= 1;
     const damaged = random.pick([bytes, new Uint8Array(), undefined]);
     site.tell(() => `${url} is damaged, and has ${damaged?.length} bytes`);

@@ -29,8 +29,11 @@ export async function autopilot(rig: Rig): Promise<void> {
 
 /** Nothing changes, the survivor says whom it waits for, and nothing is lost once they return. */
 async function lostQuorum(rig: Rig, voters: readonly Member[]): Promise<void> {
-  const { site, random } = rig, survivor = random.pick(voters), lost = voters.filter((one) => one !== survivor);
-  const before = await listOf(rig, survivor), lackMounts = random.chance(0.5);
+  const { site, random } = rig;
+  const survivor = random.pick(voters);
+  const lost = voters.filter((one) => one !== survivor);
+  const before = await listOf(rig, survivor);
+  const lackMounts = random.chance(0.5);
   await rig.served("a put", survivor.admin.call(KV.put, putOf("key", 10)), NOTICE_MS);
   await Promise.all(lost.map((member) => rig.stop(member, "SIGKILL")));
   const volumes = lost.map(({ computer }) => computer.snapshot());
@@ -47,7 +50,9 @@ async function lostQuorum(rig: Rig, voters: readonly Member[]): Promise<void> {
 
 /** The size applies only once all agree. Then those whose names sort last leave. */
 async function disagreement(rig: Rig, voters: readonly Member[]): Promise<void> {
-  const { site, random } = rig, size = random.pick([1, 2]), last = random.pick(voters);
+  const { site, random } = rig;
+  const size = random.pick([1, 2]);
+  const last = random.pick(voters);
   for (const member of voters) if (member !== last) configureSize(member, size);
   await site.sleep(NOTICE_MS);
   rig.checkRange("the voters while members disagree", (await votersOf(rig)).length, SIZE, SIZE);
@@ -59,7 +64,9 @@ async function disagreement(rig: Rig, voters: readonly Member[]): Promise<void> 
 
 /** A member that is away keeps its place for 15 s. */
 async function spare(rig: Rig, voters: readonly Member[]): Promise<void> {
-  const { site, random } = rig, away = random.pick(voters), others = voters.filter((one) => one !== away);
+  const { site, random } = rig;
+  const away = random.pick(voters);
+  const others = voters.filter((one) => one !== away);
   const before = await listOf(rig, others[0]);
   away.computer.losePower();
   await site.sleep(REPLACEMENT_MS - NOTICE_MS / 2);
@@ -70,7 +77,8 @@ async function spare(rig: Rig, voters: readonly Member[]): Promise<void> {
 
 /** An operator adds a learner, and never starts it. */
 export async function unstartedLearner(rig: Rig): Promise<void> {
-  const [voter] = await found(rig, 1, 1), request = { peerURLs: ["http://trial-1:2380"], isLearner: true };
+  const [voter] = await found(rig, 1, 1);
+  const request = { peerURLs: ["http://trial-1:2380"], isLearner: true };
   await rig.served("adding a learner", voter.admin.call(Cluster.memberAdd, request));
   for (const [delayMs, count] of [[UNSTARTED_MS - 1000, 2], [NOTICE_MS, 1]]) {
     await rig.site.sleep(delayMs);
@@ -80,7 +88,8 @@ export async function unstartedLearner(rig: Rig): Promise<void> {
 
 /** A learner that cannot catch up gets no vote, which would stop the only voter. `status` names it. */
 export async function slowLearner(rig: Rig): Promise<void> {
-  const [voter] = await found(rig, 2, 1), { computer } = rig.members.find((one) => one !== voter)!;
+  const [voter] = await found(rig, 2, 1);
+  const { computer } = rig.members.find((one) => one !== voter)!;
   computer.stalledPaths = /\.wal$/;
   computer.stalledUntilMs = rig.site.nowMs + CHANGE_MS;
   for (const member of rig.members) configureSize(member, 2);
@@ -93,12 +102,15 @@ export async function slowLearner(rig: Rig): Promise<void> {
 
 /** A disk stalls for good, and its member still reports. That must not keep the cluster from its size. */
 export async function lastingStall(rig: Rig): Promise<void> {
-  const { site, random } = rig, role = random.pick(["voter", "learner", "joiner", "shrinking"] as const);
+  const { site, random } = rig;
+  const role = random.pick(["voter", "learner", "joiner", "shrinking"] as const);
   const voters = await found(rig, role === "shrinking" ? SIZE : SIZE + 1, role.endsWith("ner") ? SIZE - 1 : SIZE);
   const spares = rig.members.filter((one) => !voters.includes(one));
   // The leader adds the spare whose name sorts first.
-  const stalled = role.endsWith("ner") ? spares[0] : random.pick(voters), { computer } = stalled;
-  const others = rig.members.filter((one) => one !== stalled), writer = voters.find((one) => one !== stalled)!;
+  const stalled = role.endsWith("ner") ? spares[0] : random.pick(voters);
+  const { computer } = stalled;
+  const others = rig.members.filter((one) => one !== stalled);
+  const writer = voters.find((one) => one !== stalled)!;
   site.tell(() => `the disk of the ${role} ${computer.name} stalls`);
   computer.stalledPaths = role === "joiner" ? undefined : /\.wal$/;
   computer.stalledUntilMs = site.nowMs + 10 * CHANGE_MS;
@@ -113,7 +125,8 @@ export async function lastingStall(rig: Rig): Promise<void> {
 /** DNS shows as many empty pods as the size, but one is beyond it. The pod that DNS omits could have the data. */
 export async function omittedPod(rig: Rig): Promise<void> {
   launch(rig, SIZE + 1, SIZE, { "cluster-peers": "trial" });
-  const { site, members } = rig, omitted = members[rig.random.pick([1, 2])];
+  const { site, members } = rig;
+  const omitted = members[rig.random.pick([1, 2])];
   const show = (shown: readonly Member[]) => site.cloud.services.set("trial", () => shown.map((one) => one.computer));
   omitted.computer.losePower();
   show(members.filter((one) => one !== omitted));
@@ -131,7 +144,8 @@ export async function omittedPod(rig: Rig): Promise<void> {
  */
 export async function adoption(rig: Rig): Promise<void> {
   launch(rig, SIZE, SIZE);
-  const { site, random, members } = rig, tried = members.slice(random.below(SIZE));
+  const { site, random, members } = rig;
+  const tried = members.slice(random.below(SIZE));
   const used = random.chance(0.5) ? random.pick(tried) : undefined;
   site.tell(() => `${tried.length} members run alone, and ${used?.computer.name ?? "none"} gets a write`);
   for (const { computer } of members) computer.mount(computer.newVolume());

@@ -11,9 +11,14 @@ const HAND_OVER_MS = 2000;
 const STALL_MS = 12_000;
 
 export async function backlog(rig: Rig): Promise<void> {
-  const { site, random } = rig, memoryLimit = random.pick([1_600_000, 3_000_000]), sizeMax = memoryLimit / 8;
+  const { site, random } = rig;
+  const memoryLimit = random.pick([1_600_000, 3_000_000]);
+  const sizeMax = memoryLimit / 8;
   await rig.start({}, times(random.pick([1, 3]), () => ({ memoryLimit })));
-  const { members } = rig, [slow] = members, { computer, admin } = slow, store = slow.process.store!;
+  const { members } = rig;
+  const [slow] = members;
+  const { computer, admin } = slow;
+  const store = slow.process.store!;
   await makeLeader(rig, slow);
   let count = 0;
   const put = (connection = admin) => connection.call(KV.put, putOf(`key-${count++}`, sizeMax / 20));

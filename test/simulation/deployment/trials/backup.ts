@@ -41,9 +41,11 @@ export async function disturbedBackup(rig: Rig): Promise<void> {
 
 /** A member that gets SIGTERM first stores what it has acknowledged, also if no other archiver is left to do that. */
 export async function lastWrites(rig: Rig): Promise<void> {
-  const { site, random } = rig, archive = new Archive(rig);
+  const { site, random } = rig;
+  const archive = new Archive(rig);
   await archive.start({ "backup-interval": "5s" }, times(random.pick([1, 3]), () => ({})));
-  const member = random.pick(rig.members), outageMs = random.pick([0, 0, 700, Infinity]);
+  const member = random.pick(rig.members);
+  const outageMs = random.pick([0, 0, 700, Infinity]);
   site.tell(() => `the object store fails for ${outageMs} ms`);
   if (random.chance(0.5)) await site.sleep(random.between(0, 2 * POLL_MS));
   for (let count = random.within(1, 4); count > 0; count--) await archive.write(random.pick([10, 20_000]), member);
@@ -65,7 +67,10 @@ export async function lastWrites(rig: Rig): Promise<void> {
  * refuse or warn.
  */
 export async function damagedBackup(rig: Rig): Promise<void> {
-  const { site, random } = rig, archive = new Archive(rig), { writes } = archive, states: [string[], number][] = [];
+  const { site, random } = rig;
+  const archive = new Archive(rig);
+  const { writes } = archive;
+  const states: [string[], number][] = [];
   await archive.start({ "backup-interval": "1s" });
   for (let count = random.within(3, 5); count > 0; count--) {
     await site.sleep(POLL_MS);
@@ -83,7 +88,8 @@ export async function damagedBackup(rig: Rig): Promise<void> {
     const endsEarly = stderr.includes(`Warning: ${ENDS_EARLY}`);
     rig.check(!endsEarly || stdout.includes(ENDS_EARLY), `a restore warns, but verify says: ${stdout}`);
     for (const [target, count] of [[[], writes.length] as const, random.pick(states)]) {
-      const found = await archive.restore(target, url), isRefused = typeof found === "string";
+      const found = await archive.restore(target, url);
+      const isRefused = typeof found === "string";
       const isShort = !isRefused && endsEarly && target.length === 0 && found < count;
       site.coverage.count(`restores from a damaged backup: ${isRefused ? "refused" : isShort ? "short" : "exact"}`);
       const isRight = isRefused ? code !== 0 : isShort || found === count;
@@ -97,9 +103,13 @@ export async function damagedBackup(rig: Rig): Promise<void> {
  * reaches the backup. The two histories are never mixed.
  */
 export async function revertedMember(rig: Rig): Promise<void> {
-  const { site, random } = rig, archive = new Archive(rig), { writes } = archive;
+  const { site, random } = rig;
+  const archive = new Archive(rig);
+  const { writes } = archive;
   await archive.start({ "backup-interval": "1s" });
-  const [member] = rig.members, volume = member.computer.snapshot(), keptCount = writes.length;
+  const [member] = rig.members;
+  const volume = member.computer.snapshot();
+  const keptCount = writes.length;
   for (let count = random.within(1, 2); count > 0; count--) await archive.sync();
   // The same term on both sides leaves only the entries themselves to tell them apart.
   if (random.chance(0.5)) await rig.restart(member).then(() => archive.sync());
@@ -121,9 +131,13 @@ export async function revertedMember(rig: Rig): Promise<void> {
 
 /** docs/object-stores.md#listings: a restore has every stored write, also of a newer timeline, whatever the store lists. */
 export async function faultyListings(rig: Rig): Promise<void> {
-  const { site, random } = rig, archive = new Archive(rig), faults = ["short", "stale", "reordered"] as const;
+  const { site, random } = rig;
+  const archive = new Archive(rig);
+  const faults = ["short", "stale", "reordered"] as const;
   await archive.start({ "backup-interval": "1s" });
-  const [member] = rig.members, volume = member.computer.snapshot(), keptCount = archive.writes.length;
+  const [member] = rig.members;
+  const volume = member.computer.snapshot();
+  const keptCount = archive.writes.length;
   site.cloud.listingFault = random.pick(faults);
   await archive.sync();
   if (random.chance(0.5)) await rig.restart(member);
@@ -136,7 +150,8 @@ export async function faultyListings(rig: Rig): Promise<void> {
   await rig.stop(member, "SIGTERM");
   for (const fault of faults) {
     site.cloud.listingFault = fault;
-    const found = await archive.restore([]), count = archive.writes.length;
+    const found = await archive.restore([]);
+    const count = archive.writes.length;
     rig.check(found === count, `of ${count} writes, a restore with ${fault} listings gives ${found}`);
   }
   site.cloud.listingFault = undefined;
@@ -144,11 +159,13 @@ export async function faultyListings(rig: Rig): Promise<void> {
 
 /** `backup run` outlives restarts of its member, which writes more often than the store responds. Recent times stay restorable. */
 export async function busySidecar(rig: Rig): Promise<void> {
-  const { site, random } = rig, archive = new Archive(rig);
+  const { site, random } = rig;
+  const archive = new Archive(rig);
   site.cloud.objects.clear();
   site.cloud.storeDelayMs = random.between(60, 150);
   await rig.start({});
-  const [member] = rig.members, { computer } = member;
+  const [member] = rig.members;
+  const { computer } = member;
   const flags = [`--to=${URL}`, `--data-dir=${DATA_DIRECTORY}`, `--endpoints=${computer.address}:2379`];
   startCommand(computer, ["backup", "run", ...flags, "--backup-interval=1s"]);
   await archive.syncTimeline();
@@ -176,7 +193,9 @@ class Disturbances {
   }
 
   async run(): Promise<void> {
-    const rig = this.#rig, archive = this.#archive, { random } = rig;
+    const rig = this.#rig;
+    const archive = this.#archive;
+    const { random } = rig;
     const events = [
       () => this.#outage(),
       () => this.#idleAbsence(),
@@ -191,7 +210,8 @@ class Disturbances {
     await this.#note("a calm time", "restored");
     await archive.sync();
     rig.checkRange("the timelines", archive.timelineCount, 1, 1);
-    const index = random.below(archive.writes.length), { revision } = archive.writes[index];
+    const index = random.below(archive.writes.length);
+    const { revision } = archive.writes[index];
     if (random.chance(0.4)) await this.#outageWithGap();
     await archive.syncTimeline();
     const count = await archive.restore(["--to-revision", `${revision}`]);
@@ -201,14 +221,17 @@ class Disturbances {
 
   /** The archiver keeps the WAL that the member purges, and goes on polling. */
   async #outage(): Promise<void> {
-    const rig = this.#rig, { site, random } = rig, isKilled = random.chance(0.3);
+    const rig = this.#rig;
+    const { site, random } = rig;
+    const isKilled = random.chance(0.3);
     site.tell(() => "the object store fails");
     site.cloud.storeFailureRate = 1;
     const startMs = site.nowMs;
     await this.#writeSegments(HOLD_SEGMENT_COUNT / 2);
     // Its notes of the times end with it.
     await this.#note("a time at which the object store failed", isKilled ? "either" : "restored");
-    const metric = await rig.metrics(), lagMs = 1000 * metric("backup_lag_seconds");
+    const metric = await rig.metrics();
+    const lagMs = 1000 * metric("backup_lag_seconds");
     rig.checkRange("the lag", lagMs, site.nowMs - startMs - 3 * POLL_MS, site.nowMs - startMs + POLL_MS);
     rig.checkRange("counted failures", metric("backup_failures_total"), 1, Infinity);
     if (isKilled) await this.#replaceArchiver();
@@ -219,7 +242,9 @@ class Disturbances {
 
   /** It keeps no more than its limit, and nothing on a disk that is short. A new timeline follows the gap. */
   async #outageWithGap(): Promise<void> {
-    const rig = this.#rig, { site, random } = rig, { computer } = this.#member;
+    const rig = this.#rig;
+    const { site, random } = rig;
+    const { computer } = this.#member;
     site.cloud.storeFailureRate = 1;
     await this.#writeSegments(HOLD_SEGMENT_COUNT + 3);
     await site.sleep(POLL_MS);
@@ -239,7 +264,8 @@ class Disturbances {
 
   /** A period without polls can be restored if the cluster has not changed in it. */
   async #idleAbsence(): Promise<void> {
-    const rig = this.#rig, { raftIndex } = await rig.status();
+    const rig = this.#rig;
+    const { raftIndex } = await rig.status();
     await rig.site.sleep(POLL_MS);
     await this.#withoutArchiver(async () => {
       await this.#note("an idle time without polls", "restored");
@@ -260,7 +286,9 @@ class Disturbances {
 
   /** The clock skips a time, or shows it twice, with different states. */
   async #clockJump(): Promise<void> {
-    const { site, random } = this.#rig, { time } = this.#member.computer, jumpMs = random.pick([JUMP_MS, -JUMP_MS]);
+    const { site, random } = this.#rig;
+    const { time } = this.#member.computer;
+    const jumpMs = random.pick([JUMP_MS, -JUMP_MS]);
     await site.sleep(Math.max(0, -jumpMs) + POLL_MS);
     site.tell(() => `the clock jumps by ${jumpMs} ms`);
     this.#moments.push({ what: "a time in a jump", wallMs: time.wallMs() + jumpMs / 2, count: 0, outcome: "refused" });
@@ -281,7 +309,8 @@ class Disturbances {
 
   /** The archiver hangs meanwhile, and then continues or is replaced. */
   async #withoutArchiver(work: () => Promise<void>): Promise<void> {
-    const { site, random } = this.#rig, isKilled = random.chance(0.5);
+    const { site, random } = this.#rig;
+    const isKilled = random.chance(0.5);
     site.tell(() => `the archiver hangs, and ${isKilled ? "is killed" : "continues"}`);
     this.#archiver!.time.pauseUntil(site.nowMs + ABSENCE_MS + 100);
     await work();
@@ -303,7 +332,8 @@ class Disturbances {
   }
 
   async #heldCount(): Promise<number> {
-    const disk = this.#member.process.disk, directory = `${DATA_DIRECTORY}/backup`;
+    const disk = this.#member.process.disk;
+    const directory = `${DATA_DIRECTORY}/backup`;
     const [held] = (await disk.list(directory)).filter((name) => name.startsWith("log-"));
     return (await disk.list(`${directory}/${held}`)).length;
   }

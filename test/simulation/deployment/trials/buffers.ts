@@ -44,14 +44,16 @@ export async function stalledNeighbor(rig: Rig): Promise<void> {
   await rig.start({ "max-buffered-bytes": LIMIT });
   const waitingCount = async () => (await rig.metrics())("buffer_waiting_calls");
   const uploadUntilWait = async (party: Party): Promise<Transfer[]> => {
-    const transfers: Transfer[] = [], countBefore = await waitingCount();
+    const transfers: Transfer[] = [];
+    const countBefore = await waitingCount();
     do {
       transfers.push(...times(random.within(3, 5), () => begin("upload", rig.connect(party))));
       await site.sleep(50);
     } while (await waitingCount() === countBefore && transfers.length < 50);
     return transfers;
   };
-  const stalled = await uploadUntilWait("greedy"), slow = await uploadUntilWait("modest");
+  const stalled = await uploadUntilWait("greedy");
+  const slow = await uploadUntilWait("modest");
   for (const endMs = site.nowMs + BLOCKED_MS + NOTICE_MS; site.nowMs < endMs; await site.sleep(PIECE_MS)) {
     for (const { move } of slow) move(PIECE_SIZE);
   }
@@ -102,17 +104,20 @@ class Buffers {
   }
 
   async #watchers(): Promise<void> {
-    const rig = this.#rig, connections = await this.#connections(rig.random.within(1, 4));
+    const rig = this.#rig;
+    const connections = await this.#connections(rig.random.within(1, 4));
     const refusedBefore = (await rig.metrics())("client_refusals_total");
     const fill = async (party: Party, on: readonly Connection[]): Promise<number> => {
-      const calls = on.map((connection) => connection.open(Watch.watch)), key = keyOf(party, "k".repeat(10_000));
+      const calls = on.map((connection) => connection.open(Watch.watch));
+      const key = keyOf(party, "k".repeat(10_000));
       for (let count = 0; count < LIMIT / key.length; count++) {
         const response = await rig.served("a watch request", calls[count % on.length].ask({ create_request: { key } }));
         if (response.canceled) return count;
       }
       return Infinity;
     };
-    const count = await fill("greedy", connections), metric = await rig.metrics();
+    const count = await fill("greedy", connections);
+    const metric = await rig.metrics();
     this.#checkHeld("watchers", metric("buffered_bytes"), 0.45, 0.55);
     rig.checkRange("counted refusals", metric("client_refusals_total") - refusedBefore, 1, 1);
     rig.checkRange("the buffers by client", metric("client_buffered_bytes") / metric("buffered_bytes"), 0.9, 1);
@@ -126,7 +131,9 @@ class Buffers {
   }
 
   async #openCalls(): Promise<void> {
-    const rig = this.#rig, connections = await this.#connections(rig.random.pick([1, 8])), calls: AnyCall[] = [];
+    const rig = this.#rig;
+    const connections = await this.#connections(rig.random.pick([1, 8]));
+    const calls: AnyCall[] = [];
     const padding = "x".repeat(12_000);
     while (calls.length < LIMIT / padding.length && calls.every(({ isOpen }) => isOpen)) {
       calls.push(...times(8, (i) => connections[i % connections.length].open(Watch.watch, [["padding", padding]])));
@@ -145,7 +152,9 @@ class Buffers {
 
   /** They may hold only their client's share, and lose nothing. */
   async #pausedWatchers(): Promise<void> {
-    const rig = this.#rig, connection = await this.#parties.connect("greedy", 1000), eventCount = 8;
+    const rig = this.#rig;
+    const connection = await this.#parties.connect("greedy", 1000);
+    const eventCount = 8;
     const watches = await Promise.all(times(40, async () => (await connection.watch(keyOf("greedy", "event")))[0]));
     for (const { stream } of watches) stream.pause();
     for (let i = 0; i < eventCount; i++) {
@@ -162,7 +171,8 @@ class Buffers {
 
   /** A client that connects directly only waits, whatever the size of its burst. */
   async #burst(): Promise<void> {
-    const rig = this.#rig, connections = await this.#connections(rig.random.pick([1, 3, 40]));
+    const rig = this.#rig;
+    const connections = await this.#connections(rig.random.pick([1, 3, 40]));
     const responses = times(40, async (i) => {
       for (const endMs = rig.site.nowMs + BLOCKED_MS;; await rig.site.sleep(50)) {
         const call = connections[i % connections.length].open(KV.txn);
@@ -176,11 +186,14 @@ class Buffers {
 
   /** More transfers than fit, which stall or only move slowly. A complete call of the same client waits behind them. */
   async #transfers(kind: "upload" | "download", isStalled: boolean): Promise<void> {
-    const rig = this.#rig, { site, random } = rig, connections = await this.#connections(random.pick([1, 3]), 1000);
+    const rig = this.#rig;
+    const { site, random } = rig;
+    const connections = await this.#connections(random.pick([1, 3]), 1000);
     const patient = await this.#parties.connect("greedy");
     // With a second call, the connection cannot be taken for a part of a proxy's burst.
     await patient.watch(keyOf("greedy"));
-    const transfers: Transfer[] = [], waitingCount = async () => (await rig.metrics())("buffer_waiting_calls");
+    const transfers: Transfer[] = [];
+    const waitingCount = async () => (await rig.metrics())("buffer_waiting_calls");
     const fill = async (): Promise<void> => {
       do {
         transfers.push(...times(6, (i) => begin(kind, connections[i % connections.length])));
@@ -200,10 +213,13 @@ class Buffers {
     this.#checkHeld(`${kind}s when calls begin to wait`, (await rig.metrics())("buffered_bytes"), 0.1, 2 / 3);
     await this.#checkModest();
     for (const connection of connections) await this.#parties.callAs("greedy", connection);
-    const startMs = site.nowMs, waiter = patient.open(KV.txn);
+    const startMs = site.nowMs;
+    const waiter = patient.open(KV.txn);
     const waited = waiter.ask(largeRequest("greedy"), true);
     const calls = [...transfers.map(({ call }) => call), waiter].filter(({ isOpen }) => isOpen);
-    let movedMs = startMs, lastWaitMs = startMs, piecesMs = startMs - PIECE_MS / 2;
+    let movedMs = startMs;
+    let lastWaitMs = startMs;
+    let piecesMs = startMs - PIECE_MS / 2;
     for (let openCount = calls.length; openCount > 0 && site.nowMs < startMs + 3 * STALL_MS; await site.sleep(1000)) {
       if (pieceSize > 0 && site.nowMs >= piecesMs + PIECE_MS) {
         for (const { call, move } of transfers) if (call.isOpen) move(pieceSize);
@@ -233,9 +249,12 @@ class Buffers {
   /** A proxy forwards pieces of all requests in turn, and none while one of them cannot be sent. */
   async #proxiedBurst(): Promise<void> {
     if (this.#clientLimit > 0 || this.#parties.kind !== "address") return await this.#burst();
-    const rig = this.#rig, { site, random } = rig, fits = random.chance(0.5);
+    const rig = this.#rig;
+    const { site, random } = rig;
+    const fits = random.chance(0.5);
     const count = Math.floor((fits ? 0.43 : 0.6) * LIMIT / LARGE_SIZE);
-    const connections = await this.#connections(random.pick([1, count])), startMs = site.nowMs;
+    const connections = await this.#connections(random.pick([1, count]));
+    const startMs = site.nowMs;
     const calls = times(count, (i) => connections[i % connections.length].open(KV.txn));
     const bytes = calls[0].bytesOf(largeRequest("greedy"));
     for (let offset = 0; offset < bytes.length; offset += PIECE_SIZE) {
@@ -262,7 +281,8 @@ class Buffers {
 
   /** `low` and `high`: the parts of the whole limit that the greedy client should hold, unless it has its own. */
   #checkHeld(what: string, size: number, low: number, high: number): void {
-    const own = this.#clientLimit, highSize = own > 0 && !this.#sharesClientLimit ? own : high * LIMIT;
+    const own = this.#clientLimit;
+    const highSize = own > 0 && !this.#sharesClientLimit ? own : high * LIMIT;
     const excessSize = high < 2 / 3 ? 8 * 16_384 : EXCESS_SIZE;
     this.#rig.checkRange(`the bytes held for ${what}`, size, low * (own || LIMIT), highSize + excessSize);
   }
@@ -294,7 +314,8 @@ function begin(kind: "upload" | "download", connection: Connection): Transfer {
     call.stream.write(call.bytesOf({ key: keyOf("greedy", "value") }), true);
     return { call, move: (size) => connection.http2.sendWindowUpdate(call.stream.id, size) };
   }
-  const call = connection.open(KV.txn), bytes = call.bytesOf({ ...largeRequest("greedy"), failure: [] });
+  const call = connection.open(KV.txn);
+  const bytes = call.bytesOf({ ...largeRequest("greedy"), failure: [] });
   let offset = 0;
   const move = (size: number): void => {
     if (offset < bytes.length) call.stream.write(bytes.subarray(offset, offset += size), offset >= bytes.length);

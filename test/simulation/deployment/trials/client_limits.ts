@@ -12,9 +12,10 @@ const COST_SIZE = 4096;
 const FLOOD_MS = 3000;
 
 export async function clientLimits(rig: Rig): Promise<void> {
-  const { random } = rig,
-    [name, check] = random.pick(Object.entries({ connections, calls, "requests-per-second": rate }));
-  const isPerClient = random.chance(0.5), limit = (check === rate ? 10 : 1) * random.within(8, 14);
+  const { random } = rig;
+  const [name, check] = random.pick(Object.entries({ connections, calls, "requests-per-second": rate }));
+  const isPerClient = random.chance(0.5);
+  const limit = (check === rate ? 10 : 1) * random.within(8, 14);
   // The total of connections is divided among addresses.
   const isByAddress = random.chance(0.4) || (check === connections && !isPerClient);
   const parties = new Parties(rig, isByAddress ? "address" : "user");
@@ -77,8 +78,12 @@ async function calls(rig: Rig, parties: Parties, [low, high]: Allowed): Promise<
 }
 
 async function rate(rig: Rig, parties: Parties, [low, high]: Allowed): Promise<void> {
-  const { site, random } = rig, connections = times(2, () => parties.dial("greedy")), isLarge = random.chance(0.5);
-  const request = { key: keyOf("greedy", isLarge ? "large" : "key") }, cost = isLarge ? 3 : 1, startMs = site.nowMs;
+  const { site, random } = rig;
+  const connections = times(2, () => parties.dial("greedy"));
+  const isLarge = random.chance(0.5);
+  const request = { key: keyOf("greedy", isLarge ? "large" : "key") };
+  const cost = isLarge ? 3 : 1;
+  const startMs = site.nowMs;
   let admitted = 0;
   const tryOne = async (): Promise<number> => {
     const call = random.pick(connections).open(KV.range);

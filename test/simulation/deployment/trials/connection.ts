@@ -71,7 +71,9 @@ export class Call<Request, Response> implements StreamListener {
   onData(bytes: Uint8Array): void {
     this.#unread.push(bytes.slice());
     for (this.#missingSize -= bytes.length; this.#missingSize <= 0;) {
-      const all = concatBytes(this.#unread), size = PREFIX_SIZE + readUint32(all, 1), isWhole = all.length >= size;
+      const all = concatBytes(this.#unread);
+      const size = PREFIX_SIZE + readUint32(all, 1);
+      const isWhole = all.length >= size;
       this.#unread = [isWhole ? all.subarray(size) : all];
       this.#missingSize = size - all.length + (isWhole ? PREFIX_SIZE : 0);
       if (!isWhole) return;
@@ -81,7 +83,8 @@ export class Call<Request, Response> implements StreamListener {
   }
 
   onClose({ error }: StreamEnd): void {
-    const status = this.#trailers.get("grpc-status"), text = this.#trailers.get("grpc-message") ?? "";
+    const status = this.#trailers.get("grpc-status");
+    const text = this.#trailers.get("grpc-message") ?? "";
     this.pushbackMs = Number(this.#trailers.get("grpc-retry-pushback-ms"));
     if (status === undefined) this.#end(new EtcdError("UNAVAILABLE", error?.message ?? "no status"));
     else this.#end(status === "0" ? undefined : new EtcdError(statusNamed(Number(status)), decodeURIComponent(text)));

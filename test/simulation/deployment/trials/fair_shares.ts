@@ -33,7 +33,9 @@ interface Plan {
 }
 
 export async function fairShares(rig: Rig): Promise<void> {
-  const { random } = rig, updates = random.chance(0.6), hasQuota = random.chance(0.9);
+  const { random } = rig;
+  const updates = random.chance(0.6);
+  const hasQuota = random.chance(0.9);
   const plan: Plan = {
     updates,
     compaction: random.pick(["none", "automatic", updates ? "regular" : "none", "none"] as const),
@@ -66,7 +68,8 @@ class Shares {
   }
 
   async create(): Promise<void> {
-    const rig = this.#rig, { claim, outside } = this.#plan;
+    const rig = this.#rig;
+    const { claim, outside } = this.#plan;
     await rig.served("a put", rig.admin.call(KV.put, putOf("outside", outside * QUOTA)));
     for (const name of NAMES) {
       const limits = { bytes: BigInt(name === "modest" ? claim * QUOTA : 0) };
@@ -77,19 +80,23 @@ class Shares {
   }
 
   put(name: Name, updates = this.#plan.updates): Promise<unknown> {
-    const put = putOf(`/${name}/${updates ? 0 : ++this.#keyCount}`, VALUE_SIZE), connection = this.#connections[name];
+    const put = putOf(`/${name}/${updates ? 0 : ++this.#keyCount}`, VALUE_SIZE);
+    const connection = this.#connections[name];
     if (this.#rig.random.chance(0.7)) return connection.call(KV.put, put);
     return connection.call(KV.txn, { success: [{ request_put: put }] });
   }
 
   async run(): Promise<void> {
-    const rig = this.#rig, { site, random } = rig, { weights, compaction, updates } = this.#plan;
+    const rig = this.#rig;
+    const { site, random } = rig;
+    const { weights, compaction, updates } = this.#plan;
     const warningCount = (): number =>
       site.coverage.counts.entries().reduce(
         (sum, [name, count]) => sum + (/refusing a tenant/.test(name) ? count : 0),
         0,
       );
-    const startMs = site.nowMs, earlierCount = warningCount();
+    const startMs = site.nowMs;
+    const earlierCount = warningCount();
     this.#checkShares(await this.#usage());
     const isLent = updates && compaction === "none" && weights.second * weights.modest > 0 && random.chance(0.6);
     if (isLent) await this.#lend();
@@ -107,7 +114,9 @@ class Shares {
   }
 
   #checkShares({ tenants: { first, second, modest } }: Usage): void {
-    const rig = this.#rig, { claim, outside } = this.#plan, space = 0.85 - outside;
+    const rig = this.#rig;
+    const { claim, outside } = this.#plan;
+    const space = 0.85 - outside;
     rig.checkRange("the sum of the shares", first.share + second.share + modest.share, space - 0.01, space);
     rig.checkRange("the share of an equal tenant", second.share, first.share, first.share);
     if (claim === 0) rig.checkRange("the share of an equal tenant", modest.share, first.share, first.share);
@@ -117,11 +126,16 @@ class Shares {
 
   /** One put or grant, judged by the usage before it. Resolves to whether it was admitted. */
   async #write(name: Name): Promise<boolean> {
-    const rig = this.#rig, usage = await this.#usage(), connection = this.#connections[name], ID = 1n;
-    const { updates, compaction } = this.#plan, isCompactedFor = updates && compaction === "automatic";
+    const rig = this.#rig;
+    const usage = await this.#usage();
+    const connection = this.#connections[name];
+    const ID = 1n;
+    const { updates, compaction } = this.#plan;
+    const isCompactedFor = updates && compaction === "automatic";
     const isGrant = !isCompactedFor && rig.random.chance(0.1);
     const response = await (isGrant ? connection.call(Lease.grant, { ID, TTL: 60n }) : this.put(name));
-    const error = response instanceof EtcdError ? response.message : undefined, isRefused = error !== undefined;
+    const error = response instanceof EtcdError ? response.message : undefined;
+    const isRefused = error !== undefined;
     if (isGrant && !isRefused) await rig.served("a revocation", connection.call(Lease.revoke, { ID }));
     if (error?.includes("namespace quota exceeded") && name === "modest" && !updates) return true;
     const what = `${name} gets "${error ?? "OK"}" at ${JSON.stringify(usage, (_, one) => one.toFixed?.(3) ?? one)}`;
@@ -135,7 +149,9 @@ class Shares {
   }
 
   #mayRefuse(name: Name, usage: Usage): boolean {
-    const { tenants, used } = usage, { weights, updates } = this.#plan, excess = excessOf(name, usage);
+    const { tenants, used } = usage;
+    const { weights, updates } = this.#plan;
+    const excess = excessOf(name, usage);
     const excessMax = Math.max(...NAMES.map((one) => excessOf(one, usage)));
     // The further tenants follow evenly between 85 and 91 %.
     if (used >= 0.849 && excess > 0 && excess >= excessMax * (0.9 - used) / 0.06) return true;
@@ -169,7 +185,8 @@ class Shares {
 
   /** Tenants never raise NOSPACE. Root can, and then everything is as in etcd until the way back. */
   async #fillUp(): Promise<void> {
-    const rig = this.#rig, { admin } = rig;
+    const rig = this.#rig;
+    const { admin } = rig;
     const alarmCount = async () => (await rig.served("an alarm list", admin.call(Maintenance.alarm, {}))).alarms.length;
     for (const name of NAMES.toReversed()) await Promise.all(times(50, () => this.put(name, false)));
     rig.checkRange("the part of the quota that tenants can fill", (await this.#usage()).used, 0, 0.97);
@@ -188,13 +205,15 @@ class Shares {
   }
 
   async #compact(): Promise<void> {
-    const rig = this.#rig, { revision } = (await rig.status()).header!;
+    const rig = this.#rig;
+    const { revision } = (await rig.status()).header!;
     await rig.admin.call(KV.compact, { revision, physical: true });
     this.#compactionCount++;
   }
 
   async #usage(): Promise<Usage> {
-    const rig = this.#rig, response = await rig.served("a usage request", rig.admin.call(Namespaces.usage, {}));
+    const rig = this.#rig;
+    const response = await rig.served("a usage request", rig.admin.call(Namespaces.usage, {}));
     const tenants = byName((name) => {
       const usage = response.tenants.find(({ prefix }) => latin1(prefix) === `/${name}/`)!.usage!;
       const [stored, history, share] = [usage.stored_bytes, usage.history_bytes, usage.share_bytes].map(partOfQuota);
@@ -205,7 +224,8 @@ class Shares {
 }
 
 function mustRefuse(name: Name, usage: Usage): boolean {
-  const excess = excessOf(name, usage), isFurthest = NAMES.every((one) => excessOf(one, usage) <= excess);
+  const excess = excessOf(name, usage);
+  const isFurthest = NAMES.every((one) => excessOf(one, usage) <= excess);
   return excess > 0 && usage.used >= (isFurthest ? 0.851 : 0.911);
 }
 

@@ -31,7 +31,8 @@ export async function fullMember(rig: Rig, resource: Resource): Promise<void> {
     if (hasFreedSpace(rig, resource)) return;
     rig.checkRange("the bytes that the compactor can write", allowedSize, 0.75 * ALLOWANCE_SIZE, ALLOWANCE_SIZE);
     await rig.served("a compaction that frees nothing", admin.call(KV.compact, { revision }));
-    const startMs = rig.site.nowMs, put = admin.call(KV.put, putOf("key", 10));
+    const startMs = rig.site.nowMs;
+    const put = admin.call(KV.put, putOf("key", 10));
     if (!(await put instanceof EtcdError) && hasFreedSpace(rig, resource)) return;
     await rig.refused("a put after a compaction", put, FULL_TEXT);
     rig.checkRange("its wait", rig.site.nowMs - startMs, WAIT_MS - PROMPT_MS, WAIT_MS + NOTICE_MS);
@@ -43,13 +44,15 @@ export async function fullMember(rig: Rig, resource: Resource): Promise<void> {
 
 /** Until the first put is refused. */
 async function fill(rig: Rig, resource: Resource): Promise<void> {
-  const { site, members: [member] } = rig, { name, tolerance } = resource;
+  const { site, members: [member] } = rig;
+  const { name, tolerance } = resource;
   for (let group = 0, waitStartMs = Infinity;; group++) {
-    const { low, full } = resource.levels(member),
-      isWarning = (await rig.status()).errors.some((one) => / low/.test(one));
+    const { low, full } = resource.levels(member);
+    const isWarning = (await rig.status()).errors.some((one) => / low/.test(one));
     const margin = name === "disk" ? 3 * tolerance : 2 * tolerance;
     rig.check(isWarning ? low > 1 - margin : low < 1 + margin, `at ${low} of a low ${name}, it warns: ${isWarning}`);
-    const startMs = site.nowMs, response = await writeGroup(rig.admin, resource.rows, group);
+    const startMs = site.nowMs;
+    const response = await writeGroup(rig.admin, resource.rows, group);
     // A checkpoint may let a put pass that has waited. The next one then continues that wait.
     waitStartMs = site.nowMs - startMs > PROMPT_MS / 8 ? Math.min(waitStartMs, startMs) : Infinity;
     if (response instanceof EtcdError) {
@@ -86,7 +89,8 @@ async function checkRefusal(rig: Rig, what: string, lowMs: number, highMs: numbe
 }
 
 async function checkShown(rig: Rig, isRefusing: boolean): Promise<void> {
-  const { errors } = await rig.status(), metric = (await rig.metrics())("puts_refused");
+  const { errors } = await rig.status();
+  const metric = (await rig.metrics())("puts_refused");
   const isRight = errors.some((one) => one.includes("puts are refused")) === isRefusing &&
     metric === Number(isRefusing);
   rig.check(isRight, `puts are refused: ${isRefusing}; the metric is ${metric}, and the status says "${errors}"`);
@@ -94,7 +98,8 @@ async function checkShown(rig: Rig, isRefusing: boolean): Promise<void> {
 
 /** The writes of Kubernetes' compactor pass, up to a limit between two compactions. */
 async function writeAsCompactor(rig: Rig): Promise<number> {
-  const valueSize = 500, txn = { success: [{ request_put: putOf("compact_rev_key", valueSize) }] };
+  const valueSize = 500;
+  const txn = { success: [{ request_put: putOf("compact_rev_key", valueSize) }] };
   let size = 0;
   while (size < 2 * ALLOWANCE_SIZE && !(await rig.admin.call(KV.txn, txn) instanceof EtcdError)) size += valueSize;
   return size;
@@ -121,7 +126,8 @@ async function enlarge(rig: Rig, resource: Resource): Promise<void> {
 async function deleteAll(rig: Rig): Promise<void> {
   const { random, members: [member] } = rig;
   if (random.chance(0.3)) await rig.restart(member);
-  const { admin } = rig, deleted = admin.call(KV.deleteRange, prefixRange(LOAD_PREFIX));
+  const { admin } = rig;
+  const deleted = admin.call(KV.deleteRange, prefixRange(LOAD_PREFIX));
   const { revision } = (await rig.served("a delete of all keys", deleted)).header!;
   await rig.served("a compaction", admin.call(KV.compact, { revision }), NOTICE_MS);
   for (let i = 0; i < 10; i++) {

@@ -33,7 +33,9 @@ class Logins {
 
   /** One member misses some events. It returns, and all may be killed. */
   async round(): Promise<void> {
-    const rig = this.#rig, { random, members } = rig, absent = this.#absent = random.pick(members);
+    const rig = this.#rig;
+    const { random, members } = rig;
+    const absent = this.#absent = random.pick(members);
     this.#home = random.pick(members.filter((one) => one !== absent));
     for (const name of ["ann", "bob"]) await this.#logIn(name);
     const bringBack = await this.#takeOut(absent);
@@ -53,7 +55,9 @@ class Logins {
   }
 
   async #takeOut(member: Member): Promise<() => void> {
-    const rig = this.#rig, { network } = rig.site.cloud, { node } = member.computer;
+    const rig = this.#rig;
+    const { network } = rig.site.cloud;
+    const { node } = member.computer;
     const way = rig.random.pick(["stopped", "without power", "cut off"]);
     rig.site.tell(() => `${node} is ${way}`);
     if (way === "cut off") {
@@ -68,7 +72,8 @@ class Logins {
   }
 
   async #event(): Promise<void> {
-    const rig = this.#rig, root = this.#connect(this.#home, await this.#logIn("root"));
+    const rig = this.#rig;
+    const root = this.#connect(this.#home, await this.#logIn("root"));
     const name = rig.random.pick(["ann", "bob"]);
     const call = (...args: Parameters<Connection["call"]>) => rig.served(event, root.call(...args), NOTICE_MS);
     const end = (concerns: (user: string) => boolean) => {
@@ -117,8 +122,10 @@ class Logins {
 
   /** Ends one of the user's tokens. At that moment, each member that is not absent has ended its stream and refuses it. */
   async #logOut(name: string): Promise<void> {
-    const rig = this.#rig, older = [...this.#live].find(([, user]) => user === name)?.[0];
-    const token = older ?? await this.#logIn(name), own = this.#connect(this.#home, token);
+    const rig = this.#rig;
+    const older = [...this.#live].find(([, user]) => user === name)?.[0];
+    const token = older ?? await this.#logIn(name);
+    const own = this.#connect(this.#home, token);
     const present = rig.members.filter((member) => member !== this.#absent);
     for (const member of present) await this.#awaitService(member);
     const connections = present.map((member) => this.#connect(member, token));
@@ -126,7 +133,8 @@ class Logins {
     await rig.served("a logout", own.call(KeelsonAuth.logout, {}), NOTICE_MS);
     this.#end(token, "a logout");
     await Promise.all(connections.map(async (connection, index) => {
-      const read = connection.call(KV.range, { key: KEY, serializable: true }), [watch] = watches[index];
+      const read = connection.call(KV.range, { key: KEY, serializable: true });
+      const [watch] = watches[index];
       await rig.refused("a read right after a logout", read, /invalid auth token/);
       await rig.refused("a watch after a logout", Promise.resolve(watch.error ?? {}), /invalid auth token/);
     }));
@@ -135,7 +143,9 @@ class Logins {
 
   /** Each token is left unused, or only holds a watch, or only reads. */
   async #passTtl(): Promise<void> {
-    const rig = this.#rig, readers: Connection[] = [], watchers: Connection[] = [];
+    const rig = this.#rig;
+    const readers: Connection[] = [];
+    const watchers: Connection[] = [];
     for (const token of [...this.#live.keys()]) {
       const users = rig.random.pick([undefined, readers, watchers]);
       if (users === undefined) this.#end(token, "a TTL without use");
@@ -153,7 +163,8 @@ class Logins {
     const rig = this.#rig;
     for (const member of rig.members) {
       await this.#awaitService(member);
-      const connection = this.#connect(member), { name } = member.computer;
+      const connection = this.#connect(member);
+      const { name } = member.computer;
       const read = (token: string) => {
         connection.token = token;
         return connection.call(KV.range, { key: KEY, serializable: true });
@@ -172,7 +183,8 @@ class Logins {
   }
 
   async #logIn(name: string): Promise<string> {
-    const connection = this.#connect(this.#home), login = connection.call(Auth.authenticate, { name, password: name });
+    const connection = this.#connect(this.#home);
+    const login = connection.call(Auth.authenticate, { name, password: name });
     const { token } = await this.#rig.served("a login", login, NOTICE_MS);
     connection.close();
     this.#live.set(token, name);

@@ -48,9 +48,11 @@ interface Verdict {
 
 export async function namespaceLimits(rig: Rig): Promise<void> {
   await rig.start({});
-  const { random } = rig, tenants: Tenant[] = [];
+  const { random } = rig;
+  const tenants: Tenant[] = [];
   for (const prefix of PREFIXES) {
-    const namespace = prefix.split("/")[1], sibling = tenants.find((one) => one.namespace === namespace);
+    const namespace = prefix.split("/")[1];
+    const sibling = tenants.find((one) => one.namespace === namespace);
     const limits = sibling?.limits ?? {
       bytes: random.pick([0, 2500, 2500, 70_000]),
       keys: random.pick([0, 4, 4, 70]),
@@ -109,16 +111,21 @@ class Model {
 
   /** A put, a delete or a transaction, by the tenant or by root. Only root's repairs may claim to be maintenance. */
   async #write(tenant: Tenant): Promise<void> {
-    const { random, admin } = this.#rig, isRoot = random.chance(0.3), isTxn = random.chance(0.4);
-    const isMarked = random.chance(isRoot ? 0.6 : 0.1), isRepair = isMarked && (isRoot || !this.#hasUsers);
+    const { random, admin } = this.#rig;
+    const isRoot = random.chance(0.3);
+    const isTxn = random.chance(0.4);
+    const isMarked = random.chance(isRoot ? 0.6 : 0.1);
+    const isRepair = isMarked && (isRoot || !this.#hasUsers);
     const first = random.below(6);
     const changes = times(isTxn ? random.within(1, 3) : 1, (i): Change => {
-      const owner = isRoot && i > 0 ? random.pick(this.#tenants) : tenant, key = `${owner.prefix}${(first + i) % 6}`;
+      const owner = isRoot && i > 0 ? random.pick(this.#tenants) : tenant;
+      const key = `${owner.prefix}${(first + i) % 6}`;
       return random.chance(0.2)
         ? { tenant: owner, key }
         : { tenant: owner, key, valueSize: random.pick([10, 400, 900]) };
     });
-    const verdict: Verdict = { must: [], may: [] }, touched = Map.groupBy(changes, (change) => change.tenant);
+    const verdict: Verdict = { must: [], may: [] };
+    const touched = Map.groupBy(changes, (change) => change.tenant);
     const onlyFrees = changes.every(({ tenant: { sizes }, key, valueSize }) =>
       valueSize === undefined || key.length + valueSize < (sizes.get(key) ?? 0)
     );
@@ -136,7 +143,8 @@ class Model {
   }
 
   #judge(tenant: Tenant, changes: readonly Change[], isRepair: boolean, verdict: Verdict): void {
-    const { limits, sizes } = tenant, after = { ...tenant, sizes: new Map(sizes) };
+    const { limits, sizes } = tenant;
+    const after = { ...tenant, sizes: new Map(sizes) };
     for (const change of changes) apply({ ...change, tenant: after });
     const hasPuts = changes.some(({ valueSize }) => valueSize !== undefined);
     if (limits.bytes > 0 && liveSizeOf(after) > limits.bytes) verdict.must.push(`limited to ${limits.bytes} bytes`);
@@ -148,7 +156,8 @@ class Model {
 
   /** Writes in flight count against the limits, and no more than they will add. */
   async #writeAtOnce(tenant: Tenant): Promise<void> {
-    const { limits, prefix, sizes, connection } = tenant, { random } = this.#rig;
+    const { limits, prefix, sizes, connection } = tenant;
+    const { random } = this.#rig;
     if (limits.read_only || limits.requests_per_second + limits.history_bytes > 0) return;
     const fresh = times(random.pick([0, 8, 80]), (i) => ({ tenant, key: `${prefix}new/${100 + i}`, valueSize: 900 }));
     const updates = [...sizes].map(([key, size]) => ({ tenant, key, valueSize: size - key.length }));
@@ -165,7 +174,8 @@ class Model {
   }
 
   async #read(tenant: Tenant): Promise<void> {
-    const { random, admin } = this.#rig, verdict: Verdict = { must: [], may: [] };
+    const { random, admin } = this.#rig;
+    const verdict: Verdict = { must: [], may: [] };
     // Its first read tells the member whose connection it is.
     const isRepair = tenant.credit.atMs > 0 && random.chance(0.15);
     if (!isRepair) this.#judgeRate(tenant, verdict);
@@ -180,13 +190,15 @@ class Model {
   }
 
   async #grant(tenant: Tenant): Promise<void> {
-    const rig = this.#rig, { connection, leases, limits } = tenant;
+    const rig = this.#rig;
+    const { connection, leases, limits } = tenant;
     if (leases.length > 0 && rig.random.chance(0.3)) {
       await rig.refused("a second grant", connection.call(Lease.grant, { ID: leases[0], TTL: 600n }), /already exists/);
       await rig.served("a revocation", connection.call(Lease.revoke, { ID: leases.pop()! }));
       return;
     }
-    const ID = ++this.#leaseId, isTooLong = rig.random.chance(0.1);
+    const ID = ++this.#leaseId;
+    const isTooLong = rig.random.chance(0.1);
     const all = this.#isSharing(tenant) ? [limits.leases, this.#tenants.at(-1)!.limits.leases] : [limits.leases];
     const isFull = !all.includes(0) && leases.length >= all.reduce((sum, limit) => sum + limit);
     const must = [...isFull ? ["lease"] : [], ...isTooLong ? ["TTL"] : []];
@@ -210,9 +222,9 @@ class Model {
 
   /** A user can neither observe nor use up the limits of another tenant, and cannot change a definition. */
   async #intrude(victim: Tenant): Promise<void> {
-    const rig = this.#rig,
-      { random } = rig,
-      { connection } = random.pick(this.#tenants.filter((one) => one !== victim));
+    const rig = this.#rig;
+    const { random } = rig;
+    const { connection } = random.pick(this.#tenants.filter((one) => one !== victim));
     if (!this.#hasUsers || victim.prefix === "/common/") return;
     const isDefinition = random.chance(0.3);
     const key = isDefinition ? `${DEFINITIONS}namespaces/${victim.namespace}` : `${victim.prefix}0`;
@@ -228,7 +240,9 @@ class Model {
 
   /** Root compacts, uses keys outside all namespaces, or changes whether a namespace is read-only. */
   async #administer({ namespace, limits }: Tenant): Promise<void> {
-    const rig = this.#rig, { admin, random } = rig, key = "/outside/key";
+    const rig = this.#rig;
+    const { admin, random } = rig;
+    const key = "/outside/key";
     const { header } = await rig.served("a put outside", admin.call(KV.put, putOf(key, 3000)));
     await rig.served("a read outside", admin.call(KV.range, { key: utf8(key) }));
     await rig.served("a transaction outside", admin.call(KV.txn, { success: [{ request_put: putOf(key, 10) }] }));
@@ -248,7 +262,8 @@ class Model {
 
   /** Resolves to whether the request has succeeded. */
   async #expect(what: string, call: Promise<unknown>, { must, may }: Verdict): Promise<boolean> {
-    const response = await call, error = response instanceof EtcdError ? response.message : undefined;
+    const response = await call;
+    const error = response instanceof EtcdError ? response.message : undefined;
     const isRight = error === undefined ? must.length === 0 : [...must, ...may].some((words) => error.includes(words));
     this.#rig.site.tell(() => `${what}: ${error ?? "OK"}`);
     this.#rig.check(isRight, `${what} ends with "${error ?? "success"}", instead of "${must.join() || "success"}"`);
@@ -256,7 +271,8 @@ class Model {
   }
 
   async #compareUsage(): Promise<void> {
-    const rig = this.#rig, { tenants } = await rig.served("a usage request", rig.admin.call(Namespaces.usage, {}));
+    const rig = this.#rig;
+    const { tenants } = await rig.served("a usage request", rig.admin.call(Namespaces.usage, {}));
     for (const tenant of this.#tenants) {
       const usage: Partial<NamespaceUsage> = tenants.find(({ prefix }) => latin1(prefix) === tenant.prefix)?.usage ??
         {};

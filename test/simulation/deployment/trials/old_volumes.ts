@@ -11,7 +11,8 @@ import { type Member, putOf, type Rig } from "./rig.ts";
 
 /** The cluster grows, and its founder is reverted to the time when it was alone. It joins the others again. */
 export async function revertedFounder(rig: Rig): Promise<void> {
-  const [founder] = await found(rig, 3, 1), volume = founder.computer.snapshot();
+  const [founder] = await found(rig, 3, 1);
+  const volume = founder.computer.snapshot();
   for (const member of rig.members) configureSize(member, 3);
   await awaitVoters(rig, rig.members);
   await revert(rig, founder, volume);
@@ -21,7 +22,8 @@ export async function revertedFounder(rig: Rig): Promise<void> {
 
 /** The leader stays, and never again sends what the follower had acknowledged. The follower still catches up. */
 export async function revertedFollower(rig: Rig): Promise<void> {
-  const voters = await found(rig, 3, 3), { leader, header } = await rig.status(voters[0]);
+  const voters = await found(rig, 3, 3);
+  const { leader, header } = await rig.status(voters[0]);
   const follower = voters[leader === header!.member_id ? 1 : 0];
   await revert(rig, follower, follower.computer.snapshot());
   await rig.awaitService(follower);
@@ -32,7 +34,9 @@ export async function revertedFollower(rig: Rig): Promise<void> {
  * member has been removed, and may know none of the present ones.
  */
 export async function removedVolume(rig: Rig): Promise<void> {
-  const voters = await foundPods(rig, 3), [first] = voters, volume = first.computer.snapshot();
+  const voters = await foundPods(rig, 3);
+  const [first] = voters;
+  const volume = first.computer.snapshot();
   for (const member of voters.slice(0, rig.random.within(1, 3))) {
     member.computer.move();
     rig.relaunchOn(member);
@@ -46,9 +50,10 @@ export async function removedVolume(rig: Rig): Promise<void> {
 
 /** A reverted quorum accepts a write while the intact member is off. That member is held when it returns. */
 export async function revertedQuorum(rig: Rig): Promise<void> {
-  const voters = await found(rig, 3, 3), intact = rig.random.pick(voters);
-  const reverted = voters.filter((one) => one !== intact),
-    volumes = reverted.map(({ computer }) => computer.snapshot());
+  const voters = await found(rig, 3, 3);
+  const intact = rig.random.pick(voters);
+  const reverted = voters.filter((one) => one !== intact);
+  const volumes = reverted.map(({ computer }) => computer.snapshot());
   await rig.served("a put", intact.admin.call(KV.put, putOf("before", 10)));
   await rig.stop(intact, "SIGTERM");
   for (const [i, member] of reverted.entries()) rig.relaunchOn(member, volumes[i]);
@@ -67,7 +72,8 @@ export async function replacedVolume(rig: Rig): Promise<void> {
     "cluster-size": 1,
     "restore-if-empty": true,
   });
-  const [member] = rig.members, volume = member.computer.snapshot();
+  const [member] = rig.members;
+  const volume = member.computer.snapshot();
   rig.relaunchOn(member);
   await rig.awaitService(member);
   await archive.syncTimeline();

@@ -20,7 +20,8 @@ export class Parties {
   }
 
   async create(): Promise<void> {
-    const rig = this.#rig, namespace = { name: utf8("all"), prefix: utf8("/"), each: true };
+    const rig = this.#rig;
+    const namespace = { name: utf8("all"), prefix: utf8("/"), each: true };
     rig.site.tell(() => `each client is one ${this.kind}`);
     if (this.kind === "user") this.#tokens = await rig.enableUsers({ greedy: ["/"], modest: ["/"] });
     if (this.kind === "tenant") await rig.served("a new namespace", rig.admin.call(Namespaces.create, namespace));

@@ -30,12 +30,14 @@ export interface Rows {
 
 export function drawResource({ random }: Rig, name: Resource["name"]): Resource {
   if (name === "disk") {
-    const freeSize = random.pick([2_400_000, 3_200_000]), rows = { count: 4, keySize: 20, valueSize: freeSize / 400 };
+    const freeSize = random.pick([2_400_000, 3_200_000]);
+    const rows = { count: 4, keySize: 20, valueSize: freeSize / 400 };
     const enlarge = ({ computer }: Member, factor: number) =>
       computer.resizeVolume(factor * computer.volumeSize, computer.foreignSize);
     return { name, hardware: { freeSize }, rows, tolerance: 0.04, levels: diskLevels, enlarge };
   }
-  const memoryLimit = random.pick([800_000, 1_200_000]), keySize = random.pick([100, 600]);
+  const memoryLimit = random.pick([800_000, 1_200_000]);
+  const keySize = random.pick([100, 600]);
   const rows = { count: Math.round(memoryLimit / 130 / (keySize + 100)), keySize, valueSize: 10 };
   const enlarge = ({ computer }: Member, factor: number) => void (computer.memoryLimit *= factor);
   return { name, hardware: { memoryLimit }, rows, tolerance: 0.01, levels: memoryLevels, enlarge };
@@ -50,7 +52,8 @@ function memoryLevels({ process: { store }, computer: { memoryLimit } }: Member)
 function diskLevels({ process: { store }, computer: { volume, volumeSize } }: Member): ReturnType<Resource["levels"]> {
   const sizeOf = (file: string): number => volume.peek(`${DATA_DIRECTORY}/member/${file}`)?.length ?? 0;
   // A rewrite gives back what it takes, and the index file makes way.
-  const freeSize = volume.room + sizeOf("snap/tmp-db") + sizeOf("index"), capacity = freeSize + sizeOf("snap/db");
+  const freeSize = volume.room + sizeOf("snap/tmp-db") + sizeOf("index");
+  const capacity = freeSize + sizeOf("snap/db");
   const { storedSize, unwrittenSize } = store!;
   return {
     low: 2.3 * storedSize / capacity,

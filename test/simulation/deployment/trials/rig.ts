@@ -62,10 +62,12 @@ export class Rig {
 
   /** As `start`, but does not wait until the members serve. */
   launch(flags: Flags, machines: readonly Hardware[]): void {
-    const { site } = this, names = machines.map((_, i) => `trial-${i}`);
+    const { site } = this;
+    const names = machines.map((_, i) => `trial-${i}`);
     site.tell(() => `TRIAL ${this.#name}: ${JSON.stringify([flags, machines])}`);
     for (const [i, { memoryLimit = AMPLE_SIZE, freeSize }] of machines.entries()) {
-      const name = names[i], computer = new Computer(site.cloud, name);
+      const name = names[i];
+      const computer = new Computer(site.cloud, name);
       computer.node = name;
       computer.memoryLimit = memoryLimit;
       if (freeSize === undefined) computer.resizeVolume(AMPLE_SIZE, 0);
@@ -118,7 +120,8 @@ export class Rig {
 
   /** Each name of a `client` stands for an address. */
   connect(client: string, member: Pick<Member, "computer"> = this.members[0], firstWindowSize?: number): Connection {
-    const { site } = this, host = this.#hosts.get(client) ?? site.cloud.network.host(client, site.lab.time);
+    const { site } = this;
+    const host = this.#hosts.get(client) ?? site.cloud.network.host(client, site.lab.time);
     this.#hosts.set(client, host);
     const connection = site.lab.connectingFrom(
       host,
@@ -130,7 +133,8 @@ export class Rig {
 
   /** Enables authentication for root, and for users who may use the given prefixes. Resolves to their tokens. */
   async enableUsers<Name extends string>(users: Record<Name, readonly string[]>): Promise<Record<Name, string>> {
-    const { admin } = this, all = Object.entries<readonly string[]>({ ...users, root: [] });
+    const { admin } = this;
+    const all = Object.entries<readonly string[]>({ ...users, root: [] });
     for (const [name, prefixes] of all) {
       await this.served("adding a user", admin.call(Auth.userAdd, { name, password: name }));
       await this.served("adding a role", admin.call(Auth.roleAdd, { name }));
@@ -190,7 +194,9 @@ export class Rig {
 
   /** The response of a call that has just begun, and must succeed in time. After an error it never resolves. */
   async served<Response>(what: string, call: Promise<Response | EtcdError>, timeMs = PROMPT_MS): Promise<Response> {
-    const startMs = this.site.nowMs, response = await call, tookMs = this.site.nowMs - startMs;
+    const startMs = this.site.nowMs;
+    const response = await call;
+    const tookMs = this.site.nowMs - startMs;
     this.check(tookMs <= timeMs, `${what} takes ${Math.round(tookMs)} ms`);
     if (!(response instanceof EtcdError)) return response;
     this.check(false, `${what} fails: ${response.message}`);
@@ -198,7 +204,8 @@ export class Rig {
   }
 
   async refused(what: string, call: Promise<unknown>, text: RegExp): Promise<void> {
-    const response = await call, outcome = response instanceof EtcdError ? response.message : "success";
+    const response = await call;
+    const outcome = response instanceof EtcdError ? response.message : "success";
     this.check(text.test(outcome), `${what} ends with "${outcome}", instead of ${text}`);
   }
 

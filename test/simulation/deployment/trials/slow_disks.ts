@@ -18,7 +18,9 @@ const STEADY_SYNC_MS = 400;
 const SLOW_PHASE_MS = 20_000;
 
 export async function slowDisks(rig: Rig): Promise<void> {
-  const { random } = rig, members = await found(rig, 3, 3), [leader, follower] = members;
+  const { random } = rig;
+  const members = await found(rig, 3, 3);
+  const [leader, follower] = members;
   await makeLeader(rig, leader);
   // The autopilot leaves a new leader alone for a while.
   await rig.site.sleep(4000);
@@ -32,7 +34,8 @@ export async function slowDisks(rig: Rig): Promise<void> {
 
 /** No single write stalls, but the WAL needs seconds for a burst that the other members have committed. */
 async function drainingBacklog(rig: Rig, slow: Member): Promise<void> {
-  const { site, random, members } = rig, [writer, other] = members.filter((member) => member !== slow);
+  const { site, random, members } = rig;
+  const [writer, other] = members.filter((member) => member !== slow);
   slow.computer.syncMs = STEADY_SYNC_MS;
   for (let i = 0; i < 28; i++) await rig.served("a put of a burst", writer.admin.call(KV.put, putOf("key", 4200)));
   await site.sleep(random.pick([0, ELECTION_MS]));
@@ -44,7 +47,8 @@ async function drainingBacklog(rig: Rig, slow: Member): Promise<void> {
 
 /** It serves while the others commit, so neither it nor its autopilot hands over before three election timeouts. */
 async function stalledLeader(rig: Rig, leader: Member): Promise<void> {
-  const { site } = rig, startMs = site.nowMs;
+  const { site } = rig;
+  const startMs = site.nowMs;
   leader.computer.stalledPaths = WAL_PATHS;
   leader.computer.stalledUntilMs = startMs + SLOW_PHASE_MS;
   while (await isLeader(rig, leader) && site.nowMs < startMs + SLOW_PHASE_MS) {
@@ -56,7 +60,9 @@ async function stalledLeader(rig: Rig, leader: Member): Promise<void> {
 }
 
 async function slowQuorum(rig: Rig, slow: readonly Member[]): Promise<void> {
-  const { site, random, members } = rig, syncMs = random.between(700, 1500), endMs = site.nowMs + SLOW_PHASE_MS;
+  const { site, random, members } = rig;
+  const syncMs = random.between(700, 1500);
+  const endMs = site.nowMs + SLOW_PHASE_MS;
   const { raftTerm } = await rig.status();
   for (const { computer } of slow) computer.syncMs = syncMs;
   const writers = members.map(async ({ admin }) => {
@@ -79,7 +85,8 @@ async function readyCount(rig: Rig): Promise<number> {
 
 /** A fault outside the cluster, which all members would share, is reported and makes no member unready. */
 export async function lostObjectStore(rig: Rig): Promise<void> {
-  const { site } = rig, archive = new Archive(rig);
+  const { site } = rig;
+  const archive = new Archive(rig);
   site.cloud.objects.clear();
   await rig.start({ "backup-to": URL });
   await archive.syncTimeline();

@@ -13,7 +13,9 @@ const GROUP_COUNT_MAX = 150;
 const LIVE_GROUP_COUNT = 6;
 
 export async function smallMembers(rig: Rig, resource: Resource): Promise<void> {
-  const { random } = rig, isMinority = random.chance(0.6), compacts = random.chance(0.4);
+  const { random } = rig;
+  const isMinority = random.chance(0.6);
+  const compacts = random.chance(0.4);
   await rig.start({ "quota-auto-compaction": compacts }, [{}, resource.hardware, isMinority ? {} : resource.hardware]);
   await makeLeader(rig, random.pick([rig.members[1], random.pick(rig.members)]));
   let group = 0;
@@ -43,7 +45,8 @@ export async function isLeader(rig: Rig, member: Member): Promise<boolean> {
 }
 
 async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unknown>): Promise<void> {
-  const { site, random, members: [, small, other] } = rig, { raftTerm, header } = await rig.status();
+  const { site, random, members: [, small, other] } = rig;
+  const { raftTerm, header } = await rig.status();
   const smallId = (await rig.status(small)).header!.member_id;
   const level = (): number => resource.levels(small).full;
   const isBehind = async () => (await rig.page(small, "/readyz?format=json")).includes("FALLING_BEHIND");
@@ -103,9 +106,11 @@ async function oneSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
 }
 
 async function twoSmall(rig: Rig, resource: Resource, write: () => Promise<unknown>): Promise<void> {
-  const { site, random, members } = rig, smallOnes = members.slice(1);
+  const { site, random, members } = rig;
+  const smallOnes = members.slice(1);
   const levels = (): number[] => smallOnes.map((member) => resource.levels(member).full);
-  let startMs = site.nowMs, waitStartMs = Infinity;
+  let startMs = site.nowMs;
+  let waitStartMs = Infinity;
   for (let level = 0; !(await write() instanceof EtcdError); startMs = site.nowMs) {
     // As for a single member, a put continues the wait of one that a checkpoint has let pass.
     waitStartMs = site.nowMs - startMs > PROMPT_MS / 2 ? Math.min(waitStartMs, startMs) : Infinity;
@@ -124,7 +129,9 @@ async function twoSmall(rig: Rig, resource: Resource, write: () => Promise<unkno
   // The state lasts, although reports of it expire.
   await site.sleep(2 * WAIT_MS);
   for (const [i, member] of members.entries()) {
-    const { errors } = await rig.status(member), { admin } = member, putMs = site.nowMs;
+    const { errors } = await rig.status(member);
+    const { admin } = member;
+    const putMs = site.nowMs;
     rig.check(errors.some((one) => one.includes("puts are refused")), `member ${i} shows only "${errors}"`);
     const text = i === 0 ? /no quorum of members has space/ : new RegExp(`this member's ${resource.name}`);
     await rig.refused("a put without a quorum that has space", admin.call(KV.put, putOf("key", 10)), text);

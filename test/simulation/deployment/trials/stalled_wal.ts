@@ -17,12 +17,15 @@ const PAUSE_MS = 2000;
 const CHOICE_MS = 120_000;
 
 export async function stalledWal(rig: Rig): Promise<void> {
-  const { site, random } = rig, archive = new Archive(rig), hasSidecar = random.chance(0.6);
+  const { site, random } = rig;
+  const archive = new Archive(rig);
+  const hasSidecar = random.chance(0.6);
   site.cloud.objects.clear();
   // The archiver of another member can take over. A sidecar is the only archiver here.
   const flags: Flags = hasSidecar ? {} : { "backup-to": URL, "backup-interval": "1s" };
   await rig.start({ "snapshot-count": 5, ...flags }, times(3, () => ({})));
-  const [member] = rig.members, { computer } = member;
+  const [member] = rig.members;
+  const { computer } = member;
   const startSidecar = (): void => {
     const flags = [`--to=${URL}`, `--data-dir=${DATA_DIRECTORY}`, `--endpoints=${computer.address}:2379`];
     if (hasSidecar) startCommand(computer, ["backup", "run", ...flags, "--backup-interval=1s"]);
@@ -43,7 +46,8 @@ export async function stalledWal(rig: Rig): Promise<void> {
     await site.sleep(CHOICE_MS);
   }
   await archive.syncTimeline();
-  const { timelineCount } = archive, endMs = site.nowMs + STALL_MS;
+  const { timelineCount } = archive;
+  const endMs = site.nowMs + STALL_MS;
   computer.stalledPaths = WAL_PATHS;
   computer.stalledUntilMs = endMs;
   for (; site.nowMs < endMs - 2 * PAUSE_MS; await site.sleep(PAUSE_MS)) await archive.write();

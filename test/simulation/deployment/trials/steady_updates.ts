@@ -19,20 +19,24 @@ const FILE_SLACK_SIZE = 128 * 1024;
 
 /** Without a `resource`, the quota is the limit. */
 export async function steadyUpdates(rig: Rig, resource?: Resource): Promise<void> {
-  const { site, random } = rig, isAutomatic = random.chance(0.7), rows = resource?.rows ?? QUOTA_ROWS;
+  const { site, random } = rig;
+  const isAutomatic = random.chance(0.7);
+  const rows = resource?.rows ?? QUOTA_ROWS;
   const flags = { "quota-backend-bytes": resource === undefined && QUOTA, "quota-auto-compaction": isAutomatic };
   await rig.start({ ...flags, "snapshot-count": 10 }, [resource?.hardware ?? {}]);
-  const { admin, members: [member] } = rig, store = member.process.store!;
+  const { admin, members: [member] } = rig;
+  const store = member.process.store!;
   const level = (): number => resource?.levels(member).compaction ?? store.storedSize / QUOTA;
   const write = (group: number) => rig.served("a put that fits", writeGroup(admin, rows, group), WAIT_MS);
   let groupCount = 0;
   for (const share = random.pick([0.1, 0.3, isAutomatic ? 0.7 : 0.2]); level() < share;) await write(groupCount++);
-  const live = level(),
-    liveSize = store.storedSize,
-    file = new FileWatch(rig, resource === undefined ? QUOTA : Infinity);
-  const trigger = Math.max(0.75, (1 + live) / 2),
-    tolerance = { quota: 0.03, disk: 0.12, memory: 0.08 }[resource?.name ?? "quota"];
-  let compactionCount = 0, levelMax = 0;
+  const live = level();
+  const liveSize = store.storedSize;
+  const file = new FileWatch(rig, resource === undefined ? QUOTA : Infinity);
+  const trigger = Math.max(0.75, (1 + live) / 2);
+  const tolerance = { quota: 0.03, disk: 0.12, memory: 0.08 }[resource?.name ?? "quota"];
+  let compactionCount = 0;
+  let levelMax = 0;
   for (let step = 1; step <= STEP_COUNT; step++) {
     const before = { level: level(), compactRevision: store.compactRevision };
     const { revision } = (await write(step % groupCount)).header!;
@@ -78,7 +82,9 @@ export async function steadyUpdates(rig: Rig, resource?: Resource): Promise<void
 /** A delete starts no compaction, so an operator who notices it a minute later can roll it back. */
 export async function mistakenDelete(rig: Rig): Promise<void> {
   await rig.start({ "quota-backend-bytes": QUOTA, "quota-auto-compaction": true });
-  const { admin } = rig, store = rig.members[0].process.store!, share = rig.random.pick([0.5, 0.78, 0.85]);
+  const { admin } = rig;
+  const store = rig.members[0].process.store!;
+  const share = rig.random.pick([0.5, 0.78, 0.85]);
   for (let group = 0; store.storedSize < share * QUOTA; group++) {
     await rig.served("a put that fits", writeGroup(admin, QUOTA_ROWS, group), WAIT_MS);
   }
@@ -102,7 +108,9 @@ class FileWatch {
   }
 
   async check(): Promise<void> {
-    const status = await this.#rig.status(), size = Number(status.dbSize), quotaSize = this.#quotaSize;
+    const status = await this.#rig.status();
+    const size = Number(status.dbSize);
+    const quotaSize = this.#quotaSize;
     const retainedSize = this.#retainedSizeMax = Math.max(
       this.#retainedSizeMax,
       this.#rig.members[0].process.store!.storedSize,
@@ -117,10 +125,13 @@ class FileWatch {
 
 /** Puts wait for a compaction while history can make space for them. Only live keys raise NOSPACE. */
 async function exceedQuota(rig: Rig, live: number): Promise<void> {
-  const { site, admin } = rig, store = rig.members[0].process.store!, valueSize = QUOTA / 20;
+  const { site, admin } = rig;
+  const store = rig.members[0].process.store!;
+  const valueSize = QUOTA / 20;
   const burst = times(12, () => admin.call(KV.put, putOf("key", valueSize)));
   await Promise.all(burst.map((put) => rig.served("a put of a burst", put, WAIT_MS)));
-  let count = 0, startMs = site.nowMs;
+  let count = 0;
+  let startMs = site.nowMs;
   while (
     count < 25 && !(await admin.call(KV.put, putOf(`${LOAD_PREFIX}large-${count}`, valueSize)) instanceof EtcdError)
   ) {

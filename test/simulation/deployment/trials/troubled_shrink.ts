@@ -15,9 +15,12 @@ const POD_COUNT = 3;
 const STALL_MS = 2 * NOTICE_MS;
 
 export async function troubledShrink(rig: Rig): Promise<void> {
-  const { site, random } = rig, members = await foundPods(rig, POD_COUNT);
-  const staying = members.slice(0, random.pick([1, 2])), troubled = random.pick(staying);
-  const writer = members.find((one) => one !== troubled)!, trouble = random.pick(["lost", "stalled"]);
+  const { site, random } = rig;
+  const members = await foundPods(rig, POD_COUNT);
+  const staying = members.slice(0, random.pick([1, 2]));
+  const troubled = random.pick(staying);
+  const writer = members.find((one) => one !== troubled)!;
+  const trouble = random.pick(["lost", "stalled"]);
   await makeLeader(rig, random.pick(members.filter((one) => one !== troubled)));
   site.tell(() => `the size becomes ${staying.length}, and the disk of ${troubled.computer.name} is ${trouble}`);
   if (trouble === "lost") rig.relaunchOn(troubled);

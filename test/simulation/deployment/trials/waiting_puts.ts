@@ -15,7 +15,8 @@ const VALUE_SIZE = 10_000;
  * the retries of a client with a short timeout would all stay in memory, and then all be written.
  */
 export async function shortStall(rig: Rig): Promise<void> {
-  const { site, random } = rig, memoryLimit = 1_600_000;
+  const { site, random } = rig;
+  const memoryLimit = 1_600_000;
   await rig.start({}, [{ memoryLimit }]);
   const { admin, members: [{ process }] } = rig;
   stallDatabase(rig);
@@ -23,7 +24,9 @@ export async function shortStall(rig: Rig): Promise<void> {
     await rig.served("a put within the backlog", admin.call(KV.put, putOf("load", VALUE_SIZE)), NOTICE_MS);
   }
   const puts = times(6, (i) => {
-    const connection = rig.connect("client"), call = connection.open(KV.put), key = `key-${i}`;
+    const connection = rig.connect("client");
+    const call = connection.open(KV.put);
+    const key = `key-${i}`;
     const giveUp = random.pick([undefined, () => call.cancel(), () => connection.close()]);
     return { key, giveUp, response: call.ask(putOf(key, 10), true) };
   });
@@ -40,7 +43,8 @@ export async function shortStall(rig: Rig): Promise<void> {
 
 /** Puts wait if they would take the disk space that a slow rewrite needs. */
 export async function slowRewrite(rig: Rig): Promise<void> {
-  const { site, random } = rig, keyCount = random.within(20, 30);
+  const { site, random } = rig;
+  const keyCount = random.within(20, 30);
   await rig.start({ "snapshot-count": 10, "max-wals": 1 }, [{ freeSize: 4_000_000 }]);
   const { admin, members: [{ computer }] } = rig;
   const fileSize = (): number => computer.volume.peek(`${DATA_DIRECTORY}/member/snap/db`)!.length;
@@ -57,7 +61,8 @@ export async function slowRewrite(rig: Rig): Promise<void> {
   const spareSize = random.within(150_000, 200_000);
   computer.resizeVolume(computer.volumeSize, computer.foreignSize + computer.volume.room - freshSize - spareSize);
   await site.sleep(NOTICE_MS);
-  const sizeBefore = fileSize(), endMs = stallDatabase(rig);
+  const sizeBefore = fileSize();
+  const endMs = stallDatabase(rig);
   await rig.served("a compaction", admin.call(KV.compact, { revision: (await rig.status()).header!.revision }));
   await site.sleep(NOTICE_MS);
   let count = 0;
@@ -71,7 +76,8 @@ export async function slowRewrite(rig: Rig): Promise<void> {
 
 /** docs/maintenance.md#automatic-compaction: on any member, a put that needs a compaction waits for nothing else. */
 export async function awaitedCompaction(rig: Rig): Promise<void> {
-  const { random } = rig, quotaSize = 500_000;
+  const { random } = rig;
+  const quotaSize = 500_000;
   await rig.start({ "quota-backend-bytes": quotaSize, "quota-auto-compaction": true }, times(3, () => ({})));
   const { admin, process } = random.pick(rig.members);
   // Below 75%, so that only the large put calls for a compaction.

@@ -53,7 +53,8 @@ test("the hash of what was written reads no file, and is the same whichever valu
     while (job.step(100) === "running");
     return job.result.hash;
   };
-  const cached = filled(50, 100), evicted = filled(50, 5);
+  const cached = filled(50, 100);
+  const evicted = filled(50, 5);
   evicted.disk.file.error = new Error("damaged");
   for (const { write } of [cached, evicted]) write(50);
   expect(hashOf(evicted.store, "hashWritten")).toBe(hashOf(cached.store, "hashRows"));
@@ -132,7 +133,8 @@ describe("the value cache", () => {
   });
 
   test("gives a compaction the same hash without a read", () => {
-    const small = filled(100, 2), large = filled(100, 1000);
+    const small = filled(100, 2);
+    const large = filled(100, 1000);
     for (const { store } of [small, large]) compact(store, store.revision);
     expect([small.store.compactionHashes, small.disk.readCount]).toEqual([large.store.compactionHashes, 0]);
   });
@@ -295,7 +297,8 @@ describe("a restore", () => {
 
   test("by a scan keeps values only while they fit", () => {
     const store = restored((from, to, index, file) => {
-      const row = from.locations!.rowAt(index), position = from.locations!.positionAt(index);
+      const row = from.locations!.rowAt(index);
+      const position = from.locations!.positionAt(index);
       const head = new RecordView();
       from.readHead(row, head);
       to.restoreRow(from.rowMain(row), 0, false, file.bytes, position, head.size, position);

@@ -9,7 +9,8 @@ const PATH = "/t.T/Call";
 
 /** A server on which each call takes 10 us, and whose other client sent its last request `quietMs` ago. */
 async function start(quietMs: number) {
-  let answered = 0, nextId = 1;
+  let answered = 0;
+  let nextId = 1;
   const { peer, server, clock } = serve([{
     kind: "unary",
     path: PATH,

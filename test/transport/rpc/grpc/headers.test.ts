@@ -30,7 +30,8 @@ function refer(peer: GrpcPeer, id: number, fields: Fields, referenceCount = 60):
 
 /** Counts the accesses to the value of each field that `decode` makes of this text. */
 function watchValue(text: string, decode: () => void): AccessCounter {
-  const accesses = new AccessCounter(), { withValue } = HeaderField.prototype;
+  const accesses = new AccessCounter();
+  const { withValue } = HeaderField.prototype;
   using _ = spyOn(HeaderField.prototype, "withValue").mockImplementation(function (this: HeaderField, value, isValid) {
     return withValue.call(this, value === text ? accesses.wrap(value) : value, isValid);
   });

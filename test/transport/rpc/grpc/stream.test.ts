@@ -192,7 +192,8 @@ describe("pause", () => {
       opened.pause();
       opened.onCancel((cause) => causes.push(cause.code));
     })], { budget });
-    const id = peer.open("/t.T/Hold"), newer = peer.open("/t.T/Hold");
+    const id = peer.open("/t.T/Hold");
+    const newer = peer.open("/t.T/Hold");
     for (const each of [id, newer]) for (let i = 0; i < 4; i++) peer.data(each, new Uint8Array(16_000));
     await peer.settled();
     expect(causes).toEqual([Code.RESOURCE_EXHAUSTED]);

@@ -494,7 +494,8 @@ test("requests whose frames interleave keep their own bytes, although their buff
   const { peer } = serve([echo]);
   for (let round = 0; round < 3; round++) {
     const calls = [1, 2].map((byte) => {
-      const content = new Uint8Array(4000 - 500 * round).fill(2 * round + byte), id = peer.open("/test.Echo/Echo");
+      const content = new Uint8Array(4000 - 500 * round).fill(2 * round + byte);
+      const id = peer.open("/test.Echo/Echo");
       peer.data(id, message(content).subarray(0, 1000));
       return { id, content };
     });

@@ -69,7 +69,8 @@ class Uploader {
 
 function start(mayBlock?: true) {
   const budget = new Budget(16 * MIB);
-  const open: UnaryCall[] = [], sizes: number[] = [];
+  const open: UnaryCall[] = [];
+  const sizes: number[] = [];
   const handle = (call: UnaryCall, request: Uint8Array): void => void (open.push(call), sizes.push(request.length));
   const method: Method = { kind: "unary", path: PATH, mayBlock, handle };
   const served = serve([method], { budget });
@@ -79,7 +80,8 @@ function start(mayBlock?: true) {
 
 test("requests of many times the budget are all served, and a small one does not wait for them", async () => {
   const { budget, open, sizes, replyToAll, client, clock } = start();
-  const count = 300, framed = message(new Uint8Array(150_000));
+  const count = 300;
+  const framed = message(new Uint8Array(150_000));
   for (let i = 0; i < count; i++) client.add(framed);
   await client.send();
   expect(open.length).toBeLessThan(60);
@@ -99,7 +101,8 @@ test("requests of many times the budget are all served, and a small one does not
 
 test("the admitted requests of a burst leave its connection space for the first bytes of those that wait", async () => {
   const { budget, open, sizes, replyToAll, client } = start();
-  const count = 1500, framed = message(new Uint8Array(70_000));
+  const count = 1500;
+  const framed = message(new Uint8Array(70_000));
   for (let i = 0; i < count; i++) client.add(framed);
   for (await client.send(); open.length > 0; await client.send()) replyToAll();
   expect([sizes.length, budget.refusals.bytes, budget.used]).toEqual([count, 0, 0]);
@@ -149,7 +152,8 @@ test("of a proxied burst beyond the client's share, the admitted requests are se
 
 test("the same holds if the proxy sends each request of the burst on a connection of its own", async () => {
   const { budget, sizes, replyToAll, server, clock } = start();
-  const framed = message(new Uint8Array(1_000_000)), head = framed.subarray(0, 100);
+  const framed = message(new Uint8Array(1_000_000));
+  const head = framed.subarray(0, 100);
   const uploads = Array.from({ length: 12 }, () => new GrpcPeer(server)).map((peer) => ({ peer, id: peer.open(PATH) }));
   for (const { peer, id } of uploads) peer.data(id, head);
   await clock.advance(STALL_MS - 2000);
@@ -259,7 +263,8 @@ test("a client that ignores the narrow window is refused in the way that lets it
 
 test("each frame of a large request is acknowledged, so a client with Nagle's algorithm never waits", async () => {
   const { peer } = start();
-  const framed = message(new Uint8Array(90_000)), id = peer.open(PATH);
+  const framed = message(new Uint8Array(90_000));
+  const id = peer.open(PATH);
   for (let at = 0; at + 16_384 < framed.length; at += 16_384) {
     peer.data(id, framed.subarray(at, at + 16_384));
     expect((await peer.settled()).some((one) => one.type === FrameType.WINDOW_UPDATE && one.id === id)).toBe(true);

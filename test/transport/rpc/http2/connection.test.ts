@@ -277,7 +277,8 @@ describe("flow control", () => {
     expect(resetCode(peer.read(), 1)).toBe(ErrorCode.FLOW_CONTROL_ERROR);
   });
 
-  const HTTPX = 2 ** 24, GO = 2 ** 30;
+  const HTTPX = 2 ** 24;
+  const GO = 2 ** 30;
 
   /** Connects as the client whose first window update has this increment. */
   function connectAs(increment: number, concurrentStreamsMax?: number) {
@@ -333,7 +334,8 @@ describe("flow control", () => {
 
   test("does not narrow the window of a single large upload that waits", () => {
     const { server, exchanges } = makePlain();
-    const peer = new RawPeer(server), chunk = new Uint8Array(16_000);
+    const peer = new RawPeer(server);
+    const chunk = new Uint8Array(16_000);
     peer.read();
     peer.request(1, [...requestFields("/"), ["content-length", "1000000"]]);
     // The stream's window is widened once the application has taken this much.

@@ -39,7 +39,8 @@ describe.each([["on one thread", serve], ["through a ring", serveThroughRing]] a
   });
 
   test("a handler hears of a reset, of its deadline, and of a lost connection", async () => {
-    const causes: Code[] = [], deadlines: number[] = [];
+    const causes: Code[] = [];
+    const deadlines: number[] = [];
     const { peer, clock } = serve([unary((call) => {
       deadlines.push(call.deadlineMs - clock.monotonicMs());
       call.onCancel(({ code }) => causes.push(code));
@@ -56,7 +57,8 @@ describe.each([["on one thread", serve], ["through a ring", serveThroughRing]] a
   });
 
   test("a large answer is read as the window opens, and closed once", async () => {
-    const content = pattern(3_000_000), body = bodyOf(content);
+    const content = pattern(3_000_000);
+    const body = bodyOf(content);
     const { peer, clock } = serve([unary((call) => call.replyBody(body))]);
     const id = peer.call(PATH, "");
     await clock.settle();
@@ -95,7 +97,8 @@ describe.each([["on one thread", serve], ["through a ring", serveThroughRing]] a
       call.onMessage((bytes) => seen.push(utf8Text(bytes)) === 1 && call.pause());
       call.onHalfClose(() => seen.push("end"));
     })]);
-    const id = peer.open(PATH), texts = Array.from({ length: 3000 }, (_, i) => String(i));
+    const id = peer.open(PATH);
+    const texts = Array.from({ length: 3000 }, (_, i) => String(i));
     for (const text of texts) peer.data(id, message(text), text === texts.at(-1));
     await clock.settle();
     expect(seen).toEqual(["0"]);
@@ -143,7 +146,8 @@ describe.each([["on one thread", serve], ["through a ring", serveThroughRing]] a
   });
 
   test("a drain answers the calls in progress, and ends open streams", async () => {
-    let call!: UnaryCall, cause: RpcError | undefined;
+    let call!: UnaryCall;
+    let cause: RpcError | undefined;
     const watch = { ...stream((call) => call.onCancel((given) => cause = given)), path: "/t.T/Watch" };
     const { peer, server, clock } = serve([unary((given) => void (call = given)), watch]);
     const id = peer.call(PATH, "");

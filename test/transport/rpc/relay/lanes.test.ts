@@ -74,7 +74,9 @@ test("at whichever moment a connection is lost, neither thread keeps anything of
 });
 
 test("a ring goes on when its positions pass 2^31", () => {
-  const memory = ringMemory(256), ring = new Ring(memory), target = new Uint8Array(256);
+  const memory = ringMemory(256);
+  const ring = new Ring(memory);
+  const target = new Uint8Array(256);
   new Int32Array(memory, 0, 17).fill(2 ** 31 - 300);
   for (const size of [200, 256, 199, 1]) {
     ring.write(pattern(size), size);
@@ -130,7 +132,8 @@ test("a field that is repeated crosses the ring once", async () => {
 test.each(["waits", "may block", "is canceled"])(
   "the request of a call that %s counts once on its way",
   async (how) => {
-    const size = 60_000, method = unary((call) => call.reply(pattern(1)));
+    const size = 60_000;
+    const method = unary((call) => call.reply(pattern(1)));
     const { peer, clock, server, coreBudget } = serveThroughRing([
       how === "may block" ? { ...method, mayBlock: true } : method,
     ]);
@@ -144,12 +147,17 @@ test.each(["waits", "may block", "is canceled"])(
 );
 
 test("a closed relay cancels its calls without the front's help, and takes no more", async () => {
-  const clock = new ManualClock(), waker = wakerBy((wake) => clock.defer(wake)), [end, frontEnd] = linkEnds(4096);
+  const clock = new ManualClock();
+  const waker = wakerBy((wake) => clock.defer(wake));
+  const [end, frontEnd] = linkEnds(4096);
   let canceledCount = 0;
-  const methods = [unary((call) => call.onCancel(() => canceledCount++))], budget = new Budget();
-  const core = new CoreRelay({ end, waker, clock, methods, budget }), front = new FrontRelay(frontEnd, waker, clock);
+  const methods = [unary((call) => call.onCancel(() => canceledCount++))];
+  const budget = new Budget();
+  const core = new CoreRelay({ end, waker, clock, methods, budget });
+  const front = new FrontRelay(frontEnd, waker, clock);
   const connectAndCall = async () => {
-    const remoteAddress = "127.0.0.1:1", share = new Budget().share(remoteAddress);
+    const remoteAddress = "127.0.0.1:1";
+    const share = new Budget().share(remoteAddress);
     front.connect({ remoteAddress, hold() {}, release() {} }, share);
     startUnary(front.methods(methods)[0] as UnaryMethod, pattern(1), { budget: share });
     await clock.settle();
