@@ -60,10 +60,8 @@ async function contradictsLog({ timeline, chunks }: RecordingObjects, base: Mani
 /** Whether a base contradicts the head of the chunk that contains its last entry, or the entry after that. */
 function contradictsHead(base: Manifest, head: ChunkHead): boolean {
   const { index, term, revision } = base;
-  const [lowest, highest] = [
-    index === head.last ? head.lastTerm : head.previousTerm,
-    index < head.first ? head.previousTerm : head.lastTerm,
-  ];
+  const lowest = index === head.last ? head.lastTerm : head.previousTerm;
+  const highest = index < head.first ? head.previousTerm : head.lastTerm;
   if (term < lowest || term > highest) return true;
   // Each entry raises the revision by 0 or 1. A note can be inexact under load, so it is enough that the base's
   // revision fits either the note before the base or the note after it.

@@ -87,7 +87,10 @@ export class LogSearch {
     let lastFirst = Infinity;
     while ((this.#ahead.at(-1)?.first ?? Infinity) <= this.#end + 1) {
       const { first, last } = this.#ahead.pop()!;
-      if (last > this.#end) [lastFirst, this.#end] = [first, last];
+      if (last > this.#end) {
+        lastFirst = first;
+        this.#end = last;
+      }
     }
     return lastFirst;
   }

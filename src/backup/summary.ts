@@ -28,7 +28,8 @@ export async function summarizeTimelines(archive: Archive): Promise<ArchivedTime
     const { chunks, heartbeats, missingIndex } = await timeline.log(base?.index ?? 0);
     if (base === undefined || isDamaged) used.add(timeline.name.cluster);
     if (base === undefined && chunks.length === 0 && !isDamaged) continue;
-    const [chunk, beat] = [chunks.toSorted((a, b) => a.last - b.last).at(-1), heartbeats.at(-1)];
+    const chunk = chunks.toSorted((a, b) => a.last - b.last).at(-1);
+    const beat = heartbeats.at(-1);
     const head = chunk && await unlessDamaged(timeline.readHead(chunk));
     const heartbeat = beat && await unlessDamaged(timeline.readHeartbeat(beat));
     const notes = [base?.current, head?.current, head?.notes.at(-1), heartbeat?.current].flatMap((note) =>

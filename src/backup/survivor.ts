@@ -98,7 +98,10 @@ export async function completeLog(
     if (end.index > reached()) {
       const { state: newest } = await stateAt([recording], { kind: "newest", tolerates: "hole" }, parts);
       if (newest.index <= state.index) await newest.close();
-      else [state, archivedCount] = [newest, newest.index - before];
+      else {
+        state = newest;
+        archivedCount = newest.index - before;
+      }
     }
     const ending = endingAt(recording, reached());
     shortfall = ending.kind === "whole" ? undefined : shortfallText(ending, `revision ${state.revision}`);

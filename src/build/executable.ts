@@ -27,8 +27,11 @@ export const CODE_ORDER = "src/build/code.order";
  * runs code: a server must not do that. `--trim` removes Bun's command line, and the APIs that the program does not use.
  */
 const COMMON_OPTIONS = [
-  ...["--compile", "--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
-  ...["--trim", "--disallow-code-generation-from-strings=strict"],
+  "--compile",
+  "--no-compile-autoload-dotenv",
+  "--no-compile-autoload-bunfig",
+  "--trim",
+  "--disallow-code-generation-from-strings=strict",
 ];
 
 /** The options with which `bun build` makes a program. Both keep the identifiers, for stack traces and profiles. */

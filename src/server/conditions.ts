@@ -153,7 +153,8 @@ function lostQuorum({ member, peers }: QuorumWatchParts): Condition | undefined 
   const voters = member.members.filter(({ isLearner }) => !isLearner);
   const known = new Map(peers.entries());
   const away = voters.filter(({ id }) => id !== member.id && !known.get(id)?.isActive);
-  const [upCount, neededCount] = [voters.length - away.length, quorumOf(voters.length)];
+  const upCount = voters.length - away.length;
+  const neededCount = quorumOf(voters.length);
   if (away.length === 0 || upCount >= neededCount) return undefined;
   const missing = away.map(({ id, name, peerUrls }) => {
     // Strip the failed request's method and URL, since the text already has the peer URL.

@@ -77,7 +77,8 @@ export function operationsOptions(parts: OperationsParts): OperationsOptions {
         ...fronts?.metrics() ?? [],
       ],
     );
-  const [page, operatorPage] = [pageFor(false), pageFor(true)];
+  const page = pageFor(false);
+  const operatorPage = pageFor(true);
   return {
     clock: systemClock,
     log,

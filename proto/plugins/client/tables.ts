@@ -68,7 +68,8 @@ export function tablesText(services: readonly DescService[]): string {
   }
   const tables = new Map<string, string>();
   for (const message of messages) {
-    const [name, text] = [nameOf(message), tableText(message)];
+    const name = nameOf(message);
+    const text = tableText(message);
     if ((tables.get(name) ?? text) !== text) throw new Error(`${message.typeName}: the name ${name} is taken`);
     tables.set(name, text);
   }

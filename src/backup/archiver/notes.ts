@@ -56,7 +56,8 @@ export class Notes {
 
   /** Records an observation at the current time, and returns it as a note. */
   add(index: number, revision: number, isCurrent: boolean): Vouched {
-    const [wallMs, sinceMs] = [Math.floor(this.#clock.wallMs()), this.#clock.monotonicMs()];
+    const wallMs = Math.floor(this.#clock.wallMs());
+    const sinceMs = this.#clock.monotonicMs();
     if (Math.abs(wallMs - sinceMs - (this.#offsetMs ?? wallMs - sinceMs)) > JUMP_MS) this.#epoch++;
     this.#offsetMs = wallMs - sinceMs;
     const epoch = this.#epoch;

@@ -6,7 +6,8 @@ export function isTypo(typed: string, name: string): boolean {
   if (name.length < 4) return typed === name;
   let same = 0;
   while (same < typed.length && typed[same] === name[same]) same++;
-  const [x, y] = [typed.slice(same), name.slice(same)];
+  const x = typed.slice(same);
+  const y = name.slice(same);
   return x.slice(1) === y.slice(1) || x.slice(1) === y || x === y.slice(1) || x === y[1] + y[0] + y.slice(2);
 }
 

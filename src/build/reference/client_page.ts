@@ -8,7 +8,10 @@ const ROOTS: Readonly<Record<string, readonly (readonly [module: string, ...name
   "The client": [["client/client", "Client"]],
   "Keys and values": [["client/entry", "Entry"], ["client/range", "Bytes", "Keys"], ["client/caller", "CallOptions"], [
     "client/key_values",
-    ...["ReadOptions", "ListOptions", "EntryList", "WriteOptions"],
+    "ReadOptions",
+    "ListOptions",
+    "EntryList",
+    "WriteOptions",
   ], ["client/update", "Updater", "OptionalUpdater", "SKIP", "DELETE"]],
   "Typed values": [["client/typed/view", "View"], ["client/typed/schema", "ValueError"]],
   "Transactions": [["client/txn", "Txn", "version", "createRevision", "modRevision", "value", "leaseId"]],

@@ -54,7 +54,11 @@ function everyMetric(): Metric[] {
   const certificates = new CertificateWatch({ clock: anything<Clock>(), expiries: anything(), log: anything() });
   return [
     ...allMetrics({
-      ...{ member: anything(), peers: anything(), budget: anything(), api: anything(), operations: anything() },
+      member: anything(),
+      peers: anything(),
+      budget: anything(),
+      api: anything(),
+      operations: anything(),
       methods: [{ path: "/service/method", kind: "unary", handle: anything(), metrics: anything() }],
       process: new ProcessMetrics(),
       config: anything(),

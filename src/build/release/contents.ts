@@ -31,7 +31,12 @@ export async function findParts(): Promise<Part[]> {
 /** The folders of all packages that are bundled with these files. */
 async function findPackages(entrypoints: string[], target: "bun" | "browser"): Promise<string[]> {
   const { metafile } = await Bun.build({
-    ...{ entrypoints, target, format: "esm", minify: true, splitting: true, metafile: true },
+    entrypoints,
+    target,
+    format: "esm",
+    minify: true,
+    splitting: true,
+    metafile: true,
   });
   return Object.values(metafile!.outputs).flatMap(({ inputs }) => Object.keys(inputs))
     .map((path) => PACKAGE_FOLDER.exec(path)?.[0]).filter((folder) => folder !== undefined);

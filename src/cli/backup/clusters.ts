@@ -92,7 +92,8 @@ export async function recordingsIn(archive: Archive, cluster?: string): Promise<
 export async function selectedRecordings(
   { flags, console }: Invocation,
 ): Promise<{ archive: Archive; all: Recording[]; selected: Recording[] }> {
-  const [address, wanted] = [flags.string("from"), flags.string("timeline")];
+  const address = flags.string("from");
+  const wanted = flags.string("timeline");
   const archive = await openArchive(address, flags.string("backup-key-file"), console);
   const all = await recordingsIn(archive, flags.string("cluster") || undefined);
   if (!flags.isSet("timeline")) return { archive, all, selected: all };

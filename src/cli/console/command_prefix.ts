@@ -8,8 +8,14 @@ import type { Console, FlagValues } from "../../terminal/command_line/mod.ts";
 
 const PATHS: readonly string[] = ["secret-file", "cacert", "cert", "key"];
 const REPEATED: readonly string[] = [
-  ...["discovery-srv", "endpoints", "discovery-srv-name", "user", "auth-jwt-token"],
-  ...["insecure-transport", "insecure-discovery", "insecure-skip-tls-verify"],
+  "discovery-srv",
+  "endpoints",
+  "discovery-srv-name",
+  "user",
+  "auth-jwt-token",
+  "insecure-transport",
+  "insecure-discovery",
+  "insecure-skip-tls-verify",
   ...PATHS,
 ];
 

@@ -197,10 +197,19 @@ async function ask(settings: ClientSettings): Promise<EndpointStatus | Failure> 
     // Behind a proxy or a load balancer, the conditions may have come from another member.
     const hasList = keelsonVersion !== null && await reported === memberId.toString(16);
     return {
-      ...{ endpoint, clusterId, memberId, revision: Number(revision), leader: status.leader, tookMs },
-      ...{ commitIndex: Number(status.raftIndex), appliedIndex: Number(status.raftAppliedIndex) },
-      ...{ dataSize: Number(status.dbSizeInUse), quotaSize: Number(status.dbSizeQuota) },
-      ...{ version: status.version, keelsonVersion, hasList },
+      endpoint,
+      clusterId,
+      memberId,
+      revision: Number(revision),
+      leader: status.leader,
+      tookMs,
+      commitIndex: Number(status.raftIndex),
+      appliedIndex: Number(status.raftAppliedIndex),
+      dataSize: Number(status.dbSizeInUse),
+      quotaSize: Number(status.dbSizeQuota),
+      version: status.version,
+      keelsonVersion,
+      hasList,
       conditions: hasList ? conditions : fromStatusErrors(status.errors),
     };
   } catch (error) {

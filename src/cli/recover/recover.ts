@@ -190,8 +190,12 @@ async function recoverFrom(
   );
   if (state !== stopped.state) await state.close();
   const run: Run = {
-    ...{ places, memberId: idText(memberId), name: self.name, clientUrl: self.clientUrls[0] ?? "URL" },
-    ...{ hasAutopilot, archivedCluster: hasArchive ? cluster : "" },
+    places,
+    memberId: idText(memberId),
+    name: self.name,
+    clientUrl: self.clientUrls[0] ?? "URL",
+    hasAutopilot,
+    archivedCluster: hasArchive ? cluster : "",
   };
   if (earlier?.places.layout.isDataInside === !places.layout.isDataInside) await removeRun(earlier);
   await writeRun(run);

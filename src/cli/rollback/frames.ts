@@ -66,7 +66,8 @@ export function* inFrames<Item>(items: readonly Item[], sizeOf: (item: Item) => 
     size += sizeOf(item);
     if (size < FRAME_SIZE) continue;
     yield group;
-    [group, size] = [[], 0];
+    group = [];
+    size = 0;
   }
   if (group.length > 0) yield group;
 }

@@ -152,7 +152,9 @@ class Execution {
           batch.length > 0 && (own !== tenant || !this.#writer.fits(batch.length + 1, size + requestSizeOf(change)))
         ) {
           yield batch;
-          [batch, size, carried] = [[], 0, 0];
+          batch = [];
+          size = 0;
+          carried = 0;
         }
         batch.push(change);
         size += requestSizeOf(change);

@@ -126,7 +126,8 @@ class Totals {
   }
 
   get request() {
-    const [parts, leases] = [[...this.#parts.values()], [...this.#leases]];
+    const parts = [...this.#parts.values()];
+    const leases = [...this.#leases];
     return { prefix: this.#prefix, parts, leases, largest_put_bytes: BigInt(this.#largestPutSize) };
   }
 }

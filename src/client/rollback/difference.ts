@@ -46,13 +46,15 @@ export async function* pairs<Item extends { readonly key: Uint8Array }>(
   current: AsyncIterable<readonly Versioned[]>,
   wanted: AsyncIterable<readonly Item[]>,
 ): AsyncGenerator<Pair<Item>[], void, undefined> {
-  const [left, right] = [new Cursor(current), new Cursor(wanted)];
+  const left = new Cursor(current);
+  const right = new Cursor(wanted);
   try {
     for (;;) {
       await Promise.all([left.fill(), right.fill()]);
       const page: Pair<Item>[] = [];
       while (!left.needsPage && !right.needsPage) {
-        const [before, after] = [left.item, right.item];
+        const before = left.item;
+        const after = right.item;
         if (before === undefined && after === undefined) break;
         const order = before === undefined ? 1 : after === undefined ? -1 : compareBytes(before.key, after.key);
         page.push({

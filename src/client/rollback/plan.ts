@@ -161,7 +161,8 @@ function count({ changes, skipped, detachedCount }: Resolved, summary: Summary):
   for (const { reason } of skipped) summary[SKIPPED_COUNTS[reason]]++;
   summary.leaseDetached += detachedCount;
   for (const change of changes) {
-    const [oldLease, newLease] = [change.before?.lease ?? 0n, change.after?.lease ?? 0n];
+    const oldLease = change.before?.lease ?? 0n;
+    const newLease = change.after?.lease ?? 0n;
     summary[kindOf(change)]++;
     summary.writeSize += sizeOf(change.after);
     summary.growthSize += growthOf(change);

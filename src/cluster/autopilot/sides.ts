@@ -73,7 +73,16 @@ export function diskOf({ name, peerUrl, cluster, data }: Report): DataDisk | und
   const { clusterId, memberId, hasLeader, appliedIndex, members } = cluster;
   const last = { term: 0, index: appliedIndex };
   return {
-    ...{ name, peerUrl, cluster, memberId, members, appliedIndex, last, lastWrite: last, term: 0, revision: 0 },
+    name,
+    peerUrl,
+    cluster,
+    memberId,
+    members,
+    appliedIndex,
+    last,
+    lastWrite: last,
+    term: 0,
+    revision: 0,
     log: { ranges: [], commit: appliedIndex },
     history: { clusterId, marks: {}, ancestors: [] },
     starts: [],

@@ -14,7 +14,8 @@ const REMOVE_NODE = 1;
 export function isForcedChange({ type, data }: { readonly type: number; readonly data: Uint8Array }): boolean {
   if (type !== CONF_CHANGE) return false;
   const reader = new WireReader(data);
-  let [hasId, isRemoval] = [false, false];
+  let hasId = false;
+  let isRemoval = false;
   try {
     for (let tag = reader.nextTag(); tag !== 0; tag = reader.nextTag()) {
       if (tag === ID_TAG) hasId = reader.exactUint64() !== 0n;

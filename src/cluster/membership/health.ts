@@ -123,8 +123,13 @@ export function summaryOf(cluster: ClusterHealth): Summary {
   let [state, detail] = members.length > 0 ? countMembers(members) : unlisted(strays);
   const isServing = members.length > 0 && state !== "no_leader" && state !== "quorum_lost";
   const flaws = conflict === undefined ? state === "healthy" ? flawsOf(cluster) : [] : [conflict];
-  if (conflict !== undefined && isServing) [state, detail] = ["unhealthy", conflict];
-  else if (flaws.length > 0) [state, detail] = [isServing ? "degraded" : state, [detail, ...flaws].join("; ")];
+  if (conflict !== undefined && isServing) {
+    state = "unhealthy";
+    detail = conflict;
+  } else if (flaws.length > 0) {
+    state = isServing ? "degraded" : state;
+    detail = [detail, ...flaws].join("; ");
+  }
   const refusesPuts = all.some(({ effect }) => effect === "refusal");
   return { state, text: `${STATES[state]}: ${detail}`, isServing, hasConflict: conflict !== undefined, refusesPuts };
 }
@@ -196,7 +201,8 @@ function countMembers(members: readonly MemberHealth[]): Verdict {
     : `tolerates ${possibleCount} failure${possibleCount === 1 ? "" : "s"}`;
   const endsOf = (link: Link): string[] =>
     following.filter((a) => following.some((b) => a !== b && linkBetween(a, b) === link)).map(nameOf);
-  const [cut, unknown] = [endsOf("cut"), endsOf("unknown")];
+  const cut = endsOf("cut");
+  const unknown = endsOf("unknown");
   const caveat = provenCount < possibleCount ? ` if ${unknown.join(", ")} reach each other (not confirmed)` : "";
   const cause = cut.length > 0 ? `; connections are missing between ${cut.join(", ")}` : "";
   const isWhole = following.length === voterCount && cut.length === 0;

@@ -20,9 +20,16 @@ export function highlighted(text: string, format: Format): ComponentChildren {
     let kind = "literal";
     if (format === "JSON") {
       if (first !== undefined && second === undefined) continue;
-      if (first !== undefined) [word, kind] = [first, "name"];
+      if (first !== undefined) {
+        word = first;
+        kind = "name";
+      }
     } else if (second === undefined) kind = "quiet";
-    else [start, word, kind] = [start + first.length, second, "name"];
+    else {
+      start = start + first.length;
+      word = second;
+      kind = "name";
+    }
     parts.push(text.slice(end, start), <span class={kind}>{word}</span>);
     end = start + word.length;
   }

@@ -199,7 +199,9 @@ function ChoiceForm({ choice, isDisabled, onChange, onSubmit }: ChoiceFormProps)
       <input
         key={choice.by}
         aria-label={label}
-        {...{ type, min, step }}
+        type={type}
+        min={min}
+        step={step}
         value={choice.text}
         required
         disabled={isDisabled}

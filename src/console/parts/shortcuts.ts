@@ -46,7 +46,8 @@ document.addEventListener("keydown", (event) => {
   const pair = performance.now() - beforeMs < PAIR_MS ? `${before} ${event.key}` : "";
   const found = shortcuts.value.find(({ keys }) => keys === pair) ??
     shortcuts.value.find(({ keys }) => keys === event.key);
-  [before, beforeMs] = [event.key, performance.now()];
+  before = event.key;
+  beforeMs = performance.now();
   if (found === undefined) return;
   event.preventDefault();
   found.run();

@@ -32,7 +32,8 @@ let isInKeyEvent = false;
 // pointer or the focus.
 function note(next: string, isKnownRepeat: boolean): void {
   isRepeated = isKnownRepeat || (next !== "" && next === gesture && performance.now() - gestureMs < REPEAT_MS);
-  [gesture, gestureMs] = [next, performance.now()];
+  gesture = next;
+  gestureMs = performance.now();
 }
 
 function noteKey({ type, key, repeat }: KeyboardEvent): void {

@@ -9,7 +9,8 @@ let isReading = false;
 
 /** Begins a write that `signal` cancels. The page runs one write at a time. */
 export function beginWrite(signal: AbortSignal): void {
-  [canceled, isReading] = [signal, false];
+  canceled = signal;
+  isReading = false;
 }
 
 /** Returns the signal for a request that changes the store. Throws if the write has been canceled. */

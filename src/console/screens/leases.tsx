@@ -46,7 +46,9 @@ const VIEWS = ["Leases", "Locks and elections"] as const;
 
 export function Leases() {
   const { get } = route.value;
-  const [lease, lock, after] = [get("lease"), get("lock"), get("after")];
+  const lease = get("lease");
+  const lock = get("lock");
+  const after = get("after");
   const isLocks = lock !== "" || get("view") === "locks";
   const view = VIEWS[isLocks ? 1 : 0];
   const request = { after: leaseIdOf(after) ?? 0n, limit: BigInt(PAGE_LENGTH), only_locks: isLocks };
@@ -175,7 +177,9 @@ function LeaseView({ name }: { readonly name: string }) {
   if (lease.TTL < 0n) return <Empty title="This lease does not exist. It may have expired or been revoked." />;
   const isShared = lease.permittedCount !== undefined;
   const keyCount = lease.permittedCount ?? lease.keys.length;
-  const [ttl, grantedTtl, keys] = [Number(lease.TTL), Number(lease.grantedTTL), counted(keyCount, "key")];
+  const ttl = Number(lease.TTL);
+  const grantedTtl = Number(lease.grantedTTL);
+  const keys = counted(keyCount, "key");
   const shown = lease.keys.toSorted(compareBytes).slice(0, PAGE_LENGTH);
   const revoke = () =>
     ask({

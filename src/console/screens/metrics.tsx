@@ -130,7 +130,8 @@ function Chart({ plan, series, cursor, onCursor }: ChartProps) {
     const drawn: ChartLine[] = lines.map(({ name, values }) => ({ label: plan.lines[name], values }));
     import("../parts/charts/chart.ts").then(({ drawChart }) => {
       if (isClosed) return;
-      const [startMs, stepMs] = [Number(series.start_ms), Number(series.step_ms)];
+      const startMs = Number(series.start_ms);
+      const stepMs = Number(series.step_ms);
       close = drawChart(host.current!, { startMs, stepMs, lines: drawn, format, onCursor });
     }, (error) => setProblem(explain(error)));
     return () => {

@@ -34,8 +34,11 @@ export interface ListingQuery {
  * token that may only create.
  */
 const EXISTS_CODES = [
-  ...["BlobAlreadyExists", "ConditionNotMet"],
-  ...["BlobImmutableDueToPolicy", "BlobImmutableDueToLegalHold", "UnauthorizedBlobOverwrite"],
+  "BlobAlreadyExists",
+  "ConditionNotMet",
+  "BlobImmutableDueToPolicy",
+  "BlobImmutableDueToLegalHold",
+  "UnauthorizedBlobOverwrite",
 ];
 const ERROR_SIZE_MAX = 4096;
 

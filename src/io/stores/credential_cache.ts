@@ -44,7 +44,8 @@ export class CredentialCache<Credentials extends { readonly expiration?: Date }>
       this.#renewAtMs = this.#nowMs() + RENEWAL_PAUSE_MS;
       return valid;
     }
-    const [nowMs, expiresMs] = [this.#nowMs(), this.#known.expiration?.getTime()];
+    const nowMs = this.#nowMs();
+    const expiresMs = this.#known.expiration?.getTime();
     this.#renewAtMs = expiresMs === undefined
       ? nowMs + RENEWAL_MS
       : Math.max(expiresMs - RENEWAL_MS, nowMs + RENEWAL_PAUSE_MS);

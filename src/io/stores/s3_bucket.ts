@@ -74,7 +74,8 @@ export class S3Bucket {
     if (this.#correct(response, region)) response = await this.#send(request);
     const { status } = response;
     if (status >= 200 && status < 300) return response;
-    const [code, message] = [errorField(response, "Code"), errorField(response, "Message")];
+    const code = errorField(response, "Code");
+    const message = errorField(response, "Message");
     if (code === "NoSuchBucket") {
       const host = new URL(this.#url(request)).host;
       throw refused(`bucket "${this.#name}" does not exist at ${host}: create it, or check its name`);

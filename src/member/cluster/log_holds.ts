@@ -75,7 +75,8 @@ export class LogHolds {
     let before = { match: matchOf(id), commit: commitIndex() };
     receiver.timer?.cancel();
     receiver.timer = clock.every(LOOK_MS, () => {
-      const [nowMs, match] = [clock.monotonicMs(), matchOf(id)];
+      const nowMs = clock.monotonicMs();
+      const match = matchOf(id);
       if (match > before.match) progressMs = nowMs;
       const isOver = match >= before.commit || nowMs - progressMs >= SNAPSHOT_RELEASE_DELAY_MS;
       before = { match, commit: commitIndex() };

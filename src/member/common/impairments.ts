@@ -35,7 +35,8 @@ export class Impairments {
     const turnsAway = outage?.turnsAway === "always" || (outage?.turnsAway !== undefined && doServe);
     this.#doOthersServe = doServe;
     if (!isNew && turnsAway === this.turnsAway) return;
-    [this.outage, this.turnsAway] = [outage, turnsAway];
+    this.outage = outage;
+    this.turnsAway = turnsAway;
     for (const listener of this.#listeners) listener(isNew);
   }
 

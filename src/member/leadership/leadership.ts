@@ -112,7 +112,8 @@ export class Leadership {
    */
   beginConfirming(): () => boolean {
     const { clock, raft } = this.#parts;
-    const [term, startMs] = [raft.term, clock.monotonicMs()];
+    const term = raft.term;
+    const startMs = clock.monotonicMs();
     return () => {
       if (raft.role !== "leader" || raft.term !== term) return false;
       this.#confirmedTerm = term;

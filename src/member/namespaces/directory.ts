@@ -124,7 +124,8 @@ export class Directory implements RowObserver {
       this.#parts.log.warn("namespace definition was deleted; its limits no longer apply", { name: quoted(name) });
     }
     for (let at = 1; at < namespaces.length; at++) {
-      const [first, second] = [namespaces[at - 1].prefix, namespaces[at].prefix];
+      const first = namespaces[at - 1].prefix;
+      const second = namespaces[at].prefix;
       assert(compareBytes(first, second) < 0 && !overlap(first, second), "namespaces are ordered and do not overlap");
     }
     this.#namespaces = namespaces;

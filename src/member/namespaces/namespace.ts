@@ -64,11 +64,15 @@ export class Namespace implements TenantOwner {
     if (this.#overflowSize > 0 && named.some(({ prefix }) => find(prefix) === undefined)) return false;
     this.#definition = definition;
     const before = this.#named;
-    for (const tenant of this.tenants()) [tenant.limits, tenant.ownLimits] = [limits, undefined];
+    for (const tenant of this.tenants()) {
+      tenant.limits = limits;
+      tenant.ownLimits = undefined;
+    }
     this.#named = named.map(({ prefix, limits: own }) => {
       const child = find(prefix) ?? children.add(new Tenant(this, prefix, limits));
       children.keep(child);
-      [child.limits, child.ownLimits] = [{ ...limits, ...own }, own];
+      child.limits = { ...limits, ...own };
+      child.ownLimits = own;
       return child;
     });
     for (const child of before) this.release(child);

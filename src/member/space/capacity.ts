@@ -292,7 +292,10 @@ export class Capacity {
     };
     const isExact = quota.measure();
     const state = assess(sizes.file, sizes.memory, before, { isInflated: !isExact, lacksSnapshot });
-    if (!isExhausted(state)) [this.#droppedAtIndex, this.#catchUpSize] = [-1, Infinity];
+    if (!isExhausted(state)) {
+      this.#droppedAtIndex = -1;
+      this.#catchUpSize = Infinity;
+    }
     this.#view = { ...before, ...state, sizes };
     this.peers.tick(nowMs);
     const shortage = this.#shortage();

@@ -32,7 +32,10 @@ export function* surveyPrefixes(store: Store, limit: number): Steps<PrefixSize[]
 function prefixEnd(key: Uint8Array): number {
   let end = 0;
   for (let i = 0, slashes = 0; i < Math.min(key.length, PREFIX_SIZE_MAX) && slashes < SLASHES_MAX; i++) {
-    if (key[i] === SLASH[0]) [end, slashes] = [i + 1, slashes + 1];
+    if (key[i] === SLASH[0]) {
+      end = i + 1;
+      slashes++;
+    }
   }
   return end;
 }

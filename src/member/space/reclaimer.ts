@@ -59,7 +59,10 @@ export class Reclaimer {
   consider(nowMs: number, isHurried: boolean): void {
     const { tasks, keyspace: { store }, needs, isLeader } = this.#parts;
     if (this.#isRunning) return;
-    if (this.#survey?.describes(store) === false) [this.#survey, this.#peakSizes] = [undefined, {}];
+    if (this.#survey?.describes(store) === false) {
+      this.#survey = undefined;
+      this.#peakSizes = {};
+    }
     const isDue = needs().some((need) =>
       need.isAwaited || need.used >= triggerOf(need, this.#peakSizes[need.resource] ?? 0)
     );

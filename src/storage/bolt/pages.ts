@@ -186,7 +186,9 @@ export class PageReader {
     const start = position - position % blockSize;
     const wantedEnd = position + Math.max(size, Math.min(this.#order.aheadSize(position), this.#runSizeMax));
     const run = runOf(start, Math.min(source.size, Math.ceil(wantedEnd / blockSize) * blockSize), this.#run.bytes);
-    [this.#run, this.node.page, this.#cachedSize] = [NO_RUN, 0, 0];
+    this.#run = NO_RUN;
+    this.node.page = 0;
+    this.#cachedSize = 0;
     for (let at = start; at < run.end;) {
       at += this.#checked(source.file.readNow(run.bytes.subarray(at - start, run.end - start), at), at);
     }
@@ -205,7 +207,9 @@ export class PageReader {
       await this.#readFile(run.bytes.subarray(0, run.end - start), start);
       return run;
     };
-    [this.#run, this.#ahead, this.node.page] = [NO_RUN, undefined, 0];
+    this.#run = NO_RUN;
+    this.#ahead = undefined;
+    this.node.page = 0;
     const ahead = await awaited;
     const isRight = ahead !== undefined && !(ahead instanceof Error) &&
       ahead.start <= position && position < ahead.end;

@@ -32,9 +32,22 @@ export function healthRows(list: readonly Health[]): Rows {
 export function statusRows(list: readonly AtEndpoint<StatusResponse>[]): Rows {
   return {
     header: [
-      ...["endpoint", "ID", "version", "storage version", "db size", "in use", "percentage not in use", "quota"],
-      ...["is leader", "is learner", "raft term", "raft index", "raft applied index", "errors"],
-      ...["downgrade target version", "downgrade enabled"],
+      "endpoint",
+      "ID",
+      "version",
+      "storage version",
+      "db size",
+      "in use",
+      "percentage not in use",
+      "quota",
+      "is leader",
+      "is learner",
+      "raft term",
+      "raft index",
+      "raft applied index",
+      "errors",
+      "downgrade target version",
+      "downgrade enabled",
     ],
     rows: list.map(({ endpoint, response }) => [
       endpoint,

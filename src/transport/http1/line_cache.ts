@@ -32,7 +32,10 @@ export class LineCache<Meaning> {
     }
     const line = Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString("latin1");
     const meaning = this.#parse(line);
-    if (line.length <= LINE_SIZE_MAX) [slots[slot], slots[slot + 1]] = [{ line, meaning }, slots[slot]];
+    if (line.length <= LINE_SIZE_MAX) {
+      slots[slot + 1] = slots[slot];
+      slots[slot] = { line, meaning };
+    }
     return meaning;
   }
 }

@@ -149,7 +149,8 @@ export function normalAddress(text: string): string {
   const { hostname } = new URL(`http://[${bare}]`);
   const mapped = /^\[::ffff:([0-9a-f]+):([0-9a-f]+)\]$/.exec(hostname);
   if (mapped === null) return hostname.slice(1, -1);
-  const [high, low] = [parseInt(mapped[1], 16), parseInt(mapped[2], 16)];
+  const high = parseInt(mapped[1], 16);
+  const low = parseInt(mapped[2], 16);
   return [high >> 8, high & 255, low >> 8, low & 255].join(".");
 }
 

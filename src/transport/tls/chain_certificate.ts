@@ -95,7 +95,8 @@ export class ChainCertificate {
     this.holder = certificateOf(body);
     this.subject = hex(body.subject);
     this.issuer = hex(body.issuer);
-    const [keyId, issuerKeyId] = [extensions.get(SUBJECT_KEY_ID), extensions.get(AUTHORITY_KEY_ID)];
+    const keyId = extensions.get(SUBJECT_KEY_ID);
+    const issuerKeyId = extensions.get(AUTHORITY_KEY_ID);
     this.keyId = keyId === undefined ? "" : hex(new DerReader(keyId.value).take(Tag.OCTET_STRING));
     this.issuerKeyId = hex(sequenceOf(issuerKeyId)?.takeIf(KEY_IDENTIFIER_TAG) ?? new Uint8Array());
     this.hasSecureSignature = SECURE_SIGNATURES.has(body.signatureAlgorithm);

@@ -109,7 +109,11 @@ export class ProviderKeys {
     try {
       const text = await load();
       if (text !== this.#text || this.#hasFailed) {
-        if (text !== this.#text) [this.#previous, this.#keys] = [this.#keys, readKeySet(text)];
+        if (text !== this.#text) {
+          const keys = readKeySet(text);
+          this.#previous = this.#keys;
+          this.#keys = keys;
+        }
         this.#text = text;
         log.info("loaded the OIDC signing keys", { "key-ids": this.#keys.map(({ id }) => id) });
       }

@@ -50,7 +50,8 @@ function lonelyOf(values: readonly number[]): number[] {
 export function drawChart(element: HTMLElement, options: ChartOptions): () => void {
   const { startMs, stepMs, lines, format, onCursor } = options;
   const times = lines[0].values.map((_, index) => (startMs + index * stepMs) / 1000);
-  const [quiet, line] = [colour(element, "--quiet"), colour(element, "--line")];
+  const quiet = colour(element, "--quiet");
+  const line = colour(element, "--line");
   const axis = {
     stroke: quiet,
     font: `11px ${getComputedStyle(element).fontFamily}`,

@@ -9,7 +9,8 @@ export function Spark({ values }: { readonly values: readonly number[] }) {
   for (const [index, value] of values.entries()) {
     const isMeasured = !Number.isNaN(value);
     if (isMeasured) {
-      const [x, y] = [index / Math.max(1, values.length - 1) * WIDTH, HEIGHT - 1 - value / max * (HEIGHT - 2)];
+      const x = index / Math.max(1, values.length - 1) * WIDTH;
+      const y = HEIGHT - 1 - value / max * (HEIGHT - 2);
       path += `${isDown ? "L" : "M"}${x.toFixed(1)} ${y.toFixed(1)}`;
     }
     isDown = isMeasured;

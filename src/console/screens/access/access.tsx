@@ -28,7 +28,9 @@ const VIEWS = ["Users", "Roles"] as const;
 
 export function Access() {
   const { get } = route.value;
-  const [user, role, isNew] = [get("user"), get("role"), get("new") !== ""];
+  const user = get("user");
+  const role = get("role");
+  const isNew = get("new") !== "";
   const view = role !== "" || get("view") === "roles" ? VIEWS[1] : VIEWS[0];
   const isRoles = view === VIEWS[1];
   const back = href("access", { view: isRoles ? "roles" : "" });

@@ -30,7 +30,10 @@ const Rollback = lazy(async () => (await import("../../parts/rollback.tsx")).Rol
 
 export function Keys() {
   const { get } = route.value;
-  const [key, folder, find, revision] = [get("key"), get("folder"), get("find"), get("revision")];
+  const key = get("key");
+  const folder = get("folder");
+  const find = get("find");
+  const revision = get("revision");
   const isNew = get("new") !== "";
   const isRollback = get("rollback") !== "" && folder !== "" && mayChange(prefixSpan(keyBytes(folder)));
   const parent = folder || key.slice(0, key.lastIndexOf("/") + 1);

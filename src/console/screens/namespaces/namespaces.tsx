@@ -9,7 +9,9 @@ import { NamespaceView } from "./namespace_view.tsx";
 
 export function Namespaces() {
   const { get } = route.value;
-  const [name, child, after] = [get("name"), get("child"), get("after")];
+  const name = get("name");
+  const child = get("child");
+  const after = get("after");
   return (
     <>
       <Head title="Namespaces" commands={commandsOf(name)} />

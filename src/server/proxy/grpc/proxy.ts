@@ -61,7 +61,11 @@ export class GrpcProxy {
     this.#list = advertised && new ProxyList(client, { ...advertised, clock, log });
     const { leasingPrefix: prefix = EMPTY_BYTES } = options;
     this.#leasing = prefix.length === 0 ? undefined : new Leasing({
-      ...{ upstream, client, clock, prefix, namespace },
+      upstream,
+      client,
+      clock,
+      prefix,
+      namespace,
       translation: names?.translation(KV.txn.path),
     });
     const kv = kvHandlers({ upstream, cache: this.#cache, isOrdered, leasing: this.#leasing });

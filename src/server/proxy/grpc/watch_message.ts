@@ -55,7 +55,8 @@ export function readWatchMessage(bytes: Uint8Array): WatchMessage {
         break;
       case Field.watchId:
         watchId = reader.int64();
-        [idStart, idEnd] = [start, reader.position];
+        idStart = start;
+        idEnd = reader.position;
         break;
       case Field.created:
         isCreated = reader.bool();

@@ -38,7 +38,8 @@ export interface LinkEnd {
 }
 
 export function linkEnds(ringSize: number = RELAY_RING_SIZE): [LinkEnd, LinkEnd] {
-  const [input, output] = [ringMemory(ringSize), ringMemory(ringSize)];
+  const input = ringMemory(ringSize);
+  const output = ringMemory(ringSize);
   const [ownBell, otherBell] = [0, 1].map(() => new Int32Array(new SharedArrayBuffer(64)));
   return [
     { input, output, ownBell, otherBell },
