@@ -62,6 +62,7 @@ export function createClientApp(given: ClientAppOptions): HttpApp {
   // The console precedes the CORS middleware, because it has its own checks and allows no other origin.
   if (console !== undefined) app.use("/console/*", checkTarget).route("/", consoleRoutes({ ...options, ...console }));
   app.use(checkOrigin(access, rpcPaths, log));
+  app.use(checkTarget);
 
   app.use(KEYS_PATH, availability.guard).route("/", keysRoutes(options));
   const once = serveOnce(central);

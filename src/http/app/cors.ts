@@ -7,7 +7,6 @@ import type { Logger } from "../../io/log.ts";
 import type { HttpField } from "../../io/net.ts";
 import { type HttpEnvironment, type HttpRequest, KEYS_PATH, textError } from "../exchange/mod.ts";
 import { type AccessControl, foreignOriginText } from "./access.ts";
-import { checkTarget } from "./targets.ts";
 
 /** The CORS header with the allowed methods. etcd sends it, and the allowed headers below, on every HTTP response. */
 const ETCD_METHODS: HttpField = ["access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE"];
@@ -54,15 +53,13 @@ function exposing(...names: string[]): HttpField[] {
 
 /**
  * Refuses foreign hosts and origins, responds to preflight requests, and adds the CORS headers to all other responses.
- * It then calls `checkTarget` itself, because each further middleware costs a request about 1 % of its CPU time.
  */
 export function checkOrigin(
   access: AccessControl,
   rpcPaths: ReadonlySet<string>,
   log: Logger,
 ): MiddlewareHandler<HttpEnvironment> {
-  return (context, next) => {
-    const request = context.env;
+  return ({ env: request }, next) => {
     const { host, path } = request;
     const origin = request.headers.get("origin");
     if (!access.allowsHost(request)) {
@@ -78,7 +75,7 @@ export function checkOrigin(
       request,
       path === KEYS_PATH ? "keys" : rpcPaths.has(path) ? "rpc" : "etcd",
     );
-    return request.method === "OPTIONS" ? Promise.resolve(new Response(null)) : checkTarget(context, next);
+    return request.method === "OPTIONS" ? Promise.resolve(new Response(null)) : next();
   };
 }
 
