@@ -287,19 +287,9 @@ export class Outbox<R extends Recipient> {
     for (;;) {
       const item = this.#items.peek();
       if (item === undefined) return undefined;
-      // Nearly every item is a Block. Testing for it once, and reading its fields as such, saves a tenth of an event's cost.
-      const isBlock = item instanceof Block;
-      const recipient = this.#recipients.peek();
-      if (isBlock && item.copy?.isComplete === false) return this.#await(item.copy.wait);
-      // A client cannot discard the fragments that it has, so a response that has begun is completed.
-      const isWithheld = recipient?.isSuspended === true && !(item instanceof LargeResponse && item.hasBegun);
-      if (recipient?.isAborted === true) this.#drop();
-      else if (isWithheld) this.#withhold(item, recipient);
-      else if (isBlock) return this.#giveBlock(item, recipient!);
-      else {
-        const message = item instanceof LargeResponse ? this.#giveLarge(item, recipient!) : this.#giveEncoded(item);
-        if (message !== undefined) return message;
-      }
+      if (item instanceof Block && item.copy?.isComplete === false) return this.#await(item.copy.wait);
+      const message = this.#give(item, this.#recipients.peek());
+      if (message !== undefined) return message;
     }
   }
 
@@ -322,6 +312,18 @@ export class Outbox<R extends Recipient> {
       this.#isLoading = false;
       if (!this.#isClosed) this.owner.drain();
     });
+  }
+
+  /** Returns the message for the oldest item, or undefined if the item was discarded. */
+  #give(item: Block | LargeResponse | Uint8Array, recipient: R | undefined): Uint8Array | WatchBody | undefined {
+    if (recipient?.isAborted === true) return this.#drop();
+    // A client cannot discard the fragments that it has, so a response that has begun is completed.
+    if (recipient?.isSuspended === true && !(item instanceof LargeResponse && item.hasBegun)) {
+      return this.#withhold(item, recipient);
+    }
+    if (item instanceof Block) return this.#giveBlock(item, recipient!);
+    if (item instanceof LargeResponse) return this.#giveLarge(item, recipient!);
+    return this.#giveEncoded(item);
   }
 
   #giveEncoded(message: Uint8Array): Uint8Array | undefined {
