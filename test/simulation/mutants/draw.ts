@@ -59,8 +59,8 @@ const NEGATIONS: Readonly<Record<string, string>> = {
 };
 /** With the first name, number or string of its right operand, which is evaluated whenever the comparison is. */
 const COMPARISON = /(?<= )([=!]==|[<>]=?)(?= (?:[-!(\s]|await |typeof |new )*(\d[\w.]*|[\w$]+|"[^"]*"|`[^`]*`))/dg;
-/** A numeric constant, or the first of several in one declaration. */
-const LIMIT = /^((?:export )?const ([A-Z_]+) = )([\d(][^;\n]*?)(;$|,(?= [A-Z_]+ = ))/gm;
+/** A numeric constant. */
+const LIMIT = /^((?:export )?const ([A-Z_]+) = )([\d(][^;\n]*);$/gm;
 
 /** From each area in turn. */
 export function drawMutants(random: Random, count: number): Mutant[] {
@@ -110,13 +110,13 @@ function mutantsOf(area: Area, file: string): Mutant[] {
   for (const { index, 1: operator, indices } of codeOnly.matchAll(COMPARISON)) {
     add("negation", index, operator, NEGATIONS[operator], [indices![2]!]);
   }
-  for (const { index, 0: line, 1: start, 2: name, 3: value, 4: end } of text.matchAll(LIMIT)) {
+  for (const { index, 0: line, 1: start, 2: name, 3: value } of text.matchAll(LIMIT)) {
     // One that the simulation replaces would not move.
     if (area.world === "members" ? isSmallLimit(line) : withDeploymentLimits(line, file) !== line) continue;
     const factor = /^0\.|^\d+ \/ /.test(value) ? 1.5 : 10;
     const uses = [...codeOnly.matchAll(new RegExp(`(?<!const |typeof )\\b${name}\\b`, "dg"))]
       .map(({ indices }) => indices![0]!);
-    for (const operator of "*/") add("limit", index, line, `${start}(${value}) ${operator} ${factor}${end}`, uses);
+    for (const operator of "*/") add("limit", index, line, `${start}(${value}) ${operator} ${factor};`, uses);
   }
   return found;
 }
