@@ -8,6 +8,7 @@
  *   archive-COMMIT.tar.gz   plain/  encrypted/    backup archives of one member; `key` opens the second
  *                           earlier.txt  latest.txt   the state at a revision in the middle, and at the end
  *                           plain/timelines/      from 0.7.0 on, both archives have pointers
+ *                           plain/…/verified/     from 0.10.0 on, both record that `backup verify` has read their base
  *                           work/retention        from 0.8.0 on: an archiver has run for `RETENTION_RAN_MS` or longer
  *                                                 with the second of `RETENTIONS`, after the first
  *   logins-COMMIT.tar.gz    data/                 from 0.6.0 on: a killed member, with member/tokens
@@ -23,6 +24,8 @@
  *                           acme.json  acme.yaml  from 0.3.0 on: the same as text; data/ then has member/failover
  *                           rollback.plan         from 0.2.0 on: the plan of a finished rollback of /plan/
  *                           hash.txt              the KV hash
+ *                           idle.txt              from 0.10.0 on: the last revision. The mark that ends member/times shows
+ *                                                 that it was at least `IDLE_MS` old at the stop
  *                           held/                 from 0.4.0 on: the data of another member, with a hold in member/history
  *                           hold.json             the code and facts that this member reported
  *
@@ -47,6 +50,7 @@ const SINGLE_MEMBER = ["--cluster-peers", MANAGED_ADDRESS, "--cluster-size", "1"
 export const EXPORT_NAMES = ["acme.export", "acme.json", "acme.yaml"];
 /** Enough values of 1 MiB for an index file. */
 export const MANAGED_LARGE_COUNT = 80;
+export const IDLE_MS = 5000;
 
 /** The second looks like the first with a wrong unit, so the archiver waits before it applies it. */
 export const RETENTIONS = ["2160h", "90h"] as const;

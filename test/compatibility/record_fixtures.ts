@@ -178,6 +178,9 @@ async function recordArchives(server: Server, output: string): Promise<void> {
   } finally {
     await Promise.all(archivers.map((archiver) => archiver.stop("SIGTERM")));
   }
+  for (const [name, keyFlags] of archives) {
+    await executeOrThrow(executable, ["backup", "verify", "--from", urlOf(name), ...keyFlags]);
+  }
   await recordRetention(server, output);
 }
 

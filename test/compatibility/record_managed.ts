@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { until } from "../harness/until.ts";
+import { delay, until } from "../harness/until.ts";
 import { execute, executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
 import {
@@ -10,6 +10,7 @@ import {
   FIXTURE_DIRECTORY,
   HELD_ENDPOINT,
   heldFlags,
+  IDLE_MS,
   MANAGED_ENDPOINT,
   MANAGED_LARGE_COUNT,
   managedFlags,
@@ -48,6 +49,10 @@ try {
   await call(["defrag"]);
   await run(["cert", "issue", "root", ...secret, "--out", join(folder, "certs"), "--lifetime", "438000h"]);
   writeFileSync(join(folder, "hash.txt"), await call(["endpoint", "hashkv"]));
+  const last = JSON.parse(await call(["get", "/plan/color", "-w", "json"]));
+  writeFileSync(join(folder, "idle.txt"), String(last.header.revision));
+  // The member notes the time of a revision up to two seconds late.
+  await delay(2 * IDLE_MS);
   await member.stop("SIGTERM");
   await recordHold();
   const options = ["--sparse", "--sort=name", "--numeric-owner", "-I", "gzip -9"];

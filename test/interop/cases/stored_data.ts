@@ -1,13 +1,20 @@
 import { deepEqual, match, ok, rejects } from "node:assert/strict";
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
+import { Archive } from "../../../src/backup/mod.ts";
 import { parseDuration } from "../../../src/base/text/duration.ts";
+import { openObjects } from "../../../src/cli/backup/objects.ts";
+import { silentLogger } from "../../../src/io/log.ts";
+import { systemCompression } from "../../../src/io/stores/mod.ts";
+import { systemClock, systemCrypto, systemDisk } from "../../../src/io/system/mod.ts";
+import { RevisionTimes } from "../../../src/member/facade/revision_times.ts";
 import {
   EXPORT_NAMES,
   FIXTURE_ADVERTISED_PORT,
   fixtureNames,
   HELD_ENDPOINT,
   heldFlags,
+  IDLE_MS,
   jwtFlags,
   type Jwts,
   type Logins,
@@ -73,6 +80,7 @@ async function openData(context: Context, folder: string): Promise<void> {
 async function openArchives(context: Context, folder: string): Promise<void> {
   for (const [name, keyFlags] of Object.entries({ plain: [], encrypted: ["--backup-key-file", join(folder, "key")] })) {
     const from = ["--from", `file://${join(folder, name)}`, ...keyFlags];
+    await readVerified(join(folder, name), keyFlags[1] ?? "");
     await context.keelson(["backup", "verify", ...from]);
     for (const moment of ["earlier", "latest"]) {
       const state = recorded(folder, moment);
@@ -87,6 +95,18 @@ async function openArchives(context: Context, folder: string): Promise<void> {
   }
   if (existsSync(join(folder, "plain", "timelines"))) await followPointers(context, join(folder, "plain"));
   if (existsSync(join(folder, "work"))) await continueGrace(context, folder);
+}
+
+/** A base that `backup verify` has only read counts as checked, but not as proven. */
+async function readVerified(path: string, keyFile: string): Promise<void> {
+  const names = readdirSync(path, { recursive: true, encoding: "utf8" });
+  const read = names.filter((name) => name.endsWith("-read.json")).map((name) => parseInt(basename(name), 10));
+  if (read.length === 0) return;
+  const objects = openObjects(`file://${path}`, keyFile, {}, () => {});
+  const archive = new Archive({ objects, crypto: systemCrypto, compression: systemCompression, log: silentLogger });
+  await archive.open();
+  const [timeline] = await archive.timelines();
+  deepEqual([await timeline.verified({ orRead: true }), await timeline.verified()], [read, []]);
 }
 
 /** Only the file `retention` tells the archiver of the longer retention, and of the time that it has already waited. */
@@ -148,6 +168,7 @@ async function acceptedTokens(context: Context, folder: string, data: string, fl
 
 /** etcd's client connects with the certificate of that release, so the secret still gives the same CA. */
 async function openManaged(context: Context, folder: string): Promise<void> {
+  if (existsSync(join(folder, "idle.txt"))) await readTimes(folder);
   const member = context.launch(basename(folder), [...context.subject, ...managedFlags(folder)]);
   await member.logs("ready to serve client requests");
   const certificate = (name: string) => join(folder, "certs", name);
@@ -177,6 +198,19 @@ async function openManaged(context: Context, folder: string): Promise<void> {
   if (existsSync(join(folder, "cluster.txt"))) await replaceExport(context, folder, connection);
   await member.stop("SIGKILL");
   if (existsSync(join(folder, "held"))) await openHeld(context, folder);
+}
+
+/** Downtime does not count directly after a start, so only the mark of the stop gives the last revision an age. */
+async function readTimes(folder: string): Promise<void> {
+  const revision = Number(recorded(folder, "idle"));
+  const path = join(folder, "times");
+  copyFileSync(join(folder, "data", "member", "times"), path);
+  const parts = { clock: systemClock, disk: systemDisk, log: silentLogger, path };
+  const times = new RevisionTimes({ ...parts, revision: () => revision, whenDurable: () => Promise.resolve() });
+  await times.start();
+  const aged = times.revisionBefore(IDLE_MS);
+  await times.stop();
+  deepEqual(aged, revision, "the mark in member/times was not read");
 }
 
 /** The export names its cluster, so only that cluster may replace it. */
