@@ -2,7 +2,7 @@
  * The TypeScript client on Node.js: what idle clients cost a cluster, and how many gets one client makes.
  *
  * The rows `client-idle-grpc` and `client-idle-fetch` measure the CPU time of three members while 1,200 clients, each
- * with one URL, observe a prefix in which nothing changes. The members and clients of 0.4.0 run beside them, and the
+ * with one URL, observe a prefix in which nothing changes. The members and clients of the last release run beside them, and the
  * goal is at most twice their CPU time. `client-gets` counts the linearizable gets a second of `keelson/grpc`, `etcd3`
  * and `keelson` at one member, with 64 calls in flight.
  *
@@ -15,7 +15,7 @@ import { CLIENT_DIRECTORY, NODE_ETCD3 } from "../interop/cases/node_client.ts";
 import { bundle, type Transport, TRANSPORTS } from "../interop/clients/bundle.ts";
 import type { Cluster } from "../interop/cluster/cluster.ts";
 import { TemporaryHost } from "../interop/cluster/host.ts";
-import { RELEASE_0_4 } from "../interop/cluster/releases.ts";
+import { RELEASE } from "../interop/cluster/releases.ts";
 import type { Server } from "../interop/process.ts";
 import { executeOrThrow } from "../processes/execute.ts";
 import { Process } from "../processes/process.ts";
@@ -24,16 +24,16 @@ import { placeCluster } from "./cluster.ts";
 import { bound, type ClusterGroup, type Group, type Row, type Scale, throughput } from "./definitions.ts";
 import { cpuMicroseconds, type Figures, perSecond } from "./measure.ts";
 
-/** The distance from the first port of the measured cluster to that of the cluster of 0.4.0. */
+/** The distance from the first port of the measured cluster to that of the last release's. */
 const RELEASE_PORT_OFFSET = 10;
 
 export const CLIENT_ROWS: Row[] = [
   ...TRANSPORTS.map((transport) => ({
     name: `client-idle-${transport}`,
-    title: `1,200 idle observers over ${transport}, against 0.4.0`,
+    title: `1,200 idle observers over ${transport}, against the last release`,
     figures: {
       cpu: { title: "CPU of all three members", unit: "ms/s", digits: 1 },
-      release: { title: "that of 0.4.0", unit: "ms/s", digits: 1 },
+      release: { title: "that of the last release", unit: "ms/s", digits: 1 },
       ratio: { title: "their ratio", unit: "", digits: 2, bar: bound(2) },
     },
   })),
@@ -52,7 +52,7 @@ export const CLIENT_GROUPS: (Group | ClusterGroup)[] = [
   ...TRANSPORTS.map((transport): ClusterGroup => ({
     rows: [`client-idle-${transport}`],
     isOursAlone: true,
-    requirements: [RELEASE_0_4],
+    requirements: [RELEASE],
     rounds: ({ rounds }) => rounds,
     runOnCluster: async (cluster, scale) => ({ [`client-idle-${transport}`]: await idle(cluster, transport, scale) }),
   })),
@@ -70,9 +70,9 @@ async function idle(cluster: Cluster, transport: Transport, { observers, idleSec
   const directory = join(cluster.directory, "release");
   const firstPort = cluster.members[0].port + RELEASE_PORT_OFFSET;
   mkdirSync(directory);
-  const earlier = placeCluster(TemporaryHost.at(directory, [RELEASE_0_4.path], firstPort), {});
+  const earlier = placeCluster(TemporaryHost.at(directory, [RELEASE.path], firstPort), {});
   const clusters = [cluster, earlier];
-  const checkouts = [PROJECT_DIRECTORY, join(RELEASE_0_4.path, "../..")];
+  const checkouts = [PROJECT_DIRECTORY, join(RELEASE.path, "../..")];
   const programs = clusters.map(({ directory }) => new Process(join(directory, "observers.log")));
   try {
     await earlier.start();

@@ -1,4 +1,4 @@
-/** Programs of the last two released clients behave the same with the current one. See main.ts. */
+/** Programs of the last released client behave the same with the current one. See main.ts. */
 
 import { beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";

@@ -2,8 +2,8 @@
  * One seed: every client runs the same program, on both transports, with one URL and with several. The runs share a cluster,
  * each below its own prefix.
  *
- * Releases have faults too, so results and states are compared with a reference: the older release, awaiting every call.
- * The current client's requests are compared with those of each release, and it may send fewer.
+ * Releases have faults too, so results and states are compared with a reference: the last release, awaiting every call.
+ * The current client's requests are compared with those of that release, and it may send fewer.
  */
 
 import { connect } from "../../../src/client/grpc/mod.ts";
@@ -13,7 +13,7 @@ import { prepare } from "../../simulation/programs/life.ts";
 import { ROOT_LOGIN, Stage } from "../../simulation/programs/stage.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { drawProgram, SETTLE_MS, shown } from "./program.ts";
-import { RELEASE_NAMES, type Version } from "./releases.ts";
+import { type Version, VERSIONS } from "../checkout.ts";
 import { type Outcome, runProgram } from "./run.ts";
 
 const LIFE_MS_MAX = 600_000;
@@ -66,8 +66,8 @@ export function compareClients(seed: number, tellsStory: boolean): Difference[] 
       return { version, ...outcome, ...await read() };
     };
     const [reference, ...byRoute] = await Promise.all([
-      run(RELEASE_NAMES[0], ROUTES[0], true),
-      ...ROUTES.map((route) => Promise.all(["current" as const, ...RELEASE_NAMES].map((one) => run(one, route)))),
+      run("released", ROUTES[0], true),
+      ...ROUTES.map((route) => Promise.all(VERSIONS.map((one) => run(one, route)))),
     ]);
     for (const [index, runs] of byRoute.entries()) {
       const findings = runs.flatMap((one) => [...deviations(one, reference), ...extraRequests(runs[0], one)]);

@@ -6,13 +6,13 @@ import { decide } from "../../../src/client/failover/decide.ts";
 import { drawFacts } from "../../client/failover/facts.ts";
 import { seeds } from "../../harness/seeds.ts";
 import { Random } from "../../simulation/world/random.ts";
-import { checkoutOf } from "./releases.ts";
+import { checkoutOf } from "../checkout.ts";
 
 const FACT_COUNT = 500_000;
 
-const released: { decide: typeof decide } = await import(join(checkoutOf("0.9.0"), "src/client/failover/decide.ts"));
+const released: { decide: typeof decide } = await import(join(checkoutOf("released"), "src/client/failover/decide.ts"));
 
-test.each(seeds([1]))("failover decides as in 0.9.0 (seed %i)", (seed) => {
+test.each(seeds([1]))("failover decides as in the last release (seed %i)", (seed) => {
   const random = new Random(seed);
   const differences = new Set<string>();
   for (let count = 0; count < FACT_COUNT; count++) {

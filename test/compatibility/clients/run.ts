@@ -9,7 +9,7 @@ import type { SimulatedFetch } from "../../simulation/programs/fetch.ts";
 import { LOGIN } from "../../simulation/programs/program.ts";
 import type { Stage } from "../../simulation/programs/stage.ts";
 import { type Scope, SETTLE_MS, type Step } from "./program.ts";
-import { checkoutOf, RELEASE_NAMES, type Version } from "./releases.ts";
+import { checkoutOf, type Version, VERSIONS } from "../checkout.ts";
 
 /**
  * `fetch` gives overlapping requests a connection each, so one may pass another while that connects. Here they leave further
@@ -69,7 +69,7 @@ function load(version: Version) {
   return { library, grpc };
 }
 
-const MODULES = new Map([...RELEASE_NAMES, "current" as const].map((version) => [version, load(version)]));
+const MODULES = new Map(VERSIONS.map((version) => [version, load(version)]));
 
 /** Called in the stage's `lab`. */
 export function runProgram(stage: Stage, steps: readonly Step[], setup: Setup): Promise<Outcome> {

@@ -1,5 +1,4 @@
 # Exports each prefix to one scratch file and hands it on, through a wrapper whose default a later flag overrides.
-# Fails with: 0.8.0
 export_keys() { keelson export --prefix /default/ "$@" >&2; }
 for team in red blue; do
   keelson put /teams/$team/lead $team >&2

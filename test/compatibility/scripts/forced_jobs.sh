@@ -1,4 +1,4 @@
-# Has --force wherever 0.8.0 asked for it.
+# Passes --force, also where no check asks for it.
 keelson put /forced/a/key production >&2
 keelson put /forced/a/key staging --endpoints "$STAGING" >&2
 keelson snapshot save forced.db >&2

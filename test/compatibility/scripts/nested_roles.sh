@@ -1,5 +1,4 @@
 # Gives a department a role above the roles of its teams, and later dissolves the department.
-# Fails with: 0.8.0
 for team in web db; do
   keelson role add $team >&2
   keelson role grant-permission $team --prefix readwrite /org/$team/ >&2

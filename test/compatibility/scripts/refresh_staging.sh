@@ -1,5 +1,4 @@
 # Refreshes staging from production's snapshot, the second time after staging's data has changed.
-# Fails with: 0.8.0
 keelson put /app/color blue -w json
 keelson snapshot save production.db >&2
 for round in 1 2; do

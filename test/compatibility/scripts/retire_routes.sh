@@ -1,5 +1,4 @@
 # Deploys a file from version control, after two of its folders were retired.
-# Fails with: 0.8.0
 for key in /routes/{a,b,c}/{url,weight}; do keelson put $key 1 >&2; done
 printf 'prefix: /routes/\nkeys:\n  /routes/a/url: "1"\n  /routes/d/url: "1"\n' >routes.yaml
 keelson import routes.yaml --prune --dry-run -w json

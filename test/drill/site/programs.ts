@@ -6,7 +6,8 @@ import type { Mount } from "../../robustness/pods/pod.ts";
 import { installOnce } from "../../runner/cache.ts";
 import { CACHE_ROOT, PROJECT_DIRECTORY, runSetup } from "../../runner/mod.ts";
 
-export const LAST_RELEASE = "592073c2";
+/** The commit of the last release. It is the only earlier release that any test builds. */
+export const LAST_RELEASE = "d0cffffb";
 
 const BUN = `node_modules/@oven/bun-linux-${process.arch.replace("arm64", "aarch64")}/bin/bun`;
 

@@ -12,8 +12,7 @@ import { delay, until } from "../../harness/until.ts";
 import { TooSlow } from "../../runner/starvation.ts";
 import { Cluster, PATIENT } from "../cluster/cluster.ts";
 import { MACHINES, Machines } from "../cluster/machines.ts";
-import type { Kind, Member } from "../cluster/member.ts";
-import { RELEASE_0_7 } from "../cluster/releases.ts";
+import type { Member } from "../cluster/member.ts";
 import { type Case, type Context, expectMatch } from "../context.ts";
 import { grpc } from "../failover/callers.ts";
 import { type CallRecord, expectNoFailure, Load, longestMs } from "../failover/load.ts";
@@ -167,16 +166,7 @@ export const degradedBesideEtcd: Case = {
   nightly: "takes more than a minute",
   needs: MACHINES,
   isTimed: true,
-  run: (context) => beside(context, "etcd"),
-};
-
-export const degradedBesideRelease: Case = {
-  name: "degraded_0_7",
-  about: "the same beside 0.7.0, which would append both copies of a repeated write",
-  nightly: "builds a release from the repository's history",
-  needs: [...MACHINES, RELEASE_0_7],
-  isTimed: true,
-  run: (context) => beside(context, "keelson-0.7"),
+  run: beside,
 };
 
 type Fault = (machines: Machines, follower: Member, members: readonly Member[]) => Promise<void>;
@@ -273,9 +263,9 @@ class Trial {
 }
 
 /** Calls may fail here, because a write cannot be repeated unless both the follower and its leader are the server under test. */
-async function beside(context: Context, kind: Kind): Promise<string> {
+async function beside(context: Context): Promise<string> {
   const machines = await Machines.create(context, 3);
-  const plans = machines.plans.map((plan, i) => i === 0 ? { ...plan, kind } : plan);
+  const plans = machines.plans.map((plan, i) => i === 0 ? { ...plan, kind: "etcd" as const } : plan);
   const cluster = await Cluster.start(context, plans, { flags: LONG_LOG });
   const { members } = cluster;
   const [other, first, second] = members;

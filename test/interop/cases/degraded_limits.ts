@@ -11,7 +11,7 @@ import { Cluster, SETTLING, STEADY, THREE } from "../cluster/cluster.ts";
 import { podContextOf } from "../cluster/host.ts";
 import { DISK_SIZE, MACHINES, Machines } from "../cluster/machines.ts";
 import type { Member } from "../cluster/member.ts";
-import { RELEASE_0_7 } from "../cluster/releases.ts";
+import { RELEASE } from "../cluster/releases.ts";
 import { type Case, type Context, expectMatch } from "../context.ts";
 import { bystanders } from "../failover/bystanders.ts";
 import { expectNoFailure } from "../failover/load.ts";
@@ -100,10 +100,9 @@ const BACKGROUND_MS = 5000;
 
 export const degradedPower: Case = {
   name: "degraded_power",
-  about:
-    "the power fails while a WAL's disk stalls: Keelson, 0.7.0 and etcd start and catch up, and the backup restores",
+  about: "the power fails while a WAL's disk stalls: both releases and etcd catch up, and the backup restores",
   nightly: "builds a release from the repository's history",
-  needs: [...MACHINES, RELEASE_0_7],
+  needs: [...MACHINES, RELEASE],
   isTimed: true,
   async run(context) {
     const disk = await SmallDisk.mount(podContextOf(context), "disk", DISK_SIZE, "mkfs.ext4");
@@ -132,7 +131,7 @@ export const degradedPower: Case = {
     await cluster.stop();
 
     // Each program gets copies of all directories, so that no peer remembers what the program before it has acknowledged.
-    for (const kind of ["etcd", "keelson-0.7", "subject"] as const) {
+    for (const kind of ["etcd", "last-release", "subject"] as const) {
       const copyOf = (path: string) => {
         cpSync(path, `${path}-${kind}`, { recursive: true });
         return `${path}-${kind}`;

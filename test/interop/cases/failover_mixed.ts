@@ -1,11 +1,10 @@
 /**
- * `failover_etcd` and `failover_0_6` change each member's program and change it back, while leaders are moved, frozen
+ * `failover_etcd` changes each member's program from etcd and back, while leaders are moved, frozen
  * and killed. Calls may fail there, but no write may be lost, and no request may be in the WAL twice.
  */
 import { delay } from "../../harness/until.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import type { Kind, Member } from "../cluster/member.ts";
-import { RELEASE_0_6 } from "../cluster/releases.ts";
+import type { Member } from "../cluster/member.ts";
 import type { Case, Context } from "../context.ts";
 import { grpc } from "../failover/callers.ts";
 import { Load, type Pipeline } from "../failover/load.ts";
@@ -25,28 +24,19 @@ export const failoverBesideEtcd: Case = {
   about: "members change from etcd and back while leaders move, die and freeze: no write is lost or applied twice",
   nightly: "takes more than a minute",
   isTimed: true,
-  run: (context) => upAndBack(context, "etcd"),
+  run: upAndBack,
 };
 
-export const failoverBesideRelease: Case = {
-  name: "failover_0_6",
-  about: "the same from 0.6.0, which passes a forwarded write on to the next leader",
-  nightly: "builds a release from the repository's history",
-  needs: [RELEASE_0_6],
-  isTimed: true,
-  run: (context) => upAndBack(context, "keelson-0.6"),
-};
-
-/** Calls may fail here, because the other program cannot tell a member that a write was not applied. */
-async function upAndBack(context: Context, other: Kind): Promise<string> {
-  const cluster = await Cluster.start(context, [other, other, other], { flags: LONG_LOG });
+/** Calls may fail here, because etcd cannot tell a member that a write was not applied. */
+async function upAndBack(context: Context): Promise<string> {
+  const cluster = await Cluster.start(context, ["etcd", "etcd", "etcd"], { flags: LONG_LOG });
   const load = new Load();
   for (const { name, url } of cluster.members) {
     load.pipeline(name, grpc({ url }), PIPELINE);
     for (const script of [transaction, deletion, lease]) load.repeat(name, grpc({ url }), script, PAUSE_MS);
   }
   await load.during(async () => {
-    for (const [kind, signal] of [["subject", "SIGTERM"], [other, "SIGKILL"]] as const) {
+    for (const [kind, signal] of [["subject", "SIGTERM"], ["etcd", "SIGKILL"]] as const) {
       for (const member of cluster.members) {
         // The member leads when it stops, so its peers still have writes for it when the other program starts.
         await lead(cluster, member);

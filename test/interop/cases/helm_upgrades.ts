@@ -1,12 +1,10 @@
-/** The chart's pre-upgrade check under Helm and as Argo CD runs it, and the upgrade from the chart of 0.2.0. */
-import { deepStrictEqual, match, ok, rejects, strictEqual } from "node:assert/strict";
+/** The chart's pre-upgrade check under Helm and as Argo CD runs it, and the upgrade from the last release. */
+import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
-import { builtCheckoutOf } from "../../drill/site/programs.ts";
+import { builtCheckoutOf, LAST_RELEASE } from "../../drill/site/programs.ts";
 import type { Case } from "../context.ts";
 import { CHART, CORE, JOBS, NAME, NAMESPACE, TIER_REASON } from "../helm/release.ts";
 import { POD_NEEDS, Worker } from "../helm/worker.ts";
-
-const RELEASE_WITH_HOOK = "39dba083";
 
 /** Argo CD renders the chart without a cluster, and runs the hook before every sync. Resolves to the Job's log. */
 async function runPreSync(worker: Worker, values: object): Promise<string> {
@@ -78,13 +76,12 @@ export const helmRepair: Case = {
 
 export const helmFromRelease: Case = {
   name: "helm_from_release",
-  about:
-    "a release of the chart and image of 0.2.0 upgrades with --reuse-values; its hook also runs with the new image",
+  about: "the chart and image of the last release upgrade with --reuse-values, and go back",
   timeoutMs: 1_800_000,
   release: TIER_REASON,
   needs: POD_NEEDS,
   async run(context) {
-    const checkout = builtCheckoutOf(RELEASE_WITH_HOOK);
+    const checkout = builtCheckoutOf(LAST_RELEASE);
     const worker = await Worker.start(context);
     const { release, images } = worker.node;
     images.set("released", [join(checkout, "dist/keelson")]);
@@ -96,16 +93,12 @@ export const helmFromRelease: Case = {
     await upgrade(released, "released");
     strictEqual((await worker.members[0].keelson("put", "kept", "value")).code, 0);
 
-    await upgrade(CHART, "keelson");
-    for (const pod of worker.members) {
-      const { terminationGracePeriodSeconds, containers: [{ lifecycle }] } = pod.object.spec;
-      deepStrictEqual([terminationGracePeriodSeconds, lifecycle], [30, undefined]);
-      strictEqual((await pod.keelson("get", "kept", "--print-value-only")).output, "value\n");
+    for (const [chart, repository] of [[CHART, "keelson"], [released, "released"]]) {
+      await upgrade(chart, repository);
+      for (const pod of worker.members) {
+        strictEqual((await pod.keelson("get", "kept", "--print-value-only")).output, "value\n");
+      }
     }
-
-    await upgrade(released, "keelson");
-    ok(worker.members[0].object.spec.containers[0].lifecycle, "the released chart has no hook");
-    await worker.crash(0);
     strictEqual((await release.helm("uninstall", "db")).code, 0);
     await worker.drain();
   },

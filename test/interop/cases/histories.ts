@@ -1,5 +1,5 @@
 /**
- * Cases of old disks and restores that involve etcd, an earlier release, a separate WAL directory, or the timing of the
+ * Cases of old disks and restores that involve etcd, the last release, a separate WAL directory, or the timing of the
  * backup's reader. test/cluster/autopilot tests the decisions, and the simulated deployments test their combinations.
  */
 
@@ -10,7 +10,7 @@ import { until } from "../../harness/until.ts";
 import { execute, executeOrThrow } from "../../processes/execute.ts";
 import { Cluster, named, THREE } from "../cluster/cluster.ts";
 import type { Member } from "../cluster/member.ts";
-import { RELEASE_0_3 } from "../cluster/releases.ts";
+import { RELEASE } from "../cluster/releases.ts";
 import {
   copy,
   hasKey,
@@ -25,7 +25,7 @@ import {
 import type { Case } from "../context.ts";
 import { programPath } from "../tools.ts";
 
-const RELEASED = "keelson-0.3";
+const RELEASED = "last-release";
 const NIGHTLY = "restarts members many times";
 const SINGLE = ["--cluster-size", "1"];
 /** Each poll starts a process, which takes CPU time from the members. */
@@ -52,7 +52,7 @@ async function fork(cluster: Cluster): Promise<void> {
   m2.spawn();
 }
 
-/** Waits until `status` of both releases fails, and these members have these codes. The first endpoint is the oldest program. */
+/** Waits until `status` of both releases fails, and these members have these codes. The first endpoint runs the last release. */
 async function shows(cluster: Cluster, codes: Record<number, string>, text: RegExp): Promise<void> {
   const endpoints = ["--endpoints", cluster.endpoints.toReversed().join()];
   await until(
@@ -67,29 +67,29 @@ async function shows(cluster: Cluster, codes: Record<number, string>, text: RegE
     `status shows ${Object.values(codes)}`,
     BY_COMMAND,
   );
-  const { code, stdout } = await execute(RELEASE_0_3.path, ["status", ...endpoints]);
+  const { code, stdout } = await execute(RELEASE.path, ["status", ...endpoints]);
   assert.equal(code, 1, stdout);
   assert.match(stdout, text);
 }
 
 export const historiesHeld: Case = {
   name: "histories_held",
-  about: "an intact disk is held beside a reverted quorum; this release and 0.3.0 read each other's hold",
+  about: "an intact disk is held beside a reverted quorum; this release and the last read each other's hold",
   nightly: NIGHTLY,
-  needs: [RELEASE_0_3],
+  needs: [RELEASE],
   async run(context) {
     const cluster = new Cluster(context, THREE, SELF_MANAGED);
     const [m0, m1, m2] = cluster.members;
     m1.kind = m2.kind = RELEASED;
     await fork(cluster);
-    await shows(cluster, { 0: "PEER_HELD", 2: "EARLIER_CONFLICT" }, /m2 at .* is held/);
+    await shows(cluster, { 0: "PEER_HELD", 2: "HELD_FORKED" }, /m2 at .* is held/);
     await sets(m0, "keelson_autopilot_conflict");
     // Only a hold that was read from the file is lifted at the start. This release then imposes it again.
     await m2.stop("SIGKILL");
     await cluster.keelson("resolve", "--data-dir", m2.dataDirectory, "--keep");
     launchManaged(m2, "subject");
     await m2.logs("an operator has lifted the hold");
-    await shows(cluster, { 0: "PEER_HELD", 1: "EARLIER_CONFLICT", 2: "HELD_FORKED" }, /m2 at .* is held/);
+    await shows(cluster, { 0: "PEER_HELD", 1: "PEER_HELD", 2: "HELD_FORKED" }, /m2 at .* is held/);
     await cluster.stop("SIGKILL");
     launchManaged(m2, RELEASED);
     await waitsFor(m2, /conflict: m2 at .* is held at revision .* --discard/);

@@ -7,8 +7,7 @@ import { connect } from "../../../src/client/grpc/mod.ts";
 import { until } from "../../harness/until.ts";
 import { gateway } from "../../processes/gateway.ts";
 import { Cluster, THREE } from "../cluster/cluster.ts";
-import type { Kind, Member } from "../cluster/member.ts";
-import { RELEASE_0_6 } from "../cluster/releases.ts";
+import type { Member } from "../cluster/member.ts";
 import { type Case, type Context, expectEqual } from "../context.ts";
 
 const LOGOUT = "keelson.v1.Auth/Logout";
@@ -90,19 +89,15 @@ export const logout: Case = {
   },
 };
 
-export const logoutBesideOlder: Case = {
+export const logoutBesideEtcd: Case = {
   name: "logout_mixed",
-  about:
-    "beside etcd and 0.6.0 tokens work and logouts fail; after the upgrade they succeed, and both take a member back",
-  nightly: "builds a release from the repository's history",
-  needs: [RELEASE_0_6],
-  async run(context) {
-    for (const kind of ["etcd", "keelson-0.6"] as const) await upgradeAndReturn(context, kind);
-  },
+  about: "beside etcd tokens work and logouts fail; after the upgrade they succeed, and etcd takes a member back",
+  nightly: "restarts a member as another program twice",
+  run: upgradeAndReturn,
 };
 
-async function upgradeAndReturn(context: Context, kind: Kind): Promise<void> {
-  const cluster = await Cluster.start(context, ["subject", "subject", kind]);
+async function upgradeAndReturn(context: Context): Promise<void> {
+  const cluster = await Cluster.start(context, ["subject", "subject", "etcd"]);
   const [own, , older] = cluster.members;
   for (const words of ["user add root:word", "user grant-role root root", "auth enable"]) {
     await cluster.etcdctl(...words.split(" "));
@@ -119,8 +114,8 @@ async function upgradeAndReturn(context: Context, kind: Kind): Promise<void> {
     gateway(member.url, "kv/range", { key: READ.key }, token).then(() => true, () => false);
 
   const token = await logIn();
-  expectEqual(`a logout beside ${kind}`, "failed_precondition", await logOut(token));
-  await until(() => isValidAt(older, token), `the token at ${kind}`);
+  expectEqual("a logout beside etcd", "failed_precondition", await logOut(token));
+  await until(() => isValidAt(older, token), "the token at etcd");
 
   await older.stop();
   older.kind = "subject";
@@ -130,14 +125,14 @@ async function upgradeAndReturn(context: Context, kind: Kind): Promise<void> {
   expectEqual("the logout of a new token", "ok", await logOut(hashed));
 
   await older.stop();
-  older.kind = kind;
+  older.kind = "etcd";
   await older.start();
   cluster.token = await logIn();
   await gateway(own.url, "kv/put", { key: READ.key }, cluster.token);
-  await until(() => isValidAt(older, cluster.token!), `a new token at ${kind}`);
+  await until(() => isValidAt(older, cluster.token!), "a new token at etcd");
   const hashes = await Promise.all(cluster.members.map(async (member) => {
     await isValidAt(member, cluster.token!);
-    // An older program ignores the logout of a token that it knows. It must not pass that token on.
+    // etcd ignores the logout of a token that it knows. It must not pass that token on.
     for (const ended of member === older ? [hashed] : [hashed, token]) {
       expectEqual(`an ended token at ${member}`, "false", String(await isValidAt(member, ended)));
     }

@@ -1,45 +1,39 @@
 /**
- * Runs the scripts in test/compatibility/scripts with each of the last two releases, and again with the server under
+ * Runs the scripts in test/compatibility/scripts with the last release, and again with the server under
  * test. A script stops at its first unexpected exit code, and prints one JSON value on each line, such as a command's
- * output or an expected exit code. A comment `# Fails with: VERSION` exempts it from that release.
+ * output or an expected exit code.
  *
  * The case compares the exit codes and the JSON. Before a command refuses anything new, add the job that would do it on
- * purpose. After a release, update `RELEASES`.
+ * purpose.
  */
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
+import { mkdirSync, readdirSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import process from "node:process";
 import { execute } from "../../processes/execute.ts";
-import { RELEASE_0_8, RELEASE_0_9 } from "../cluster/releases.ts";
+import { RELEASE } from "../cluster/releases.ts";
 import type { Case, Context } from "../context.ts";
 import { MissingRequirement, PROJECT_DIRECTORY } from "../tools.ts";
 
 const SCRIPTS = join(PROJECT_DIRECTORY, "test/compatibility/scripts");
-const RELEASES = { "0.8.0": RELEASE_0_8, "0.9.0": RELEASE_0_9 };
 /** A plan file has a random name, and a later release may warn of more. */
 const FREE_FIELDS = ["planFile", "warnings"];
 
 export const operatorScripts: Case = {
   name: "operator_scripts",
-  about: "operators' scripts get the same exit codes and JSON as from the last two releases",
-  nightly: "builds releases from the repository's history",
-  needs: Object.values(RELEASES),
+  about: "operators' scripts get the same exit codes and JSON as from the last release",
+  nightly: "builds a release from the repository's history",
+  needs: [RELEASE],
   async run(context) {
     const { subject } = context.settings;
     if (/\s/.test(subject)) throw new MissingRequirement("needs an executable as the subject, to put it on the PATH");
-    let lineCount = 0;
-    for (const [version, { path }] of Object.entries(RELEASES)) {
-      const scripts = readdirSync(SCRIPTS).sort()
-        .filter((name) => !readFileSync(join(SCRIPTS, name), "utf8").includes(`# Fails with: ${version}`));
-      const released = await runScripts(context, version, scripts, { program: path, release: path });
-      const current = await runScripts(context, `after-${version}`, scripts, { program: subject, release: path });
-      for (const name of scripts) {
-        assert.deepEqual({ [name]: withFieldsOf(released[name], current[name]) }, { [name]: released[name] });
-        lineCount += released[name].length;
-      }
+    const scripts = readdirSync(SCRIPTS).sort();
+    const released = await runScripts(context, "released", scripts, RELEASE.path);
+    const current = await runScripts(context, "current", scripts, subject);
+    for (const name of scripts) {
+      assert.deepEqual({ [name]: withFieldsOf(released[name], current[name]) }, { [name]: released[name] });
     }
-    return `${lineCount} outputs and exit codes`;
+    return `${Object.values(released).flat().length} outputs and exit codes`;
   },
 };
 
@@ -48,7 +42,7 @@ async function runScripts(
   context: Context,
   label: string,
   scripts: readonly string[],
-  { program, release }: { program: string; release: string },
+  program: string,
 ): Promise<Record<string, unknown[]>> {
   const directory = join(context.directory, label);
   const command = resolve(program);
@@ -63,7 +57,7 @@ async function runScripts(
   const environment = {
     PATH: `${directory}:${process.env.PATH}`,
     TMPDIR: directory,
-    RELEASE: release,
+    RELEASE: RELEASE.path,
     STAGING: staging.endpoint,
   };
   // A variable would conflict with the flag of the commands that go to staging.

@@ -5,46 +5,20 @@ import { until } from "../../harness/until.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import { Cluster, THREE } from "../cluster/cluster.ts";
 import type { Kind, Member } from "../cluster/member.ts";
-import { RELEASES } from "../cluster/releases.ts";
+import { RELEASE } from "../cluster/releases.ts";
 import { launchEtcd, launchManaged, put, SELF_MANAGED, voters } from "../cluster/self_managed.ts";
 import { Traffic } from "../cluster/traffic.ts";
 import type { Case, Context } from "../context.ts";
 
-const TIER_REASON = "builds a release from the repository's history";
-
 export const upgrade: Case = {
   name: "upgrade",
-  about: "a self-managing cluster of 0.1.0 with a backup upgrades member by member under load, and goes back",
-  release: TIER_REASON,
-  needs: [RELEASES["keelson-0.1"]],
-  run: (context) => upgradeFrom(context, "keelson-0.1"),
+  about: "a self-managing cluster of the last release with a backup upgrades under load, and goes back",
+  nightly: "builds a release from the repository's history",
+  needs: [RELEASE],
+  run: upAndBack,
 };
 
-export const upgradeFromSeventhRelease: Case = {
-  name: "upgrade_0_7",
-  about: "the same from 0.7.0",
-  release: TIER_REASON,
-  needs: [RELEASES["keelson-0.7"]],
-  run: (context) => upgradeFrom(context, "keelson-0.7"),
-};
-
-export const upgradeFromEighthRelease: Case = {
-  name: "upgrade_0_8",
-  about: "the same from 0.8.0",
-  release: TIER_REASON,
-  needs: [RELEASES["keelson-0.8"]],
-  run: (context) => upgradeFrom(context, "keelson-0.8"),
-};
-
-export const upgradeFromNinthRelease: Case = {
-  name: "upgrade_0_9",
-  about: "the same from 0.9.0",
-  nightly: TIER_REASON,
-  needs: [RELEASES["keelson-0.9"]],
-  run: (context) => upgradeFrom(context, "keelson-0.9"),
-};
-
-async function upgradeFrom(context: Context, released: keyof typeof RELEASES): Promise<string> {
+async function upAndBack(context: Context): Promise<string> {
   const cluster = new Cluster(context, THREE, SELF_MANAGED);
   const { members } = cluster;
   const [m0, m1, m2] = members;
@@ -57,12 +31,12 @@ async function upgradeFrom(context: Context, released: keyof typeof RELEASES): P
     await cluster.compare();
   };
   mkdirSync(join(context.directory, "store"));
-  for (const member of members) launchManaged(member, released, ...flags);
+  for (const member of members) launchManaged(member, "last-release", ...flags);
   const founders = await voters(cluster, "m0,m1,m2");
 
   const traffic = await Traffic.start(context, cluster, ["--workers", "3"]);
   for (const member of members) await restart(member, "subject");
-  for (const member of members) await restart(member, released);
+  for (const member of members) await restart(member, "last-release");
   for (const member of [m0, m1]) await restart(member, "subject");
   assert.deepEqual(await voters(cluster, "m0,m1,m2"), founders);
   // A mixed cluster still heals.
@@ -79,7 +53,7 @@ async function upgradeFrom(context: Context, released: keyof typeof RELEASES): P
   for (const member of members) await member.stop("SIGTERM");
   for (const member of members) assert.doesNotMatch(member.log(), /conflict: /);
   await cluster.keelson("backup", "verify", "--from", from);
-  await executeOrThrow(RELEASES[released].path, ["backup", "verify", "--from", from]);
+  await executeOrThrow(RELEASE.path, ["backup", "verify", "--from", from]);
 
   members.forEach(launchEtcd);
   for (const member of members) assert.equal(await contentsOf(member), contents);

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { checkoutOf } from "../../compatibility/clients/releases.ts";
+import { checkoutOf } from "../../compatibility/checkout.ts";
 import { delay, until } from "../../harness/until.ts";
 import { Process } from "../../processes/process.ts";
 import { bundle, type Transport, TRANSPORTS } from "../clients/bundle.ts";
 import { Cluster, SETTLING, THREE } from "../cluster/cluster.ts";
-import { RELEASE_0_9 } from "../cluster/releases.ts";
+import { RELEASE } from "../cluster/releases.ts";
 import type { Case, Context } from "../context.ts";
 import { CLIENT_DIRECTORY } from "./node_client.ts";
 
@@ -16,19 +16,19 @@ const PHASE_REVISION_COUNT = 50;
 
 export const upgradeClients: Case = {
   name: "upgrade_clients",
-  about: "TypeScript clients of 0.9.0 lose nothing while its cluster with a secret is upgraded, and goes back",
+  about: "TypeScript clients of the last release lose nothing while a cluster is upgraded, and goes back",
   nightly: "builds a release from the repository's history",
   isTimed: true,
-  needs: [RELEASE_0_9],
+  needs: [RELEASE],
   async run(context) {
     const cluster = new Cluster(context, THREE, {
-      defaults: { kind: "keelson-0.9" },
+      defaults: { kind: "last-release" },
       tls: "secret",
       flags: ["--bcrypt-cost=4"],
       users: { [LOGIN]: ["readwrite app/ --prefix"] },
     });
     const subject = cluster.program;
-    const released = [RELEASE_0_9.path];
+    const released = [RELEASE.path];
     cluster.program = released;
     await cluster.start();
     await cluster.issue("app", "certificates");
@@ -39,7 +39,7 @@ export const upgradeClients: Case = {
     for (const [step, program] of Object.entries({ upgrade: subject, downgrade: released })) {
       cluster.program = program;
       for (const member of cluster.members) {
-        member.kind = step === "upgrade" ? "subject" : "keelson-0.9";
+        member.kind = step === "upgrade" ? "subject" : "last-release";
         await member.restart();
         await expectProgress(cluster, services, `after the ${step} of ${member.name}`);
       }
@@ -55,7 +55,7 @@ export const upgradeClients: Case = {
 };
 
 async function startService(context: Context, cluster: Cluster, transport: Transport): Promise<Process> {
-  const module = await bundle(checkoutOf("0.9.0"), transport, context.directory);
+  const module = await bundle(checkoutOf("released"), transport, context.directory);
   const urls = cluster.members.map(({ url }) => url);
   const command = ["node", join(CLIENT_DIRECTORY, "service.mjs"), module, transport, LOGIN, ...urls];
   const environment = { NODE_EXTRA_CA_CERTS: cluster.path("certificates", "ca.crt") };

@@ -5,18 +5,18 @@ import { decodeJwt } from "jose";
 import { jwtFlags } from "../../compatibility/fixtures.ts";
 import { gateway } from "../../processes/gateway.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import { RELEASE_0_7 } from "../cluster/releases.ts";
+import { RELEASE } from "../cluster/releases.ts";
 import type { Case } from "../context.ts";
 
 export const upgradeJwts: Case = {
   name: "upgrade_jwts",
-  about: "members of 0.7.0 and of this version accept each other's JWTs",
+  about: "members of the last release and of this version accept each other's JWTs",
   nightly: "builds a release from the repository's history",
-  needs: [RELEASE_0_7],
+  needs: [RELEASE],
   async run(context) {
     writeFileSync(join(context.directory, "key"), "0123456789abcdef".repeat(4));
     const flags = ["--bcrypt-cost=4", ...jwtFlags(context.directory)];
-    const cluster = await Cluster.start(context, ["keelson-0.7", "subject"], { flags });
+    const cluster = await Cluster.start(context, ["last-release", "subject"], { flags });
     await cluster.etcdctl("user", "add", "root:word");
     await cluster.etcdctl("user", "grant-role", "root", "root");
     await cluster.etcdctl("auth", "enable");

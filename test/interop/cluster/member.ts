@@ -4,10 +4,10 @@ import { MemberProcess } from "../../processes/member.ts";
 import type { End } from "../../processes/process.ts";
 import { etcdCommand } from "../process.ts";
 import { programPath } from "../tools.ts";
-import { RELEASES } from "./releases.ts";
+import { RELEASE } from "./releases.ts";
 
-/** Which program a member is: etcd 3.7.5, the newest etcd 3.6, a release of Keelson, or the server under test. */
-export type Kind = "etcd" | "etcd-3.6" | keyof typeof RELEASES | "subject";
+/** Which program a member is: etcd 3.7.5, the newest etcd 3.6, the last release, or the server under test. */
+export type Kind = "etcd" | "etcd-3.6" | "last-release" | "subject";
 
 /**
  * How a member finds its peers: by `--initial-cluster`, by `--cluster-peers`, or by flags of the test, such as `--join`.
@@ -158,7 +158,7 @@ export class Member extends MemberProcess {
   #program(): readonly string[] {
     if (this.kind === "subject") return this.#place.subject;
     if (this.kind === "etcd") return [etcdCommand()];
-    return [this.kind === "etcd-3.6" ? programPath(this.kind) : RELEASES[this.kind].path];
+    return [this.kind === "etcd-3.6" ? programPath(this.kind) : RELEASE.path];
   }
 
   #urlFlags(): string[] {
