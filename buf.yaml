@@ -20,3 +20,8 @@ breaking:
   # Users generate code from these files, so names and locations count, and not only the encoding.
   use:
     - FILE
+    - FIELD_NO_DELETE_UNLESS_NAME_RESERVED
+    - FIELD_NO_DELETE_UNLESS_NUMBER_RESERVED
+  except:
+    # A deleted field must be reserved, and listed in test/compatibility/breaks.ts.
+    - FIELD_NO_DELETE

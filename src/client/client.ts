@@ -152,11 +152,6 @@ export class Client implements Disposable, AsyncDisposable {
    * If `change` returns `SKIP` or `DELETE`, this resolves to what the key then holds: undefined if it does not exist.
    */
   update(key: Bytes, change: OptionalUpdater, options?: WriteOptions): Promise<Entry | undefined>;
-  /**
-   * @internal Repeats the first signature, because TypeScript's `Parameters` and `ReturnType` see only the last one,
-   * and their results must stay as in earlier releases.
-   */
-  update(key: Bytes, change: Updater, options?: WriteOptions): Promise<Entry>;
   async update(key: Bytes, change: OptionalUpdater, options: WriteOptions = {}): Promise<Entry | undefined> {
     checkPut(OPTIONS.put, options);
     return await this.#updates.run(toBytes(key), change, leaseChoiceOf(options), options);

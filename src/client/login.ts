@@ -141,8 +141,8 @@ export class Login {
    */
   renews(error: EtcdError, shown: Headers, refusals: number): boolean {
     if (!isTokenError(error)) return false;
-    // While users are being changed, etcd and Keelson up to 0.6.0 may refuse a client that authenticates by
-    // certificate. Such a client has no token to renew, and simply retries.
+    // While users are being changed, etcd may refuse a client that authenticates by certificate. Such a client has no
+    // token to renew, and simply retries.
     const hasFunction = typeof this.#options.token === "function";
     if (!hasFunction && !this.#hasPassword) return error.reason === OLD_REVISION && this.token === "";
     // Skip the login if another call has caused one meanwhile, even if that has returned the same token.

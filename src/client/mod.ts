@@ -33,8 +33,7 @@
  *   themselves. Over HTTP/2 they leave a silent member behind a load balancer only when the load balancer closes the
  *   connection.
  * - Behind a connection pool or an HTTP proxy, only its heartbeats prove that a stream is alive. Web pages with one
- *   URL, and Connect clients of members up to 0.4.0, notice missing heartbeats only after 20 s. Over gRPC, etcd and
- *   members up to 0.5.0 send none.
+ *   URL notice missing heartbeats only after 20 s. Over gRPC, etcd sends none.
  * - With `fetch` and a single URL, a read or login that takes over 2 s while probes are fast is sent again, and less
  *   often after that, until one such call has completed.
  * - A running watch reports a revoked permission, or a failing token function, only after a minute.

@@ -122,8 +122,7 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
 
 /**
  * Returns a flag's listen URLs, without IPv6 URLs whose scheme and port are also listed for 0.0.0.0. A listener on
- * 0.0.0.0 serves IPv6 too, so a second listener would find its port in use. Configurations written for earlier releases
- * list both.
+ * 0.0.0.0 serves IPv6 too, so a second listener would find its port in use.
  */
 function listenUrls(settings: Settings, name: string): MemberUrl[] {
   const urls = urlsOf(settings, name);

@@ -15,7 +15,6 @@ import {
   sentenceOf,
 } from "../base/conditions/condition.ts";
 import { OUT_OF_SERVICE } from "../base/conditions/impairments.ts";
-import { fromReadiness } from "../base/conditions/older_texts.ts";
 import { RECOVER } from "../base/conditions/table.ts";
 import { about, connectionProblem, type Problem, USE_CLIENT_PORT } from "./connection_problem.ts";
 import { readPage } from "./member_page.ts";
@@ -24,10 +23,7 @@ import type { ClientSettings } from "./settings.ts";
 
 /** Milliseconds in which an endpoint has to respond: enough for a TLS handshake across an ocean. */
 const DIAGNOSIS_MS_MAX = 1500;
-/**
- * The path of the readiness report, without the check that would wait for a quorum. etcd and earlier Keelson releases
- * ignore `format=json`.
- */
+/** The path of the readiness report, without the check that would wait for a quorum. etcd ignores `format=json`. */
 const QUICK_REPORT = "/readyz?verbose&exclude=linearizable_read&format=json";
 
 interface EndpointState extends Problem {
@@ -125,7 +121,7 @@ function leaderlessState(endpoint: string, conditions: readonly Condition[]): En
 
 /**
  * Reads a member's conditions from /readyz, which needs no login and works before the member serves. Only a serving
- * member that is newer than 0.3.0 also reports its ID.
+ * member also reports its ID.
  */
 export async function readConditions(
   endpoint: string,
@@ -134,7 +130,7 @@ export async function readConditions(
   const page = await readPage(settings, endpoint, QUICK_REPORT);
   const body = "problem" in page ? page.body ?? "" : page.text;
   const report = parseObject(body);
-  return { memberId: report?.memberId, conditions: asConditions(report?.conditions) ?? fromReadiness(body) };
+  return { memberId: report?.memberId, conditions: asConditions(report?.conditions) ?? [] };
 }
 
 /** Describes an endpoint whose `conditions` keep it from serving clients. Returns undefined if none of them does. */

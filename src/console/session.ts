@@ -1,7 +1,7 @@
 /** The console's client, which calls the member that served this page, and the user's cookie-based session. */
 
 import { computed, signal } from "@preact/signals";
-import { contains, type KeySpan, prefixSpan } from "../base/key_spans.ts";
+import { contains, type KeySpan } from "../base/key_spans.ts";
 import { Inspect, type WhoAmIResponse } from "../client/messages/mod.ts";
 import { type Client, connect, EtcdError, isTokenError } from "../client/mod.ts";
 import { deadlineMs, transferDeadlineMs, within } from "./deadline.ts";
@@ -31,14 +31,11 @@ export const mayWrite = computed(() => who.value !== undefined && who.value.cons
 
 export const mayAdminister = computed(() => mayWrite.value && who.value!.is_admin);
 
-/** Returns the keys that the user may access. An older member does not tell, so all are offered, and it may refuse. */
+/** Returns the keys that the user may access. */
 export function permitted(kind: "read" | "write"): KeySpan[] {
   if (kind === "write" && !mayWrite.value) return [];
-  const spans = who.value?.permitted?.[kind].map(({ start, end }) => ({
-    start,
-    end: end.length > 0 ? end : undefined,
-  }));
-  return spans ?? [prefixSpan(new Uint8Array(0))];
+  const spans = who.value?.permitted?.[kind] ?? [];
+  return spans.map(({ start, end }) => ({ start, end: end.length > 0 ? end : undefined }));
 }
 
 /** Whether the user may change all keys of `span`. That needs both permissions, since the console compares first. */
@@ -137,7 +134,6 @@ export function explain(error: unknown): string {
     return "Part of this page failed to load. The server may have been upgraded: reload the page.";
   }
   if (!(error instanceof EtcdError)) return error instanceof Error ? error.message : String(error);
-  if (error.status === "UNIMPLEMENTED") return "The member that responded runs an older release, which cannot do this.";
   if (isTokenError(error)) learnWho().catch(() => {});
   return EXPLAINED[error.reason] ?? error.message.replace(/^etcdserver: /, "");
 }

@@ -1299,8 +1299,8 @@ service Auth {
   // its open streams have ended with UNAUTHENTICATED. The user's other tokens stay valid. While a member is down, it takes
   // 2.5 seconds.
   //
-  // It fails with FAILED_PRECONDITION for a JWT, an OIDC token or a certificate, and while a member runs etcd or a release
-  // before 0.7.0. It fails with UNAUTHENTICATED if this member does not consider the token valid. It is safe to retry.
+  // It fails with FAILED_PRECONDITION for a JWT, an OIDC token or a certificate, and while a member runs etcd.
+  // It fails with UNAUTHENTICATED if this member does not consider the token valid. It is safe to retry.
   rpc Logout(LogoutRequest) returns (LogoutResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
     option (keelson.options.v1.gateway) = {};
@@ -1437,7 +1437,7 @@ message WhoAmIResponse {
   string grpc_url = 12;
   // Set only by \`keelson console\`: its program and connection flags, without passwords or tokens, quoted for a shell.
   string command_prefix = 13;
-  // The keys that the caller may access. Unset for Keelson 0.7.0 or earlier.
+  // The keys that the caller may access.
   PermittedKeys permitted = 14;
 }
 
@@ -1565,29 +1565,25 @@ message MemberState {
   // Unset unless it runs with --cluster-peers. Overview returns the events in OverviewResponse.autopilot_events
   // instead.
   Autopilot autopilot = 25;
-  // Whether its data is known to be corrupt, or to differ from that of the other members.
-  bool is_damaged = 26;
-  // A message for display if its disk is too small for its data; otherwise empty.
-  string disk_error = 27;
-  // Its Keelson version. Empty for etcd, and for Keelson 0.2.0 or earlier.
+  // Its Keelson version. Empty for etcd.
   string keelson_version = 28;
-  // Messages for display about a lack of disk space or memory. Empty for Keelson 0.2.0 or earlier.
-  repeated string capacity_errors = 29;
-  // Messages for display about peers whose Raft logs have diverged from its own, as after a disk was reverted.
-  repeated string fork_errors = 30;
   // Its health conditions, as the JSON array that GET /readyz?format=json also contains. docs/reference/conditions.md
-  // lists their codes. Empty for Keelson 0.3.0 or earlier.
+  // lists their codes. Empty for etcd.
   string conditions = 31;
-  // The IDs of the members that it is connected to, and its own. Empty for Keelson 0.4.0 or earlier.
+  // The IDs of the members that it is connected to, and its own. Empty for etcd.
   repeated uint64 connected_ids = 32;
+
+  reserved 26, 27, 29, 30;
+  reserved "is_damaged", "disk_error", "capacity_errors", "fork_errors";
 }
 
 // The automatic membership management of a member with --cluster-peers, which adds, promotes and removes members.
 message Autopilot {
   // The recent changes that it made or refused to make, with reasons, newest first. A refusal has SEVERITY_WARNING.
   repeated ClusterEvent events = 1;
-  // Why it currently refuses to make a change; empty if it does not.
-  string refusal = 2;
+
+  reserved 2;
+  reserved "refusal";
 }
 
 // The round-trip time from a member to one of its peers, over the last 5 minutes.

@@ -1,12 +1,6 @@
 import { expect, test } from "bun:test";
-import {
-  asConditions,
-  condition,
-  conditionOf,
-  obstacleText,
-  statusErrorsOf,
-} from "../../src/base/conditions/condition.ts";
-import { fromReadiness, fromStatusErrors } from "../../src/base/conditions/older_texts.ts";
+import { asConditions, condition, conditionOf, statusErrorsOf } from "../../src/base/conditions/condition.ts";
+import { fromStatusErrors } from "../../src/base/conditions/older_texts.ts";
 import { STATUS_ROWS } from "../../src/base/conditions/table.ts";
 import { parseJson } from "../../src/base/text/json_text.ts";
 
@@ -22,15 +16,11 @@ test("facts are formatted by their names, and are never read as a template", () 
   ]);
 });
 
-test("each error of a Status response, and each reason to wait, is recognized as releases up to 0.3.0 word it", () => {
+test("each error of a Status response is recognized by its text", () => {
   const codes = Object.keys(STATUS_ROWS) as (keyof typeof STATUS_ROWS)[];
   expect(fromStatusErrors(statusErrorsOf(codes.map((code) => conditionOf(code)))).map(({ code }) => code)).toEqual(
     codes,
   );
-  for (const code of ["STARTING", "FALLING_BEHIND", "SPARE", "WAL_MISSING"] as const) {
-    const text = obstacleText([conditionOf("OPENING"), conditionOf(code)]);
-    expect(fromReadiness(`[-]startup failed: ${text}\n`).at(-1)!.code).toBe(code);
-  }
 });
 
 test("a list may have the codes of a later release, but nothing that is no condition", () => {

@@ -1,10 +1,11 @@
 /** All watches of a client take one stream, which opening or closing one does not restart. */
 
 import { afterAll, expect, test } from "bun:test";
-import { KeelsonWatch, Namespaces } from "../../src/client/messages/mod.ts";
+import { Namespaces } from "../../src/client/messages/mod.ts";
 import { type ClientOptions, connect } from "../../src/client/mod.ts";
-import { enveloped, PREFIX_SIZE } from "../../src/client/transport.ts";
-import { utf8 } from "../../src/base/bytes.ts";
+import { base64, utf8 } from "../../src/base/bytes.ts";
+import { detailsOf, ERROR_INFO } from "../../src/base/errors/details.ts";
+import { ownError } from "../../src/transport/rpc/call/errors.ts";
 import { until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
 
@@ -29,6 +30,14 @@ function open({ Watch = fetch, Change = fetch }: Record<string, Send> = {}, opti
 
 const refusal = (code: string, status: number): Send => () => Promise.resolve(Response.json({ code }, { status }));
 
+const CONNECTION_LIMIT = JSON.stringify({
+  code: "resource_exhausted",
+  details: [{
+    type: ERROR_INFO,
+    value: base64(detailsOf(ownError("CONNECTION_LIMIT_EXCEEDED").details).get(ERROR_INFO)!),
+  }],
+});
+
 test("hundreds of watches come and go on one stream, in calls of limited size", async () => {
   const { etcd, counts } = open();
   const key = (i: number) => `many/${i}/`.padEnd(300, "x");
@@ -47,12 +56,6 @@ test("hundreds of watches come and go on one stream, in calls of limited size", 
   expect(counts["Change"]).toBeLessThan(16);
 });
 
-const asOldMember: Send = (url, init) => {
-  const { request } = KeelsonWatch.watch;
-  const { creates } = request.decode((init.body as Uint8Array).slice(PREFIX_SIZE));
-  return fetch(url, { ...init, body: enveloped(request.encode({ creates })) as Uint8Array<ArrayBuffer> });
-};
-
 /** A proxy's own response. */
 const page = (status: number, body = "<html>"): Send => () => Promise.resolve(new Response(body, { status }));
 
@@ -65,7 +68,6 @@ const losingResponses = everyOther((url, init) => fetch(url, init).then(() => Pr
 
 test.each([
   ["a change whose response is lost is made once", { Change: losingResponses }, 1],
-  ["the stream of a member of 0.3.0 is reopened", { Watch: asOldMember }, 3],
   ["a stream that cannot be found is reopened", { Change: refusal("not_found", 404) }, 3],
   ["after a proxy's refusal a watch gets another stream", { Change: page(401) }, 3],
   ["a change that a proxy throttles is repeated", { Change: everyOther(page(429)) }, 1],
@@ -94,7 +96,7 @@ test.each<[string, Send, string]>([
   ): [string, Send, string] => [`a proxy's ${status}`, page(status), ""]),
   ["a gateway's own JSON", page(503, '{"code":"NoBackend"}'), ""],
   ["a bare gRPC status", refusal("unknown", 500), ""],
-  ["the limit of connections", page(429, '{"code":"resource_exhausted","message":"keelson: connection limit"}'), ""],
+  ["the limit of connections", page(429, CONNECTION_LIMIT), ""],
   ["a proxy's 401", page(401), "UNAUTHENTICATED"],
   ["a proxy's 403", page(403), "PERMISSION_DENIED"],
 ])("a running watch that reconnects, and gets %s, ends only if access is denied", async (name, send, status) => {

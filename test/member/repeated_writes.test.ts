@@ -70,7 +70,7 @@ function deliver(messages: readonly Message[]): void {
   for (const message of messages) cluster.network.endpoints.get(message.to)!.handler.receive(message);
 }
 
-/** Starts a term whose leader is like one of 0.7.0: its heartbeats do not say that it checks epochs. */
+/** Starts a term in which the heartbeats of the leader do not say that it checks epochs. */
 async function leadWithoutEpochs(): Promise<void> {
   cluster.network.filter = (message) =>
     message.type !== MessageType.HEARTBEAT || !!Object.assign(message, { index: 0 });

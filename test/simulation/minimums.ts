@@ -104,7 +104,7 @@ const MEMBERS: Minimums = {
   "failovers: events in a row": 25,
   "failovers: leader restarted as another program": 5,
   "failovers: a call failed because its member installed a snapshot": 15,
-  "failovers: a call failed because it met an older program": 25,
+  "failovers: a call failed because it met etcd": 25,
   "late proposals": 40,
   "failovers: repeated writes": 450,
   "failovers: writes in order": 3000,

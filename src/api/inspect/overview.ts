@@ -2,13 +2,11 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import {
   asConditions,
-  type Condition,
   type ConditionCode,
   conditionOf,
   hasPrivateFacts,
   jsonWithoutPrivateFacts,
 } from "../../base/conditions/condition.ts";
-import { fromRefusal, fromStatusErrors } from "../../base/conditions/older_texts.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { parseJson } from "../../base/text/json_text.ts";
 import {
@@ -243,7 +241,7 @@ function healthOf(reports: readonly MemberReport[]): ClusterHealth {
       name: member.name,
       isLearner: member.isLearner,
       problem: problemOf(member),
-      conditions: state ? conditionsIn(state) : [],
+      conditions: asConditions(parseJson(state?.conditions ?? "")) ?? [],
       connections: state?.connectedIds.length
         ? { connectedIds: state.connectedIds, uptimeMs: Number(state.nowMs - state.startMs) }
         : undefined,
@@ -262,19 +260,7 @@ function healthOf(reports: readonly MemberReport[]): ClusterHealth {
   };
 }
 
-function conditionsIn(
-  { conditions, isDamaged, forkErrors, capacityErrors, diskError, autopilot }: MemberState,
-): Condition[] {
-  const errors = [...forkErrors, ...capacityErrors.length > 0 ? capacityErrors : [diskError]];
-  return asConditions(parseJson(conditions)) ??
-    [
-      ...isDamaged ? [conditionOf("DAMAGED")] : [],
-      ...fromStatusErrors(errors),
-      ...fromRefusal(autopilot?.refusal ?? ""),
-    ];
-}
-
-/** A field is zero if the member did not measure it, for example because it runs an earlier release. */
+/** A field is zero if the member did not measure it. */
 function measurementsOf(state: MemberState, askedMs: number, respondedMs: number): Measurements {
   const { syncP99Ms, peerLatencies, nowMs, certificateEndMs, backup, autopilot } = state;
   return {
@@ -282,7 +268,7 @@ function measurementsOf(state: MemberState, askedMs: number, respondedMs: number
     backup: backup && { lagMs: Number(backup.lagMs), isRestorable: backup.restorableMs > 0n },
     fsyncP99Ms: syncP99Ms || undefined,
     peerRoundTrips: peerLatencies.map(({ memberId, p99Ms }) => ({ id: memberId, p99Ms })),
-    clockOffsetMs: nowMs === 0n ? undefined : clockOffsetOf(Number(nowMs), 1, askedMs, respondedMs),
+    clockOffsetMs: clockOffsetOf(Number(nowMs), 1, askedMs, respondedMs),
     certificateRemainingMs: certificateEndMs === 0n ? undefined : Number(certificateEndMs) - respondedMs,
   };
 }

@@ -1,7 +1,7 @@
 /**
  * A condition is a state of a member that an operator should know: a code, a severity and facts. Its texts are derived
- * from these by `table.ts`, and no code may depend on the texts. `older_texts.ts` converts the messages of etcd and
- * earlier releases to conditions.
+ * from these by `table.ts`, and no code may depend on the texts. `older_texts.ts` converts the few messages that
+ * come without a code.
  */
 
 import { formatDuration } from "../text/duration.ts";
@@ -130,7 +130,7 @@ export function obstaclesIn(conditions: readonly Condition[]): Condition[] {
   return conditions.filter(order.find((test) => conditions.some(test)) ?? is("OPENING"));
 }
 
-/** Formats the result of `obstaclesIn` as one line. The CLI of earlier releases matches its beginning or its end. */
+/** Formats the result of `obstaclesIn` as one line. */
 export function obstacleText(conditions: readonly Condition[]): string {
   return obstaclesIn(conditions).map((one) => {
     if (one.code === "QUORUM_LOST") return fill(`waiting for a quorum: ${SHORTFALL}`, one.facts);

@@ -1,6 +1,6 @@
 /**
- * Derives conditions from the messages of etcd and of Keelson up to 0.3.0, which report none. No other code matches
- * those messages.
+ * Derives conditions from texts: the errors of a Status response, and a hold whose code is missing or unknown. No other
+ * code matches those texts.
  */
 
 import { type Condition, condition, type ConditionCode, conditionOf } from "./condition.ts";
@@ -15,48 +15,14 @@ export function fromStatusErrors(errors: readonly string[]): Condition[] {
     const row = Object.entries(STATUS_ROWS).find(([, [, text]]) =>
       error.startsWith(`keelson: ${text.split(/[[{]/)[0]}`)
     );
-    return row === undefined ? [] : worded(row[0] as ConditionCode, error.slice("keelson: ".length));
+    // The member's text is kept, because the facts for the template are unknown.
+    return row === undefined ? [] : { ...conditionOf(row[0] as ConditionCode), text: error.slice("keelson: ".length) };
   });
 }
 
-/** Converts the reason why an older member's autopilot is waiting to conditions. */
-export function fromRefusal(reason: string): Condition[] {
-  if (reason.includes("conflict: ")) {
-    return [condition("EARLIER_CONFLICT", { reason: reason.replace(/^conflict: /, "") })];
-  }
-  if (reason.endsWith("this member is a spare")) return [worded("SPARE", reason)];
-  if (reason.includes("the WAL is missing")) return [conditionOf("WAL_MISSING")];
-  return reason === "" ? [] : [condition("EARLIER_WAIT", { reason })];
-}
-
-/** Converts the `supersededBy` text of a member whose data is on hold. Release 0.2.0 omits the member's name there. */
+/** Converts the `supersededBy` text of a member whose data is on hold. A hold that 0.2.0 stored lacks the name. */
 export function fromHold(supersededBy: string, name: string, peerUrl: string): Condition {
   const text = supersededBy.replace("conflict: ", "");
   const reason = / at \S+ is held/.test(text) ? text : `${name} at ${peerUrl} is held: ${text}`;
   return condition("EARLIER_CONFLICT", { reason });
-}
-
-/** Converts the output of `/readyz?verbose` to conditions. */
-export function fromReadiness(report: string): Condition[] {
-  if (/^\[-\]capacity failed/m.test(report)) return [conditionOf("FALLING_BEHIND")];
-  if (/^\[-\]quarantine failed/m.test(report)) return [conditionOf("QUARANTINED")];
-  const lost = /^\[\+\](quorum lost: .*)$/m.exec(report)?.[1];
-  if (lost !== undefined) return [worded("QUORUM_LOST", lost)];
-  const reason = /^\[-\]startup failed: (.*)$/m.exec(report)?.[1];
-  if (reason === undefined) return [];
-  if (/^waiting for a (?:quorum|leader)/.test(reason)) return [worded("STARTING", reason)];
-  return [conditionOf("OPENING"), ...reason.startsWith("keelson: ") ? fromStatusErrors([reason]) : fromRefusal(reason)];
-}
-
-/** Derives conditions from a member's Prometheus metrics. */
-export function fromMetrics(page: string): Condition[] {
-  return [
-    ...page.includes("\nkeelson_autopilot_conflict 1\n") ? fromRefusal("conflict: see its log") : [],
-    ...page.includes("\nkeelson_auth_users_file_failing 1\n") ? [conditionOf("USERS_FILE_FAILING")] : [],
-  ];
-}
-
-/** Builds a condition with the member's original text, because the facts for the template are unknown. */
-function worded(code: ConditionCode, text: string): Condition {
-  return { ...conditionOf(code), text };
 }

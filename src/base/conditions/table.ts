@@ -276,7 +276,7 @@ export const MEMBER_ROWS = {
   USERS_FILE_DOUBTFUL: [
     "warning",
     "has a doubtful prefix in its --auth-users-file[: {doubts}][, and {moreCount} more in its log]",
-    'correct the prefix, which its log names. If it is meant, write it with key and range-end; for all keys, set both to "\\0", which 0.7.0 cannot read',
+    'correct the prefix, which its log names. If it is meant, write it with key and range-end; for all keys, set both to "\\0"',
   ],
   GRANTS_UNDECLARED: [
     "warning",
@@ -449,8 +449,7 @@ export const AUTOPILOT_ROWS = {
     "stop all members of the side to give up, and start them again",
   ],
   OTHER_DATA_KEPT: ["conflict", "other data is kept, but not served, by {members}"],
-  /** These two wrap the free-form messages of Keelson 0.3.0 and earlier. */
-  EARLIER_WAIT: waits("{reason}"),
+  /** This wraps the text of a hold that was stored without a code, or with one that this release does not know. */
   EARLIER_CONFLICT: ["conflict", "{reason}"],
 } as const satisfies Rows;
 
@@ -513,8 +512,8 @@ export const OBSERVED_ROWS = {
   ],
   NAMESPACES_UNENFORCED: [
     "warning",
-    "are not enforced by {members}: etcd and older Keelson members enforce no limits",
-    "send tenants only to the other members, or replace these with the current Keelson",
+    "are not enforced by {members}: etcd enforces no limits",
+    "send tenants only to the other members, or replace these with Keelson",
   ],
   NAMESPACES_PARTLY_ENFORCED: [
     "warning",

@@ -347,7 +347,7 @@ export const REASONS = {
     text:
       "keelson: the token was not ended, because member # may still accept it; upgrade and start that member, or give the user a different password",
     cause:
-      "A member runs etcd or a release before 0.7.0. Or the token is from a time when one did, and a member's release is unknown because it is down.",
+      "A member runs etcd. Or the token is from a time when one did, and a member's program is unknown because it is down.",
   },
   OIDC_PROVIDER_UNAVAILABLE: {
     status: "UNAVAILABLE",

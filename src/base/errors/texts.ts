@@ -1,7 +1,7 @@
 /**
  * The only place that reads the text of an RPC error; `test/tidy` keeps it so. It gives a reason to what arrives
- * without an `ErrorInfo`: the errors of etcd and gRPC, those of Keelson 0.3.0 and earlier, and the `cancel_reason` of a
- * watch. All of these texts are frozen, so a new error of Keelson needs no line here, unless it cancels a watcher.
+ * without an `ErrorInfo`: the errors of etcd and gRPC, and the `cancel_reason` of a watch. All of these texts are
+ * frozen, so a new error of Keelson needs no line here, unless it cancels a watcher.
  */
 
 import type { Applied, ErrorFacts } from "./details.ts";
@@ -10,21 +10,10 @@ import type { OwnReason } from "./reasons.ts";
 const ETCD_TEXT = /^(?:etcdserver|auth): (?:mvcc: )?([^,]+)/;
 
 /**
- * Maps the start of a message, after "keelson: ", to its reason. It lists only the reasons that clients act on, or for
- * which the CLI has a remedy.
+ * Maps the start of a `cancel_reason`, after "keelson: ", to its reason. It lists only the reasons that clients act on,
+ * or for which the CLI has a remedy.
  */
-const EARLIER_TEXTS: readonly (readonly [start: string, reason: OwnReason, applied?: Applied])[] = [
-  ["this member's disk", "DISK_FULL"],
-  ["keys and history", "MEMORY_FULL"],
-  ["no quorum", "NO_QUORUM_SPACE"],
-  ["this member is falling", "MEMBER_OUT_OF_SPACE"],
-  ["this member's data", "MEMBER_IN_QUARANTINE", "maybe"],
-  ["connection limit", "CONNECTION_LIMIT_EXCEEDED"],
-  ["open call", "CALL_LIMIT_EXCEEDED"],
-  ["rate limit", "RATE_LIMIT_EXCEEDED"],
-  ["this client holds", "BUFFER_LIMIT_EXCEEDED", "maybe"],
-  ["the response would", "RESPONSE_TOO_LARGE", "maybe"],
-  ["the request was applied", "RESPONSE_DROPPED", "yes"],
+const WATCH_TEXTS: readonly (readonly [start: string, reason: OwnReason])[] = [
   ["too many watchers", "TOO_MANY_WATCHERS"],
   ["no memory is left for another watch", "TOO_MANY_STREAMS"],
   ["namespace quota", "NAMESPACE_QUOTA_EXCEEDED"],
@@ -53,10 +42,10 @@ export function factsOfText(status: string, text: string): ErrorFacts {
   const applied = UNDECIDED.includes(status) ? "maybe" : "no";
   const reason = ETCD_TEXT.exec(text)?.[1].toUpperCase().replace(/\W+/g, "_");
   if (reason !== undefined) return { reason, applied: ETCD_APPLIED[reason] ?? applied, metadata: {} };
-  const earlier = EARLIER_TEXTS.find(([start]) => text.startsWith(`keelson: ${start}`));
-  if (earlier !== undefined) {
+  const own = WATCH_TEXTS.find(([start]) => text.startsWith(`keelson: ${start}`));
+  if (own !== undefined) {
     const unit = / is limited to \d+ (byte|key)s?$/.exec(text)?.[1];
-    return { reason: earlier[1], applied: earlier[2] ?? "no", metadata: unit ? { limit: `${unit}s` } : {} };
+    return { reason: own[1], applied: "no", metadata: unit ? { limit: `${unit}s` } : {} };
   }
   const isTooLarge = status === "RESOURCE_EXHAUSTED" && /larger than (?:configured read)?max/i.test(text);
   // The oversized message may have been the response, so the request may have been applied.
@@ -70,7 +59,7 @@ export function isEtcdText(text: string): boolean {
   return text.startsWith("etcdserver: ");
 }
 
-/** Returns whether an error's text advises a retry. The gRPC proxy of earlier releases dropped the `RetryInfo`. */
+/** Returns whether an error's text advises a retry. A `cancel_reason` has no `RetryInfo`. */
 export function saysRetry(text: string): boolean {
   return /^keelson: .*(?:; |then )retry(?: [a-z ]{1,80})?$/.test(text);
 }

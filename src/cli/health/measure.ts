@@ -2,7 +2,6 @@
 
 import { isIP } from "node:net";
 import { connect } from "node:tls";
-import { fromMetrics } from "../../base/conditions/older_texts.ts";
 import { quantileOf } from "../../base/histogram.ts";
 import { targetOf } from "../../client/grpc/mod.ts";
 import { clockOffsetOf, type Measurements } from "../../cluster/membership/mod.ts";
@@ -53,17 +52,13 @@ export async function withMetrics(seen: Survey, settings: ClientSettings): Promi
   return { ...seen, members };
 }
 
-/**
- * Adds a member's peer connections from its metrics page. If the member reports no list of conditions, also derives
- * conditions from the metrics.
- */
+/** Adds a member's peer connections from its metrics page. */
 export function withPage(one: SurveyedMember, page: Page | undefined): SurveyedMember {
   if (page === undefined) return one;
   const view = peerViewOf(page);
   return {
     ...one,
     connections: view?.id === one.id ? view.connections : undefined,
-    conditions: one.response?.hasList ? one.conditions : [...one.conditions, ...fromMetrics(page.text)],
   };
 }
 
@@ -87,15 +82,13 @@ export function backupOf(page: string): Measurements {
 export function namespacesOf(page: string): Measurements {
   const valueOf = (name: string) => metricOf(page, `keelson_${name}`);
   const count = valueOf("namespaces");
-  const committedRatio = valueOf("namespaces_committed_ratio");
   if (!Number.isNaN(count)) {
     return {
       namespaces: {
         count,
         ignoredCount: valueOf("namespaces_ignored"),
-        committedRatio,
-        // Releases without keelson_namespaces_committed_ratio know only the limits on bytes, keys and requests.
-        lacksLimits: valueOf("namespaces_partly_enforced") > 0 || (count > 0 && Number.isNaN(committedRatio)),
+        committedRatio: valueOf("namespaces_committed_ratio"),
+        lacksLimits: valueOf("namespaces_partly_enforced") > 0,
       },
     };
   }

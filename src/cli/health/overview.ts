@@ -1,8 +1,7 @@
 /** Fetches cluster-wide data from any Keelson member: conditions, autopilot actions, and the usage of namespaces. */
 
 import { timeoutSignal } from "../../io/system/clock/mod.ts";
-import { asConditions, isAutopilots } from "../../base/conditions/condition.ts";
-import { fromRefusal } from "../../base/conditions/older_texts.ts";
+import { asConditions } from "../../base/conditions/condition.ts";
 import { parseJson } from "../../base/text/json_text.ts";
 import { Inspect, Namespaces, type OverviewResponse } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
@@ -63,15 +62,9 @@ export function withOverview(seen: Survey, overview: OverviewResponse | undefine
   const members = seen.members.map((one) => {
     const state = overview?.members.find(({ member_id: id }) => id === one.id);
     if (!state?.is_keelson) return one;
-    const refusal = fromRefusal(state.autopilot?.refusal ?? "");
-    const older = refusal.length === 0
-      ? one.conditions
-      : [...one.conditions.filter((own) => !isAutopilots(own)), ...refusal];
-    const conditions = one.response ? asConditions(parseJson(state.conditions)) ?? older : one.conditions;
-    const told = state.connected_ids.length === 0
-      ? undefined
-      : { connectedIds: state.connected_ids, uptimeMs: Number(state.now_ms - state.start_ms) };
-    const connections = one.connections ?? told;
+    const conditions = one.response ? asConditions(parseJson(state.conditions)) ?? one.conditions : one.conditions;
+    const uptimeMs = Number(state.now_ms - state.start_ms);
+    const connections = one.connections ?? { connectedIds: state.connected_ids, uptimeMs };
     return {
       ...one,
       conditions,

@@ -69,8 +69,7 @@ export function frontConditions(page: string, allPages: readonly string[]): Cond
 export function etcdQuotaConditions(page: string): Condition[] {
   const quota = metricOf(page, "etcd_server_quota_backend_bytes");
   const size = metricOf(page, "etcd_mvcc_db_total_size_in_bytes");
-  // The tombstone metric may be missing: Keelson 0.3.0 includes tombstones in keelson_quota_used_bytes instead.
-  const stored = metricOf(page, "keelson_quota_used_bytes") + (metricOf(page, "keelson_tombstone_bytes") || 0);
+  const stored = metricOf(page, "keelson_quota_used_bytes") + metricOf(page, "keelson_tombstone_bytes");
   const needed = Math.max(stored / QUOTA_COMPATIBLE_RATIO, size + 1);
   if (!(quota > 0 && needed > quota)) return [];
   const neededQuota = Math.ceil(needed / 1e6) * 1e6;

@@ -34,8 +34,6 @@ export interface EndpointStatus extends NonNullable<MemberHealth["response"]> {
   readonly memberId: bigint;
   readonly revision: number;
   readonly conditions: readonly Condition[];
-  /** Whether the member reported `conditions` itself. Otherwise they are derived from its Status errors. */
-  readonly hasList?: boolean;
 }
 
 interface Failure extends Stray {
@@ -209,7 +207,6 @@ async function ask(settings: ClientSettings): Promise<EndpointStatus | Failure> 
       quotaSize: Number(status.dbSizeQuota),
       version: status.version,
       keelsonVersion,
-      hasList,
       conditions: hasList ? conditions : fromStatusErrors(status.errors),
     };
   } catch (error) {

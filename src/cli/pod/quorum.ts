@@ -46,10 +46,7 @@ export async function checkUpgrade({ flags, console }: Invocation): Promise<void
   console.out(`The upgrade may begin: ${text}.\n`);
 }
 
-/**
- * Waits, for a limited time, until the cluster can spare this member. The Helm chart of 0.2.0 runs this as its preStop
- * hook, even with a newer image.
- */
+/** Waits, for a limited time, until the cluster can spare this member. It is meant for a pod's preStop hook. */
 export async function delayStop({ flags, console }: Invocation): Promise<void> {
   const settings = await readSettings(flags, console);
   const { canSpare, text } = await awaitSpare(settings, async () => {

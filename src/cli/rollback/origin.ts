@@ -103,8 +103,8 @@ export async function historyDoubt(name: string, revision: number, plan: Plan): 
 }
 
 /**
- * Finds the revision at a time. etcd and older Keelson members do not consult their peers for this, so all endpoints
- * are queried, and the highest revision wins.
+ * Finds the revision at a time. etcd members do not consult their peers for this, so all endpoints are queried, and the
+ * highest revision wins.
  */
 async function bestMoment({ settings, caller }: Session, ms: number): Promise<Moment> {
   if (settings.endpoints.length === 1) return await momentAt(caller, ms);

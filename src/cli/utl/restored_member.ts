@@ -245,7 +245,7 @@ async function changeBuckets(buckets: Buckets, { members, bump }: MemberPlan, lo
 /**
  * Drops NOSPACE alarms when a single member is restored: the members that raised them are gone, and a write that does
  * not fit raises a new one. With several members the alarms stay, because all must start from the same state, even if
- * etcdutl or an older release restores one of them.
+ * etcdutl restores one of them.
  */
 function dropSpaceAlarms(buckets: Buckets, memberCount: number, log: CommandLog): void {
   const all = buckets.rows(Bucket.ALARM);

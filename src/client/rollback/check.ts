@@ -79,7 +79,7 @@ async function verdictOf(cluster: Cluster, totals: Totals): Promise<Pick<Finding
   const unchecked = (reason: string) => ({ obstacles: [], warnings: [`${UNCHECKED}, because ${reason}.`] });
   try {
     return await ifOffered(callPatiently(cluster, Namespaces.checkPlan, totals.request)) ??
-      unchecked("this server cannot judge a plan: it is etcd, or an older Keelson");
+      unchecked("this server cannot judge a plan: it is etcd");
   } catch (error) {
     if (!isTooLarge(error) && !(error instanceof EtcdError && error.status === "INVALID_ARGUMENT")) throw error;
     return unchecked("the plan has too many tenants or leases");

@@ -8,7 +8,7 @@ export type RollbackErrorKind =
   | "future"
   /** etcd's revision exceeds 2^53, so a JavaScript number cannot represent it exactly. */
   | "revision_too_large"
-  /** The server records no times: etcd, or an older Keelson. */
+  /** The server records no times, because it is etcd. */
   | "no_times"
   /** The member cannot tell the revision of that time. */
   | "unknown_time"

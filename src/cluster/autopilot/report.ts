@@ -8,8 +8,8 @@ import type { ListedMember, Standing } from "../membership/mod.ts";
 export interface Report {
   /** A random ID, drawn when the data directory was found empty. A disk that joins uses it as its member ID. */
   readonly disk: string;
-  /** A random ID of the process, which tells copies of one disk apart. Earlier releases send none. */
-  readonly instance?: string | undefined;
+  /** A random ID of the process, which tells copies of one disk apart. */
+  readonly instance: string;
   readonly name: string;
   /** The peer URL that the member currently advertises. */
   readonly peerUrl: string;
@@ -17,7 +17,7 @@ export interface Report {
   readonly size: number;
   /**
    * The peer URLs of the members that `--cluster-peers` lists, sorted. An entry that has never responded stands for
-   * itself. Undefined under one DNS name for all members, and in releases up to 0.8.0.
+   * itself. Undefined under one DNS name for all members.
    */
   readonly listed?: readonly string[] | undefined;
   /** The entries of `--cluster-peers` as URLs, sorted. Present whenever `listed` is. */
@@ -74,15 +74,15 @@ export interface ClusterReport {
   readonly hasLeader: boolean;
   /** Whether the member counts towards a quorum: it has no impairment that says otherwise. */
   readonly isReady: boolean;
-  /** How long the member's current WAL write has been stalled. Releases up to 0.8.0 omit this field. */
-  readonly stalledMs?: number | undefined;
+  /** How long the member's current WAL write has been stalled. */
+  readonly stalledMs: number;
   readonly appliedIndex: number;
   /** The cluster's member list. On a joining member, it is empty until that member has heard from the leader. */
   readonly members: readonly ListedMember[];
   /** IDs of removed members. The list may be partial, but includes the requesting member if that was removed. */
   readonly removed: readonly string[];
-  /** The peers with which the member exchanges Raft messages. Releases up to 0.5.0 omit this field. */
-  readonly connectedIds?: readonly string[] | undefined;
+  /** The peers with which the member exchanges Raft messages. */
+  readonly connectedIds: readonly string[];
   /** The index of the last entry that the requesting member has acknowledged. Only a leader sets it. */
   readonly acknowledged?: number | undefined;
 }

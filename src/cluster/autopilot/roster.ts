@@ -81,7 +81,7 @@ export function hasQuorum(voters: readonly Seat[]): boolean {
 export function canSpare(voters: readonly Seat[], seat: Seat): boolean {
   const positionOf = (id: string): bigint => BigInt(voters.findIndex((voter) => voter.id === id));
   const ends = voters.map(({ id, report }) => {
-    const connectedIds = report?.cluster?.connectedIds?.map(positionOf);
+    const connectedIds = report?.cluster?.connectedIds.map(positionOf);
     return { id: positionOf(id), connections: connectedIds && { connectedIds } };
   });
   return hasQuorum(voters.filter((other) => other !== seat)) && !isNeededForQuorum(ends, positionOf(seat.id));

@@ -4,7 +4,6 @@ import {
   areForked,
   areRelated,
   descentOf,
-  type FailoverLog,
   hasServed,
   type Incarnation,
   isSameIncarnation,
@@ -15,9 +14,7 @@ import type { View } from "./decision.ts";
 import type { DataReport, Report } from "./report.ts";
 
 /** A member that has opened its data. */
-export interface DataDisk extends DataReport, Pick<Report, "name" | "peerUrl" | "cluster"> {
-  readonly log: FailoverLog;
-}
+export type DataDisk = DataReport & Pick<Report, "name" | "peerUrl" | "cluster">;
 
 /** The peers' disks in groups. A disk is in at most one list, and disks of unrelated clusters are in none. */
 export interface Sides {
@@ -57,38 +54,9 @@ function sideOf(other: DataDisk, own: DataDisk, view: View): "held" | "copies" |
   return areForked(other.log, own.log) ? "otherSide" : "ownSide";
 }
 
-/**
- * Describes a member's data from its report, and fills in what older releases do not report. Returns undefined for an
- * empty disk, and for a member that is still opening its data.
- */
+/** Describes a member's data. Returns undefined for an empty disk, and for a member that is still opening its data. */
 export function diskOf({ name, peerUrl, cluster, data }: Report): DataDisk | undefined {
-  if (data !== undefined) {
-    // Release 0.2.0 has no failover log, so only its last entry is known.
-    const { last: { term, index }, appliedIndex } = data;
-    const log = data.log ?? { ranges: [{ term, first: index, last: index }], commit: appliedIndex };
-    return { ...data, log, name, peerUrl, cluster };
-  }
-  if (cluster === undefined) return undefined;
-  // A release before 0.2.0 reports no terms. Its log reaches at least its applied index.
-  const { clusterId, memberId, hasLeader, appliedIndex, members } = cluster;
-  const last = { term: 0, index: appliedIndex };
-  return {
-    name,
-    peerUrl,
-    cluster,
-    memberId,
-    members,
-    appliedIndex,
-    last,
-    lastWrite: last,
-    term: 0,
-    revision: 0,
-    log: { ranges: [], commit: appliedIndex },
-    history: { clusterId, marks: {}, ancestors: [] },
-    starts: [],
-    isChanging: false,
-    state: hasLeader ? "serving" : "running",
-  };
+  return data && { ...data, name, peerUrl, cluster };
 }
 
 /** Whether `other` is proven to have every client's write on `own`, also those that are not known to be committed. */

@@ -116,7 +116,7 @@ function ofSilent({ id, name, problem, conditions }: MemberHealth, cluster: Clus
 
 /**
  * Returns the conditions that a member reports, plus those derived from its status and measurements. The latter are
- * needed because etcd and earlier releases report fewer conditions.
+ * needed because etcd reports fewer conditions.
  */
 function ofResponding(member: MemberHealth, members: readonly MemberHealth[], isServing: boolean): Found {
   const { leader, appliedIndex, dataSize, quotaSize, tookMs } = member.response!;

@@ -35,7 +35,7 @@ export interface Incarnation extends IncarnationId {
 export interface Ancestor extends IncarnationId, LogPosition {
   readonly memberIds: readonly string[];
   readonly revision: number;
-  /** When the new incarnation was made, in milliseconds since 1970. Only release 0.2.0 uses it in decisions. */
+  /** When the new incarnation was made, in milliseconds since 1970. No decision uses it. */
   readonly ms: number;
   /** The last ranges of the ancestor's failover log. Undefined if the source was a snapshot. */
   readonly ranges?: readonly TermRange[] | undefined;

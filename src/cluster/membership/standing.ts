@@ -6,11 +6,14 @@ import type { Incarnation } from "./incarnation.ts";
 /** The contents of the file `member/history` (frozen). */
 export interface IncarnationRecord {
   readonly history: Incarnation;
-  /** Preserved unchanged for release 0.2.0, which records the starts of a single voter here. */
+  /**
+   * This is always empty, and never read. It must be written, because 0.10.0 rejects a report without it, and takes a
+   * file without it for empty, which would drop a hold.
+   */
   readonly starts: readonly string[];
   /**
-   * Why this data is held (kept out of Raft and of service), as text; undefined if it is not. Releases up to 0.3.0 read
-   * only this field, not `hold`.
+   * Why this data is held (kept out of Raft and of service), as text; undefined if it is not. The text stands in for a
+   * `hold` that is missing in an old file, or has an unknown code. 0.10.0 ignores a `hold` without it.
    */
   readonly supersededBy?: string | undefined;
   readonly hold?: Hold | undefined;
@@ -41,8 +44,8 @@ export interface ListedMember {
 export interface Standing extends IncarnationRecord {
   readonly memberId: string;
   readonly term: number;
-  /** A summary of the member's Raft log, with one range of entries per term. Release 0.2.0 does not send it. */
-  readonly log?: FailoverLog | undefined;
+  /** A summary of the member's Raft log, with one range of entries per term. */
+  readonly log: FailoverLog;
   /** The position of the last entry in the member's log. */
   readonly last: LogPosition;
   /** The log has no write by a client after this position. */

@@ -1,6 +1,6 @@
 /**
- * The routes of fenced proposals, which etcd and releases up to 0.6.0 must never get: a stream that the peer requested
- * with FENCE_FIELD, or a POST to FENCED_PROPOSAL_PATH. docs/reference/raft-extensions.md explains why.
+ * The routes of fenced proposals, which etcd must never get: a stream that the peer requested with FENCE_FIELD, or a
+ * POST to FENCED_PROPOSAL_PATH. docs/reference/raft-extensions.md explains why.
  */
 
 import type { HttpField } from "../../io/net.ts";
@@ -9,7 +9,7 @@ import { fieldValue } from "./http/mod.ts";
 
 /**
  * With this header in a stream's request or response, the sender declares that it honors fences and applies logouts
- * (frozen). Release 0.7.0 introduced both, so they share one header.
+ * (frozen). Both share one header.
  */
 export const FENCE_FIELD: HttpField = ["x-keelson-proposal-fence", "1"];
 /** The path to which fenced proposals are posted (frozen: on the wire). */

@@ -157,7 +157,7 @@ function setFromFile(flag: Flag, key: string, value: YamlValue, settings: Settin
   // A comma is part of an element here, as in the common name "Example, Inc.".
   if (flag.kind === "list" && elements) return settings.setValue(flag, entriesOf(flag, elements), text, "file");
   if (flag.kind === "duration" && value.integer !== undefined) {
-    // `keelson config` of 0.7.0 wrote nanoseconds. A count of days or seconds hardly ever gives whole milliseconds.
+    // As in etcd, the number counts nanoseconds. A count of days or seconds hardly ever gives whole milliseconds.
     if (flag.isOwn && value.integer % 1_000_000n !== 0n) {
       throw new Error(`${key}: ${text} has no unit, and would count nanoseconds: use ${formOf(flag)}`);
     }

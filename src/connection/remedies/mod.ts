@@ -83,7 +83,7 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
     "Run `keelson status` to see which members are missing.",
   ],
   "etcdserver: leader changed": [
-    "Another member was elected while a read waited at a member that runs etcd or an earlier release.",
+    "Another member was elected while a read waited at a member that runs etcd.",
     "Retry the read, as clients do automatically.",
   ],
   "etcdserver: not leader": [

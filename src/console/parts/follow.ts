@@ -37,8 +37,6 @@ export async function follow<Request, Response>(
     } catch (error) {
       if (signal.aborted) return;
       onProblem(explain(error), error);
-      // An older member does not implement this RPC, so retrying is useless.
-      if (error instanceof EtcdError && error.status === "UNIMPLEMENTED") return;
     } finally {
       clearTimeout(timer);
     }

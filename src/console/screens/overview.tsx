@@ -201,7 +201,7 @@ function Member({ member }: { readonly member: MemberState }) {
             <td class="nowrap">
               {member.is_keelson ? "Keelson" : "etcd"}
               <div class="quiet small">
-                {member.is_keelson ? member.keelson_version || "0.2.0 or earlier" : member.version}
+                {member.is_keelson ? member.keelson_version : member.version}
               </div>
             </td>
             {member.is_keelson

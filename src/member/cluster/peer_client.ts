@@ -68,7 +68,7 @@ export class PeerClient {
     this.#parts = parts;
   }
 
-  /** Asks the leader to renew leases or to report their TTLs. etcd and Keelson 0.3.0 do not support the request. */
+  /** Asks the leader to renew leases or to report their TTLs. etcd does not support the request. */
   async leaseBatch(
     to: bigint,
     kind: BatchKind,
@@ -172,7 +172,7 @@ export class PeerClient {
   }
 
   /**
-   * Asks a member for the changes to its table of auth tokens. etcd and releases up to 0.5.0 do not know the request.
+   * Asks a member for the changes to its table of auth tokens. etcd does not know the request.
    */
   tokens(to: bigint, body: Uint8Array): Promise<Uint8Array | "other_program" | undefined> {
     return this.#exchange(to, ENDPOINTS.tokens, body);

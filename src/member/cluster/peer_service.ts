@@ -11,7 +11,6 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import { utf8, utf8Text } from "../../base/bytes.ts";
-import { jsonWithoutPrivateFacts } from "../../base/conditions/condition.ts";
 import { attempt } from "../../base/errors/attempt.ts";
 import { parseInteger } from "../../base/text/scalars.ts";
 import { ETCD_VERSION } from "../../base/version.ts";
@@ -38,7 +37,6 @@ import {
   get,
   JSON_TYPE,
   LEASE_TEXTS,
-  PRIVATE_QUERY,
   PROMOTION_TEXTS,
   PROTOBUF_TYPE,
   textResponse,
@@ -136,7 +134,7 @@ export class PeerService {
       // Concurrent repair requests share one comparison, so their number needs no limit.
       repair: () => this.#repair(),
       database: (request) => this.#serveData(() => this.#sendDatabase(request)),
-      state: (request) => this.#state(request),
+      state: () => protobufResponse(MemberStateSchema, this.#parts.state()),
       series: ({ path }) => protobufResponse(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY))),
       revisionAt: (request) => this.#revisionAt(request),
       capacity: ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) }),
@@ -155,12 +153,6 @@ export class PeerService {
     if (name === undefined) return textResponse(404, "404 page not found");
     if (SERVED[name].method !== request.method) return textResponse(405, "Method Not Allowed");
     return await this.#handlers[name](request);
-  }
-
-  #state({ path }: PeerRequest): PeerResponse {
-    const state = this.#parts.state();
-    const conditions = path.endsWith(PRIVATE_QUERY) ? state.conditions : jsonWithoutPrivateFacts(state.conditions);
-    return protobufResponse(MemberStateSchema, { ...state, conditions });
   }
 
   #revisionAt(peerRequest: PeerRequest): PeerResponse {

@@ -49,7 +49,7 @@ export const ENDPOINTS = {
 export type BatchKind = "renewal" | "query";
 
 export const DAY_QUERY = "?day";
-/** Asks for a state with the private facts of its conditions. Release 0.7.0 would show those to every user. */
+/** A peer that runs 0.10.0 leaves the private facts of conditions out of its state, unless it is asked with this. */
 export const PRIVATE_QUERY = "?private";
 
 export const PROMOTION_TEXTS = {

@@ -3,7 +3,7 @@
  *
  * - the sender's OriginReport as JSON, for a snapshot that Raft has asked for;
  * - REPAIR_CONTEXT, for a database that the receiver has asked for, and of which Raft must not hear;
- * - empty, from etcd and release 0.2.0.
+ * - empty, from etcd.
  */
 import { equalBytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { parseObject } from "../../base/text/json_text.ts";

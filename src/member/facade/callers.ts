@@ -1,5 +1,6 @@
 import { type AuthError, NO_USER, type Requester } from "../../state/auth/mod.ts";
 import { type Call, PROXY_METADATA } from "../../transport/rpc/call/mod.ts";
+import type { Incarnation } from "../../cluster/membership/mod.ts";
 import { type Person, ProviderUnavailableError, type TokenClaims } from "../../io/tokens.ts";
 import {
   type AccessOptions,
@@ -12,10 +13,11 @@ import {
   usersNamed,
 } from "../common/mod.ts";
 import type { SimpleTokens } from "../tokens/mod.ts";
-import { isBoundTo, type JwtBindingParts } from "./jwt_binding.ts";
+import { isBoundTo } from "./jwt_binding.ts";
 import { UnidentifiedCaller } from "./unidentified.ts";
 
-export interface CallersParts extends Pick<Common, "clock" | "log" | "replica" | "linearizableRead">, JwtBindingParts {
+export interface CallersParts extends Pick<Common, "clock" | "log" | "replica" | "linearizableRead"> {
+  readonly history: () => Incarnation;
   readonly tokens: SimpleTokens;
   readonly access: AccessOptions;
 }

@@ -5,6 +5,8 @@ import { concatBytes, EMPTY_BYTES, equalBytes, latin1, utf8 } from "../../base/b
 import { LOGIN_NAME_SIZE_MAX } from "../../base/limits.ts";
 import { AuthenticateResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
 import { InternalAuthenticateRequestSchema } from "../../gen/etcdserverpb/raft_internal_pb.ts";
+import type { Incarnation } from "../../cluster/membership/mod.ts";
+import type { Crypto } from "../../io/crypto.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 import { VerifyOnlyError } from "../../io/tokens.ts";
@@ -21,11 +23,13 @@ import {
 import type { Requests } from "../loop/mod.ts";
 import type { Closable, LogoutObstacle, SimpleTokens, TokenUse } from "../tokens/mod.ts";
 import type { CallerError } from "./callers.ts";
-import { bindingOf, type JwtBindingParts } from "./jwt_binding.ts";
+import { bindingOf } from "./jwt_binding.ts";
 import { type PasswordClient, PasswordQueue } from "./password_queue.ts";
 import { VerifiedPasswords } from "./verified_passwords.ts";
 
-export interface LoginsParts extends Pick<Common, "clock" | "log" | "replica">, JwtBindingParts {
+export interface LoginsParts extends Pick<Common, "clock" | "log" | "replica"> {
+  readonly history: () => Incarnation;
+  readonly crypto: Crypto;
   readonly entropy: Entropy;
   readonly requests: Requests;
   readonly tokens: SimpleTokens;
@@ -197,7 +201,7 @@ export class Logins {
     try {
       const token = signedTokens === undefined
         ? `${secret}.${fromBinary(schema, outcome.body[0] as Uint8Array).token.split(".")[1]}`
-        : await signedTokens.sign(username, replica.keyspace.auth.revision, bindingOf(this.#parts, username));
+        : await signedTokens.sign(username, replica.keyspace.auth.revision, bindingOf(this.#parts.history()));
       return { ...outcome, body: [toBinary(schema, create(schema, { token }))] };
     } catch (error) {
       if (error instanceof VerifyOnlyError) return "verify_only";

@@ -67,7 +67,7 @@ const UNKNOWN = 0;
  *
  * The file is a sequence of notes. It is written periodically and never synced, so a crash loses a few seconds of
  * notes. Errors in the file never stop the member. A stop appends a mark, which is a note of revision 0, so that the
- * next start knows how long the notes have aged. Earlier releases take that mark for a torn end.
+ * next start knows how long the notes have aged.
  */
 export class RevisionTimes {
   readonly #parts: RevisionTimesParts;

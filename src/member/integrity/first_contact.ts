@@ -121,12 +121,12 @@ export class FirstContact {
     const hadJoined = hasJoined();
     const report = await ask.origin(id, invites);
     if (tasks.isStopped) return false;
-    // A peer that runs etcd or an older release reports no origin. It is accepted, and its hashes are compared later.
+    // A peer that runs etcd reports no origin. It is accepted, and its hashes are compared later.
     // Incarnations are compared only once this member or the peer has joined the cluster. Until then, an operator may
     // still restore either of them again.
     const isAlike = ({ origin, history, hasJoined }: OriginReport): boolean =>
       origin === lineage.record.origin &&
-      (history === undefined || !(hadJoined || hasJoined) || isSameIncarnation(history, data.file.record.history));
+      (!(hadJoined || hasJoined) || isSameIncarnation(history, data.file.record.history));
     if (report === undefined || report === "other_program" || isAlike(report)) {
       this.#doubted.delete(id);
       if (report !== undefined) await this.#accept(id, report === "other_program" ? undefined : report.history);
@@ -175,10 +175,6 @@ export class FirstContact {
 export function asOriginReport(fields: Record<string, unknown> | undefined): OriginReport | undefined {
   const { origin, hasJoined, history, log, revision } = fields ?? {};
   if (typeof origin !== "string" || typeof hasJoined !== "boolean") return undefined;
-  return {
-    origin,
-    hasJoined,
-    history: isIncarnation(history) ? history : undefined,
-    ...isFailoverLog(log) && typeof revision === "number" && { log, revision },
-  };
+  if (!isIncarnation(history) || !isFailoverLog(log) || typeof revision !== "number") return undefined;
+  return { origin, hasJoined, history, log, revision };
 }

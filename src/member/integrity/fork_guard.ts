@@ -4,8 +4,8 @@
  *
  * **Forks.** Raft would join two forked logs wherever their indexes and terms happen to match. So a peer's failover log
  * (a summary of its Raft log, by term) is fetched and compared before Raft sees the peer's first message of a
- * connection, of a term, or of an election. Meanwhile its messages wait. A peer that has no failover log (etcd, release
- * 0.2.0), or that does not respond in time, is left to Raft.
+ * connection, of a term, or of an election. Meanwhile its messages wait. A peer that has no failover log (etcd), or
+ * that does not respond in time, is left to Raft.
  *
  * A candidate that is merely behind forks only when it leads, which is after that comparison. Its first append then
  * begins below this member's commit index, and Raft would acknowledge that index unchecked. So such an append is
@@ -51,8 +51,7 @@ const FORKED_TEXT =
   "overwritten; a quorum of disks was reverted, or a new cluster was forced. Keep a copy of the data to give up, remove its " +
   "member, and add it again with an empty data directory";
 
-const UNPROVEN_TEXT =
-  "refused a snapshot from etcd or an earlier release, because a peer's log has forked from this member's. To let the " +
+const UNPROVEN_TEXT = "refused a snapshot from etcd, because a peer's log has forked from this member's. To let the " +
   "snapshot replace this member's data, stop that peer and then restart this member";
 
 /** The last comparison with a peer. */
@@ -157,8 +156,8 @@ export class ForkGuard {
 
   /**
    * Rejects if this peer's database must not replace this member's. `report` describes the sender's log. It arrives
-   * with the snapshot, because this member may not know the sender's address yet and so could not ask for it. etcd and
-   * release 0.2.0 send no report.
+   * with the snapshot, because this member may not know the sender's address yet and so could not ask for it. etcd
+   * sends no report.
    */
   async checkSnapshot(id: bigint, report: Partial<OriginReport> = {}): Promise<void> {
     const { options: { electionTicks, tickMs }, data, log, peerIds, tasks } = this.#parts;
@@ -313,7 +312,7 @@ export class ForkGuard {
     const { log, history, revision = 0 } = report;
     const own = data.standing();
     this.#revisions.set(id, revision);
-    if (log !== undefined && areForked(own.log!, asSeenInTerm(log, own.term))) {
+    if (log !== undefined && areForked(own.log, asSeenInTerm(log, own.term))) {
       if (!this.isForked(id)) {
         const revisions = { "local-revision": own.revision, "remote-revision": revision };
         serverLog.error(FORKED_TEXT, { "remote-peer-id": idText(id), ...revisions });

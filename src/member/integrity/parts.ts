@@ -29,10 +29,9 @@ export interface OriginReport {
   /** Describes the state that the member was restored from; empty if it started without data. */
   readonly origin: string;
   readonly hasJoined: boolean;
-  /** Earlier releases do not send these three fields. */
-  readonly history?: Incarnation | undefined;
-  readonly log?: FailoverLog | undefined;
-  readonly revision?: number | undefined;
+  readonly history: Incarnation;
+  readonly log: FailoverLog;
+  readonly revision: number;
 }
 
 /** Requests to peers. None rejects; "other_program" comes from a member that runs etcd. */

@@ -32,8 +32,8 @@ const KINDS: readonly Kind[] = ["renewal", "query"];
  *
  * Requests travel in batches: all that arrive while one batch is on its way share the next. A batch never waits for one
  * of its leases. What the leader cannot serve at once, such as an expired lease, is sent again singly by etcd's
- * protocol, and so is everything if the leader is etcd or 0.3.0. A request never shares the response to a message that
- * was sent before the request arrived.
+ * protocol, and so is everything if the leader is etcd. A request never shares the response to a message that was sent
+ * before the request arrived.
  *
  * A request is repeated if the leader changes, or gives no response for an election timeout, since its connection may
  * be dead. The first attempt continues, so a slow leader causes no new TLS handshakes.

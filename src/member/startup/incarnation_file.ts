@@ -37,12 +37,12 @@ export class IncarnationFile extends RecordFile<IncarnationRecord> {
   static async open(disk: Disk, dataDirectory: string, clusterId?: string): Promise<IncarnationFile> {
     const directory = `${dataDirectory}/member`;
     const bare: Incarnation = { clusterId: clusterId ?? "", marks: {}, ancestors: [] };
-    const { history, starts, supersededBy, hold } = await readJsonFile(disk, `${directory}/${NAME}`) ?? {};
-    if (!isIncarnation(history) || (clusterId && !isSameIncarnation(history, bare)) || !Array.isArray(starts)) {
+    const { history, supersededBy, hold } = await readJsonFile(disk, `${directory}/${NAME}`) ?? {};
+    if (!isIncarnation(history) || (clusterId && !isSameIncarnation(history, bare))) {
       return new IncarnationFile(disk, directory, { history: bare, starts: [] });
     }
     const held = typeof supersededBy === "string" && { supersededBy, hold: isHold(hold) ? hold : undefined };
-    return new IncarnationFile(disk, directory, { history, starts: starts.map(String), ...held });
+    return new IncarnationFile(disk, directory, { history, starts: [], ...held });
   }
 
   /** Writes the operator's resolution, replacing one that the member has not acted on yet. */

@@ -3,14 +3,7 @@ import { SERIES_HOUR_STEP_MS } from "./limits.ts";
 import { RecentQuantiles } from "../../base/histogram.ts";
 import { ETCD_VERSION, KEELSON_VERSION } from "../../base/version.ts";
 import { MemberStateSchema, Role, SeriesResponseSchema, Severity } from "../../gen/keelson/v1/inspect_pb.ts";
-import {
-  type Condition,
-  type ConditionCode,
-  find,
-  isAutopilots,
-  sentenceOf,
-  statusErrorsOf,
-} from "../../base/conditions/condition.ts";
+import type { Condition } from "../../base/conditions/condition.ts";
 import type { Raft } from "../../cluster/raft/mod.ts";
 import type { Common, ProcessStatistics } from "../common/mod.ts";
 import { READING_NAMES, Readings, type Sources } from "./readings.ts";
@@ -58,9 +51,6 @@ export class MemberMetrics {
     const { usage, statistics, sizes, appliedIndex } = this.#parts.sources();
     const { memorySize, certificateEndMs, backup, autopilotEvents, peerLatencies = [] } = this.#parts.host();
     const member = membership.get(memberId);
-    const conditions = this.#parts.conditions();
-    const errorsOf = (...codes: ConditionCode[]) =>
-      statusErrorsOf(conditions.filter(({ code }) => codes.includes(code)));
     const isLearner = member?.isLearner ?? false;
     return create(MemberStateSchema, {
       memberId,
@@ -68,15 +58,7 @@ export class MemberMetrics {
       role: isLearner ? Role.LEARNER : ROLES[raft.role],
       isUp: true,
       isLearner,
-      conditions: JSON.stringify(conditions),
-      // These four fields, and the autopilot's `refusal`, repeat what `conditions` says, because earlier releases read
-      // them.
-      isDamaged: find(conditions, "DAMAGED") !== undefined,
-      diskError: errorsOf("DISK_LOW", "DISK_FULL")[0],
-      capacityErrors: statusErrorsOf(
-        conditions.filter(({ code }) => !["DAMAGED", "FORKED", "FRONT_THREAD_STALLED"].includes(code)),
-      ),
-      forkErrors: errorsOf("FORKED"),
+      conditions: JSON.stringify(this.#parts.conditions()),
       clientUrls: [...member?.clientUrls ?? []],
       version: ETCD_VERSION,
       isKeelson: true,
@@ -97,7 +79,6 @@ export class MemberMetrics {
       appliedIndex: BigInt(appliedIndex),
       quotaSize: BigInt(Math.max(0, usage.quotaLimit)),
       autopilot: autopilotEvents && {
-        refusal: conditions.filter(isAutopilots).map(sentenceOf).join("; "),
         events: autopilotEvents.toReversed().map(({ timeMs, text, isRefusal }) => ({
           timeMs: BigInt(Math.round(timeMs)),
           text,

@@ -31,7 +31,7 @@ interface Peer {
   askedMs: number;
   /** The start time of the last successful fetch. */
   heardMs: number;
-  /** The peer's last log index at `heardMs`; Infinity if it runs etcd or an earlier release. */
+  /** The peer's last log index at `heardMs`; Infinity if it runs etcd. */
   lastIndex: number;
   /** The index of the last logout that the peer has applied. */
   logoutIndex: number;
@@ -56,7 +56,7 @@ export class TokenExchange {
     this.#startedMs = parts.tasks.wallMs();
   }
 
-  /** A peer is known to run etcd or an earlier release. */
+  /** A peer is known to run etcd. */
   get hasOtherProgram(): boolean {
     return this.#peers.values().some(({ lastIndex }) => lastIndex === Infinity);
   }
@@ -147,7 +147,7 @@ export class TokenExchange {
 
   /**
    * Fetches a peer's token changes page by page, and merges them into the local table. Returns the peer's last log
-   * index, Infinity if it runs etcd or an earlier release, or undefined if the fetch has failed.
+   * index, Infinity if it runs etcd, or undefined if the fetch has failed.
    */
   async #fetchPages(id: bigint, peer: Peer): Promise<number | undefined> {
     const { tasks, table, history, replicatesWith, ask } = this.#parts;

@@ -62,7 +62,7 @@ export class Logouts {
 
   /**
    * Finds a peer that would ignore the logout. A peer of unknown release does not count if the login was hashed,
-   * because an older program never accepts such a token.
+   * because etcd never accepts such a token.
    */
   #obstacleTo(key: string): LogoutObstacle | undefined {
     const id = this.#findPeer((knows) => knows === false || (knows === undefined && !isHashedKey(key)));

@@ -3,7 +3,7 @@
  * token table has one of two keys (frozen), since the proposer of a login does not know the index:
  *
  *     digest(SECRET).INDEX      if the entry has only the digest of the secret
- *     digest(SECRET.INDEX)      if it has the secret, for etcd and earlier releases
+ *     digest(SECRET.INDEX)      if it has the secret, for etcd
  *
  * Only the first form has a dot, so the two forms never collide, and a stored key or digest cannot be used as a token.
  */

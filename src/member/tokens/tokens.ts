@@ -146,7 +146,7 @@ export class SimpleTokens {
     tasks.every(Math.min(INTERVAL_MS, table.publishIntervalMs), () => this.#tick());
     await this.fetchAll();
     // Expire the tokens whose logins have no timestamp, since they date from before an upgrade and may be of any age.
-    // Keep them if a peer runs etcd or an earlier release, because some may then still be in use.
+    // Keep them if a peer runs etcd, because some may then still be in use.
     if (!this.#exchange.hasOtherProgram) table.expireLocal();
   }
 

@@ -118,7 +118,7 @@ test("the overview lists what the autopilot has done, and warns of a refusal tha
   const member = await TestMember.start({
     member: {
       processStatistics: () => ({ ...NO_PROCESS_STATISTICS, autopilotEvents: events }),
-      processConditions: () => [condition("EARLIER_WAIT", { reason: refusal })],
+      processConditions: () => [condition("UNPLACED", { error: refusal })],
     },
   });
   expect(await member.stream(overview, {}).next()).toMatchObject({
@@ -126,7 +126,7 @@ test("the overview lists what the autopilot has done, and warns of a refusal tha
       { timeMs: 2000n, text: `test: ${refusal}`, severity: Severity.WARNING },
       { timeMs: 1000n, text: "test: promoted db2", severity: Severity.UNSPECIFIED },
     ],
-    findings: [{ code: "EARLIER_WAIT", about: "test", what: `autopilot: ${refusal}`, severity: Severity.WARNING }],
+    findings: [{ code: "UNPLACED", about: "test", what: `autopilot: ${refusal}`, severity: Severity.WARNING }],
   });
   await member.stop();
 });

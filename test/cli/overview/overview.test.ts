@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { type Condition, conditionOf } from "../../../src/base/conditions/condition.ts";
-import { fromReadiness, fromRefusal, fromStatusErrors } from "../../../src/base/conditions/older_texts.ts";
+import { fromStatusErrors } from "../../../src/base/conditions/older_texts.ts";
 import { CERTIFICATE_WARNING_DAYS, MEMORY_WARNING_RATIO, QUOTA_WARNING_RATIO } from "../../../src/base/thresholds.ts";
 import {
   clockOffsetOf,
@@ -68,7 +68,7 @@ test("a cluster is not healthy while a member knows of damage", () => {
 });
 
 test("a member that gives no status for lack of space needs space, not a restart", () => {
-  const behind = { ...member("c"), conditions: fromReadiness("[-]capacity failed: no space") };
+  const behind = { ...member("c"), conditions: [conditionOf("FALLING_BEHIND")] };
   const survey = cluster(member("a", {}), member("b", {}), behind);
   expect(summaryOf(survey).text).toBe("Unhealthy: no space on c, 2 of 3 members up");
   expect(findingsOf(survey).map(({ remedy }) => remedy)).toEqual([conditionOf("FALLING_BEHIND").remedy]);
@@ -139,7 +139,7 @@ test("two leaders, a second cluster or a stopped copy are a conflict, and no adv
   const conflicts: Survey[] = [
     cluster(a, member("b", { leader: 98n }), member("c")),
     cluster(a, b, { ...member("c"), conditions: [conditionOf("OTHER_CLUSTER")] }),
-    cluster({ ...a, conditions: fromRefusal("conflict: d has a copy") }, b, c),
+    cluster({ ...a, conditions: [conditionOf("COPIED")] }, b, c),
     { ...cluster(a), strays: [{ endpoint: "d:2379", problem: "", conditions: [conditionOf("OTHER_CLUSTER")] }] },
   ];
   for (const survey of conflicts) {
@@ -150,11 +150,11 @@ test("two leaders, a second cluster or a stopped copy are a conflict, and no adv
 
 test("a cluster is not healthy while a learner or a named endpoint does not serve, unless that is a spare", () => {
   const a = member("a", {});
-  const beside = (problem: string) =>
-    summaryOf({ ...cluster(a), strays: [{ endpoint: "d:2379", problem, conditions: fromReadiness(problem) }] }).text;
+  const beside = (problem: string, conditions: Condition[] = []) =>
+    summaryOf({ ...cluster(a), strays: [{ endpoint: "d:2379", problem, conditions }] }).text;
   expect(summaryOf(cluster(a, member("b", undefined, true))).text).toMatch(/^Degraded: .*; b does not serve$/);
   expect(beside("refuses connections")).toMatch(/^Degraded: .*; d:2379 does not serve$/);
-  expect(beside("[-]startup failed: this member is a spare")).toStartWith("Healthy");
+  expect(beside("is a spare", [conditionOf("OPENING"), conditionOf("SPARE")])).toStartWith("Healthy");
 });
 
 test("a healthy cluster has no findings, and each ill has one with its remedy", () => {
@@ -304,10 +304,11 @@ test("status shows the autopilot's actions and refusals, and nothing of it where
   const seen = cluster(member("a", {}));
   const overviewOf = (init: Init<OverviewResponse>) => OverviewResponse.decode(OverviewResponse.encode(init));
   expect(withOverview(seen, overviewOf({ members: [{ member_id: 97n }] }))).toEqual(seen);
+  const conditions = JSON.stringify([conditionOf("UNPLACED", { error: "waiting for b" })]);
   const piloted = withOverview(
     seen,
     overviewOf({
-      members: [{ member_id: 97n, is_keelson: true, autopilot: { refusal: "waiting for b" } }],
+      members: [{ member_id: 97n, is_keelson: true, autopilot: {}, conditions }],
       autopilot_events: [{ time_ms: 2000n, text: "a: waiting for b", severity: 2 }, {
         time_ms: 1000n,
         text: "a: removed c",

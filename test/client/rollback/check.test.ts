@@ -1,6 +1,8 @@
 /** The server's judgment of a plan, compared with what then happens to it. */
 
 import { afterEach, expect, test } from "bun:test";
+import { detailsOf } from "../../../src/base/errors/details.ts";
+import { ownError } from "../../../src/transport/rpc/call/errors.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV, Lease, Maintenance, Namespaces } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
@@ -229,7 +231,8 @@ test("a rate limit is waited out on the caller's clock; a full disk ends the run
   const plan = await planOf(world.ann, keys("old", 300, 1), {});
   await world.limit({ requests_per_second: 1n });
   expect(await failureOf(world.ann, plan)).toBe("");
-  const full = "keelson: this member's disk is nearly full; delete keys and compact, or enlarge its volume";
-  const cluster: Cluster = { call: () => Promise.reject(new EtcdError("RESOURCE_EXHAUSTED", full)) };
-  await expect(applyPlan(cluster, plan)).rejects.toMatchObject({ kind: "quota", message: full });
+  const { message, details } = ownError("DISK_FULL");
+  const full = new EtcdError("RESOURCE_EXHAUSTED", message, { details: detailsOf(details) });
+  const cluster: Cluster = { call: () => Promise.reject(full) };
+  await expect(applyPlan(cluster, plan)).rejects.toMatchObject({ kind: "quota", message });
 });

@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { detailsOf } from "../../../src/base/errors/details.ts";
+import { ownError } from "../../../src/transport/rpc/call/errors.ts";
 import { concatBytes, latin1 } from "../../../src/base/bytes.ts";
 import { KV } from "../../../src/client/messages/mod.ts";
 import { EtcdError } from "../../../src/client/mod.ts";
@@ -51,7 +53,8 @@ test.each(seeds([1]))(
           const fault = pending.pop() ?? "none";
           if (fault === "none") return await send();
           if (fault === "throttled") {
-            throw new EtcdError("RESOURCE_EXHAUSTED", "keelson: rate limit exceeded; retry later");
+            const { message, details } = ownError("RATE_LIMIT_EXCEEDED");
+            throw new EtcdError("RESOURCE_EXHAUSTED", message, { details: detailsOf(details) });
           }
           // A refusal. After INTERNAL a key that is absent may have been written and deleted since, which is a conflict.
           if (fault === "fatal") throw new EtcdError("FAILED_PRECONDITION", fault);

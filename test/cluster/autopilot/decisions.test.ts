@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
 import {
+  type ClusterReport,
+  type DataReport,
   decideEmpty,
   decideMember,
   type Decision,
@@ -10,8 +12,27 @@ import {
 
 function empty(name: string, size: number, more: Partial<Report> = {}): Report {
   const peerUrl = `https://${name}.db.test:2380`;
-  const flags = { priority: 1, backup: "none", restoresIfEmpty: false } as const;
-  return { disk: `${name}-new`, name, peerUrl, size, stage: "empty", wasMember: false, ...flags, ...more };
+  const flags = { instance: name, priority: 1, backup: "none", restoresIfEmpty: false } as const;
+  const data = more.cluster && dataOf(more.cluster);
+  return { disk: `${name}-new`, name, peerUrl, size, stage: "empty", wasMember: false, ...flags, data, ...more };
+}
+
+function dataOf({ clusterId, memberId, appliedIndex, members }: ClusterReport): DataReport {
+  const last = { term: 2, index: appliedIndex };
+  return {
+    history: { clusterId, marks: {}, ancestors: [] },
+    starts: [],
+    memberId,
+    term: last.term,
+    log: { ranges: [{ term: last.term, first: 1, last: last.index }], commit: appliedIndex },
+    last,
+    lastWrite: last,
+    appliedIndex,
+    revision: 2,
+    members,
+    isChanging: false,
+    state: "serving",
+  };
 }
 
 function viewOf([own, ...peers]: readonly Report[], more: Partial<View> = {}): View {
@@ -39,7 +60,7 @@ interface Situation {
   /** The first one leads. A member's ID is its name. */
   readonly up: readonly string[];
   readonly away?: readonly string[];
-  /** Members that do not reach each other. Without it, no member reports its links. */
+  /** Members that do not reach each other. */
   readonly cut?: readonly string[];
   readonly applicants?: readonly string[];
   /** How long a learner that has never started has been away. */
@@ -61,7 +82,7 @@ function leaderDecides(situation: Situation): string {
 }
 
 function decisionOn(situation: Situation): Decision {
-  const { size, up, away = [], applicants = [], cut, unstartedMs, learners = [], stalled = [], lists, sizes } =
+  const { size, up, away = [], applicants = [], cut = [], unstartedMs, learners = [], stalled = [], lists, sizes } =
     situation;
   const urlsOf = (list: string): string[] => list.split(",").map((name) => empty(name, size).peerUrl);
   const members = [...up, ...away].map((id) => ({
@@ -72,7 +93,7 @@ function decisionOn(situation: Situation): Decision {
   }));
   if (unstartedMs !== undefined) members.push({ id: "new", name: "", peerUrls: ["https://new:2380"], isLearner: true });
   const cluster = { clusterId: "c", hasLeader: true, isReady: true, appliedIndex: 9, members, removed: [] };
-  const reachedBy = (id: string) => cut && up.filter((other) => !cut.includes(id) || !cut.includes(other));
+  const reachedBy = (id: string) => up.filter((other) => !cut.includes(id) || !cut.includes(other));
   const reports = up.map((id, i) =>
     empty(id, sizes?.[i] ?? size, {
       disk: id,
@@ -85,6 +106,7 @@ function decisionOn(situation: Situation): Decision {
         memberId: id,
         isLeader: id === up[0],
         connectedIds: reachedBy(id),
+        stalledMs: 0,
         ...stalled.includes(id) && { isReady: false, stalledMs: 20_000 },
       },
     })
@@ -180,7 +202,7 @@ test.each<[string, Situation, string]>([
 });
 
 test("an empty member says so if no member lists it", () => {
-  const flags = { memberId: "a", isLeader: true, hasLeader: true, isReady: true };
+  const flags = { memberId: "a", isLeader: true, hasLeader: true, isReady: true, stalledMs: 0, connectedIds: [] };
   const cluster = { clusterId: "c", appliedIndex: 9, members: [], removed: [], ...flags };
   const own = empty("c", 3);
   const codeFor = (listed: string[] | undefined) =>
@@ -222,7 +244,7 @@ test("empty members do not found a cluster beside a silent peer, a backup, or da
 
 test("between two clusters, a wiped member keeps to its own after that has removed its old identity", () => {
   const others = ["a", "b"].map((clusterId) => {
-    const flags = { isLeader: true, hasLeader: true, isReady: true };
+    const flags = { isLeader: true, hasLeader: true, isReady: true, stalledMs: 0, connectedIds: [] };
     const cluster = { clusterId, memberId: "1", appliedIndex: 9, members: [], removed: [], ...flags };
     return empty(`${clusterId}-0`, 3, { stage: "member", cluster });
   });
@@ -240,7 +262,15 @@ test("a higher priority takes leadership only after a learner has caught up, unl
     ));
     const reports = members.map(({ id, isLearner }) => {
       const state = { memberId: id, isLeader: id === "a", hasLeader: true, isReady: !isLearner };
-      const cluster = { clusterId: "c", appliedIndex: 9, members, removed: [], ...state };
+      const cluster = {
+        clusterId: "c",
+        appliedIndex: 9,
+        members,
+        removed: [],
+        stalledMs: 0,
+        connectedIds: members.map(({ id }) => id),
+        ...state,
+      };
       return empty(id, 3, { disk: id, stage: "member", cluster, ...id === "a" ? own : { priority: 2 } });
     });
     const contacts = new Map(members.map(({ id }) => [id, { connectedMs: 9000, awayMs: 0 }]));

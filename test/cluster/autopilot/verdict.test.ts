@@ -65,7 +65,7 @@ function listed(ids: string): ListedMember[] {
 function idle(name: string, ...data: Partial<DataReport>[]): Report {
   const standing = { history: OLD, memberId: name, members: listed("abc"), starts: [], isChanging: false, ...BASE };
   return {
-    ...{ disk: name, name, peerUrl: `http://${name}`, size: 3, priority: 1, stage: "starting" },
+    ...{ disk: name, instance: name, name, peerUrl: `http://${name}`, size: 3, priority: 1, stage: "starting" },
     ...{ wasMember: false, backup: "none", restoresIfEmpty: false },
     data: Object.assign({ ...standing, state: "held" }, ...data),
   };
@@ -74,7 +74,14 @@ function idle(name: string, ...data: Partial<DataReport>[]): Report {
 function serving(name: string, data: Partial<DataReport> = {}, cluster: Partial<ClusterReport> = {}): Report {
   const report = idle(name, { state: "serving" }, data);
   const { history: { clusterId }, memberId, appliedIndex, members } = report.data!;
-  const flags = { isLeader: false, hasLeader: true, isReady: true, removed: [] };
+  const flags = {
+    isLeader: false,
+    hasLeader: true,
+    isReady: true,
+    removed: [],
+    stalledMs: 0,
+    connectedIds: members.map(({ id }) => id),
+  };
   return { ...report, stage: "member", cluster: { clusterId, memberId, appliedIndex, members, ...flags, ...cluster } };
 }
 
@@ -103,7 +110,6 @@ function verdictOf(reports: readonly Report[], more: Partial<View> = {}): string
 test.each<[string, Report[], string]>([
   ["no peer responds", [idle("b")], "continues"],
   ["it lags behind its cluster", [idle("b"), serving("a", AHEAD)], "continues"],
-  ["its cluster runs release 0.2.0", [idle("b"), serving("a", { ...AHEAD, log: undefined })], "continues"],
 
   ["it is held, and sees no peer", [idle("c", AHEAD, HELD)], "held"],
   ["it is held, and the fork has outgrown it", [idle("c", AHEAD, HELD), serving("a", FORKED_FAR)], "held"],
@@ -139,7 +145,6 @@ test.each<[string, Report[], string]>([
   ["it is a recovery whose source has yet to stop", [idle("a", RECOVERED), serving("b")], "waits"],
 
   ["it has forked from a serving quorum", [idle("c", AHEAD), serving("a", FORKED)], "held"],
-  ["that quorum runs release 0.2.0", [idle("c", AHEAD), serving("a", { ...FORKED, log: undefined })], "held"],
   ["it is a restore that has served, and its source serves", [idle("a", RESTORED), serving("b")], "held"],
   ["another restore of its source serves", [idle("b", RESTORED_ON_B), serving("a", RESTORED)], "held"],
   ["its own side serves too", [idle("c", AHEAD), serving("b", AHEAD), serving("a", FORKED)], "continues"],

@@ -31,7 +31,6 @@ import { SLOW } from "../kubernetes/api_server.ts";
 import { API_SERVER } from "../kubernetes/install.ts";
 
 const MONITORING = "monitoring.coreos.com";
-const RELEASE_WITH_MIN_READY = "592073c2";
 
 const EVERY_OPTION = {
   size: 5,
@@ -149,21 +148,6 @@ async function expectReadinessTiming(release: Release): Promise<void> {
   }
 }
 
-/** An upgrade that keeps the image must still exchange the pause of 0.9.0 for the readiness delay, in one step. */
-async function expectPauseAfterUpgrade({ directory }: Context, release: Release): Promise<void> {
-  await release.shell(`git archive ${RELEASE_WITH_MIN_READY} deploy | tar -x -C ${directory}`);
-  const values = { image: { tag: "same" }, preUpgradeCheck: false };
-  const pauses = async () => {
-    const { spec } = (await release.get<Rendered>(STATEFUL_SET))!;
-    return [spec.minReadySeconds, spec.template.spec.containers[0].readinessProbe.initialDelaySeconds];
-  };
-  await release.apply(values, join(directory, "deploy/helm/keelson"));
-  deepStrictEqual(await pauses(), [35, undefined]);
-  await release.apply(values);
-  deepStrictEqual(await pauses(), [undefined, 35]);
-  strictEqual((await release.helm("uninstall", "db")).code, 0);
-}
-
 async function jobPodsOf(release: Release, component: string, values: object, ...flags: string[]) {
   return (await release.render<Rendered>(values, CHART, ...flags))
     .filter(({ kind, metadata }) => kind === "Job" && metadata.labels["app.kubernetes.io/component"] === component)
@@ -215,15 +199,14 @@ async function expectJobs(release: Release): Promise<void> {
   match(textOf("RoleBinding"), /"kind":"ServiceAccount","name":"backup"/);
   match(textOf("CronJob"), /"activeDeadlineSeconds":21600/);
 
-  // Under --reuse-values, a release of 0.2.0 has no preUpgradeCheck, and a week of grace.
-  const reused = { preUpgradeCheck: null, terminationGracePeriodSeconds: 604800 };
-  strictEqual((await podsOf("pre-upgrade", reused)).length, 1);
-  for (const [values, seconds] of [[{}, 30], [reused, 30], [{ terminationGracePeriodSeconds: 90 }, 90]] as const) {
+  // Under --reuse-values, a value can be missing.
+  strictEqual((await podsOf("pre-upgrade", { preUpgradeCheck: null })).length, 1);
+  for (const [values, seconds] of [[{}, 30], [{ terminationGracePeriodSeconds: 90 }, 90]] as const) {
     const { spec } = (await statefulSetOf(release, values)).spec.template;
     deepStrictEqual([spec.terminationGracePeriodSeconds, spec.containers[0].lifecycle], [seconds, undefined]);
   }
   const unchecked = [{ preUpgradeCheck: false }, { updateStrategy: "OnDelete" }, { replicas: 0 }, { size: 1 }];
-  for (const values of [...unchecked, { image: { tag: "0.2.0" } }]) {
+  for (const values of unchecked) {
     deepStrictEqual(await podsOf("pre-upgrade", values), []);
   }
 
@@ -286,7 +269,6 @@ export const helmChart: Case = {
     const secret = await release.secret();
     await release.apply({ ...EVERY_OPTION, size: 7 });
     strictEqual((await release.helm("uninstall", "db")).code, 0);
-    await expectPauseAfterUpgrade(context, release);
     await release.apply({});
     strictEqual(await release.secret(), secret);
     await release.expectRefusal({ insecure: true }, /insecure cannot change/);

@@ -48,7 +48,13 @@ test("the log is held from the snapshot that raft names, even if the file that i
   const reported = Promise.withResolvers<boolean>();
   const file = { index: 900, size: 5, close: async () => {} };
   const sender = new SnapshotSender({
-    origin: () => ({ origin: "", hasJoined: true }),
+    origin: () => ({
+      origin: "",
+      hasJoined: true,
+      history: { clusterId: "1", marks: {}, ancestors: [] },
+      log: { ranges: [], commit: 0 },
+      revision: 1,
+    }),
     term: () => 0,
     holds,
     clock: new SimulatedClock(),

@@ -3,7 +3,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { describe, expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { condition } from "../../../src/base/conditions/condition.ts";
-import { type MemberState, MemberStateSchema } from "../../../src/gen/keelson/v1/inspect_pb.ts";
+import type { MemberState } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { LONG_REQUESTS_MAX } from "../../../src/member/cluster/peer_service.ts";
 import {
   CompactionRequestSchema,
@@ -157,13 +157,11 @@ describe("one of several members", () => {
     await cluster.stopAll();
   });
 
-  test("sends the private facts of conditions only to a peer that asks for them, as 0.7.0 does not", async () => {
+  test("sends the private facts of conditions to a peer", async () => {
     const doubtful = condition("USERS_FILE_DOUBTFUL", { doubts: ["role hidden has an empty prefix"] });
     const cluster = await SimulatedCluster.start(3, { processConditions: () => [doubtful] });
     const leader = await cluster.untilLeader();
     const [other] = cluster.others(leader);
-    const { conditions } = fromBinary(MemberStateSchema, (await cluster.ask(leader, { path: "/keelson/state" })).body);
-    expect([conditions.includes(doubtful.code), conditions.includes("hidden")]).toEqual([true, false]);
     const state = await cluster.clockUntilSettled<MemberState | undefined>((settle) =>
       void other.running.stateOf(leader.running.id).then(settle)
     );

@@ -13,7 +13,13 @@ function start(transfer: (view: SnapshotView, clock: SimulatedClock) => Promise<
   const reports: boolean[] = [];
   const raft = { term: 0 };
   const sender = new SnapshotSender({
-    origin: () => ({ origin: "", hasJoined: true }),
+    origin: () => ({
+      origin: "",
+      hasJoined: true,
+      history: { clusterId: "1", marks: {}, ancestors: [] },
+      log: { ranges: [], commit: 0 },
+      revision: 1,
+    }),
     term: () => raft.term,
     holds: new LogHolds({ clock, commitIndex: () => 1000, matchOf: () => 0 }),
     clock,

@@ -32,10 +32,8 @@ test("a JWT from another incarnation or another auth revision cannot write", asy
   expect(await putWith({})).toContain("revision of auth store is old");
 });
 
-test("a JWT is valid although its issuer stores another hash of the password, as after etcd 3.4", async () => {
+test("a JWT is valid with the digest of a password that 0.10.0 adds to its binding", async () => {
   const claims = JSON.parse(await start(1, { signedTokens }));
-  // 0.7.0 needs this digest.
-  expect(claims.binding.password).toMatch(/^[\w+/]{12}$/);
   expect(await put(JSON.stringify({ ...claims, binding: { ...claims.binding, password: "another" } }))).toBe(VALID);
 });
 

@@ -75,12 +75,8 @@ test("status names the members that enforce nothing, once there are namespaces",
     return findingsOf({ members }).map(({ text }) => text);
   };
   expect(findings(0, 0)).toEqual([]);
-  expect(findings(1, 0)).toEqual(["are not enforced by m2: etcd and older Keelson members enforce no limits"]);
+  expect(findings(1, 0)).toEqual(["are not enforced by m2: etcd enforces no limits"]);
   expect(findings(0, 0, 1.5)).toEqual(["have quotas that add up to 150% of the cluster's"]);
   expect(findings(0, 1)).toEqual(["have 1 ignored definition, whose limits are not enforced"]);
   expect(findings(1, 0, 1, 1)).toContain("are only partly enforced by m1: an older Keelson ignores newer limits");
-  // The page of a release that knows only the limits on bytes, keys and requests.
-  expect(namespacesOf("keelson_namespaces 1\nkeelson_namespaces_ignored 0\n").namespaces).toMatchObject({
-    lacksLimits: true,
-  });
 });

@@ -13,7 +13,6 @@ import { AuthenticationSetup } from "../../../src/server/authentication/mod.ts";
 import { UsersFile } from "../../../src/server/authentication/users_file.ts";
 import { SimulatedCluster } from "../../harness/cluster.ts";
 import { TestMember } from "../../harness/member.ts";
-import { fromMetrics } from "../../../src/base/conditions/older_texts.ts";
 import { systemClock } from "../../../src/io/system/mod.ts";
 import { MetricsPage } from "../../../src/observability/mod.ts";
 import { usersFileMetrics } from "../../../src/server/authentication/mod.ts";
@@ -180,7 +179,7 @@ test("status warns of a file that cannot be applied, whole or in part, until it 
     declare(text);
     await server.clock.advance(2500);
     const page = await new MetricsPage(systemClock, () => usersFileMetrics(setup.isFileFailing)).read();
-    shown.push(fromMetrics(Buffer.from(page).toString()).length > 0);
+    shown.push(Buffer.from(page).includes("\nkeelson_auth_users_file_failing 1\n"));
   }
   expect(shown).toEqual([true, false, true, false]);
 });

@@ -104,10 +104,7 @@ function withHooks(text: string, osFolder: string): string {
     .replaceAll("new Store(", "hooks.newStore(Store, ")
     .replace("return new Raft(", "return hooks.newRaft(Raft, ")
     // Bun's own interfaces are not simulated, so the sources take the paths that they have for other runtimes.
-    .replaceAll('"Bun" in globalThis', "false")
-    // 0.2.0 keeps this in a module, which all processes share here.
-    .replace("const INSTANCE = randomUUID();", "")
-    .replace("instance: INSTANCE", 'instance: `${hooks.builtin("process").pid}`');
+    .replaceAll('"Bun" in globalThis', "false");
   // The hooks import a few sources themselves, which must not import them in turn.
   return changed.includes("hooks.") ? `${changed}import * as hooks from "${join(osFolder, "hooks.ts")}";\n` : changed;
 }

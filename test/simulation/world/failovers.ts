@@ -236,8 +236,8 @@ class Failovers {
     if (process.stoppedMs <= endMs) return "its member stopped";
     if (process.installedMs.some(isDuring)) return "its member installed a snapshot";
     const hasLeaderChanged = this.#world.leaders.some(({ sinceMs }) => isDuring(sinceMs));
-    if (hasLeaderChanged && this.#meets("etcd", write, endMs)) return "it met an older program";
-    const lacksEpochs = this.#lacksEpochs(write, endMs);
+    if (hasLeaderChanged && this.#meets("etcd", write, endMs)) return "it met etcd";
+    const lacksEpochs = this.#meets("etcd", write, endMs);
     const excuse = this.#excusesDuring(write, endMs).find(({ reason }) => reason !== LOST_LINK || lacksEpochs);
     if (excuse !== undefined) return excuse.reason;
     if (endMs - beganMs <= 5000) return undefined;
@@ -263,11 +263,6 @@ class Failovers {
       leaders.slice(Math.max(first, 0)).some((leader) => leader.sinceMs <= endMs && leader.process.program === program);
   }
 
-  /** Whether the write's member or its leader runs a program without epochs. */
-  #lacksEpochs(write: Write, endMs: number): boolean {
-    return this.#meets("etcd", write, endMs) || this.#meets("0.7.0", write, endMs);
-  }
-
   /**
    * Order holds for acknowledged writes, unless etcd passes them on. Across a broken link it needs a leader that has
    * confirmed epochs, which one that has just been elected may not have done.
@@ -278,6 +273,6 @@ class Failovers {
     const excuses = this.#excusesDuring(write, end.ms);
     if (excuses.length === 0 && !process.postedMs.some((ms) => ms >= beganMs && ms <= end.ms)) return true;
     const isLeaderNew = this.#world.leaders.some(({ sinceMs }) => sinceMs > beganMs - RECOVERY_MS && sinceMs <= end.ms);
-    return !isLeaderNew && !this.#lacksEpochs(write, end.ms) && excuses.every(({ reason }) => reason === LOST_LINK);
+    return !isLeaderNew && !this.#meets("etcd", write, end.ms) && excuses.every(({ reason }) => reason === LOST_LINK);
   }
 }

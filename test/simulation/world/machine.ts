@@ -46,7 +46,7 @@ const MEMORY_BUDGET = 16 << 20;
 const LEARNERS_MAX = 2;
 /** Where members listen for one another. */
 export const PEER_PORTS = [2380, 2381];
-const PROGRAM_WEIGHTS: Readonly<Record<Program, number>> = { "this release": 4, "0.7.0": 3, "etcd": 3 };
+const PROGRAM_WEIGHTS: Readonly<Record<Program, number>> = { "this release": 4, "etcd": 3 };
 const TOKEN = "simulated";
 /** A member that only the other cluster has. */
 const ELSEWHERE: InitialMember = { name: "elsewhere", peerUrls: ["http://elsewhere:2380"] };

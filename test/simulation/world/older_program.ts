@@ -1,10 +1,9 @@
 /**
- * Lets a process stand for an older program, as far as its messages go.
+ * Lets a process stand for etcd, as far as its messages go.
  *
- * - No older program asks for receipts or sends any, so one that reaches it is a violation. None sends or checks epochs.
- * - etcd also stands for the releases up to 0.6.0, which know no fences. It gives its own proposals none, announces no
- *   support for them, and refuses the path of fenced posts. The real programs would panic at a fenced proposal or pass it
- *   on, so one that reaches such a process is a violation.
+ * - It neither asks for receipts nor sends any, so one that reaches it is a violation. It neither sends nor checks epochs.
+ * - It gives its own proposals no fence, announces no support for fences, and refuses the path of fenced posts. The real
+ *   etcd would panic at a fenced proposal, so one that reaches such a process is a violation.
  */
 
 import { FENCE_FIELD, FENCED_PROPOSAL_PATH, isFenced } from "../../../src/cluster/peer/fence.ts";
@@ -16,7 +15,7 @@ import { type Message, MessageType, Raft } from "../../../src/cluster/raft/mod.t
 import type { HttpField } from "../../../src/io/net.ts";
 import type { World } from "./world.ts";
 
-export const PROGRAMS = ["this release", "0.7.0", "etcd"] as const;
+export const PROGRAMS = ["this release", "etcd"] as const;
 export type Program = typeof PROGRAMS[number];
 
 const withoutFence = (fields: readonly HttpField[]) => fields.filter(([name]) => name !== FENCE_FIELD[0]);
@@ -33,11 +32,10 @@ function withoutEpoch(message: Message): Message {
 /** Call it once. `current` gives the world that runs. */
 export function wrapOlderPrograms(current: () => World | undefined): void {
   const program = (): Program => current()?.entered?.program ?? "this release";
-  const isOlder = (): boolean => program() !== "this release";
   const isEtcd = (): boolean => program() === "etcd";
   const { supportsFencesAndLogouts, send } = PeerTransport.prototype;
   PeerTransport.prototype.send = function (this: PeerTransport, messages) {
-    send.call(this, isOlder() ? messages.map(withoutReceipt).map(withoutEpoch) : messages);
+    send.call(this, isEtcd() ? messages.map(withoutReceipt).map(withoutEpoch) : messages);
   };
   PeerTransport.prototype.supportsFencesAndLogouts = function (this: PeerTransport, id) {
     return !isEtcd() && supportsFencesAndLogouts.call(this, id);
@@ -45,7 +43,7 @@ export function wrapOlderPrograms(current: () => World | undefined): void {
   const leaderChecksEpochs = Object.getOwnPropertyDescriptor(Raft.prototype, "leaderChecksEpochs")!.get!;
   Object.defineProperty(Raft.prototype, "leaderChecksEpochs", {
     get(this: Raft): boolean {
-      return !isOlder() && leaderChecksEpochs.call(this);
+      return !isEtcd() && leaderChecksEpochs.call(this);
     },
   });
   const { request } = HttpClient.prototype;
@@ -63,11 +61,11 @@ export function wrapOlderPrograms(current: () => World | undefined): void {
   };
   const { receive } = HandlerGate.prototype;
   HandlerGate.prototype.receive = function (this: HandlerGate, message) {
-    if (!isOlder()) return receive.call(this, message);
+    if (!isEtcd()) return receive.call(this, message);
     const world = current()!;
     const { machine, observer: { raft } } = world.entered!;
     const fail = (what: string): void => world.violation(`${machine.name} runs ${program()}, and gets ${what}`);
-    if (isEtcd() && isFenced(message)) fail("a fenced proposal");
+    if (isFenced(message)) fail("a fenced proposal");
     // An earlier process on this machine may have asked for a receipt, but not in a term that this one leads.
     const isReceipt = message.type === MessageType.HEARTBEAT_RESPONSE && message.index > 0;
     if (isReceipt && raft?.role === "leader" && raft.term === message.term) fail("a receipt");

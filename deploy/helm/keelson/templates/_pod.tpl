@@ -13,9 +13,7 @@ spec:
   automountServiceAccountToken: false
   # A Service named keelson or etcd would otherwise add KEELSON_* or ETCD_* variables.
   enableServiceLinks: false
-  {{- /* A week is the default of 0.2.0, which --reuse-values carries over. With it, Karpenter bypasses the disruption budget. */}}
-  {{- $grace := .Values.terminationGracePeriodSeconds | default 30 | int }}
-  terminationGracePeriodSeconds: {{ ternary 30 $grace (eq $grace 604800) }}
+  terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 30 | int }}
   securityContext: {{- include "keelson.securityContext" . | nindent 4 }}
   {{- range $key := list "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
   {{- with get $.Values $key }}

@@ -4,8 +4,7 @@ pod must need nothing that the sync creates: it has no variables of the user's, 
 ServiceAccount may hold the pull secret, so it has the members' new one if that is known to exist, or else their present one.
 */}}
 {{- $isWanted := ne (toString .Values.preUpgradeCheck) "false" }}
-{{- $hasCommand := not (regexMatch "^v?0\\.[12]\\.0$" (toString .Values.image.tag)) }}
-{{- if and $isWanted $hasCommand (gt (include "keelson.replicas" . | int) 1) (include "keelson.restartsPods" .) }}
+{{- if and $isWanted (gt (include "keelson.replicas" . | int) 1) (include "keelson.restartsPods" .) }}
 {{- /* Every pod that may exist: the old number is not known under Argo CD. */}}
 {{- $endpoints := list }}
 {{- range until 7 }}
@@ -36,7 +35,6 @@ member counts only after that delay, one more probe, and 4 s for the kubelet's r
 {{- $overrides := dict "volumes" $volumes "serviceAccountName" $account }}
 {{- $pod := include "keelson.jobPod" (dict "root" . "role" "pre-upgrade" "args" $args "overrides" $overrides) | fromYaml }}
 {{- $container := omit (first $pod.spec.containers) "envFrom" }}
-{{- /* An image up to 0.9.0 ignores this variable. */}}
 {{- $_ := set $container "env" (list (dict "name" "KEELSON_MIN_UPTIME" "value" (printf "%ds" $readySeconds))) }}
 {{- $_ := set $container "volumeMounts" $mounts }}
 {{- /* A cluster with space for three large members need not have it for a fourth. */}}

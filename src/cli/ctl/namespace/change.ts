@@ -3,19 +3,12 @@
 import { equalBytes, prefixEnd, utf8Text } from "../../../base/bytes.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
-import {
-  KV,
-  type Namespace,
-  type NamespaceLimits,
-  type NamespaceResponse,
-  Namespaces,
-} from "../../../client/messages/mod.ts";
+import { KV, type Namespace, type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
 import type { CallOptions } from "../../../client/mod.ts";
 import { keyCountText, PrefixCheck } from "../../../client/rollback/mod.ts";
 import { openSession, type Session } from "../../../connection/mod.ts";
 import {
   badArguments,
-  badFeature,
   type Console,
   failed,
   type Invocation,
@@ -54,7 +47,6 @@ export async function createNamespace(invocation: Invocation): Promise<void> {
   const namespace = response.namespace!;
   if (needsRole) await addRole(session, role, prefix);
   console.error(caution + serverWarnings(response));
-  requireLimits(namespace, limits);
   if (asJson) return printJson(console, { ...namespaceJson(namespace), role });
   console.out(`Namespace ${keyText(name)} created\n`);
   if (role !== undefined) console.out(`Role ${keyText(name)} can read and write ${keyText(prefix)}\n`);
@@ -94,7 +86,6 @@ export async function updateNamespace(invocation: Invocation): Promise<void> {
   const namespace = response.namespace!;
   const tenant = response.children.at(0);
   console.error(serverWarnings(response));
-  requireLimits(tenant ?? namespace, limits);
   if (asJson) return printJson(console, tenant === undefined ? namespaceJson(namespace) : tenantJson(tenant));
   console.out(`Namespace ${keyText(name)} updated${tenant === undefined ? "" : ` for ${keyText(tenant.prefix)}`}\n`);
   console.error(warningsText(namespace));
@@ -102,13 +93,6 @@ export async function updateNamespace(invocation: Invocation): Promise<void> {
 
 function serverWarnings({ warnings }: NamespaceResponse): string {
   return warnings.map((text) => `Warning: ${text}\n`).join("");
-}
-
-/** Throws a CommandError if a wanted limit was not set, since an older member ignores limits that it does not know. */
-function requireLimits({ limits }: Pick<Namespace, "limits">, wanted: Partial<NamespaceLimits>): void {
-  const lost = NAMESPACE_LIMITS.find(({ field }) => wanted[field] && !limits?.[field]);
-  if (lost === undefined) return;
-  throw badFeature(`the member is too old for --${flagOf(lost)}, so that limit was not set`);
 }
 
 export async function deleteNamespace(invocation: Invocation): Promise<void> {

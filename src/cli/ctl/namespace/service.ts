@@ -29,6 +29,6 @@ export async function callService<Request, Response>(
   }
   throw badFeature(
     `namespaces are not supported by ${endpoints.join(", ")}\n` +
-      "Pass a Keelson member in --endpoints. etcd, proxies and older versions of Keelson have no namespaces.",
+      "Pass a Keelson member in --endpoints. etcd and proxies have no namespaces.",
   );
 }

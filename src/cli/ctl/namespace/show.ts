@@ -4,7 +4,7 @@ import { keyText } from "../../../base/text/key_text.ts";
 import { Namespaces } from "../../../client/messages/mod.ts";
 import { readTenants } from "../../../client/rollback/mod.ts";
 import { openSession } from "../../../connection/mod.ts";
-import { badArguments, CommandError, ExitCode, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { badArguments, type Invocation } from "../../../terminal/command_line/mod.ts";
 import { expectArguments } from "../numbers.ts";
 import { isJson, shareConditions } from "../../overview/mod.ts";
 import { readBytes } from "../../target.ts";
@@ -46,12 +46,8 @@ export async function getNamespace(invocation: Invocation): Promise<void> {
   console.out(asJson ? `${JSON.stringify(namespaceJson(namespace, children))}\n` : namespaceText(namespace, children));
   if (asJson) return;
   console.error(warningsText(namespace));
-  const tenants = await readTenants((request) => callService(session, Namespaces.usage, request), new Uint8Array())
-    .catch((error) => {
-      // An older member has no such RPC.
-      if (!(error instanceof CommandError) || error.code !== ExitCode.BAD_FEATURE) throw error;
-    });
-  for (const { text, remedy } of tenants ? shareConditions(tenants, namespace.name) : []) {
+  const tenants = await readTenants((request) => callService(session, Namespaces.usage, request), new Uint8Array());
+  for (const { text, remedy } of shareConditions(tenants, namespace.name)) {
     console.error(`Warning: ${text}\nTo make room, ${remedy}.\n`);
   }
 }

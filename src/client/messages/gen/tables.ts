@@ -632,11 +632,7 @@ export const MemberState = /* @__PURE__ */ schema("MemberState", () => ({
   now_ms: int64(23),
   peer_latencies: repeated(message(24, () => PeerLatency)),
   autopilot: message(25, () => Autopilot),
-  is_damaged: bool(26),
-  disk_error: string(27),
   keelson_version: string(28),
-  capacity_errors: repeated(string(29)),
-  fork_errors: repeated(string(30)),
   conditions: string(31),
   connected_ids: repeated(uint64(32)),
 }));
@@ -664,7 +660,6 @@ export type PeerLatency = Of<typeof PeerLatency>;
 
 export const Autopilot = /* @__PURE__ */ schema("Autopilot", () => ({
   events: repeated(message(1, () => ClusterEvent)),
-  refusal: string(2),
 }));
 export type Autopilot = Of<typeof Autopilot>;
 

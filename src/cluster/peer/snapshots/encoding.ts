@@ -2,8 +2,8 @@
  * Compressed snapshots between members of this program (frozen: on the wire).
  *
  * The sender probes the receiver with the field `X-Keelson-Snapshot-Encoding: zstd`. A receiver that can decompress
- * repeats the field; etcd and earlier releases ignore it. The compressed snapshot is posted to a path of its own, so a
- * member that was replaced by one of those in between responds 404 instead of storing what it cannot read.
+ * repeats the field; etcd ignores it. The compressed snapshot is posted to a path of its own, so a member that was
+ * replaced by one of those in between responds 404 instead of storing what it cannot read.
  *
  *   body    | the message, as in any snapshot | frame | frame | ...
  *   frame   | size of the block: 4, big-endian | size of the data: 4, big-endian | data: a zstd frame with a checksum |

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { Auth, type ListedUser } from "../../../client/messages/mod.ts";
 import { type EtcdError, prefixRange } from "../../../client/mod.ts";
-import { ifOffered, PrefixCheck } from "../../../client/rollback/mod.ts";
+import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { takeFocus } from "../../parts/focus.ts";
 import { keyBytes } from "../../../base/text/key_text.ts";
@@ -79,10 +79,9 @@ export function RoleView({ name, mayChange }: RoleViewProps) {
 }
 
 async function deleteRole(name: string): Promise<Written> {
-  // An older member cannot list the users, so the deletion cannot be undone.
   const [{ permissions }, users] = await Promise.all([
     readRole(name, readSignal()),
-    ifOffered(listUsers({ role: name }, readSignal())),
+    listUsers({ role: name }, readSignal()),
   ]);
   await writer.call(Auth.roleDelete, { role: name });
   go("access", { view: "roles" });
@@ -95,11 +94,11 @@ async function deleteRole(name: string): Promise<Written> {
     });
     mayBeAdded = true;
     for (const perm of permissions) await writer.call(Auth.roleGrantPermission, { name, perm });
-    for (const user of users!) await writer.call(Auth.userGrantRole, { user: user.name, role: name });
+    for (const user of users) await writer.call(Auth.userGrantRole, { user: user.name, role: name });
   };
   // Each change of a role ends a login by JWT, so the undo could never get past its first step.
   await relearnWho();
-  const undo = users === undefined || mustLogIn.value ? undefined : { of: `the role ${name}`, run };
+  const undo = mustLogIn.value ? undefined : { of: `the role ${name}`, run };
   return { text: `Deleted the role ${name}.`, undo };
 }
 

@@ -61,8 +61,8 @@ export const Auth: GenService<{
    * its open streams have ended with UNAUTHENTICATED. The user's other tokens stay valid. While a member is down, it takes
    * 2.5 seconds.
    *
-   * It fails with FAILED_PRECONDITION for a JWT, an OIDC token or a certificate, and while a member runs etcd or a release
-   * before 0.7.0. It fails with UNAUTHENTICATED if this member does not consider the token valid. It is safe to retry.
+   * It fails with FAILED_PRECONDITION for a JWT, an OIDC token or a certificate, and while a member runs etcd.
+   * It fails with UNAUTHENTICATED if this member does not consider the token valid. It is safe to retry.
    *
    * @generated from rpc keelson.v1.Auth.Logout
    */

@@ -179,7 +179,7 @@ async function runChecks(
   });
 }
 
-/** Formats a condition as one line. The CLI of release 0.3.0 looks for the line that begins with "quorum lost". */
+/** Formats a condition as one line. */
 function lineOf(one: Condition): string {
   return `${headOf(one)}${one.remedy ? `; ${one.remedy}` : ""} (${one.code})`;
 }
