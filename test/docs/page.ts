@@ -14,6 +14,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   chmodSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -25,12 +26,15 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SLIPS } from "../../src/terminal/command_line/mod.ts";
+import { checkoutOf, type Version } from "../compatibility/checkout.ts";
+import { pageOf } from "../compatibility/manual.ts";
 import { builtExecutable } from "../runner/executable.ts";
 
-const ROOT = join(import.meta.dirname, "../..");
 const CLUSTER_LINK = "[start three members](clustering.md#three-members-with-etcds-flags)";
 
 export interface PageOptions {
+  /** The manual that the page is taken from. Default: "current". */
+  readonly version?: Version;
   /** The ports that replace 2379 and 2380. */
   readonly clientPort: number;
   readonly peerPort: number;
@@ -69,14 +73,23 @@ function fencedBlocks(text: string): { language: string; code: string }[] {
   }));
 }
 
+/** Returns the versions of a page that a test must run: today's, and the last release's if its script differs. */
+export function versionsOf(page: string): Version[] {
+  const scriptOf = (version: Version) => JSON.stringify(readPage(textOf(page, version)));
+  const isNew = !existsSync(join(checkoutOf("released"), page));
+  return isNew || scriptOf("released") === scriptOf("current") ? ["current"] : ["current", "released"];
+}
+
 /** Throws, with all that was printed, where a command fails or prints something else than the page says. */
 export async function runPage(page: string, options: PageOptions): Promise<void> {
-  const text = withPorts(readFileSync(join(ROOT, page), "utf8").replace(CLUSTER_LINK, clusterRecipe), options);
+  const { version = "current" } = options;
+  const label = `${page} (${version})`;
+  const text = withPorts(textOf(page, version), options);
   const { commands, output } = readPage(
     options.skippedSection ? text.replace(sectionOf(text, options.skippedSection), "") : text,
     options.blockCount,
   );
-  if (commands.length === 0) throw new Error(`${page} has no commands`);
+  if (commands.length === 0) throw new Error(`${label} has no commands`);
   const directory = mkdtempSync(join(tmpdir(), "keelson-page-"));
   try {
     const programs = join(directory, "programs");
@@ -87,19 +100,20 @@ export async function runPage(page: string, options: PageOptions): Promise<void>
     writePrograms(programs, options);
     const script = [options.before ?? "", ...commands, options.after ?? ""].join("\n");
     const { code, printed } = await runScript(script, work, programs, options);
-    if (code !== 0) throw new Error(`${page}: a command failed (${code})\n${printed}`);
+    if (code !== 0) throw new Error(`${label}: a command failed (${code})\n${printed}`);
     const logs = readdirSync(work).filter((name) => /log$/.test(name)).map((name) => readFileSync(join(work, name)));
     const slip = Object.values(SLIPS).find((text) => [printed, ...logs].some((said) => said.includes(` ${text}`)));
-    if (slip !== undefined) throw new Error(`${page}: a command was warned that a setting ${slip}\n${printed}`);
+    if (slip !== undefined) throw new Error(`${label}: a command was warned that a setting ${slip}\n${printed}`);
     const absent = firstAbsent(output, printed);
-    if (absent !== undefined) throw new Error(`${page}: nothing printed ${JSON.stringify(absent)}\n${printed}`);
+    if (absent !== undefined) throw new Error(`${label}: nothing printed ${JSON.stringify(absent)}\n${printed}`);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-function clusterRecipe(): string {
-  return sectionOf(readFileSync(join(ROOT, "docs/clustering.md"), "utf8"), "Three members with etcd's flags");
+function textOf(page: string, version: Version): string {
+  const clusterRecipe = () => sectionOf(pageOf("docs/clustering.md", version), "Three members with etcd's flags");
+  return pageOf(page, version).replace(CLUSTER_LINK, clusterRecipe);
 }
 
 function readPage(text: string, blockCount = Infinity): { commands: string[]; output: string[] } {

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { freePorts } from "../harness/free_ports.ts";
 import { builtExecutable } from "../runner/executable.ts";
-import { blocksOf, runPage, sectionOf } from "./page.ts";
+import { blocksOf, runPage, sectionOf, versionsOf } from "./page.ts";
 
 const PAGES = [
   "README.md",
@@ -28,11 +28,13 @@ function productionCheck(clientPort: number): string {
 // Built here, so that the build does not count against the first page's timeout.
 builtExecutable();
 
-test.each(PAGES)("every command of %s works", async (page) => {
+const RUNS = PAGES.flatMap((page) => versionsOf(page).map((version) => [page, version] as const));
+
+test.each(RUNS)("every command of %s works (%s)", async (page, version) => {
   let [clientPort, peerPort] = await freePorts(2) as [number, number];
   // With --cluster-peers, the client port is the one below the peer port.
   while (peerPort !== clientPort + 1) [clientPort, peerPort] = [peerPort, (await freePorts(1))[0]!];
   const after = page === "docs/start.md" ? productionCheck(clientPort) : "";
-  const run = runPage(page, { clientPort, peerPort, after, timeoutMs: 100_000 });
+  const run = runPage(page, { version, clientPort, peerPort, after, timeoutMs: 100_000 });
   expect(await run).toBeUndefined();
 });

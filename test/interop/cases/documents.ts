@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { blocksOf, type PageOptions, runPage } from "../../docs/page.ts";
+import { blocksOf, type PageOptions, runPage, versionsOf } from "../../docs/page.ts";
 import { executeOrThrow } from "../../processes/execute.ts";
 import type { Case, Context } from "../context.ts";
 import { PYTHON_CLIENTS } from "../python.ts";
@@ -26,15 +26,18 @@ export const documents: Case = {
   needs: [PYTHON_CLIENTS],
   async run(context) {
     const programs = { etcd: programPath("server"), etcdctl: programPath("etcdctl") };
-    const runs = Object.entries(PAGES).map(([page, options]) =>
-      runPage(page, {
-        ...options,
-        clientPort: context.takePort(),
-        peerPort: context.takePort(),
-        command: context.settings.subject,
-        programs,
-        timeoutMs: TIMEOUT_MS,
-      })
+    const runs = Object.entries(PAGES).flatMap(([page, options]) =>
+      versionsOf(page).map((version) =>
+        runPage(page, {
+          version,
+          ...options,
+          clientPort: context.takePort(),
+          peerPort: context.takePort(),
+          command: context.settings.subject,
+          programs,
+          timeoutMs: TIMEOUT_MS,
+        })
+      )
     );
     // A page stops its own members when it ends, so a failure must wait for the others.
     for (const result of await Promise.allSettled([...runs, runPrograms(context)])) {

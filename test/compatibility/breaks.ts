@@ -1,0 +1,35 @@
+/**
+ * The intended breaks: whatever the manual of the last release shows, and today's Keelson no longer does. Each has an
+ * entry under "Breaks" in the changelog, with its gain and its upgrade step. A release empties this list.
+ */
+
+export interface Break {
+  /** The bold sentence that begins its entry in the changelog. */
+  readonly title: string;
+  /** The names of the released reference that are gone, as manual.sweep.test.ts prints them. */
+  readonly removed?: readonly string[];
+  /** The upgrade step, applied to the examples of the released guides so that they work again. */
+  readonly edits?: readonly Edit[];
+}
+
+/** Replaces every occurrence of `from` in a file of the last release, such as "docs/start.md". */
+export interface Edit {
+  readonly page: string;
+  readonly from: string;
+  readonly to: string;
+}
+
+export const BREAKS: readonly Break[] = [
+  {
+    title: "`Inspect.Overview` reports a member's problems only as conditions.",
+    removed: [
+      "condition EARLIER_WAIT",
+      "field keelson.v1.Autopilot.refusal",
+      "field keelson.v1.MemberState.capacity_errors",
+      "field keelson.v1.MemberState.disk_error",
+      "field keelson.v1.MemberState.fork_errors",
+      "field keelson.v1.MemberState.is_damaged",
+    ],
+  },
+  { title: "The chart applies a `terminationGracePeriodSeconds` of 604800." },
+];
