@@ -23,7 +23,7 @@ test("each impairment has the effects that the manual describes", () => {
   ]);
 });
 
-test("a stall is an impairment unless its member tolerates it, which 0.8.0 never does", () => {
+test("a stall is an impairment unless its member tolerates it", () => {
   const checksOf = (facts: object) =>
     impairmentsIn([conditionOf("QUOTA_LOW"), condition("DISK_STALLED", { stalledMs: 600, ...facts })])
       .map(({ check }) => check);

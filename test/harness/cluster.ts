@@ -32,7 +32,7 @@ export class MemoryNetwork {
   readonly #cuts = new Set<string>();
   /** A message is dropped if this returns false. By default, none is. */
   filter: (message: Message) => boolean = () => true;
-  /** The members that their peers take for etcd or an earlier release. */
+  /** The members that their peers take for etcd. */
   readonly withoutFences = new Set<bigint>();
   /** The members whose release is unknown to their peers, as if the peers had not reached them since starting. */
   readonly ofUnknownRelease = new Set<bigint>();

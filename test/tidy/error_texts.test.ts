@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { readSource } from "./source_text.ts";
 
-/** These files parse the errors that etcd and earlier releases report only as text. */
+/** These files parse the errors that arrive only as text. */
 const ADAPTERS = ["base/errors/texts.ts", "base/conditions/older_texts.ts"];
 
 /** How errors begin, and the words of health and of the autopilot. */

@@ -63,14 +63,15 @@ testWith([LINUX], "it warns if a rewrite may not fit on the disk", () => {
 });
 
 test("it names the quota that etcd would need once the data takes more than three quarters", () => {
-  const remedies = (used: number, size: number, more = "") =>
+  const remedies = (used: number, size: number, tombstones = 0) =>
     etcdQuotaConditions(
-      `etcd_server_quota_backend_bytes 1e+08\nkeelson_quota_used_bytes ${used}\netcd_mvcc_db_total_size_in_bytes ${size}\n${more}`,
+      `etcd_server_quota_backend_bytes 1e+08\nkeelson_quota_used_bytes ${used}\netcd_mvcc_db_total_size_in_bytes ${size}\n` +
+        `keelson_tombstone_bytes ${tombstones}\n`,
     ).map(({ remedy }) => /=(\d+)/.exec(remedy!)![1]);
   expect([remedies(70e6, 90e6), remedies(90e6, 105e6), remedies(60e6, 130e6)]).toEqual([[], ["120000000"], [
     "131000000",
   ]]);
-  expect(remedies(50e6, 95e6, "keelson_tombstone_bytes 4e+07\n")).toEqual(["120000000"]);
+  expect(remedies(50e6, 95e6, 40e6)).toEqual(["120000000"]);
   expect(etcdQuotaConditions("etcd_server_quota_backend_bytes 1\netcd_mvcc_db_total_size_in_bytes 2\n")).toEqual(
     [],
   );

@@ -63,7 +63,7 @@ test.each([2, 30])("an intact disk and a reverted quorum with %d new writes stay
   await start(cluster, a, b);
   for (let i = 0; i < count; i++) await put(cluster, a, `other${i}`, "x");
   await cluster.restart(intact);
-  // As from etcd or 0.2.0, which the reverted ones have added. It arrives before any comparison.
+  // As from etcd, which the reverted ones have added. It arrives before any comparison.
   const snapshot = { ...newMessage(MessageType.SNAPSHOT, intact.running.id), from: 7n };
   const { handler } = cluster.network.endpoints.get(intact.running.id)!;
   await expect(cluster.wait(handler.receiveSnapshot(snapshot, (async function* () {})()))).rejects.toThrow("forked");

@@ -25,7 +25,7 @@ export interface Setup {
   /** See refused_leader.ts and slow_return.ts. */
   readonly hasRefusedLeader: boolean;
   readonly hasSlowReturn: boolean;
-  /** Some processes stand for etcd or an earlier release: see older_program.ts. */
+  /** Some processes stand for etcd: see older_program.ts. */
   readonly hasOlderPrograms: boolean;
   /** Some processes are so slow that their turns end before their work does. */
   readonly hasSlowProcesses: boolean;
