@@ -1,7 +1,7 @@
 /** The moment that a restore asks for, and how users spell times. */
 
 import { parseDuration } from "../base/text/duration.ts";
-import { msFromTimestamp, timestampOf, timeText } from "../base/text/time_text.ts";
+import { timestampOf, timeText } from "../base/text/time_text.ts";
 import { BackupError } from "./error.ts";
 
 export type Target =
@@ -77,7 +77,7 @@ function absoluteMs(text: string, nowMs: number): number {
     throw new BackupError(`${quoted} has no time zone\nAppend Z for UTC, or an offset such as +01:00.`);
   }
   const plain = `${date}T${time}:${seconds}Z`;
-  const ms = msFromTimestamp(plain) ?? NaN;
+  const ms = Date.parse(plain);
   // Formatting the time again detects invalid input such as 30 February or 24:00, which comes back as another text.
   if (!(ms >= 0) || timeText(ms) !== plain || Number(hours) > 14 || Number(minutes) > 59) {
     throw new BackupError(`${quoted} is not a valid time`);

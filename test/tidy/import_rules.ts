@@ -343,7 +343,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
 /** The globals that give system access without an import. */
 const GLOBALS = [
   /\b(?:set|clear)(?:Timeout|Interval|Immediate)\b/,
-  /\bnew Date\b|\bDate\s*[.(]/,
+  // `Date` may format and parse a given time. These forms read the clock.
+  /\bnew Date\b(?!\([^)])|(?<!new )\bDate\s*(?:\(|\.\s*now\b)/,
   /\bperformance\s*\./,
   /\bprocess\s*\./,
   /\bcrypto\s*\.\s*(?:subtle|getRandomValues|randomUUID)\b/,

@@ -154,6 +154,7 @@ test("the machine is out of reach below the edge, also by globals", () => {
     "clearInterval(timer);",
     "const now = Date.now();",
     "const now = new Date();",
+    "const now = Date();",
     "const now = performance.now();",
     "const id = process.pid;",
     "crypto.getRandomValues(bytes);",
@@ -179,6 +180,7 @@ test("comments, strings and other people's names are no offence", () => {
     'const text = "process.exit()";',
     "const pattern = /console.log\\(\"'/; const a = 1 / 2;",
     "this.clock.setTimeout(x); options.crypto.sha1(data); this.#process.run();",
+    "const text = new Date(Date.parse(given)).toJSON();",
     "const dated = updateDate.valueOf(); refetch(x);",
     'const text = `// ${a} import "x" ${`${b}`} Date.now()`;',
   ];

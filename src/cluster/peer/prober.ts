@@ -1,5 +1,4 @@
 import { utf8Text } from "../../base/bytes.ts";
-import { msFromTimestamp } from "../../base/text/time_text.ts";
 import { TaskGroup } from "../../io/tasks.ts";
 import { PEER_REPLY_SIZE_MAX } from "./limits.ts";
 import { idText } from "../membership/mod.ts";
@@ -72,8 +71,8 @@ export class Prober {
     const { status, body } = await client.collect(url, request, PEER_REPLY_SIZE_MAX);
     if (status !== 200) throw new Error(`got unexpected HTTP status code ${status} from ${url.text}`);
     const { OK, Now } = JSON.parse(utf8Text(body)) as { OK?: unknown; Now?: unknown };
-    const nowMs = OK === true && typeof Now === "string" ? msFromTimestamp(Now) : undefined;
-    if (nowMs === undefined) throw new Error(`got no time from ${url.text}`);
+    const nowMs = OK === true && typeof Now === "string" ? Date.parse(Now) : NaN;
+    if (Number.isNaN(nowMs)) throw new Error(`got no time from ${url.text}`);
     return nowMs;
   }
 

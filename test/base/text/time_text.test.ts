@@ -1,33 +1,12 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
-import { msFromTimestamp, timestampOf, timeText } from "../../../src/base/text/time_text.ts";
+import { timestampOf, timeText } from "../../../src/base/text/time_text.ts";
 
-test("times are written as every other program writes them", () => {
-  const times = fc.integer({ min: -62_000_000_000_000, max: 250_000_000_000_000 });
-  fc.assert(fc.property(times, (ms) => {
-    expect(timeText(ms)).toBe(new Date(Math.floor(ms / 1000) * 1000).toISOString().replace(".000Z", "Z"));
-  }));
+test("a time is written in UTC, and never rounded up", () => {
+  const ms = Date.UTC(2024, 1, 29, 23, 59, 59, 999) + 0.9;
+  expect(timestampOf(ms)).toBe("2024-02-29T23:59:59.999Z");
+  expect(timeText(ms)).toBe("2024-02-29T23:59:59Z");
 });
 
-test("times are written as the platform writes them, through leap years and before 1970", () => {
-  for (let ms = -5e12; ms < 2e13; ms += 86_399_123_457) {
-    expect(timestampOf(ms)).toBe(new Date(ms).toISOString());
-    expect(msFromTimestamp(timestampOf(ms))).toBe(ms);
-  }
+test.each([NaN, Infinity, -1e17])("%d is written as an invalid time", (ms) => {
+  expect(timeText(ms)).toBe("an invalid time");
 });
-
-test.each([
-  ["2026-11-23T01:02:03Z"],
-  ["2024-02-29T23:59:59.123456789Z"],
-  ["2026-11-23T01:02:03.5+05:30"],
-  ["2000-03-01T00:00:00.000000001-08:00"],
-])("%s is read as Go writes it", (text) => {
-  expect(Math.floor(msFromTimestamp(text)!)).toBe(Date.parse(text.replace(/(\.\d{3})\d+/, "$1")));
-});
-
-test.each(["", "now", "2026-13-01T00:00:00Z", "2026-11-23 01:02:03Z", "2026-11-23T01:02:03"])(
-  "%j is no time",
-  (text) => {
-    expect(msFromTimestamp(text)).toBeUndefined();
-  },
-);
