@@ -11,7 +11,7 @@
  */
 
 import * as v from "valibot";
-import { concatBytes, hex, utf8, utf8Text } from "../base/bytes.ts";
+import { concatBytes, utf8, utf8Text } from "../base/bytes.ts";
 import { parseJson } from "../base/text/json_text.ts";
 import type { Compression } from "../io/compression.ts";
 import type { Crypto } from "../io/crypto.ts";
@@ -181,7 +181,7 @@ export function encodeChunk({ crypto, compression }: Tools, timeline: string, ch
     lastTerm: end.term,
     lastLink: end.link,
     size: records.length,
-    sha256: hex(crypto.sha256(records)),
+    sha256: crypto.sha256(records).toHex(),
     notes,
     breaks,
     current,
@@ -254,7 +254,7 @@ export function decodeHeartbeat(crypto: Crypto, name: string, bytes: Uint8Array)
 
 export function encodeManifest(crypto: Crypto, manifest: Manifest): EncodedObject {
   const fields = { format: FORMAT, ...manifest };
-  return { name: manifest.name, data: encodeJson({ ...fields, checksum: hex(crypto.sha256(encodeJson(fields))) }) };
+  return { name: manifest.name, data: encodeJson({ ...fields, checksum: crypto.sha256(encodeJson(fields)).toHex() }) };
 }
 
 /** Parses and verifies the manifest of a base backup. Throws DamagedObjectError. */
@@ -262,7 +262,7 @@ export function decodeManifest(crypto: Crypto, name: string, bytes: Uint8Array):
   const { checksum, ...fields } = readJson(name, bytes);
   if (isFormat1(name)) return upgradeManifest(name, fields);
   const { format: _format, ...manifest } = parse(ManifestSchema, name, fields);
-  if (checksum !== hex(crypto.sha256(encodeJson(fields)))) throw new DamagedObjectError(name, "checksum mismatch");
+  if (checksum !== crypto.sha256(encodeJson(fields)).toHex()) throw new DamagedObjectError(name, "checksum mismatch");
   if (manifest.name !== name) throw new DamagedObjectError(name, `it is a copy of ${manifest.name}`);
   return manifest;
 }
@@ -292,7 +292,7 @@ export function unpack(
   } catch (error) {
     throw new DamagedObjectError(name, (error as Error).message, { cause: error });
   }
-  if (data.length !== size || hex(crypto.sha256(data)) !== sha256) {
+  if (data.length !== size || crypto.sha256(data).toHex() !== sha256) {
     throw new DamagedObjectError(name, "checksum mismatch");
   }
   return data;
@@ -315,7 +315,7 @@ function isFormat1(name: string): boolean {
 }
 
 function nameDigest(crypto: Crypto, line: Uint8Array): string {
-  return hex(crypto.sha256(line)).slice(0, NAME_DIGEST_DIGITS);
+  return crypto.sha256(line).toHex().slice(0, NAME_DIGEST_DIGITS);
 }
 
 /** Parses a line whose digest is part of the object's name. */

@@ -8,7 +8,7 @@
  * rather than one per entry.
  */
 
-import { concatBytes, hex, utf8 } from "../base/bytes.ts";
+import { concatBytes, utf8 } from "../base/bytes.ts";
 import type { Crypto } from "../io/crypto.ts";
 import { type Entry, EntryType } from "../cluster/raft/mod.ts";
 
@@ -32,7 +32,7 @@ export function positionAfter(crypto: Crypto, from: ChainPosition, entries: read
   if (start === -1 && from.link === NO_LINK) return { index: last.index, term: last.term, link: NO_LINK };
   let link = start === -1 ? from.link : "";
   for (const { index, term, type, data } of entries.slice(Math.max(0, start))) {
-    link = hex(crypto.sha256(concatBytes([utf8(`${link} ${index} ${term} ${type}\n`), data]))).slice(0, LINK_DIGITS);
+    link = crypto.sha256(concatBytes([utf8(`${link} ${index} ${term} ${type}\n`), data])).toHex().slice(0, LINK_DIGITS);
   }
   return { index: last.index, term: last.term, link };
 }

@@ -4,7 +4,7 @@
  * stored and when it is read.
  */
 
-import { equalBytes, hex } from "../base/bytes.ts";
+import { equalBytes } from "../base/bytes.ts";
 import type { Logger } from "../io/log.ts";
 import { type Objects, ObjectsError, type StoredObject } from "../io/objects.ts";
 import { DamagedObjectError, MissingObjectError, unlessDamaged } from "./error.ts";
@@ -153,7 +153,7 @@ export class Timeline {
 
   /** Stores a piece of a database next to its future manifest. */
   async storePiece(manifestName: string, data: Uint8Array): Promise<Piece> {
-    const sha256 = hex(this.parts.crypto.sha256(data));
+    const sha256 = this.parts.crypto.sha256(data).toHex();
     const name = `${folderOf(manifestName)}${sha256.slice(0, 16)}.zst`;
     await this.store({ name, data: this.parts.compression.compress(data) });
     return { name, size: data.length, sha256 };

@@ -85,12 +85,6 @@ export function copyOfText(text: string): string {
   return latin1(bytesFromLatin1(text));
 }
 
-export function hex(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += byte.toString(16).padStart(2, "0");
-  return text;
-}
-
 /** Whether `range_end` stands for "no end": exactly one zero byte. */
 export function isFromKey(rangeEnd: Uint8Array): boolean {
   return rangeEnd.length === 1 && rangeEnd[0] === 0;

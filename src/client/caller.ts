@@ -3,7 +3,6 @@
  * can have received it.
  */
 
-import { hex } from "../base/bytes.ts";
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
 import { WireError } from "../base/varint.ts";
 import { Endpoints, type Need, type Turn, WriteOrder } from "./failover/mod.ts";
@@ -29,7 +28,7 @@ import {
   WatchChangeResponse,
 } from "./messages/mod.ts";
 import { TokenOutage } from "./token_outage.ts";
-import { callUnary, type Headers, randomId, REQUIRES_LEADER, type Transport } from "./transport.ts";
+import { callUnary, type Headers, randomKey, REQUIRES_LEADER, type Transport } from "./transport.ts";
 import { pause, sourcesOf, unlessAborted } from "./waiting.ts";
 import { Watches } from "./watchers/mod.ts";
 
@@ -188,7 +187,7 @@ export class Caller {
         if (options.requiresLeader === true) headers = [...headers, ...REQUIRES_LEADER];
         if (options.isMaintenance === true) headers = [...headers, ["keelson-maintenance", "true"]];
         // If the runtime resends the request by itself, the server refuses the duplicate by this key.
-        if (transport.mayRepeat && !isRepeatable) headers = [...headers, ["idempotency-key", hex(randomId())]];
+        if (transport.mayRepeat && !isRepeatable) headers = [...headers, ["idempotency-key", randomKey()]];
         return make(transport, headers, isRepeatable ? patienceMs : undefined);
       },
       repeatsAt: (error) => {

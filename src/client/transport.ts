@@ -74,6 +74,11 @@ export function randomId(): Uint8Array {
   return crypto.getRandomValues(new Uint8Array(16));
 }
 
+/** Returns 128 random bits as text. `randomUUID` is missing on pages without HTTPS, and `toHex` in Node.js 20. */
+export function randomKey(): string {
+  return new BigUint64Array(randomId().buffer).join("-");
+}
+
 export type Headers = readonly (readonly [name: string, value: string])[];
 
 /** Asks a member that has no leader to say so at once instead of waiting for one. */

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { compareBytes, hex, utf8 } from "../../src/base/bytes.ts";
+import { compareBytes, utf8 } from "../../src/base/bytes.ts";
 import { type Interval, IntervalTree } from "../../src/base/interval_tree.ts";
 import { AccessCounter } from "../harness/counting.ts";
 
@@ -74,7 +74,7 @@ test("any sequence of insertions and removals finds what a list finds", () => {
       const tree = new IntervalTree<string>();
       const model = new Map<string, { start: Uint8Array; end: Uint8Array | undefined }>();
       for (const { start, end, isInsert, probe } of actions) {
-        const name = `${hex(start)}-${end === undefined ? "end" : hex(end)}`;
+        const name = `${start.toHex()}-${end === undefined ? "end" : end.toHex()}`;
         if (isInsert) {
           tree.set(start, end, name);
           model.set(name, { start, end });

@@ -1,6 +1,6 @@
 /** Applies the log of a data directory to an empty state, and describes that as `dbdump` describes a database. */
 import { Applier, applyConfChange, finished } from "../../src/state/apply/mod.ts";
-import { compareBytes, EMPTY_BYTES, hex, type Pair, utf8 } from "../../src/base/bytes.ts";
+import { compareBytes, EMPTY_BYTES, type Pair, utf8 } from "../../src/base/bytes.ts";
 import { WireWriter } from "../../src/base/varint.ts";
 import { systemClock, systemDisk } from "../../src/io/system/mod.ts";
 import { silentLogger } from "../../src/io/log.ts";
@@ -118,5 +118,5 @@ function sorted(pairs: Pair[]): Pair[] {
 }
 
 function lines(pairs: Iterable<Pair>): string[] {
-  return Array.from(pairs, ([key, value]) => `${hex(key)} ${hex(value)}`);
+  return Array.from(pairs, ([key, value]) => `${key.toHex()} ${value.toHex()}`);
 }

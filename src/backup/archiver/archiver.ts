@@ -8,7 +8,6 @@
  * provably the same log, and the timeline is intact. Otherwise it begins a new timeline, with a base (database copy).
  */
 
-import { hex } from "../../base/bytes.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
 import { AgeClock } from "../../io/age_clock.ts";
@@ -362,7 +361,7 @@ export class Archiver {
     const before = await this.#observer.observeCurrent();
     const { run } = before;
     run.holdIndex = before.status.appliedIndex;
-    const random = this.#random ??= hex(entropy.fill(new Uint8Array(3)));
+    const random = this.#random ??= entropy.fill(new Uint8Array(3)).toHex();
     const others = (await this.#archive.timelines(run.cluster)).filter(({ name }) => !name.folder.endsWith(random));
     const timeline = new Timeline(
       this.#options,

@@ -1,7 +1,5 @@
 /** Reads the distinguished encoding of ASN.1 (X.690), as far as certificates, CRLs and sessions need it. */
 
-import { hex } from "../bytes.ts";
-
 export const Tag = {
   BOOLEAN: 0x01,
   INTEGER: 0x02,
@@ -97,5 +95,5 @@ export class DerReader {
  * this form.
  */
 export function readSerialNumber(content: Uint8Array): string {
-  return hex(content).replace(/^(?:00)+(?=..)/, "");
+  return content.toHex().replace(/^(?:00)+(?=..)/, "");
 }

@@ -8,7 +8,7 @@
 
 import { fromBinary } from "@bufbuild/protobuf";
 import { dirname, resolve } from "node:path";
-import { hex, utf8, utf8Text } from "../../base/bytes.ts";
+import { utf8, utf8Text } from "../../base/bytes.ts";
 import { updateCrc32c } from "../../base/crc32c.ts";
 import { KeyValueSchema } from "../../gen/mvccpb/kv_pb.ts";
 import { systemDisk } from "../../io/system/mod.ts";
@@ -141,5 +141,5 @@ async function valuesIn(database: BoltDatabase, chunks: ReadonlySet<number>): Pr
 }
 
 function nameOf(key: Uint8Array, value: Uint8Array): string {
-  return `${hex(key)} ${updateCrc32c(0, value)}`;
+  return `${key.toHex()} ${updateCrc32c(0, value)}`;
 }

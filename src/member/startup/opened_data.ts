@@ -2,7 +2,6 @@
  * Builds `OpenedData`, which describes a member's incarnation (the bootstrap or restore that its data comes from) and
  * its log. It is available from before the first contact with a peer until the member stops.
  */
-import { hex } from "../../base/bytes.ts";
 import { Floor, hasServed, idFromText, idText, type OpenedData } from "../../cluster/membership/mod.ts";
 import { EntryType } from "../../cluster/raft/mod.ts";
 import type { Common, MemberOptions } from "../common/mod.ts";
@@ -41,7 +40,7 @@ export async function openData({ disk, entropy, clock }: MemberOptions, parts: O
   // This excludes a joining member, which either has no entry yet or has seen a leader's term.
   const isInitial = raft.log.lastIndex > 0 && raft.term > 0 && !hasServed(raft.term);
   if (isInitial && file.record.history.marks[memberId] === undefined) {
-    const mark = hex(entropy.fill(new Uint8Array(MARK_SIZE)));
+    const mark = entropy.fill(new Uint8Array(MARK_SIZE)).toHex();
     const { revision } = keyspace.store;
     const memberIds = membership.list().map(({ id }) => idText(id));
     // Data that already has revisions was restored. etcdutl does not record the source cluster, so assume that it had

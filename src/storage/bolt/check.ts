@@ -4,7 +4,7 @@
  * reported in bbolt's words where bbolt reports them. It crashes or hangs on most of the others.
  */
 
-import { compareBytes, hex } from "../../base/bytes.ts";
+import { compareBytes } from "../../base/bytes.ts";
 import { BOLT_DEPTH_MAX } from "./limits.ts";
 import { bucketOfElement } from "./bucket.ts";
 import { BoltError } from "./error.ts";
@@ -189,9 +189,9 @@ class Checker {
     stack: readonly number[],
   ): void {
     const report = (need: string) => this.#report(`${need}${goList(stack)}`);
-    const name = (which: string) => `${which}[${i}]=(hex)${hex(key)} on ${type} page(${page}) needs to be`;
+    const name = (which: string) => `${which}[${i}]=(hex)${key.toHex()} on ${type} page(${page}) needs to be`;
     const order = previous === undefined ? -1 : compareBytes(previous, key);
-    const before = previous === undefined ? "" : hex(previous);
+    const before = previous === undefined ? "" : previous.toHex();
     if (i === 0 && order > 0) {
       report(`${name("the first key")} >= the key in the ancestor (${before}). Stack: `);
     }

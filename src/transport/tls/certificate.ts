@@ -3,7 +3,6 @@
  * text form cannot be split safely: a name may contain the separator.
  */
 
-import { hex } from "../../base/bytes.ts";
 import { DerError, DerReader, type DerValue, readSerialNumber, Tag } from "../../base/tls/der.ts";
 
 export interface Certificate {
@@ -63,7 +62,7 @@ export function readCertificateBody(der: Uint8Array): CertificateBody {
   const body = new DerReader(der).enter(Tag.SEQUENCE).enter(Tag.SEQUENCE);
   const isVersion3 = body.takeIf(VERSION)?.at(-1) === 2;
   const serialNumber = readSerialNumber(body.take(Tag.INTEGER));
-  const signatureAlgorithm = hex(body.enter(Tag.SEQUENCE).take(Tag.OBJECT_ID));
+  const signatureAlgorithm = body.enter(Tag.SEQUENCE).take(Tag.OBJECT_ID).toHex();
   const issuer = body.take(Tag.SEQUENCE);
   const validity = body.enter(Tag.SEQUENCE);
   const notBeforeMs = readTime(validity.next());
@@ -87,7 +86,7 @@ function readExtensions(list: DerReader): Map<string, Extension> {
   const extensions = new Map<string, Extension>();
   while (!list.isAtEnd) {
     const extension = list.enter(Tag.SEQUENCE);
-    const id = hex(extension.take(Tag.OBJECT_ID));
+    const id = extension.take(Tag.OBJECT_ID).toHex();
     if (extensions.has(id)) throw new DerError("duplicate extension");
     const isCritical = Boolean(extension.takeIf(Tag.BOOLEAN)?.[0]);
     extensions.set(id, { isCritical, value: extension.take(Tag.OCTET_STRING) });
@@ -102,7 +101,7 @@ function readCommonName(subject: DerReader): string {
     const attributes = subject.enter(Tag.SET);
     while (!attributes.isAtEnd) {
       const attribute = attributes.enter(Tag.SEQUENCE);
-      if (hex(attribute.take(Tag.OBJECT_ID)) !== COMMON_NAME) continue;
+      if (attribute.take(Tag.OBJECT_ID).toHex() !== COMMON_NAME) continue;
       const { tag, content } = attribute.next();
       // Keep a byte order mark. If it were stripped, a certificate for a different name could pass as "root".
       commonName = new TextDecoder(tag === Tag.BMP_STRING ? "utf-16be" : "utf-8", { ignoreBOM: true }).decode(content);

@@ -2,7 +2,6 @@
 
 import { Buffer } from "node:buffer";
 import { X509Certificate } from "node:crypto";
-import { hex } from "../../base/bytes.ts";
 import { type Certificate, certificateOf, type Extension, readCertificateBody } from "./certificate.ts";
 import { DerReader, Tag } from "../../base/tls/der.ts";
 import { type NameConstraints, readNameConstraints } from "./name_constraints.ts";
@@ -93,12 +92,12 @@ export class ChainCertificate {
     const { extensions } = body;
     this.#der = der;
     this.holder = certificateOf(body);
-    this.subject = hex(body.subject);
-    this.issuer = hex(body.issuer);
+    this.subject = body.subject.toHex();
+    this.issuer = body.issuer.toHex();
     const keyId = extensions.get(SUBJECT_KEY_ID);
     const issuerKeyId = extensions.get(AUTHORITY_KEY_ID);
-    this.keyId = keyId === undefined ? "" : hex(new DerReader(keyId.value).take(Tag.OCTET_STRING));
-    this.issuerKeyId = hex(sequenceOf(issuerKeyId)?.takeIf(KEY_IDENTIFIER_TAG) ?? new Uint8Array());
+    this.keyId = keyId === undefined ? "" : new DerReader(keyId.value).take(Tag.OCTET_STRING).toHex();
+    this.issuerKeyId = sequenceOf(issuerKeyId)?.takeIf(KEY_IDENTIFIER_TAG)?.toHex() ?? "";
     this.hasSecureSignature = SECURE_SIGNATURES.has(body.signatureAlgorithm);
 
     const basic = sequenceOf(extensions.get(BASIC_CONSTRAINTS));
@@ -107,7 +106,7 @@ export class ChainCertificate {
     this.maySign = (this.isCa || !body.isVersion3) && allowsSigning(extensions.get(KEY_USAGE));
 
     const usages = sequenceOf(extensions.get(EXTENDED_KEY_USAGE));
-    while (usages !== undefined && !usages.isAtEnd) this.#usages.push(hex(usages.take(Tag.OBJECT_ID)));
+    while (usages !== undefined && !usages.isAtEnd) this.#usages.push(usages.take(Tag.OBJECT_ID).toHex());
 
     const constraints = sequenceOf(extensions.get(NAME_CONSTRAINTS));
     this.nameConstraints = constraints && readNameConstraints(constraints);

@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { hex } from "../../../src/base/bytes.ts";
 import { unreportedCertificates } from "../../../src/base/tls/session.ts";
 
 test.each([
@@ -13,5 +12,5 @@ test.each([
   const found = unreportedCertificates(session, [Buffer.from("300102", "hex")]);
   // No result may keep the session's secrets in memory.
   session.fill(0);
-  expect(found.map(hex)).toEqual([...expected]);
+  expect(found.map((bytes) => bytes.toHex())).toEqual([...expected]);
 });

@@ -4,7 +4,6 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hex } from "../../../src/base/bytes.ts";
 import { recoverBytes } from "../../../src/cli/raw_arguments.ts";
 import { Lease } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
@@ -42,7 +41,7 @@ test("keys, values and commands keep bytes that are not UTF-8", async () => {
     printf '\nput \x01\xf6 "\\xff\xe9"\nput \x01\x7f a\xe3\x80\x80b\ndel --range \x01 \x01\x7f\n\n\n' | k txn > /dev/null
     V=$'\xfc' k lock $'\xe4' -- bash -c 'printf %q "$1$V$(cut -c1 <<< $ETCD_LOCK_KEY)"' - $'it\'s\xe9'`);
   expect(output).toBe(String.raw`OK${"\n"}$'it\'s\351\374\344'`);
-  expect((await etcd.list("\x01")).map(({ keyBytes, bytes }) => `${hex(keyBytes)}=${hex(bytes)}`))
+  expect((await etcd.list("\x01")).map(({ keyBytes, bytes }) => `${keyBytes.toHex()}=${bytes.toHex()}`))
     .toEqual(["017f=61e3808062", "01e4=d6d0efbfbd", "01f6=ffe9"]);
 });
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { concatBytes, hex, utf8 } from "../../../src/base/bytes.ts";
+import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
 import { readExport, readExportHead, writeExport } from "../../../src/cli/rollback/export_file.ts";
 import type { File } from "../../../src/io/disk.ts";
 import type { Stored } from "../../../src/client/rollback/mod.ts";
@@ -43,7 +43,7 @@ test("a file has the frozen format, reads back, and survives an export that fail
     "compacted",
   );
   expect(await disk.list(".")).toEqual(["file"]);
-  expect(hex(await contentsOf(disk))).toBe(FROZEN);
+  expect((await contentsOf(disk)).toHex()).toBe(FROZEN);
   const file = fileOf(Uint8Array.fromHex(FROZEN));
   expect(await readExportHead(file)).toEqual(HEAD);
   expect(await Array.fromAsync(readExport(file))).toMatchObject(PAGES);

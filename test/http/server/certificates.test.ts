@@ -7,7 +7,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { freePorts } from "../../harness/free_ports.ts";
-import { hex, utf8 } from "../../../src/base/bytes.ts";
 import { ClientServer } from "../../../src/http/mod.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import type { Method } from "../../../src/transport/rpc/call/call.ts";
@@ -31,7 +30,7 @@ const put: Method = {
   kind: "unary",
   path: "/etcdserverpb.KV/Put",
   handle: (call) => {
-    shown.push(hex(call.certificate ?? utf8("")));
+    shown.push(call.certificate?.toHex() ?? "");
     call.reply(new Uint8Array(0));
   },
 };
@@ -132,7 +131,7 @@ test("a call through the gateway comes without its client's certificate", async 
   shown.length = 0;
   await throughGrpc(root);
   await throughGateway(root);
-  expect(shown).toEqual([hex(derOf(root)), ""]);
+  expect(shown).toEqual([derOf(root).toHex(), ""]);
 });
 
 test("beyond the connection limit a browser gets HTTP/1.1, on which it is told why, and a gRPC client is not", async () => {

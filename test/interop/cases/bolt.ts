@@ -1,6 +1,5 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { hex } from "../../../src/base/bytes.ts";
 import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { systemDisk } from "../../../src/io/system/mod.ts";
 import { type BoltBucket, BoltDatabase, type BoltRow, BoltWriter } from "../../../src/storage/bolt/mod.ts";
@@ -96,7 +95,7 @@ async function expectSame(what: string, path: string, theirs: string): Promise<v
   // bbolt sometimes leaks a page. Both checks must then report it.
   const lines = (await database.check()).map((problem) => `problem: ${problem}`);
   for (const name of await database.bucketNames()) {
-    await dump((await database.bucket(name))!, hex(name), lines);
+    await dump((await database.bucket(name))!, name.toHex(), lines);
   }
   await file.close();
   expectEqual(`${what} (${path})`, sorted(theirs), sorted(lines.join("\n")));
@@ -117,20 +116,20 @@ async function dump(bucket: BoltBucket, path: string, lines: string[]): Promise<
   for (const row of rows) lines.push(lineOf(path, row));
   for (const { key, value } of rows.slice(0, 20)) {
     const found = await bucket.get(key);
-    if (found === undefined || hex(found) !== hex(value)) throw new Error(`${path}: ${hex(key)} is not found`);
+    if (found === undefined || found.toHex() !== value.toHex()) throw new Error(`${path}: ${key.toHex()} is not found`);
   }
   for (const name of await bucket.bucketNames()) {
-    await dump((await bucket.bucket(name))!, `${path}/${hex(name)}`, lines);
+    await dump((await bucket.bucket(name))!, `${path}/${name.toHex()}`, lines);
   }
 }
 
 function lineOf(path: string, { key, value }: BoltRow): string {
-  return `${path} ${hex(key)} ${value.length} ${updateCrc32c(0, value).toString(16).padStart(8, "0")}`;
+  return `${path} ${key.toHex()} ${value.length} ${updateCrc32c(0, value).toString(16).padStart(8, "0")}`;
 }
 
 function linesOf(contents: Contents): string {
   return [...contents].flatMap(([name, rows]) => {
-    const path = hex(new TextEncoder().encode(name));
+    const path = new TextEncoder().encode(name).toHex();
     return [`${path} 0`, ...rows.map((row) => lineOf(path, row))];
   }).join("\n");
 }

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { hex, utf8 } from "../../../src/base/bytes.ts";
+import { utf8 } from "../../../src/base/bytes.ts";
 import { systemCrypto, systemEntropy } from "../../../src/io/system/mod.ts";
 
 test("digests are those of the standards", () => {
-  expect(hex(systemCrypto.sha1(utf8("abc")))).toBe("a9993e364706816aba3e25717850c26c9cd0d89d");
-  expect(hex(systemCrypto.sha256(utf8("abc")))).toBe(
+  expect(systemCrypto.sha1(utf8("abc")).toHex()).toBe("a9993e364706816aba3e25717850c26c9cd0d89d");
+  expect(systemCrypto.sha256(utf8("abc")).toHex()).toBe(
     "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad",
   );
 });

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "bun:test";
-import { hex, type Pair, utf8 } from "../../../src/base/bytes.ts";
+import { type Pair, utf8 } from "../../../src/base/bytes.ts";
 import { type AuthRecords, AuthStore, PermissionType, ROOT } from "../../../src/state/auth/mod.ts";
 
 const NONE = { plain: "", hashed: "" };
 const EMPTY = new Uint8Array(0);
 
 function text(pairs: readonly Pair[]): string[] {
-  return pairs.map(([key, value]) => `${new TextDecoder().decode(key)} ${hex(value)}`);
+  return pairs.map(([key, value]) => `${new TextDecoder().decode(key)} ${value.toHex()}`);
 }
 
 function fromText(...lines: string[]): Pair[] {

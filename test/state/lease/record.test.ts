@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { hex } from "../../../src/base/bytes.ts";
 import { WireError, WireWriter } from "../../../src/base/varint.ts";
 import { decodeLease, type LeaseRecord, writeLease } from "../../../src/state/lease/mod.ts";
 
@@ -13,7 +12,7 @@ const RECORDS: [bytes: string, record: LeaseRecord][] = [
 test.each(RECORDS)("%s is what etcd saves", (bytes, record) => {
   const writer = new WireWriter();
   writeLease(writer, record);
-  expect(hex(writer.finish())).toBe(bytes);
+  expect(writer.finish().toHex()).toBe(bytes);
   expect(decodeLease(writer.finish())).toEqual(record);
 });
 

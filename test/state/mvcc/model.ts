@@ -3,7 +3,7 @@
  * generated code, and hashed byte by byte as the algorithm's description says.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
-import { compareBytes, concatBytes, hex, utf8 } from "../../../src/base/bytes.ts";
+import { compareBytes, concatBytes, utf8 } from "../../../src/base/bytes.ts";
 import { updateCrc32c } from "../../../src/base/crc32c.ts";
 import { type KeyValue, KeyValueSchema } from "../../../src/gen/mvccpb/kv_pb.ts";
 import type { RangeQuery } from "../../../src/state/mvcc/mod.ts";
@@ -72,7 +72,7 @@ export class ModelStore {
   live(key: Uint8Array, rangeEnd: Uint8Array, revision: number): KeyValue[] {
     const newest = new Map<string, Revision>();
     for (const r of this.revisions) {
-      if (r.main <= revision && isInRange(r.kv.key, key, rangeEnd)) newest.set(hex(r.kv.key), r);
+      if (r.main <= revision && isInRange(r.kv.key, key, rangeEnd)) newest.set(r.kv.key.toHex(), r);
     }
     return [...newest.values()].filter((r) => !r.isTombstone).map((r) => r.kv).sort((a, b) =>
       compareBytes(a.key, b.key)
@@ -138,7 +138,7 @@ export class ModelStore {
   /** What a compaction at `revision` keeps of the revisions up to it, with or without tombstones at it. */
   #keep(revision: number, withTombstones: boolean): Set<Revision> {
     const newest = new Map<string, Revision>();
-    for (const r of this.revisions) if (r.main <= revision) newest.set(hex(r.kv.key), r);
+    for (const r of this.revisions) if (r.main <= revision) newest.set(r.kv.key.toHex(), r);
     return new Set([...newest.values()].filter((r) => !r.isTombstone || (withTombstones && r.main === revision)));
   }
 

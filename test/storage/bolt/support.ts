@@ -1,6 +1,6 @@
 /** Random contents of database files, and ways to write and read all of them. */
 
-import { compareBytes, equalBytes, hex, utf8 } from "../../../src/base/bytes.ts";
+import { compareBytes, equalBytes, utf8 } from "../../../src/base/bytes.ts";
 import { DiskError, type File } from "../../../src/io/disk.ts";
 import { BoltDatabase, type BoltRow, BoltWriter, type BucketSource } from "../../../src/storage/bolt/mod.ts";
 import { SimulatedDisk, type SimulatedRandom } from "../../harness/simulated_disk.ts";
@@ -118,8 +118,8 @@ export function difference(expected: Contents, actual: Contents): string | undef
     const others = actual.get(name)!;
     if (rows.length !== others.length) return `${name}: ${others.length} rows instead of ${rows.length}`;
     for (let i = 0; i < rows.length; i++) {
-      if (!equalBytes(rows[i].key, others[i].key)) return `${name}: key ${i} is ${hex(others[i].key)}`;
-      if (!equalBytes(rows[i].value, others[i].value)) return `${name}: the value of ${hex(rows[i].key)} differs`;
+      if (!equalBytes(rows[i].key, others[i].key)) return `${name}: key ${i} is ${others[i].key.toHex()}`;
+      if (!equalBytes(rows[i].value, others[i].value)) return `${name}: the value of ${rows[i].key.toHex()} differs`;
     }
   }
   return undefined;
@@ -153,7 +153,7 @@ export function randomRows(random: SimulatedRandom): BoltRow[] {
   for (let i = 0, size = 0; i < count && size < BUCKET_SIZE_MAX; i++) {
     const key = randomValue(random, 1 + random.below(keySizeMax));
     const value = randomValue(random, sizeOf(random));
-    rows.set(hex(key), { key, value });
+    rows.set(key.toHex(), { key, value });
     size += key.length + value.length;
   }
   return [...rows.values()].sort((a, b) => compareBytes(a.key, b.key));

@@ -3,7 +3,7 @@
  * operation, and checks the WAL that the next lifetime finds. The seed determines everything.
  */
 
-import { EMPTY_BYTES, equalBytes, hex } from "../../../src/base/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../../../src/base/bytes.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import type { Clock } from "../../../src/io/clock.ts";
 import type { Entry, HardState } from "../../../src/cluster/raft/mod.ts";
@@ -290,5 +290,5 @@ function describe(log: readonly Entry[]): string {
   const last = log.at(-1);
   return last === undefined
     ? "no entry"
-    : `${log.length} entries up to ${last.term}/${last.index} ${hex(last.data).slice(0, 8)}`;
+    : `${log.length} entries up to ${last.term}/${last.index} ${last.data.toHex().slice(0, 8)}`;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { concatBytes, hex } from "../../../src/base/bytes.ts";
+import { concatBytes } from "../../../src/base/bytes.ts";
 import { FRAME_SIZE, paddingSize, RecordReader, RecordType, RecordWriter } from "../../../src/storage/wal/record.ts";
 
 async function readRecords(name: string): Promise<Uint8Array[]> {
@@ -23,20 +23,20 @@ function rewrite(records: Uint8Array[]): string {
     else if (type === RecordType.SNAPSHOT) writer.snapshot(reader.snapshot(record, start, end));
     else writer.chain();
   }
-  return hex(writer.bytes.subarray(0, writer.length));
+  return writer.bytes.subarray(0, writer.length).toHex();
 }
 
 test("what is written is what etcd up to 3.6 writes, byte for byte", async () => {
   const records = await readRecords("first_start");
-  expect(rewrite(records)).toBe(hex(concatBytes(records)));
+  expect(rewrite(records)).toBe(concatBytes(records).toHex());
 });
 
 test("etcd 3.7 differs in the type of normal entries only, which it leaves out", async () => {
   const records = await readRecords("etcd_3.7.1_first_start");
-  expect(rewrite(records)).toBe(hex(concatBytes(await readRecords("first_start"))));
+  expect(rewrite(records)).toBe(concatBytes(await readRecords("first_start")).toHex());
   // Up to the first normal entry the bytes are identical, including the checksums.
   const same = records.slice(0, 6);
-  expect(rewrite(same)).toBe(hex(concatBytes(same)));
+  expect(rewrite(same)).toBe(concatBytes(same).toHex());
 });
 
 test("a snapshot record carries its configuration, auto_leave included even when false", () => {
@@ -52,8 +52,8 @@ test("a snapshot record carries its configuration, auto_leave included even when
   // 08 index, 10 term, 1a { 08 voter, 08 voter, 10 learner, 28 auto_leave }
   const data = "08ac021002" + "1a11" + "0801" + "08ffffffffffffffffff01" + "1003" + "2800";
   const bytes = writer.bytes.subarray(0, writer.length);
-  expect(hex(bytes)).toContain(data);
-  const start = hex(bytes).indexOf(data) / 2;
+  expect(bytes.toHex()).toContain(data);
+  const start = bytes.toHex().indexOf(data) / 2;
   const snapshot = new RecordReader().snapshot(bytes, start, start + data.length / 2);
   expect(snapshot).toEqual({ index: 300, term: 2, confState });
 });

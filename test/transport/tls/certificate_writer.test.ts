@@ -2,7 +2,6 @@ import "reflect-metadata";
 import { expect, test } from "bun:test";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import * as x509 from "@peculiar/x509";
-import { hex } from "../../../src/base/bytes.ts";
 import { DerivedCa } from "../../../src/transport/tls/derived_ca.ts";
 import { makeCertificate } from "../../../src/transport/tls/self_signed.ts";
 
@@ -20,7 +19,7 @@ test("a derived CA and its certificates have the bytes that an ASN.1 library wri
     new x509.KeyUsagesExtension(Usage.keyCertSign | Usage.cRLSign, true),
     await x509.SubjectKeyIdentifierExtension.create(root.publicKey),
   ]));
-  const issuer = hex(new Uint8Array(new x509.Name([{ CN: [ca.name] }]).toArrayBuffer()));
+  const issuer = new Uint8Array(new x509.Name([{ CN: [ca.name] }]).toArrayBuffer()).toHex();
   expect(root.toString("hex").split(issuer)).toHaveLength(3);
 
   for (const commonName of ['#"ü\\', "u".repeat(127), "u".repeat(128), "u".repeat(256)]) {

@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { hex } from "../../../../src/base/bytes.ts";
 import { WireWriter } from "../../../../src/base/varint.ts";
 import { CodecError, decodeMessage, writeMessage } from "../../../../src/cluster/peer/codec/mod.ts";
 import { APPEND_THREAD, EntryType, type Message, MessageType } from "../../../../src/cluster/raft/mod.ts";
@@ -27,7 +26,7 @@ for (const version of ETCD_VERSIONS) {
 test("what is written is what etcd 3.7 writes, byte for byte", async () => {
   const golden = await readGolden("3.7.1");
   for (const [name, message] of Object.entries(MESSAGES)) {
-    expect(hex(encode(message)), name).toBe(hex(golden.get(name)!));
+    expect(encode(message).toHex(), name).toBe(golden.get(name)!.toHex());
   }
 });
 

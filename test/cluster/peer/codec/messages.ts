@@ -1,6 +1,6 @@
 /** The messages that the golden files hold, and how to read those files. */
 
-import { hex, utf8 } from "../../../../src/base/bytes.ts";
+import { utf8 } from "../../../../src/base/bytes.ts";
 import {
   EMPTY_CONF_STATE,
   type Entry,
@@ -120,7 +120,7 @@ export async function readGolden(version: string): Promise<Map<string, Uint8Arra
 export function text(message: Message): string {
   return JSON.stringify(message, (_, value) => {
     if (typeof value === "bigint") return `0x${value.toString(16)}`;
-    return value instanceof Uint8Array ? hex(value) : value;
+    return value instanceof Uint8Array ? value.toHex() : value;
   });
 }
 

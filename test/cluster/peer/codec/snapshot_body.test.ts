@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { concatBytes, hex, utf8 } from "../../../../src/base/bytes.ts";
+import { concatBytes, utf8 } from "../../../../src/base/bytes.ts";
 import { PEER_SNAPSHOT_HEAD_SIZE_MAX } from "../../../../src/cluster/peer/limits.ts";
 import { WireWriter } from "../../../../src/base/varint.ts";
 import { CodecError, SnapshotBodyDecoder, writeSnapshotHead } from "../../../../src/cluster/peer/codec/mod.ts";
@@ -34,7 +34,7 @@ for (const version of ETCD_VERSIONS) {
       for (let size = 1; size <= body.length; size++) {
         const { message, database } = decode(body, size);
         expect(text(message!)).toBe(text(expected));
-        expect(hex(database)).toBe(hex(DATABASE));
+        expect(database.toHex()).toBe(DATABASE.toHex());
       }
     }
   });
@@ -42,7 +42,9 @@ for (const version of ETCD_VERSIONS) {
 
 test("what is written is what etcd 3.7 writes, byte for byte", async () => {
   const golden = await readGolden("3.7.1");
-  for (const [name, message] of Object.entries(SNAPSHOTS)) expect(hex(encode(message))).toBe(hex(golden.get(name)!));
+  for (const [name, message] of Object.entries(SNAPSHOTS)) {
+    expect(encode(message).toHex()).toBe(golden.get(name)!.toHex());
+  }
 });
 
 test("ids may be packed", () => {

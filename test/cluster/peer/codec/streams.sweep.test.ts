@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { concatBytes, hex } from "../../../../src/base/bytes.ts";
+import { concatBytes } from "../../../../src/base/bytes.ts";
 import { PEER_MESSAGE_SIZE_MAX } from "../../../../src/cluster/peer/limits.ts";
 import { WireWriter } from "../../../../src/base/varint.ts";
 import {
@@ -99,7 +99,7 @@ for (const stream of [MESSAGES_OF_ALL_KINDS, APPENDS]) {
     }
 
     test("what is written is what etcd 3.7 writes, byte for byte", async () => {
-      expect(hex(encode(stream))).toBe(hex((await readGolden("3.7.1")).get(stream.name)!));
+      expect(encode(stream).toHex()).toBe((await readGolden("3.7.1")).get(stream.name)!.toHex());
     });
 
     test("a stream that breaks off gives the messages before, and does not end where one could", () => {

@@ -1,7 +1,7 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { Buffer } from "node:buffer";
 import fc from "fast-check";
-import { bytesFromLatin1, hex, latin1 } from "../../../../src/base/bytes.ts";
+import { bytesFromLatin1, latin1 } from "../../../../src/base/bytes.ts";
 import { KV } from "../../../../src/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../../../../src/gen/etcdserverpb/lease_pb.ts";
 import { cleanPath } from "../../../../src/http/exchange/mod.ts";
@@ -231,7 +231,7 @@ test("any key and value cross between HTTP and gRPC unchanged, and no other key 
   );
   const property = fc.asyncProperty(anyBytes(1), anyBytes(0), forms, async (key, value, [start, unsafe]) => {
     const text = latin1(key);
-    const target = start + text.replace(unsafe, (byte) => `%${hex(bytesFromLatin1(byte))}`).replaceAll(" ", "+");
+    const target = start + text.replace(unsafe, (byte) => `%${bytesFromLatin1(byte).toHex()}`).replaceAll(" ", "+");
     // The keys that a request would name if it were cleaned, decoded twice, cut, or taken as a prefix.
     const near = [
       cleanPath(text).slice(1),

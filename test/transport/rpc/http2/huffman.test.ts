@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { hex, utf8, utf8Text } from "../../../../src/base/bytes.ts";
+import { utf8, utf8Text } from "../../../../src/base/bytes.ts";
 import { HUFFMAN_CODES, huffmanDecode, huffmanDecodedSizeMax } from "../../../../src/transport/rpc/http2/huffman.ts";
 import { HUFFMAN_CODE_LENGTHS } from "../../../../src/transport/rpc/common/mod.ts";
 
@@ -23,7 +23,7 @@ test.each([
   ["302", "6402"],
   ["Mon, 21 Oct 2013 20:13:21 GMT", "d07abe941054d444a8200595040b8166e082a62d1bff"],
 ])("the RFC's example %p is coded as %p", (text, coded) => {
-  expect(hex(encode(utf8(text)))).toBe(coded);
+  expect(encode(utf8(text)).toHex()).toBe(coded);
   expect(utf8Text(decode(encode(utf8(text)))!)).toBe(text);
 });
 
