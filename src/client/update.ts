@@ -1,6 +1,7 @@
 /** Compare-and-swap of one key. */
 
 import { latin1 } from "../base/bytes.ts";
+import { Backoff } from "../base/time/backoff.ts";
 import { wrongType } from "./arguments.ts";
 import type { Caller, CallOptions } from "./caller.ts";
 import { writeIfUnchanged } from "./conditional_write.ts";
@@ -103,6 +104,7 @@ async function update(
     }
     return spare.ID;
   };
+  const backoff = new Backoff(1, BACKOFF_MS_MAX);
   try {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const current = (await caller.call(KV.range, { key }, attempt === 0 ? { ...options, sinceMs } : options)).kvs.at(
@@ -123,7 +125,7 @@ async function update(
         spare = undefined;
         return new Entry(responses[1].response_range!.kvs[0]);
       }
-      await pause(Math.random() * Math.min(BACKOFF_MS_MAX, 2 ** attempt), options.signal, caller.closed);
+      await pause(Math.random() * backoff.next(), options.signal, caller.closed);
     }
   } finally {
     void dropSpare();

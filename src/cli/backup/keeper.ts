@@ -4,6 +4,7 @@ import { pause } from "../../io/system/clock/mod.ts";
 import type { Archiver } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAST_ROUND_MS, BACKUP_POLL_MS, BACKUP_RETRY_MS, BACKUP_RETRY_MS_MAX } from "../../base/limits.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import type { Logger } from "../../io/log.ts";
 
 /** The pause between attempts to upload the last entries. */
@@ -34,17 +35,20 @@ export async function keepBackup(
   const ended = new AbortController();
 
   const work = async (): Promise<void> => {
-    for (let pauseMs = BACKUP_RETRY_MS; !stop.aborted;) {
+    const backoff = new Backoff(BACKUP_RETRY_MS, BACKUP_RETRY_MS_MAX);
+    let isFailing = false;
+    while (!stop.aborted) {
       let waitMs = BACKUP_POLL_MS;
       try {
         polledMs = performance.now();
         await archiver.round();
-        if (pauseMs > BACKUP_RETRY_MS) log.info("the backup works again");
-        pauseMs = BACKUP_RETRY_MS;
+        if (isFailing) log.info("the backup works again");
+        isFailing = false;
+        backoff.reset();
       } catch (error) {
         failureCount++;
-        waitMs = pauseMs;
-        pauseMs = Math.min(BACKUP_RETRY_MS_MAX, 2 * pauseMs);
+        isFailing = true;
+        waitMs = backoff.next();
         log.warn("the backup failed; retrying", { "error": (error as Error).message, "after": formatDuration(waitMs) });
       }
       onProgress(failureCount);

@@ -1,6 +1,7 @@
 /** Watchers that share one stream. If the stream is lost, they resume on a new one at any endpoint that responds. */
 
 import { CLIENT_RETRY_MS } from "../../base/limits.ts";
+import { Backoff } from "../../base/time/backoff.ts";
 import { ABANDONED, type Endpoints, SUSPICION_MS } from "../failover/mod.ts";
 import { EtcdError, isFromLearner, isInterruption, isMomentary, isWrongProtocol } from "../error.ts";
 import { isTokenError, type Login } from "../login.ts";
@@ -57,7 +58,10 @@ export class WatchGroup implements WatcherOwner {
 
   async #run(): Promise<never> {
     const { signal } = this.#emptied;
-    for (let failures = 0, refusals = 0, outage: TokenOutage | undefined;; failures++) {
+    const backoff = new Backoff(CLIENT_RETRY_MS, PAUSE_STEPS_MAX * CLIENT_RETRY_MS);
+    let refusals = 0;
+    let outage: TokenOutage | undefined;
+    while (true) {
       let { transport } = this.#endpoints;
       let headers: Headers = [];
       try {
@@ -66,7 +70,8 @@ export class WatchGroup implements WatcherOwner {
         ({ transport } = this.#endpoints);
         signal.throwIfAborted();
         await this.#hold(transport, [...headers, ...REQUIRES_LEADER], () => {
-          failures = refusals = 0;
+          backoff.reset();
+          refusals = 0;
           outage = undefined;
           this.#patienceMs = SUSPICION_MS;
         });
@@ -89,8 +94,7 @@ export class WatchGroup implements WatcherOwner {
           this.#endpoints.moveOn(transport, error);
           for (const watcher of this.watchers) this.#endIfHopeless(watcher, error);
         }
-        const pauseMs = CLIENT_RETRY_MS * Math.min(PAUSE_STEPS_MAX, 2 ** failures);
-        await pause(Math.max(pauseMs, error.retryAfterMs ?? 0), signal);
+        await pause(Math.max(backoff.next(), error.retryAfterMs ?? 0), signal);
       }
     }
   }
