@@ -1,3 +1,4 @@
+import leven from "leven";
 import { pastingMistakeInArguments, withCause } from "../../base/text/pasted.ts";
 import { hasRawBytes } from "../../base/text/raw_text.ts";
 import { type Command, CommandError, type Console, ExitCode } from "./command.ts";
@@ -122,20 +123,6 @@ export function namesNear(typed: string, names: readonly string[]): string[] {
   if (typed.length < 2) return [];
   const isNear = (name: string) =>
     Math.abs(name.length - typed.length) <= SUGGESTION_DISTANCE_MAX &&
-    distance(typed.toLowerCase(), name) <= SUGGESTION_DISTANCE_MAX;
+    leven(typed.toLowerCase(), name) <= SUGGESTION_DISTANCE_MAX;
   return names.filter((name) => name.startsWith(typed) || isNear(name));
-}
-
-/** Returns the Levenshtein distance between two strings. */
-function distance(from: string, to: string): number {
-  let row = Array.from({ length: to.length + 1 }, (_, index) => index);
-  for (let i = 1; i <= from.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= to.length; j++) {
-      const replaced = row[j - 1] + (from[i - 1] === to[j - 1] ? 0 : 1);
-      next.push(Math.min(replaced, row[j] + 1, next[j - 1] + 1));
-    }
-    row = next;
-  }
-  return row[to.length];
 }
