@@ -11,7 +11,7 @@ import { type Change, Inspect, type Item, type KeyValue, KV } from "../../client
 import { Entry, EtcdError } from "../../client/mod.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 import { badArguments, badFeature, type Console, type Invocation } from "../../terminal/command_line/mod.ts";
-import { tableText } from "../../terminal/output/mod.ts";
+import { alignLeft, alignRight, columnWidth, tableText } from "../../terminal/output/mod.ts";
 import { type Changes, prefixChanges } from "./prefix_changes.ts";
 
 /** The largest page that a member returns. */
@@ -177,8 +177,8 @@ async function openInspection(invocation: Invocation, key: Uint8Array, instead: 
 function show({ display }: Session, console: Console, json: object, header: string[], rows: string[][]): void {
   if (display.format === "json") return console.out(`${JSON.stringify(json)}\n`);
   if (display.format === "table") return console.out(tableText(header, rows));
-  const widths = header.slice(0, -1).map((_, i) => rows.reduce((width, row) => Math.max(width, row[i].length), 0));
+  const widths = header.slice(0, -1).map((_, i) => columnWidth(rows.map((row) => row[i])));
   const padded = (cell: string, i: number) =>
-    header[i] === "key" ? cell.padEnd(widths[i]) : cell.padStart(widths[i] ?? 0);
+    header[i] === "key" ? alignLeft(cell, widths[i] ?? 0) : alignRight(cell, widths[i] ?? 0);
   console.out(rows.map((row) => `${row.map(padded).join("  ")}\n`).join(""));
 }

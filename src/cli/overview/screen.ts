@@ -4,6 +4,7 @@ import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { type Finding, findingsOf, nameOf, summaryOf } from "../../cluster/membership/mod.ts";
+import { alignLeft, columnWidth } from "../../terminal/output/mod.ts";
 import type { Survey, SurveyedMember } from "./survey.ts";
 
 export interface Style {
@@ -29,9 +30,9 @@ export function screenOf(survey: Survey, style: Style): string {
   const { text, isServing, hasConflict } = summaryOf(survey);
   const newest = Math.max(0, ...survey.members.map(({ response }) => response?.commitIndex ?? 0));
   const rows = [HEADER, ...survey.members.map((member) => rowOf(member, newest))];
-  const widths = HEADER.map((_, column) => Math.max(...rows.map((row) => row[column].length)));
+  const widths = HEADER.map((_, column) => columnWidth(rows.map((row) => row[column])));
   const lines = rows.map((row, index) => {
-    const line = row.map((cell, column) => cell.padEnd(widths[column])).join("  ").trimEnd();
+    const line = row.map((cell, column) => alignLeft(cell, widths[column])).join("  ").trimEnd();
     const isDown = index > 0 && survey.members[index - 1].response === undefined;
     return index === 0 ? style.bold(line) : isDown ? style.bad(line) : line;
   });

@@ -10,6 +10,7 @@
  * fields, json, other_formats, readable, harmless, display.
  */
 
+export { alignLeft, alignRight, columnWidth } from "./cells.ts";
 export { type Display, displayOf } from "./display.ts";
 export { leaseIdText, quotedText } from "./go_text.ts";
 export type { AtEndpoint, Health, Kind, Responses } from "./responses.ts";
