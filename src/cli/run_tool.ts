@@ -29,7 +29,7 @@ export async function runTool(
     print(2, `Error: ${problem}: run this command in another directory\n`);
     return ExitCode.ERROR;
   }
-  const console = processConsole(environment, root.name, () => openCommandLog(root.name, environment));
+  const console = processConsole(environment, root.name, () => openCommandLog(root.name));
   const code = await execute(root, args, console).catch(end);
   await written();
   return code;
@@ -49,8 +49,8 @@ function hasLossyDirectory(root: Command, args: readonly string[]): boolean {
 }
 
 /** When invoked as etcdctl or etcdutl, the program logs in that tool's format. */
-async function openCommandLog(program: string, environment: Console["environment"]): Promise<CommandLog> {
+async function openCommandLog(program: string): Promise<CommandLog> {
   const format = program === "etcdctl" ? "json" : program === "etcdutl" ? "console" : "auto";
   const { openLog } = await import("../observability/log/mod.ts");
-  return openLog({ level: "info", format, outputs: ["stderr"], isColoured: environment.NO_COLOR === undefined });
+  return openLog({ level: "info", format, outputs: ["stderr"] });
 }

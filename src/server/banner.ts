@@ -1,14 +1,14 @@
 /** The banner for a user who starts a member in a terminal. Its example commands have the flags needed to connect. */
 
 import { resolve } from "node:path";
+import { styleText } from "node:util";
 import { ETCD_VERSION, KEELSON_VERSION } from "../base/version.ts";
 import type { MemberUrl } from "../cluster/membership/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { isSecureScheme } from "../io/net.ts";
 import { typedClientCommand, type TypedFlags } from "../io/system/mod.ts";
 
-export function bannerText(config: Config, hasAuthentication: boolean, isColoured: boolean): string {
-  const bold = (text: string) => isColoured ? `\x1b[1m${text}\x1b[0m` : text;
+export function bannerText(config: Config, hasAuthentication: boolean): string {
   const urls = [...config.listenClientUrls, ...config.listenClientHttpUrls].map((url) => url.text);
   const { flags, certificate } = connectionOf(config, hasAuthentication);
   const command = (name: string): string => typedClientCommand(name, flags);
@@ -16,7 +16,9 @@ export function bannerText(config: Config, hasAuthentication: boolean, isColoure
   const page = certificate === undefined ? consoleUrl(config) : command("console");
   const lines = [
     "",
-    `  ${bold("Keelson")} ${KEELSON_VERSION}, compatible with etcd ${ETCD_VERSION}`,
+    `  ${
+      styleText("bold", "Keelson", { stream: process.stderr })
+    } ${KEELSON_VERSION}, compatible with etcd ${ETCD_VERSION}`,
     `  data     ${resolve(config.dataDir)}`,
     `  clients  ${urls.join(", ")}`,
     ...page === undefined || config.console === "off" ? [] : [`  console  ${page}`],

@@ -87,7 +87,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
       print(1, configText(start.settings));
       return 0;
     }
-    log = await openConfiguredLog(start, environment);
+    log = await openConfiguredLog(start);
   } catch (error) {
     reportRefusal(error as Error, read);
     return 1;
@@ -136,7 +136,7 @@ async function configure(settings: Settings, environment: Environment): Promise<
   return { settings, config: makeConfig(settings, await findDefaultHost()) };
 }
 
-async function openConfiguredLog({ config, settings }: Configured, environment: Environment): Promise<ProcessLogger> {
+async function openConfiguredLog({ config, settings }: Configured): Promise<ProcessLogger> {
   return openLog({
     level: config.logLevel,
     format: config.logFormat,
@@ -144,7 +144,6 @@ async function openConfiguredLog({ config, settings }: Configured, environment: 
     rotation: config.logRotation,
     isServer: true,
     journal: config.logOutputs.includes(JOURNAL) ? await openJournal() : undefined,
-    isColoured: environment.NO_COLOR === undefined,
     startsQuietly: !settings.isSet("log-level") && config.logFormat === "auto",
   });
 }

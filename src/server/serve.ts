@@ -1,7 +1,6 @@
 /** Starts a server from a configuration, and runs it until a signal or a failure. */
 
 import { writeSync } from "node:fs";
-import process from "node:process";
 import { isTerminal } from "../terminal/mod.ts";
 import { startRejoining } from "./autopilot/mod.ts";
 import { bannerText } from "./banner.ts";
@@ -44,7 +43,7 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
   log.endQuietStart();
   if (!config.memoryMlock) await dropStartupCode();
   if (isTerminal(2) && config.logFormat !== "json") {
-    writeSync(2, bannerText(config, server.hasAuthentication === true, process.env.NO_COLOR === undefined));
+    writeSync(2, bannerText(config, server.hasAuthentication === true));
   }
   return await end;
 }

@@ -25,7 +25,7 @@ const DEFAULT_PORTS = [2379, 2380];
 /** Returns exit code 1 if it finds a problem, and 0 if there are only warnings. */
 export async function examine(invocation: Invocation): Promise<number> {
   const { console, flags } = invocation;
-  const style = styleOf(console.isOutputTerminal && console.environment.NO_COLOR === undefined);
+  const style = styleOf(console.isOutputTerminal);
   const { settings, display } = await openSession(invocation, { logsIn: false, isDiagnosing: true });
   const isForPrograms = isJson(display.format);
   const found: Finding[] = [];

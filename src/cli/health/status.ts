@@ -25,7 +25,7 @@ export async function showStatus(invocation: Invocation): Promise<number> {
   const session = await openSession(invocation, { logsIn: false, isDiagnosing: true });
   if (flags.boolean("watch")) return await watchStatus(session, console);
   const isForPrograms = isJson(session.display.format);
-  const style = styleOf(console.isOutputTerminal && console.environment.NO_COLOR === undefined);
+  const style = styleOf(console.isOutputTerminal);
   let seen: Survey;
   try {
     seen = await statusOf(session.settings);
@@ -49,7 +49,7 @@ export async function statusOf(settings: ClientSettings): Promise<Survey> {
 /** Refreshes the status until Ctrl-C, even while the cluster is unreachable. */
 async function watchStatus(session: Session, console: Console): Promise<number> {
   const { isOutputTerminal } = console;
-  const style = styleOf(isOutputTerminal && console.environment.NO_COLOR === undefined);
+  const style = styleOf(isOutputTerminal);
   const { signal, release } = new Interruption(console);
   if (isOutputTerminal) console.out(ENTER);
   try {

@@ -1,5 +1,6 @@
 /** Formats a survey of the cluster for a screen of 80 columns. */
 
+import { styleText } from "node:util";
 import { formatDuration } from "../../base/text/duration.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { timeText } from "../../base/text/time_text.ts";
@@ -14,10 +15,11 @@ export interface Style {
   readonly warn: (text: string) => string;
 }
 
-/** Returns functions that add ANSI colors, or that leave the text unchanged if `isColoured` is false. */
-export function styleOf(isColoured: boolean): Style {
-  const code = (number: number) => (text: string) => isColoured ? `\x1b[${number}m${text}\x1b[0m` : text;
-  return { bold: code(1), good: code(32), bad: code(31), warn: code(33) };
+/** Returns functions that color text for standard output. `styleText` honors NO_COLOR and the terminal's type. */
+export function styleOf(isOutputTerminal: boolean): Style {
+  const styled = (format: "bold" | "green" | "red" | "yellow") => (text: string) =>
+    isOutputTerminal ? styleText(format, text, { stream: process.stdout }) : text;
+  return { bold: styled("bold"), good: styled("green"), bad: styled("red"), warn: styled("yellow") };
 }
 
 /** A lag of fewer entries is not shown, because members report their indexes at slightly different times. */

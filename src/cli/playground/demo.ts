@@ -64,7 +64,7 @@ class Demo {
     this.#settings = settings;
     this.#caller = caller;
     this.#console = console;
-    this.#style = styleOf(console.isOutputTerminal && console.environment.NO_COLOR === undefined);
+    this.#style = styleOf(console.isOutputTerminal);
   }
 
   /**

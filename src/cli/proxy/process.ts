@@ -16,8 +16,7 @@ export async function runProxy(
   start: (log: ProcessLogger) => Promise<RunningServer>,
   onStarted: (log: ProcessLogger) => void = () => {},
 ): Promise<number> {
-  const isColoured = console.environment.NO_COLOR === undefined;
-  const log = openLog({ level, format: "auto", outputs: ["stderr"], isColoured, isServer: true });
+  const log = openLog({ level, format: "auto", outputs: ["stderr"], isServer: true });
   const server = await start(log).catch((error: Error) => void console.error(`${error.message}\n`));
   if (server === undefined) return ExitCode.ERROR;
   endOnFault((fault) => log.fatal("a fault in this program; ending", { error: fault, stacktrace: stackOf(fault) }));

@@ -1,5 +1,6 @@
 /** One line of the log, in three forms: JSON, etcd's console form, and a form for people at a terminal. */
 
+import { styleText } from "node:util";
 import type { LogFields, LogLevel } from "../../io/log.ts";
 import { encodeFields, encodeValue } from "./encode.ts";
 import { utcOffsetMinutes } from "./time_zone.ts";
@@ -38,28 +39,28 @@ export const formatConsole: LogFormat = (record) => {
 
 const MESSAGE_WIDTH = 44;
 
-const LEVEL_COLOURS: Record<LogLevel, string> = {
-  debug: "\x1b[90m",
-  info: "\x1b[36m",
-  warn: "\x1b[33m",
-  error: "\x1b[31m",
-  fatal: "\x1b[1;31m",
-};
-const DIM = "\x1b[2m";
-const RESET = "\x1b[0m";
+type Colour = Parameters<typeof styleText>[0];
 
-/** Time of day, level, message and fields as name=value, aligned. */
-export function terminalFormat(isColoured: boolean): LogFormat {
-  const colour = (code: string, text: string) => isColoured ? code + text + RESET : text;
+const LEVEL_COLOURS: Record<LogLevel, Colour> = {
+  debug: "gray",
+  info: "cyan",
+  warn: "yellow",
+  error: "red",
+  fatal: ["bold", "red"],
+};
+
+/** Formats the time of day, level, message and fields as name=value, aligned, and colored if `stream` takes colors. */
+export function terminalFormat(stream: NodeJS.WritableStream): LogFormat {
+  const colour = (format: Colour, text: string) => styleText(format, text, { stream });
   return (record) => {
     const time = timestamp(record.wallMs).slice(11, 23);
     const level = colour(LEVEL_COLOURS[record.level], record.level.toUpperCase().padEnd(5));
     const message = record.logger === "" ? record.message : `${record.logger}: ${record.message}`;
     const fields = Object.entries(record.fields ?? {}).filter(([, value]) => value !== undefined);
     const shown = withoutControls(message);
-    let line = `${colour(DIM, time)} ${level} ${fields.length === 0 ? shown : shown.padEnd(MESSAGE_WIDTH)}`;
+    let line = `${colour("dim", time)} ${level} ${fields.length === 0 ? shown : shown.padEnd(MESSAGE_WIDTH)}`;
     for (const [name, value] of fields) {
-      line += ` ${colour(DIM, `${withoutControls(name)}=`)}${withoutControls(plainValue(value))}`;
+      line += ` ${colour("dim", `${withoutControls(name)}=`)}${withoutControls(plainValue(value))}`;
     }
     return line;
   };

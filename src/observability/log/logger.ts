@@ -18,8 +18,6 @@ export interface LogOptions extends OutputOptions {
   readonly outputs: readonly string[];
   /** Sends a line to systemd's journal. It is required if JOURNAL is among the outputs. */
   readonly journal?: SendToJournal;
-  /** False keeps a terminal's lines without colours. Default: true. */
-  readonly isColoured?: boolean;
   /**
    * Until `endQuietStart`, a terminal on standard error shows only what needs attention. Other outputs get every line.
    */
@@ -61,7 +59,7 @@ export function openLog(options: LogOptions): ProcessLogger {
     }
     const output = openOutput(target, options);
     const isQuiet = options.startsQuietly && target === "stderr" && output.isTerminal;
-    return { output, format: chooseFormat(options, output.isTerminal), isQuiet };
+    return { output, format: chooseFormat(options, target, output.isTerminal), isQuiet };
   });
   return new ChannelLogger(
     {
@@ -75,9 +73,9 @@ export function openLog(options: LogOptions): ProcessLogger {
   );
 }
 
-function chooseFormat(options: LogOptions, isTerminal: boolean): LogFormat {
+function chooseFormat(options: LogOptions, target: string, isTerminal: boolean): LogFormat {
   if (options.format === "json" || (options.format === "auto" && !isTerminal)) return formatJson;
-  return isTerminal ? terminalFormat(options.isColoured ?? true) : formatConsole;
+  return isTerminal ? terminalFormat(target === "stdout" ? process.stdout : process.stderr) : formatConsole;
 }
 
 interface Channel {

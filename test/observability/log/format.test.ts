@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { PassThrough } from "node:stream";
 import { encodeValue } from "../../../src/observability/log/encode.ts";
 import {
   formatConsole,
@@ -45,17 +46,21 @@ test("the console form has columns between tabs and the fields at the end", () =
   ]);
 });
 
-test("a terminal's line is readable, and coloured only if asked", () => {
-  const plain = terminalFormat(false)(record);
+function terminalOf(colorBits: number): NodeJS.WritableStream {
+  return Object.assign(new PassThrough(), { isTTY: true, getColorDepth: () => colorBits });
+}
+
+test("a terminal's line is readable, and colored only if the terminal takes colors", () => {
+  const plain = terminalFormat(terminalOf(1))(record);
   expect(plain).toMatch(
     /^\d\d:\d\d:57\.675 WARN {2}raft: slow +took=7s id=9223372036854775808 error="no room" urls=\["a","b"\]$/,
   );
-  expect(terminalFormat(true)(record)).toContain("\x1b[33mWARN");
+  expect(terminalFormat(terminalOf(8))(record)).toContain("\x1b[33mWARN");
 });
 
 test("what comes from outside cannot act on the terminal", () => {
   const hostile: LogRecord = { ...record, message: "\x1b[2Ja\nb", fields: { "k\x1b": "\x1b]0;x\x07", v: "\x9b1m" } };
-  expect(/\p{Cc}/u.test(terminalFormat(false)(hostile))).toBe(false);
+  expect(/\p{Cc}/u.test(terminalFormat(terminalOf(1))(hostile))).toBe(false);
 });
 
 test("every value has a JSON form", () => {
