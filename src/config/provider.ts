@@ -2,6 +2,7 @@
 
 import type { Condition } from "../base/conditions/condition.ts";
 import { reading } from "../base/errors/reading.ts";
+import { fileText } from "../base/text/file_text.ts";
 import { readFileSync } from "node:fs";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/log.ts";
@@ -97,7 +98,7 @@ function keySource(
   log: Logger,
 ): { readonly load: () => Promise<string>; readonly cas?: WatchedFiles<CaBundle> } {
   if (keys !== "" && !isSecure(keys)) {
-    const readFile = () => readFileSync(keys, "utf8");
+    const readFile = () => fileText(readFileSync(keys));
     reading(`--${PREFIX}jwks`, () => readKeySet(readFile()));
     return { load: () => Promise.resolve().then(readFile) };
   }

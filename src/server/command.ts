@@ -3,6 +3,7 @@ import process from "node:process";
 import { retentionCondition } from "../base/conditions/condition.ts";
 import { reading } from "../base/errors/reading.ts";
 import { formatDuration } from "../base/text/duration.ts";
+import { fileText, strictFileText } from "../base/text/file_text.ts";
 import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
 import {
@@ -148,10 +149,9 @@ async function openConfiguredLog({ config, settings }: Configured): Promise<Proc
   });
 }
 
-/** Decodes UTF-16 with a byte order mark, as etcd does, or else UTF-8. Invalid UTF-8 is refused only inside a value. */
+/** Marks invalid bytes as raw bytes, which `Settings` refuses in a value. They do no harm in a comment. */
 function decodeFile(bytes: Buffer): string {
-  const encoding = ({ fffe: "utf-16le", feff: "utf-16be" } as const)[bytes.toString("hex", 0, 2)];
-  return encoding === undefined ? rawText(bytes) : new TextDecoder(encoding as "utf-16", { fatal: true }).decode(bytes);
+  return strictFileText(bytes) ?? fileText(bytes).replaceAll("\ufffd", rawText(Uint8Array.of(0xff)));
 }
 
 async function readConfigFile(path: string, settings: Settings): Promise<void> {

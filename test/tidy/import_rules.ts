@@ -41,7 +41,7 @@ function memberPart(...parts: string[]): Rule {
 
 /** Modules by folder. A subfolder with a row of its own has its own entry point (`mod.ts`). */
 export const RULES: Readonly<Record<string, Rule>> = {
-  base: { imports: [], packages: ["node:buffer"] },
+  base: { imports: [], packages: ["node:buffer", "@exodus/bytes"] },
   io: { imports: ["base"] },
   "transport/admission": { imports: ["base", "io"] },
   "transport/http1": { imports: ["base", "io", "transport/admission"], packages: ["node:buffer"] },

@@ -13,8 +13,9 @@
  */
 
 import { isMap, isScalar, type Node, stringify } from "yaml";
-import { latin1, startsWith, utf8 } from "../../base/bytes.ts";
+import { startsWith, utf8 } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors/attempt.ts";
+import { fileText, strictFileText } from "../../base/text/file_text.ts";
 import { strictText } from "../../base/text/strict_utf8.ts";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { leaseIdOf } from "../../base/text/scalars.ts";
@@ -108,17 +109,10 @@ export async function readText(file: File): Promise<string> {
   for (let done = 0, count = 1; done < size && count > 0; done += count) {
     count = await file.read(bytes.subarray(done), done);
   }
-  const encoding = ({ "\xff\xfe": "utf-16le", "\xfe\xff": "utf-16be" })[latin1(bytes.subarray(0, 2))] ?? "utf-8";
-  const fail = (where: string): CommandError =>
-    failed(`${file.path}${where}: the text is not ${encoding.toUpperCase()}\nSave it as UTF-8.`);
-  let text: string;
-  try {
-    text = new TextDecoder(encoding as "utf-8", { fatal: true }).decode(bytes);
-  } catch {
-    throw fail(`, line ${new TextDecoder(encoding as "utf-8").decode(bytes).split("\ufffd")[0].split("\n").length}`);
-  }
-  if (text.includes("\0")) throw fail("");
-  return text.replace(/\r\n?/g, "\n");
+  const text = strictFileText(bytes);
+  if (text !== undefined) return text.replace(/\r\n?/g, "\n");
+  const line = fileText(bytes).split(/[\0\ufffd]/, 1)[0].split("\n").length;
+  throw failed(`${file.path}, line ${line}: the text is not UTF-8\nSave it as UTF-8.`);
 }
 
 /** Parses an export, and returns its keys sorted. Throws a CommandError that names the line. */

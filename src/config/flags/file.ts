@@ -32,7 +32,7 @@ const IGNORED_BY_ETCD = /^(?:v2-deprecation$|raft-|socket-reuse-|discovery-(?:di
 export function readFileSettings(text: string, settings: Settings): void {
   // Find and report an invisible character. YAML treats it as a letter, so it may otherwise show only as an error in
   // another line, or as an unknown key.
-  const invisible = text.replace(/^\ufeff/, "").split(/\r\n?|\n/)
+  const invisible = text.split(/\r\n?|\n/)
     .map((line, at) => invisibleCharacterIn(`line ${at + 1}`, line.replace(/(?:^|[ \t])#.*/, ""))).find(Boolean);
   try {
     readDocument(text, settings);

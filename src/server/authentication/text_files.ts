@@ -1,14 +1,12 @@
 import { utf8 } from "../../base/bytes.ts";
-import { attempt } from "../../base/errors/attempt.ts";
+import { strictFileText } from "../../base/text/file_text.ts";
 import { PASSWORD_SIZE_MAX } from "../../io/passwords.ts";
 
-/** Decodes UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it. Throws for anything else. */
+/** Decodes a users file or a password file. Throws if it is not text. */
 export function decodeText(bytes: Uint8Array): string {
-  const mark = (bytes[0] << 8) | bytes[1];
-  const encoding = mark === 0xfffe ? "utf-16le" : mark === 0xfeff ? "utf-16be" : "utf-8";
-  const text = attempt(() => new TextDecoder(encoding, { fatal: true }).decode(bytes));
-  if (text !== undefined && !text.includes("\0")) return text;
-  throw new Error("the file is not UTF-8 text");
+  const text = strictFileText(bytes);
+  if (text === undefined) throw new Error("the file is not UTF-8 text");
+  return text;
 }
 
 /** Returns the single line of a password file. Spaces are part of the password. */

@@ -3,6 +3,7 @@
  */
 
 import { readFile } from "node:fs/promises";
+import { fileText } from "../../base/text/file_text.ts";
 import { type Decision, wait } from "../../cluster/autopilot/mod.ts";
 import { parseClusterSize } from "../../config/mod.ts";
 
@@ -37,8 +38,8 @@ export class ClusterSize {
 
 async function read(source: number | string): Promise<number> {
   if (typeof source === "number") return source;
-  const text = await readFile(source, "utf8").catch((error: Error) => {
+  const bytes = await readFile(source).catch((error: Error) => {
     throw new Error(`--cluster-size-file cannot be read: ${error.message}`);
   });
-  return parseClusterSize(text, `the content of --cluster-size-file ${source}`);
+  return parseClusterSize(fileText(bytes), `the content of --cluster-size-file ${source}`);
 }

@@ -10,6 +10,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { attempt } from "../../base/errors/attempt.ts";
+import { fileText } from "../../base/text/file_text.ts";
 import { type OnBroken, WatchedFiles } from "../../io/watched/mod.ts";
 
 const PREFIX = "keelson1-";
@@ -29,10 +30,8 @@ export function newSecret(): string {
 
 /** Parses the cluster secrets in a secret file. The Error for an invalid line gives its number, never its content. */
 export function readSecrets(file: Uint8Array): Secrets {
-  // Windows PowerShell's `>` writes UTF-16.
-  const text = new TextDecoder(file[0] === 0xff && file[1] === 0xfe ? "utf-16le" : "utf-8").decode(file);
   const secrets = new Set<string>();
-  for (const [index, line] of text.split(/\r\n|[\r\n]/).entries()) {
+  for (const [index, line] of fileText(file).split(/\r\n|[\r\n]/).entries()) {
     // A line may hold several secrets, since the shell's `>>` appends to the last line if it has no line break.
     for (const word of line.replace(/(?:^|\s)#.*/, "").split(/\s+|(?=keelson1-)/).filter(Boolean)) {
       const [, digits, checksum] = FORMAT.exec(word) ?? [];

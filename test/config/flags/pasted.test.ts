@@ -32,7 +32,7 @@ test("a file that etcd accepts draws a warning, but not for a comment or a byte 
   const settings = new Settings();
   expect(reasonsOf(notesOf(readFileSettings, "name: m1\u00a0", settings))).toContain(`line 1 ${NO_BREAK}`);
   expect(settings.string("name")).toBe("m1\u00a0");
-  expect(notesOf(readFileSettings, "\ufeff# a\u00a0b\nname: m1 # a\u00a0b")).toEqual([]);
+  expect(notesOf(readFileSettings, "# a\u00a0b\nname: m1 # a\u00a0b")).toEqual([]);
 });
 
 test.each([
