@@ -40,6 +40,12 @@ export function pastingMistakeIn(subject: string, value: string): string | undef
   return strayQuotesIn(subject, value) ?? invisibleCharacterIn(subject, value);
 }
 
+/** Names the cause of a syntax error in a line of JSON or YAML, if it is one that the parser's message leaves out. */
+export function foreignSyntaxIn(line: string): string | undefined {
+  if (/^\s*```/.test(line)) return "remove the Markdown fence";
+  return /^\s*\/[/*]/.test(line) ? "// and /* */ are not comments here" : undefined;
+}
+
 export function withCause(message: string, cause: string | undefined): string {
   return cause === undefined ? message : `${message.trimEnd()}; ${cause}`;
 }

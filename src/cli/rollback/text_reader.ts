@@ -6,6 +6,7 @@
 import { isAlias, isMap, isScalar, LineCounter, type Node, parseDocument, type YAMLMap } from "yaml";
 import { compareBytes, latin1, utf8 } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
+import { foreignSyntaxIn } from "../../base/text/pasted.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
 import { CommandError, failed } from "../../terminal/command_line/mod.ts";
 
@@ -19,12 +20,11 @@ const JSON_LITERAL = /^(?:true|false|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)$/;
 const JSON_ESCAPES = /\\["\\/bfnrtu]/g;
 const YAML_TAGS = { text: "tag:yaml.org,2002:str", binary: "tag:yaml.org,2002:binary" };
 
-/** Hints for common syntax errors whose cause the parser's own message does not name. */
-const MISTAKES = [
-  [/^\s*```/, "remove the Markdown fence"],
-  [/^\s*\/[/*]/, "// and /* */ are not comments here"],
-  [/:\u00a0|^ *\u00a0/, "the line has a no-break space where a space belongs"],
-] as const;
+/** Names the cause of a common syntax error that the parser's own message leaves out. */
+function mistakeIn(line: string): string | undefined {
+  const hasNoBreakSpace = /:\u00a0|^ *\u00a0/.test(line);
+  return foreignSyntaxIn(line) ?? (hasNoBreakSpace ? "the line has a no-break space where a space belongs" : undefined);
+}
 
 /**
  * Whether a scalar has no line break, and only escapes that JSON allows. The YAML parser joins lines and knows more
@@ -55,9 +55,7 @@ export class TextReader {
     const [problem] = this.#document.errors;
     if (problem === undefined) return;
     const line = text.slice(text.lastIndexOf("\n", problem.pos[0]) + 1).split("\n", 1)[0];
-    const known = problem.code === "MULTIPLE_DOCS"
-      ? "the file must be one document"
-      : MISTAKES.find(([pattern]) => pattern.test(line))?.[1];
+    const known = problem.code === "MULTIPLE_DOCS" ? "the file must be one document" : mistakeIn(line);
     const reason = known ?? problem.message;
     throw this.#errorAt(problem.pos[0], `invalid ${format}: ${reason}`);
   }

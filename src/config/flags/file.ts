@@ -8,7 +8,7 @@ import { invisibleCharacterIn, strayQuotesIn, withCause } from "../../base/text/
 import { namesNear } from "../../terminal/command_line/mod.ts";
 import { HIDDEN } from "./environment.ts";
 import { fileKey, GROUPS, NOT_IN_FILES, OTHER_GROUPS } from "./file_keys.ts";
-import { entriesOf, type Flag, formOf } from "./flag.ts";
+import { entriesOf, type Flag, formOf, keywordsOf } from "./flag.ts";
 import { doubtNearMiss, refuseNearMiss } from "./near_miss.ts";
 import { findRetiredFlag, replaceRetiredFlags } from "./retired.ts";
 import type { Settings } from "./settings.ts";
@@ -171,8 +171,9 @@ function setFromFile(flag: Flag, key: string, value: YamlValue, settings: Settin
 
 /** Converts a YAML value to the flag's command-line syntax. A duration without a unit stays in nanoseconds. */
 function textOf(flag: Flag, key: string, value: YamlValue): string {
-  const { kind, unit, choices } = flag;
-  if (value.text !== undefined && choices?.includes(value.text)) return value.text;
+  const { kind, unit } = flag;
+  const keyword = keywordsOf(flag).find((word) => word.toLowerCase() === value.text?.toLowerCase());
+  if (keyword !== undefined) return keyword;
   const withUnit = (kind === "duration" || unit !== undefined) && /^\D*\d.*[a-z]$/i.test(value.text ?? "")
     ? value.text
     : undefined;

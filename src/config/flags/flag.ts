@@ -45,7 +45,7 @@ export interface Flag {
   readonly etcdDefault?: string;
   readonly group: string;
   readonly help: string;
-  /** The allowed values. For the kind "uint", these are the words that are accepted besides numbers. */
+  /** The allowed values. For the kinds "uint" and "string", these are only the words with a special meaning. */
   readonly choices?: readonly string[];
   /** The unit of a plain integer. If this is set, the value may also be written with a unit, such as 2s or 8GB. */
   readonly unit?: Unit;
@@ -115,6 +115,11 @@ const FORMS: Partial<Record<FlagKind, string>> = {
 export function formOf({ kind, unit, choices }: Flag): string | undefined {
   if (unit !== undefined) return UNIT_FORMS[unit];
   return [choices ?? [], FORMS[kind] ?? []].flat().join(" or ") || undefined;
+}
+
+/** Returns the fixed words that a flag accepts, such as its modes. */
+export function keywordsOf({ choices, schema }: Flag): readonly string[] {
+  return choices ?? (schema?.type === "picklist" ? (schema as v.PicklistSchema<string[], undefined>).options : []);
 }
 
 function readKind(flag: Flag, text: string): FlagValue {

@@ -420,8 +420,8 @@ const BACKUP = group("Backup", [
 
 const OBSERVABILITY = group("Observability", [
   etcd("logger", "string", "zap", "Log library whose format is used; only zap.", {
-    schema: v.literal(
-      "zap",
+    schema: v.picklist(
+      ["zap"],
       ({ input }) =>
         input === "capnslog"
           ? "--logger=capnslog is removed in v3.5"
@@ -472,7 +472,9 @@ const OBSERVABILITY = group("Observability", [
     isLive: true,
   }),
   etcd("enable-pprof", "bool", "false", "Serve profiles under /debug/pprof/ on the client port."),
-  etcd("metrics", "string", "basic", "Level of detail: basic, or extensive for a latency histogram per RPC."),
+  etcd("metrics", "string", "basic", "Level of detail: basic, or extensive for a latency histogram per RPC.", {
+    choices: ["basic", "extensive"],
+  }),
   etcd("listen-metrics-urls", "urls", "", "Additional URLs that serve only metrics and health checks."),
   etcd("enable-distributed-tracing", "bool", "false", "Send traces to an OpenTelemetry collector."),
   etcd("distributed-tracing-address", "string", "localhost:4317", "Address of the collector."),

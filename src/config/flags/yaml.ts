@@ -4,6 +4,7 @@
  */
 
 import { type Document, isAlias, isMap, isScalar, isSeq, parseAllDocuments, Scalar } from "yaml";
+import { foreignSyntaxIn } from "../../base/text/pasted.ts";
 
 /** The maximum nesting of `<<` merges. It stops a mapping that merges itself. */
 const MERGE_DEPTH_MAX = 8;
@@ -27,7 +28,12 @@ export class YamlValue {
   static parse(text: string): YamlValue[] {
     const options = { uniqueKeys: false, schema: "core", merge: false } as const;
     const documents = [...parseAllDocuments(text.replace(/\r(?!\n)/g, "\n"), options)];
-    if (documents[0]?.errors.length) throw documents[0].errors[0];
+    const problem = documents[0]?.errors[0];
+    if (problem !== undefined) {
+      const line = problem.linePos?.[0].line ?? 1;
+      const cause = foreignSyntaxIn(text.split(/\r\n?|\n/)[line - 1] ?? "");
+      throw cause === undefined ? problem : new Error(`line ${line}: ${cause}`);
+    }
     return documents.map((document) => new YamlValue(document, document.contents));
   }
 

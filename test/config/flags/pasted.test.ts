@@ -19,6 +19,9 @@ test.each([
   ["pre-vote: 'true'", "remove the quotes"],
   ['snapshot-count: "many"', 'snapshot-count must be an integer of at least 0, not "many"'],
   ["snapshot-count: \u201c5000\u201d", "the quotes are part of the value"],
+  ["```yaml\nname: m1\n```\n", "line 1: remove the Markdown fence"],
+  ["name: m1\r\n```\r\n", "line 2: remove the Markdown fence"],
+  ['```json\n{"name": "m1"}\n```\n', "line 1: remove the Markdown fence"],
   ["name:\u00a0m1", `line 1 ${NO_BREAK}`],
   ["name: m1\r\nsnapshot-count:\u00a05", `line 2 ${NO_BREAK}`],
   ["snapshot-count: 5\u202f000", "line 1 contains a no-break space (U+202F)"],
@@ -64,4 +67,19 @@ test("a value that is refused only later gets its cause too", () => {
 
 test("a tool names the argument", async () => {
   expect((await runTool(["snapshot", "restore", "--name\u00a0m1"])).error).toContain(`argument 3 ${NO_BREAK}`);
+});
+
+test.each([
+  ["auto-compaction-mode", "REVISION", "revision"],
+  ["initial-cluster-state", "Existing", "existing"],
+  ["console", "OFF", "off"],
+  ["log-format", "JSON", "json"],
+  ["logger", "Zap", "zap"],
+  ["metrics", "Extensive", "extensive"],
+  ["tls-min-version", "tls1.3", "TLS1.3"],
+  ["name", "Basic", "Basic"],
+])("in a file, %s: %s means %s", (name, written, meant) => {
+  const settings = new Settings();
+  readFileSettings(`${name}: ${written}`, settings);
+  expect(settings.string(name)).toBe(meant);
 });
