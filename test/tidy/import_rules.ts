@@ -54,6 +54,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       "aws4fetch",
       "@aws-sdk/credential-providers",
       "@smithy/core",
+      "@rgrove/parse-xml",
       "@azure/core-rest-pipeline",
       "@azure/identity",
       "@azure/storage-blob",

@@ -19,8 +19,8 @@ import type { Environment, HttpResponse } from "../outbound/mod.ts";
 import type { AzureToken } from "./azure_identity.ts";
 import { CredentialCache } from "./credential_cache.ts";
 import { incomplete, type ListingPage, refused } from "./remote.ts";
-import { textIn } from "./s3_xml.ts";
 import { isTransientStatus, timeLimitsOf, Transport, UNUSED_PROXY } from "./transport.ts";
+import { childrenOf, errorIn, textIn, wholePage } from "./xml.ts";
 
 export interface ListingQuery {
   readonly prefix: string;
@@ -40,7 +40,6 @@ const EXISTS_CODES = [
   "BlobImmutableDueToLegalHold",
   "UnauthorizedBlobOverwrite",
 ];
-const ERROR_SIZE_MAX = 4096;
 
 /** A response with an error status. `code` is Azure's, or "" if the server is no Blob service. */
 class StatusError extends ObjectsError {
@@ -150,8 +149,8 @@ export class AzureContainer {
   }
 
   #errorOf({ status, headers, body }: HttpResponse, { host }: URL): ObjectsError {
-    const text = new TextDecoder().decode(body.subarray(0, ERROR_SIZE_MAX));
-    const code = String(headers["x-ms-error-code"] ?? textIn(text, "Code"));
+    const error = errorIn(body);
+    const code = String(headers["x-ms-error-code"] ?? textIn(error, "Code"));
     if (code === "ContainerNotFound") {
       return refused(`container "${this.#name}" does not exist at ${host}: create it, or check its name`);
     }
@@ -162,7 +161,7 @@ export class AzureContainer {
       : "";
     // Only the first line is kept, since the others hold the request's ID and time. `AuthenticationErrorDetail` is
     // preferred to `Message`, which wrongly blames a header when a token has expired.
-    const [message] = (textIn(text, "AuthenticationErrorDetail") || textIn(text, "Message")).split("\n");
+    const [message] = (textIn(error, "AuthenticationErrorDetail") || textIn(error, "Message")).split("\n");
     const kind = isTransientStatus(status) || code === "Md5Mismatch" ? "away" : "refused";
     return Object.assign(new StatusError(kind, `${status} ${code} ${message}`.trim() + hint), { code });
   }
@@ -230,11 +229,7 @@ async function attempt<T>(
  */
 function wholeListing({ body }: HttpResponse): string {
   const xml = new TextDecoder().decode(body);
-  if (/<\/EnumerationResults>\s*$/.test(xml)) {
-    if (/<NextMarker[\s/>]/.test(xml)) return xml;
-    throw incomplete("the response has no NextMarker");
-  }
-  const isTransient = /<EnumerationResults[\s>]|^\s*(?:<\?xml[^>]*>\s*)?(?:<\w*|<\?xml[^>]*)?$/.test(xml);
-  if (isTransient) throw incomplete("the response is not a whole EnumerationResults document", "away");
-  throw incomplete("the response is from a server that is not an Azure Blob endpoint");
+  const page = wholePage(xml, "EnumerationResults", "an Azure Blob endpoint");
+  if (childrenOf(page, "NextMarker").length === 0) throw incomplete("the response has no NextMarker");
+  return xml;
 }

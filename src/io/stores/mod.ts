@@ -10,7 +10,7 @@
  * 3. A listing is complete or an error. A missing bucket, container or root directory is an error, not an empty store.
  * 4. The clouds' libraries are loaded on demand, and send their requests only through `Transport`.
  *
- * Read: compression, directory, sealed; remote, transport, retrier, credential_cache; s3, s3_bucket, s3_xml,
+ * Read: compression, directory, sealed; remote, transport, retrier, credential_cache, xml; s3, s3_bucket, s3_listing,
  * s3_settings, s3_credentials, s3_credential_agents; azure, azure_container, azure_identity.
  */
 export { AzureObjects } from "./azure.ts";

@@ -10,7 +10,7 @@ import type { Environment, HttpResponse } from "../outbound/mod.ts";
 import { incomplete, type ListingPage, parseAddress, selectFolders, selectListed, withAddress } from "./remote.ts";
 import { Retrier, type RetryPolicy } from "./retrier.ts";
 import { S3Bucket, type S3Request } from "./s3_bucket.ts";
-import { parseListingPage } from "./s3_xml.ts";
+import { parseListingPage } from "./s3_listing.ts";
 
 /** The most keys that S3 returns per page. */
 const PAGE_COUNT_MAX = 1000;

@@ -10,10 +10,8 @@ import type { Retrier } from "./retrier.ts";
 import type { S3Credentials } from "./s3_credential_agents.ts";
 import { loadCredentials } from "./s3_credentials.ts";
 import { bucketUrl, readS3Settings, REGION_PATTERN, type S3Settings } from "./s3_settings.ts";
-import { textIn } from "./s3_xml.ts";
 import { isTransientStatus, timeLimitsOf, Transport } from "./transport.ts";
-
-const ERROR_SIZE_MAX = 4096;
+import { errorIn, textIn } from "./xml.ts";
 
 /** Codes that come with a 4xx status, although the same request may succeed later. */
 const TRANSIENT_CODES = [
@@ -146,7 +144,7 @@ export class S3Bucket {
 }
 
 function errorField({ body }: HttpResponse, name: string): string {
-  return textIn(new TextDecoder().decode(body.subarray(0, ERROR_SIZE_MAX)), name);
+  return textIn(errorIn(body), name);
 }
 
 function faultOf(status: number, code: string): ObjectsError["kind"] {

@@ -17,6 +17,7 @@ import { refused } from "./remote.ts";
 import { fromContainer, fromInstance, type S3Credentials } from "./s3_credential_agents.ts";
 import { profileFiles, readProfile, type S3Settings } from "./s3_settings.ts";
 import { CREDENTIALS_MS_MAX, isTransientStatus, NeverReached, type Transport } from "./transport.ts";
+import { errorIn, textIn } from "./xml.ts";
 
 const NO_CREDENTIALS = "no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, " +
   "or give the pod, container or EC2 instance a role";
@@ -27,7 +28,7 @@ const SESSION_NAME = "keelson-backup";
  */
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 /** Failures that STS reports with status 400, although they may be transient. */
-const TRANSIENT_CODE = /<Code>(?:Throttling|RequestLimitExceeded|IDPCommunicationError)/;
+const TRANSIENT_CODE = /^(?:Throttling|RequestLimitExceeded|IDPCommunicationError)/;
 
 type Library = typeof import("@aws-sdk/credential-providers");
 
@@ -195,7 +196,7 @@ class Sources {
       const request = { method, headers: { ...headers, host: url.host }, body: data, timeoutMs: CREDENTIALS_MS_MAX };
       const { status, ...response } = await this.#transport.sendSecret(url, request);
       const isTransient = isTransientStatus(status) ||
-        (status === 400 && TRANSIENT_CODE.test(new TextDecoder().decode(response.body)));
+        (status === 400 && TRANSIENT_CODE.test(textIn(errorIn(response.body), "Code")));
       if (isTransient) throw new ObjectsError("away", `${url.host} is unavailable or throttling (status ${status})`);
       return { response: { statusCode: status, ...response } };
     } catch (error) {

@@ -130,6 +130,7 @@ test.each([
   ["is empty", ""],
   ["is an error with status 200", error("InternalError")],
   ["is cut short", `<ListBucketResult>${LAST}<Contents><Key>a/1</Key><Size>1</Size></Contents>`],
+  ["has lost its middle", page(`${LAST}<Contents><Key>a/1</Key><Size>1</Size>`)],
   ["is cut in its first tag", '<?xml version="1.0"?><ListBuck'],
 ])("a listing is retried, and then fails, if a page %s", async (_, body) => {
   using server = await S3Server.start();
@@ -149,6 +150,21 @@ test.each([
   for (let i = 0; i < 4; i++) server.faults.push({ status: 200, body });
   await expect(open(server).list("a/")).rejects
     .toMatchObject({ kind: "refused", message: expect.stringContaining("incomplete listing") });
+});
+
+test("a listing may use any XML syntax", async () => {
+  using server = await S3Server.start();
+  const entries = "<!-- <Contents> --><Contents><Key><![CDATA[a/1]]></Key><Size>1</Size></Contents>" +
+    "<Contents >\n<Key>a&#x2f;2</Key><ETag>&quot;x&quot;</ETag><Size>2</Size></Contents>";
+  server.faults.push({ status: 200, body: `<?xml version="1.0"?>\n${page(LAST + entries)}\n` });
+  expect(await open(server).list("a/")).toEqual([{ name: "a/1", size: 1 }, { name: "a/2", size: 2 }]);
+});
+
+test("a long error keeps its code and message", async () => {
+  using server = await S3Server.start();
+  const request = `<CanonicalRequestBytes>${"47 ".repeat(5000)}</CanonicalRequestBytes>`;
+  server.faults.push({ status: 403, body: `<Error><Code>Denied</Code><Message>a &lt; b</Message>${request}</Error>` });
+  await expect(open(server).read("a")).rejects.toThrow(/403 Denied a < b$/);
 });
 
 test("the first retry of an outage is reported, once for all requests", async () => {
