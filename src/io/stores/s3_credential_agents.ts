@@ -1,5 +1,8 @@
 /**
  * Credentials from the agent of a container (ECS, EKS Pod Identity) or from the metadata service of an EC2 instance.
+ *
+ * AWS's `fromInstanceMetadata` would leak them: with NODE_USE_ENV_PROXY it fetches them through HTTP_PROXY in plain
+ * text, and its error for a garbled response quotes the secret. It also ignores AWS_EC2_METADATA_DISABLED.
  */
 
 import { readFile } from "node:fs/promises";

@@ -3,9 +3,14 @@
  * environment, a web identity token, a profile, the container's endpoint, the EC2 instance role. A source that fails is
  * an error: falling through to the next would act under another identity.
  *
- * AWS's library implements STS, SSO and `credential_process`, and is loaded on demand. Its chain of profiles and its
- * providers for containers and instances bypass a custom HTTP client, so those parts are ours. Every request thus goes
- * through the store's Transport, once: S3Bucket does the retrying.
+ * AWS's library implements STS, SSO and `credential_process`, and is loaded on demand. Its `fromNodeProviderChain` cannot
+ * give what docs/object-stores.md promises:
+ * - It prefers a profile to keys in the environment and to a web identity token.
+ * - It falls through to the instance role if the profile is misspelled.
+ * - Its providers for containers and instances, which its profiles also call, bypass a custom HTTP client, and so
+ *   AWS_CA_BUNDLE and the proxy rules. See also s3_credential_agents.ts.
+ *
+ * So the chain is ours. Every request goes through the store's Transport, once: S3Bucket does the retrying.
  *
  * STS, SSO and the metadata service take their endpoints from AWS_ENDPOINT_URL_STS, AWS_ENDPOINT_URL_SSO,
  * AWS_ENDPOINT_URL_SSO_OIDC and AWS_EC2_METADATA_SERVICE_ENDPOINT, as in AWS's SDKs.

@@ -223,6 +223,18 @@ test("a source that refuses, or is misconfigured, is an error at once, and no ot
   }
 });
 
+test("keys in the environment and a web identity token come before a profile", async () => {
+  using issuer = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: issueCredentials });
+  const files = { token: "token", config: `[profile broken]\nrole_arn = ${ROLE}\nsource_profile = broken` };
+  const cases: Record<string, Scenario> = {
+    keys: { variables: CREDENTIALS, files },
+    token: { variables: WEB_IDENTITY, files },
+    profile: { files },
+  };
+  expect(await listWith(cases, () => issuer.url.origin, { AWS_PROFILE: "broken" }))
+    .toEqual({ keys: LISTED, token: LISTED, profile: expect.stringContaining("source_profile forms a cycle") });
+});
+
 test("a renewal that fails keeps the old credentials until they expire", async () => {
   let [nowMs, loadCount] = [0, 0];
   let next: S3Credentials | undefined = { accessKeyId: "old", secretAccessKey: "", expiration: new Date(3_600_000) };
