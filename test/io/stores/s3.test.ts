@@ -62,7 +62,7 @@ test("once the store is known to honor If-None-Match, an upload is one request",
 
 test.each([
   ["as Amazon does", (key: string) => encodeURIComponent(key).replaceAll("%20", "+")],
-  ["as a path", encodeURI],
+  ["as a path", (key: string) => escaped(encodeURI(key))],
   ["not at all", escaped],
 ])("a folder with special characters works if listings encode keys %s", async (_, encodeKey) => {
   using server = await S3Server.start();
