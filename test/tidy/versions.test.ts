@@ -46,6 +46,7 @@ test("every locked package accepts each Node.js that `engines` allows, so `npm c
 });
 
 test.each(["README.md", "docs/install.md"])("%s names the versions of Node.js in `engines`", (path) => {
-  const [, newer, older] = /Node\.js (\S+) or later \(or \d+\.x from (\S+)\)/.exec(read(path).replaceAll("\n", " "))!;
-  expect(`^${older} || >=${newer}`).toBe(JSON.parse(read("package.json")).engines.node);
+  const named = /Node\.js (\S+) or later \(or \d+\.x from (\S+), or \d+\.x from (\S+)\)/;
+  const [, newest, newer, older] = named.exec(read(path).replaceAll("\n", " "))!;
+  expect(`^${older} || ^${newer} || >=${newest}`).toBe(JSON.parse(read("package.json")).engines.node);
 });
