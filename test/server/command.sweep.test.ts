@@ -116,6 +116,28 @@ test("config names no variable as the source of a derived setting", () => {
   expect(out).toMatch(/^name: "127.0.0.2" +# derived$/m);
 });
 
+test("a configuration file may be UTF-16, and have invalid bytes anywhere but in a value", () => {
+  const folder = mkdtempSync(join(tmpdir(), "keelson-encodings-"));
+  const configOf = (bytes: Buffer) => {
+    writeFileSync(join(folder, "member.yaml"), bytes);
+    return command(["config", "--config-file", join(folder, "member.yaml")]);
+  };
+  try {
+    const utf16 = () => Buffer.from("\ufeffname: m\u00e4\r\n", "utf16le");
+    const latin1Comment = Buffer.concat([Buffer.from("name: m\u00e4\n# "), Buffer.of(0xe4)]);
+    for (const bytes of [utf16(), utf16().swap16(), Buffer.from("\ufeffname: m\u00e4"), latin1Comment]) {
+      expect(configOf(bytes).out).toContain('name: "m\u00e4"');
+    }
+    expect(configOf(Buffer.from("name: m\ufffd")).out).toContain('name: "m\ufffd"');
+    expect(configOf(Buffer.from("name: m\u00e4", "latin1"))).toMatchObject({
+      code: 1,
+      lines: [expect.stringContaining("UTF-8")],
+    });
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
 test("a configuration file does not silently override --secret-file", () => {
   const { code, lines } = command(["config", "--config-file=/dev/null", "--secret-file=secret"]);
   expect(code).not.toBe(0);
