@@ -12,7 +12,7 @@ test("each of etcd's errors has a cause and a remedy, and none is explained that
   expect(new Set(texts)).toEqual(new Set(Object.keys(ETCD_EXPLANATIONS)));
 });
 
-test("the command line finds a remedy by the reason, and for an earlier release by the text", async () => {
+test("the command line finds a remedy by the reason, and for a canceled watcher by the text", async () => {
   const { message, details } = ownError("NAMESPACE_RATE_LIMIT_EXCEEDED", { detail: 'namespace "a" is limited' });
   for (const [text, sent] of [["other words", detailsOf(details)], [message, undefined]] as const) {
     const error = new EtcdError("RESOURCE_EXHAUSTED", text, { details: sent });
