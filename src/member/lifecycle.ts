@@ -114,11 +114,12 @@ export class Lifecycle {
 
   /** Applies committed entries first. They bring the configuration in which this member may campaign. */
   async #applyCommitted(): Promise<void> {
-    const { options: { clock }, replica } = this.#parts.common;
+    const { replica, appliedWaits, nowMs } = this.#parts.common;
     const { bootstrapped: { raft: { commitIndex } }, loop } = this.#parts;
     loop.wake();
+    // A wait can time out, because a membership change is applied only once the disk has its commit index.
     while (replica.appliedIndex < commitIndex && !loop.isStopped) {
-      await new Promise<void>((resolve) => clock.defer(resolve));
+      await new Promise((resolve) => appliedWaits.add(commitIndex, replica.appliedIndex, nowMs(), resolve));
     }
     this.#throwIfStopped();
   }

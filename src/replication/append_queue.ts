@@ -2,6 +2,7 @@ import { assert } from "../base/assert.ts";
 import { RingBuffer } from "../base/ring_buffer.ts";
 import {
   type Entry,
+  EntryType,
   type HardState,
   type Message,
   MessageType,
@@ -48,20 +49,16 @@ export class AppendQueue {
 
   add({ snapshot, entries, hardState, mustSync }: Ready): void {
     if (snapshot !== undefined) this.#supersede(snapshot);
-    else if (this.last.size >= APPEND_SIZE && entries.length > 0) {
-      this.#full.push(this.last);
-      this.last = newAppend();
-    }
-    const { last } = this;
-    let size = 0;
+    else if (this.last.size >= APPEND_SIZE && entries.length > 0) this.#beginNext();
     for (const entry of entries) {
-      last.entries.push(entry);
-      size += entry.data.length + ENTRY_MEMORY_SIZE;
+      if (entry.type !== EntryType.NORMAL) this.#commitBefore(entry, hardState);
+      const size = entry.data.length + ENTRY_MEMORY_SIZE;
+      this.last.entries.push(entry);
+      this.last.size += size;
+      this.size += size;
     }
-    last.size += size;
-    this.size += size;
-    if (hardState !== undefined) last.hardState = hardState;
-    if (mustSync) last.mustSync = true;
+    if (hardState !== undefined) this.last.hardState = hardState;
+    if (mustSync) this.last.mustSync = true;
   }
 
   /**
@@ -91,6 +88,26 @@ export class AppendQueue {
     this.size -= first.size;
     assert(this.size >= this.last.size, "the size of the queue is that of its writes");
     return first;
+  }
+
+  #beginNext(): void {
+    this.#full.push(this.last);
+    this.last = newAppend();
+  }
+
+  /**
+   * Lets a membership change begin a write of its own, behind the commit index of the entries before it. The WAL then
+   * never has two changes beyond its commit index, however a write is torn. etcd and Keelson 0.10.0 rely on that when
+   * they start on this directory: they would otherwise campaign in a configuration that is two changes old.
+   *
+   * `hardState` is that of the Ready with the change. Without one, the commit index was handed out earlier.
+   */
+  #commitBefore({ index }: Entry, hardState: HardState | undefined): void {
+    const { last } = this;
+    if (hardState !== undefined) last.hardState = { ...hardState, commit: Math.min(hardState.commit, index - 1) };
+    if (last.hardState === undefined) return;
+    last.mustSync = true;
+    this.#beginNext();
   }
 
   /** Replaces all queued entries by a snapshot that covers them. The waiting messages are still sent. */

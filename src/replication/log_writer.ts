@@ -52,9 +52,8 @@ export class LogWriter {
   #record: (Wait & { readonly snapshot: WalSnapshot }) | undefined;
   /** The write in progress. */
   #writing: Append | undefined;
-  /** The newest hard state given to the WAL, and the newest commit index that is durable there. */
+  /** The newest hard state given to the WAL. */
   #logged: HardState;
-  #durableCommit: number;
   /** The commit index at the last tick. */
   #commitAtTick = 0;
   #isStopped = false;
@@ -65,7 +64,6 @@ export class LogWriter {
   constructor(parts: WriterParts) {
     this.#parts = parts;
     this.#logged = parts.raft.hardState;
-    this.#durableCommit = parts.raft.commitIndex;
     this.hasBegun = parts.raft.term > 0;
   }
 
@@ -80,7 +78,7 @@ export class LogWriter {
 
   /** Whether a restart would find this entry committed. */
   isCommitDurable(index: number): boolean {
-    return this.#durableCommit >= index;
+    return this.#parts.wal.durableCommit >= index;
   }
 
   /** Queues the snapshot, entries and hard state of a Ready. */
@@ -123,7 +121,7 @@ export class LogWriter {
    */
   tick(): void {
     const { raft } = this.#parts;
-    if (this.#durableCommit < this.#commitAtTick && !this.isWriting) {
+    if (!this.isCommitDurable(this.#commitAtTick) && !this.isWriting) {
       this.#queue.last.hardState ??= raft.hardState;
       this.#queue.last.mustSync = true;
     }
@@ -264,7 +262,7 @@ export class LogWriter {
     if (lastIndex !== undefined) timeline.onWriteBegun(lastIndex);
     written.then(() => {
       if (lastIndex !== undefined) timeline.onWritten(lastIndex);
-      this.#noteDurable(append);
+      if (append.hardState !== undefined && append.mustSync) this.hasBegun = true;
       this.#end();
       if (!this.#isStopped) this.#parts.onWritten(append.messages);
       if (this.#waits.length > 0) this.#releaseWaits();
@@ -272,13 +270,6 @@ export class LogWriter {
       this.#end();
       this.#parts.onFailed(error as Error);
     });
-  }
-
-  #noteDurable({ hardState, entries, mustSync }: Append): void {
-    if (hardState === undefined || !mustSync) return;
-    this.hasBegun = true;
-    // On replay, a commit index does not cover the entries of the same WAL write, so cap it below the first of them.
-    this.#durableCommit = Math.min(hardState.commit, entries.length > 0 ? entries[0].index - 1 : Infinity);
   }
 
   #releaseWaits(): void {

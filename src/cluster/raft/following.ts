@@ -3,7 +3,7 @@
 import { assert } from "../../base/assert.ts";
 import { becomeFollower } from "./roles.ts";
 import type { State } from "./state.ts";
-import { isMember, type Message, MessageType, newMessage, type Snapshot } from "./types.ts";
+import { EntryType, isMember, type Message, MessageType, newMessage, type Snapshot } from "./types.ts";
 
 export function onAppend(state: State, message: Message): void {
   follow(state, message.from);
@@ -83,7 +83,12 @@ function appendEntries(state: State, { entries }: Message): void {
     log.truncate(first - 1);
     storage.truncate(first - 1);
   }
-  for (let i = known; i < entries.length; i++) log.append(entries[i]);
+  let hasChange = false;
+  for (let i = known; i < entries.length; i++) {
+    log.append(entries[i]);
+    if (entries[i].type !== EntryType.NORMAL) hasChange = true;
+  }
+  if (hasChange) state.commitEarlierChanges();
 }
 
 /**

@@ -11,8 +11,11 @@
  *    `appliesBeforeDurable` they need not be durable here, because they are durable on a quorum.
  * 5. A term has at most one leader; its log holds everything that was committed before.
  * 6. Time and randomness are inputs: the same inputs give the same outputs.
+ * 7. At most one membership change lies beyond the commit index, and a member campaigns only once it has applied the
+ *    others. Its configuration is then at most one change behind its log.
  *
  * Differences from etcd's Raft
+ * - A membership change in the log commits the earlier ones, whatever commit index was stored or received.
  * - A configuration that arrives with a snapshot takes effect when the snapshot is installed.
  * - A single voter serves reads only after the first commit of its term, and only if it is the leader.
  * - A snapshot that does not list its receiver is not sent.

@@ -49,6 +49,8 @@ export class Raft {
     this.#state = new State(completeOptions(options));
     becomeFollower(this.#state, this.#state.term, NO_MEMBER);
     this.#outbox = new Outbox(this.#state);
+    // This follows the outbox, so that the first Ready reports a raised commit index.
+    this.#state.commitEarlierChanges();
   }
 
   get term(): number {

@@ -11,6 +11,7 @@ import {
   type ConfState,
   type Draft,
   type Entry,
+  EntryType,
   type Fence,
   type HardState,
   type Message,
@@ -144,6 +145,26 @@ export class State {
       );
     }
     this.commit = index;
+  }
+
+  /**
+   * Raises the commit index to the second-last membership change in the log. A leader appends a change only after it
+   * has applied all earlier ones, so a change proves that those before it are committed. That holds even if a later
+   * leader overwrites it, and for the entries that enter and leave a joint configuration.
+   *
+   * A member campaigns in the configuration of its commit index, and only the quorums of consecutive configurations are
+   * sure to overlap. A member that is two changes behind its log could be elected beside the real leader, because its
+   * log is recent enough to get the votes. A stored commit index can be that far behind, and so can that of a leader
+   * that runs etcd and has restarted.
+   */
+  commitEarlierChanges(): void {
+    if (!this.settings.checksConfChanges) return;
+    let hasLaterChange = false;
+    for (let index = this.log.lastIndex; index > this.commit; index--) {
+      if (this.log.entry(index).type === EntryType.NORMAL) continue;
+      if (hasLaterChange) return this.commitTo(index);
+      hasLaterChange = true;
+    }
   }
 
   /** Sends a message with this member's ID and term, without waiting for the disk. */

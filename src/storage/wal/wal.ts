@@ -133,6 +133,9 @@ export class Wal {
   /** The end of the data in the last segment, at which the writer's buffer will be written. */
   #offset: number;
   #hardState: HardState;
+  /** The commit index of the last hard state record, including buffered ones, and that of the last durable record. */
+  #recordedCommit: number;
+  #durableCommit: number;
   #lastIndex: number;
   /** The offset that the current segment must reach before the WAL tries to switch to a new segment. */
   #cutOffset: number;
@@ -153,6 +156,8 @@ export class Wal {
     this.#metadata = state.metadata;
     this.#segments = state.segments;
     this.#hardState = state.hardState;
+    this.#recordedCommit = state.hardState.commit;
+    this.#durableCommit = state.hardState.commit;
     this.#lastIndex = state.lastIndex;
     this.#offset = state.offset;
     this.#cutOffset = this.#segmentSize;
@@ -251,6 +256,11 @@ export class Wal {
     return this.#lastIndex;
   }
 
+  /** A commit index that a restart is sure to find. It can be lower than the last one appended: see `append`. */
+  get durableCommit(): number {
+    return this.#durableCommit;
+  }
+
   /** Sequence of the oldest segment that is not released. */
   get firstSequence(): number {
     return this.#segments[0].name.sequence;
@@ -293,13 +303,13 @@ export class Wal {
         // commit index.
         const commitMax = Math.min(hardState.commit, firstIndex - 1);
         if (hardState.commit > commitMax) waiting = hardState;
-        writer.state(waiting === undefined ? hardState : { ...hardState, commit: commitMax });
+        this.#recordState(waiting === undefined ? hardState : { ...hardState, commit: commitMax });
         this.#hardState = hardState;
       }
       if (entries.length > 0) this.#lastIndex = entries[entries.length - 1].index;
       if (!mustSync && writer.length < WAL_UNSYNCED_SIZE_MAX) return;
       await this.#flush(this.#zeroAhead(entries.length));
-      if (waiting !== undefined) writer.state(waiting);
+      if (waiting !== undefined) this.#recordState(waiting);
     } catch (error) {
       throw this.#fail(error);
     } finally {
@@ -383,6 +393,11 @@ export class Wal {
     return this.#failure;
   }
 
+  #recordState(hardState: HardState): void {
+    this.#writer.state(hardState);
+    this.#recordedCommit = hardState.commit;
+  }
+
   /** How many zeros to write after the buffer. They never extend the segment. */
   #zeroAhead(entryCount: number): number {
     const { length } = this.#writer;
@@ -420,6 +435,7 @@ export class Wal {
       await file.truncate(end);
       await this.#timed(file.syncData());
     }
+    this.#durableCommit = this.#recordedCommit;
     this.#writtenSize += writer.length;
     this.#options.observer?.written(writer.length);
     this.#offset = end;

@@ -505,3 +505,54 @@ test.each([
   raft.step(message(MessageType.VOTE, 2n, 2, { logTerm: 1, index: FIRST + 1 }));
   expect(settle(raft)).toMatchObject([{ type: MessageType.VOTE_RESPONSE, reject }]);
 });
+
+describe("a membership change in the log commits the earlier ones", () => {
+  /** Entries after FIRST, in which "c" is a membership change and "j" one that enters or leaves a joint configuration. */
+  function entriesOf(kinds: string, term = 1): Entry[] {
+    const types = { "-": EntryType.NORMAL, "c": EntryType.CONF_CHANGE, "j": EntryType.CONF_CHANGE_V2 };
+    return [...kinds].map((kind, i) => ({ ...entry(term, FIRST + 1 + i), type: types[kind as keyof typeof types] }));
+  }
+
+  function restarted(kinds: string): Raft {
+    const log = new RaftLog(FIRST, 1);
+    for (const one of entriesOf(kinds)) log.append(one);
+    return member([], { log });
+  }
+
+  const CASES = [["---", 0], ["-c-", 0], ["-c-c-", 2], ["cc-c", 2], ["-jj", 2], ["jj-c", 2]] as const;
+
+  test.each(CASES)("at a start with the entries %s", (kinds, count) => {
+    const raft = restarted(kinds);
+    expect([raft.commitIndex, raft.appliedIndex]).toEqual([FIRST + count, FIRST]);
+    const { hardState, committedEntries } = raft.ready();
+    expect([hardState?.commit ?? FIRST, committedEntries.length]).toEqual([FIRST + count, count]);
+  });
+
+  test.each(CASES)("if a leader sends the entries %s with an old commit index", (kinds, count) => {
+    const raft = member([]);
+    raft.step(append(2n, 1, 1, FIRST, entriesOf(kinds)));
+    expect(raft.commitIndex).toBe(FIRST + count);
+  });
+
+  test("a member campaigns only once it has applied them", () => {
+    const raft = restarted("cc");
+    raft.campaign();
+    expect(raft.role).toBe("follower");
+    raft.ready();
+    raft.applied(FIRST + 1);
+    raft.campaign();
+    expect(raft.role).toBe("candidate");
+  });
+
+  test("the last change stays uncommitted, so a later leader can replace it", () => {
+    const raft = restarted("cc");
+    raft.step(append(2n, 2, 1, FIRST + 1, [entry(2, FIRST + 2)]));
+    expect([raft.commitIndex, raft.log.lastTerm]).toEqual([FIRST + 1, 2]);
+  });
+
+  test("a change that a later leader has replaced is not counted", () => {
+    const raft = restarted("-c");
+    raft.step(append(2n, 2, 1, FIRST, entriesOf("--c", 2)));
+    expect(raft.commitIndex).toBe(FIRST);
+  });
+});
