@@ -1,5 +1,6 @@
 /** Runs test/interop/judge on a recorded history. */
 import { executeOrThrow } from "../../processes/execute.ts";
+import { isInconclusiveForbidden } from "../../runner/starvation.ts";
 import { programPath } from "../tools.ts";
 
 /** Porcupine may take a minute for one key, and another one to draw a violation. */
@@ -32,15 +33,22 @@ export interface Verdict {
   readonly pauseDuring: string;
 }
 
-/** It prints a line that the CI scripts list if the history is too long for Porcupine. */
 export async function judgeHistory(path: string): Promise<Verdict> {
   const { stdout } = await executeOrThrow(programPath("judge"), [path], { timeoutMs: TIMEOUT_MS });
-  const verdict = JSON.parse(stdout) as Verdict;
-  const { inconclusive } = verdict;
-  if (inconclusive.length > 0) {
-    const examples = inconclusive.slice(0, EXAMPLES_MAX).join(", ");
-    console.log(`inconclusive linearizability of ${inconclusive.length} keys, too long for Porcupine: ${examples}`);
-  }
+  return concluded(JSON.parse(stdout) as Verdict, isInconclusiveForbidden());
+}
+
+/**
+ * Handles a history that was too long for Porcupine. That is a violation if the run must be conclusive. Otherwise this
+ * prints a line that the CI scripts list.
+ */
+export function concluded(verdict: Verdict, mustConclude: boolean): Verdict {
+  const { inconclusive, violations } = verdict;
+  if (inconclusive.length === 0) return verdict;
+  const examples = inconclusive.slice(0, EXAMPLES_MAX).join(", ");
+  const text = `linearizability of ${inconclusive.length} keys, too long for Porcupine: ${examples}`;
+  if (mustConclude) return { ...verdict, violations: [...violations, { kind: "inconclusive", text }] };
+  console.log(`inconclusive ${text}`);
   return verdict;
 }
 
