@@ -83,8 +83,8 @@ export function assemble(
     wal,
     retention: walCatchUp,
     checkpoint,
-    recordSnapshot: (snapshot) => loop.driver.log.record(snapshot),
-    whenDurable: (capture) => loop.driver.log.whenDurable(capture),
+    recordSnapshot: (snapshot) => loop.driver.recordCheckpoint(snapshot),
+    whenDurable: (capture) => loop.driver.whenDurable(capture),
     beforeCheckpoint: () => tokens.save(),
     // Fetch the peers' auth tokens before installing a snapshot. Otherwise the tokens of open streams would be refused
     // briefly afterwards.
@@ -97,7 +97,7 @@ export function assemble(
     databaseSizes: database.sizes,
     ledger: () => database.space.ledger,
     walUnusedSize: () => wal.unusedSize,
-    walBacklogSize: () => loop.driver.log.unwrittenSize,
+    walBacklogSize: () => loop.driver.writes.unwrittenSize,
     writtenMs: () => copies.writtenMs,
     onAwaited: () => checkpointer.hurry(),
     isRepairing: () => integrity.rebuild.isRunning,
@@ -160,7 +160,7 @@ export function assemble(
     capacity,
     leadership,
     electionTimeoutMs: options.electionTicks * options.tickMs,
-    addAsLeader: (data) => loop.driver.proposer.addAsLeader(data),
+    addAsLeader: (data) => loop.driver.proposeAsLeader(data),
   });
 
   const publication = new AttributePublication({
@@ -190,7 +190,7 @@ export function assemble(
     requests,
     tokens,
     history,
-    whenDurable: () => loop.driver.log.whenDurable(replica.applied),
+    whenDurable: () => loop.driver.whenDurable(replica.applied),
     timeline: () => loop.timeline,
   });
   const { facade, appliedOperations } = serving;
@@ -248,7 +248,7 @@ export function assemble(
   });
 
   const awaitsDisk = (): boolean => capacity.backlog.awaitsDisk || loop.awaitsDisk;
-  const disk: DiskHealth = new DiskHealth({ ...common, writer: loop.driver.log, leadership, awaitsDisk });
+  const disk: DiskHealth = new DiskHealth({ ...common, driver: loop.driver, leadership, awaitsDisk });
   const noteAlarm = (): void => common.impairments.set("ALARM_CORRUPT", keyspace.alarms.isRaised(AlarmType.CORRUPT));
   noteAlarm();
 

@@ -229,7 +229,7 @@ export class Lifecycle {
 
   /** Writes the applied entries that the WAL lacks. Returns undefined if it cannot get all of them. */
   async #completeWal(): Promise<Certify | undefined> {
-    const certify = await this.#parts.loop.driver.log.writeApplied();
+    const certify = await this.#parts.loop.driver.writeApplied();
     const message = "stopping before a received snapshot is saved; the next start catches up from the leader";
     if (certify === undefined) this.#parts.common.log.warn(message);
     return certify;
@@ -245,7 +245,7 @@ export class Lifecycle {
     const saveEndMs = endMs ?? parts.common.options.clock.monotonicMs() + SAVE_MS;
     this.#stopDuties();
     parts.common.replica.stop();
-    parts.loop.driver.log.dropWaits();
+    parts.loop.driver.dropWaits();
     await parts.integrity.quarantine.settled();
     await parts.integrity.lineage.settled();
     await parts.database.checkpointer.stop();

@@ -24,23 +24,21 @@ export class LogMemory {
 
   /** Drops applied, durable entries beyond those that followers may still ask for. */
   compact(): void {
-    const { raft, replica, snapshotCatchUpEntries, logSizeMax, logHold, heldSizeMax, onCompacting } = this.#parts;
+    const { raft, replica, retention } = this.#parts;
     const { log, progress } = raft;
-    const sizeMax = logSizeMax();
+    const sizeMax = retention.sizeMax();
     const isLarge = log.size > sizeMax;
     // A member without peers keeps no applied entries. A new member begins with a snapshot in any case.
-    const index = replica.appliedIndex - (progress.members.length > 1 ? snapshotCatchUpEntries : 0);
+    const index = replica.appliedIndex - (progress.members.length > 1 ? retention.catchUpEntries : 0);
     if (!isLarge && index - log.offset <= LOG_COMPACTION_SLACK) return;
-    const hold = logHold();
-    const isHeld = hold !== undefined && log.size < heldSizeMax(hold.snapshotSize);
     // Entries stay until they are durable, because followers get older ones from the WAL.
-    const indexMax = Math.min(isHeld ? hold.index : Infinity, replica.appliedIndex, raft.durableIndex);
+    const indexMax = Math.min(retention.heldIndex(), replica.appliedIndex, raft.durableIndex);
     if (indexMax <= log.offset) return;
     this.offerSnapshot();
     // If the log exceeds its memory limit, cut it to half of that limit. The newest entries stay, for members that are
     // only a little behind.
     const offset = isLarge ? this.#indexAtSize(sizeMax / 2, indexMax) : Math.min(index, indexMax);
-    onCompacting(offset);
+    retention.onCompacting(offset);
     log.compact(offset);
   }
 

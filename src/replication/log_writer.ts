@@ -6,7 +6,7 @@ import { type Append, AppendQueue, newAppend } from "./append_queue.ts";
 import type { DriverParts } from "./parts.ts";
 
 /** A copy of the applied state, or of anything that follows from it. `index` is the last entry that it contains. */
-type Indexed = Pick<Entry, "index">;
+export type Indexed = Pick<Entry, "index">;
 
 /**
  * A state whose entries are all durable in the WAL. Only such a state may be saved, because no program can start on a
@@ -26,8 +26,15 @@ export type { Durable };
 /** Certifies any applied state. A stopped writer hands it out once the WAL has all applied entries. */
 export type Certify = <State extends Indexed>(state: State) => Durable<State>;
 
-/** The writer's `onWritten` also gets the messages that waited for the write. */
-type WriterParts = Omit<DriverParts, "onWritten"> & { readonly onWritten: (messages: readonly Message[]) => void };
+/** What the member may read to judge its disk. */
+export type WriteStatus = Readonly<Pick<LogWriter, "isWriting" | "writeCount" | "unwrittenSize">>;
+
+interface WriterParts extends Omit<DriverParts, "onWritten"> {
+  /** Called before a received snapshot replaces the log. */
+  readonly onReplacing: () => void;
+  /** Called with the messages that waited for a write, once it is durable. */
+  readonly onWritten: (messages: readonly Message[]) => void;
+}
 
 /** A caller that waits for the WAL. */
 interface Wait {
@@ -76,11 +83,6 @@ export class LogWriter {
     return this.#queue.size + (this.#writing?.size ?? 0);
   }
 
-  /** Whether a restart would find this entry committed. */
-  isCommitDurable(index: number): boolean {
-    return this.#parts.wal.durableCommit >= index;
-  }
-
   /** Queues the snapshot, entries and hard state of a Ready. */
   add(ready: Ready): void {
     if (ready.snapshot !== undefined) this.#dropRecord(new StateReplaced());
@@ -106,8 +108,8 @@ export class LogWriter {
   }
 
   /**
-   * Makes the commit index durable without waiting for the next append. Call it while the next entry to apply is a
-   * membership change for which `isCommitDurable` is false. That entry and all later ones wait for this write.
+   * Makes the commit index durable without waiting for the next append. A membership change and all later entries wait
+   * for this write.
    */
   syncCommit(): void {
     this.#queue.last.hardState = this.#parts.raft.hardState;
@@ -120,8 +122,8 @@ export class LogWriter {
    * `--force-new-cluster` keeps only entries that are known to be committed. etcd saves its applied index as quickly.
    */
   tick(): void {
-    const { raft } = this.#parts;
-    if (!this.isCommitDurable(this.#commitAtTick) && !this.isWriting) {
+    const { raft, wal } = this.#parts;
+    if (wal.durableCommit < this.#commitAtTick && !this.isWriting) {
       this.#queue.last.hardState ??= raft.hardState;
       this.#queue.last.mustSync = true;
     }
@@ -210,7 +212,7 @@ export class LogWriter {
    * commits the snapshot's record. A crash before that leaves the old state and log, and a later crash the new ones.
    */
   #replaceLog(snapshot: Snapshot): void {
-    const { replica, wal, sender, saveSnapshot, onReplacing, onReplaced } = this.#parts;
+    const { replica, wal, sender, machine, saveSnapshot, onReplacing } = this.#parts;
     // The previous snapshot has to be installed first.
     if (replica.isInstalling) return;
     const append = this.#takeAppend();
@@ -227,7 +229,7 @@ export class LogWriter {
       // Forces a sync: an append without entries would leave the commit index in memory.
       await wal.append(append.hardState, append.entries, true);
       await wal.releaseTo(snapshot.index);
-      if (!this.#isStopped) onReplaced(snapshot);
+      if (!this.#isStopped) machine.onReplaced(snapshot);
     };
     this.#write(save(), { ...append, mustSync: true });
   }

@@ -3,14 +3,14 @@
  * again if it was lost, and decides when the applied state may be saved. docs/reference/raft-extensions.md numbers its
  * rules.
  *
- * It knows nothing of users, tenants, space or what entries mean, and has no timers. The member calls it in each turn
- * of its loop (driver.ts), gives it what parts.ts lists, and extends `Sender` with the meaning of its proposals.
+ * It knows nothing of users, tenants, space or what entries mean, and has no timers. The member calls `Driver.takeTurn`
+ * in each turn of its loop, gives it what parts.ts lists, and extends `Sender` with the meaning of its proposals.
  *
  *     Sender -> Proposer -> Raft <- RaftMessages <- Inbox <- peers
  *                            |
  *                            +-- messages ----------> RaftMessages -> peers
  *                            +-- entries, snapshot -> LogWriter -> WAL, then the messages that waited for it
- *                            +-- committed entries -> the member -> Sender, LogMemory
+ *                            +-- committed entries -> CommittedEntries -> the member -> Sender, LogMemory
  *
  * Invariants
  * 1. One WAL write is in flight. Whatever arrives meanwhile goes into the next ones.
@@ -23,20 +23,25 @@
  * 4. A power failure at any moment leaves a WAL on which the member can start.
  * 5. A proposal is made again only if its earlier attempt is known to have had no effect, so none is applied twice.
  * 6. An entry leaves memory only once it is applied and durable.
+ * 7. A membership change enters the WAL only behind a commit index that covers the earlier changes.
+ *
+ * restart.ts lists how the disk differs from etcd's after a crash, and why Raft is still safe.
  *
  * The commit index is written with the next append, after an idle tick, or at once for a membership change. A follower
  * acknowledges the same log index at most once per tick, and heartbeats once per turn.
  *
  * Absent: applying entries, the database, reads, timeouts of callers, and how messages travel.
  *
- * Read: parts, driver; the way to the WAL: inbox, raft_messages, append_queue, log_writer, restart, log_memory; the way
- * of a proposal: stages, sender (attempts, barrier), proposer (leaderless_queue).
+ * Read: parts, driver; the way to the WAL: inbox, raft_messages, append_queue, log_writer, restart; the way to the
+ * state: committed_entries, log_memory; the way of a proposal: stages, sender (attempts, barrier), proposer
+ * (leaderless_queue).
  */
+export type { ApplicableEntries } from "./committed_entries.ts";
 export { Driver } from "./driver.ts";
 export { Inbox } from "./inbox.ts";
 export { FORWARDED_HELD_MS_MAX } from "./leaderless_queue.ts";
-export { type Certify, type Durable, type LogWriter, StateReplaced } from "./log_writer.ts";
-export type { DriverParts, LogHold } from "./parts.ts";
+export { type Certify, type Durable, StateReplaced } from "./log_writer.ts";
+export type { DriverParts } from "./parts.ts";
 export { RAFT_EXTENSIONS, restartCommit, supersedeUncommitted } from "./restart.ts";
 export { Sender } from "./sender.ts";
 export type { LeaderLink, StagedProposal } from "./stages.ts";

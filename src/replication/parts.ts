@@ -2,7 +2,7 @@
  * What `Driver` needs from the member that runs it. The member also extends `Sender`: it implements the abstract
  * members, and passes `SenderParts`, which include `BarrierParts`.
  */
-import type { Entry, Message, Raft, Snapshot } from "../cluster/raft/mod.ts";
+import type { Entry, Message, Raft, Ready, Snapshot } from "../cluster/raft/mod.ts";
 import type { Wal } from "../storage/wal/mod.ts";
 import type { Inbox } from "./inbox.ts";
 import type { Sender } from "./sender.ts";
@@ -19,6 +19,8 @@ export interface DriverParts {
   readonly sender: Omit<Sender<StagedProposal>, "onApplied">;
   /** The state machine's last applied entry, and whether a received snapshot is about to replace its state. */
   readonly replica: { applied: Pick<Entry, "index" | "term">; appliedIndex: number; isInstalling: boolean };
+  readonly machine: StateMachine;
+  readonly retention: LogRetention;
 
   // --- peers
 
@@ -44,24 +46,9 @@ export interface DriverParts {
   readonly saveSnapshot: (snapshot: Snapshot) => Promise<void>;
   /** Removes the database of a snapshot that Raft has refused. */
   readonly discardSnapshot: (snapshot: Snapshot) => void;
-  /** Called before a received snapshot replaces the log. It must set `isInstalling`, and drop unapplied entries. */
-  readonly onReplacing: () => void;
-  /** Called once the WAL continues after the snapshot. The member installs it, and then calls `Driver.onInstalled`. */
-  readonly onReplaced: (snapshot: Snapshot) => void;
   /** Called when a write is durable and the messages that waited for it are sent. The next turn is then due. */
   readonly onWritten: () => void;
   readonly onFailed: (reason: Error) => void;
-
-  // --- the log in memory
-
-  /** The number of applied entries that are kept for followers, and the most bytes that the log should take. */
-  readonly snapshotCatchUpEntries: number;
-  readonly logSizeMax: () => number;
-  /** The entries that a follower needs after the snapshot that it receives, and the most bytes that they may take. */
-  readonly logHold: () => LogHold | undefined;
-  readonly heldSizeMax: (snapshotSize: number) => number;
-  /** Called just before the entries up to `index` leave memory. */
-  readonly onCompacting: (index: number) => void;
 
   // --- time and measurements
 
@@ -75,10 +62,28 @@ export interface DriverParts {
   readonly statistics: { announcedCommitIndex: number };
 }
 
-/** Entries that must stay in memory. */
-export interface LogHold {
-  /** The entries after this index are held. */
-  readonly index: number;
-  /** The size of the snapshot that precedes the entries; 0 while it is unknown. */
-  readonly snapshotSize: number;
+/** The member's steps in `Driver.takeTurn`, and in the replacement of its state by a received snapshot. */
+export interface StateMachine {
+  /** Gives Raft the member's other inputs, such as its reads, once Raft has the messages and proposals of this turn. */
+  addInputs(): void;
+  /** Shows the member a Ready, for its soft state and read states. The driver has done the rest of it. */
+  onReady(ready: Ready): void;
+  /** Applies as many entries of `Driver.committed` as the turn allows. It is not called while `isInstalling`. */
+  apply(): void;
+  /** Called before a received snapshot replaces the log. It must set `isInstalling`, and drop a half-applied entry. */
+  onReplacing(): void;
+  /** Called once the WAL continues after the snapshot. The member installs it, and then calls `Driver.onInstalled`. */
+  onReplaced(snapshot: Snapshot): void;
+}
+
+/** How much of the applied log stays in memory. */
+export interface LogRetention {
+  /** The number of applied entries that are kept for followers. */
+  readonly catchUpEntries: number;
+  /** The most bytes that the log should take. */
+  sizeMax(): number;
+  /** The entries after this index must stay, such as those that follow a snapshot on its way. Infinity if none must. */
+  heldIndex(): number;
+  /** Called just before the entries up to `index` leave memory. */
+  onCompacting(index: number): void;
 }

@@ -2,7 +2,8 @@
  * Takes this member's proposals through their stages, and proposes one again only if its earlier attempt is known to
  * have had no effect. A later term or a barrier proves that an attempt was lost (docs/reference/raft-extensions.md).
  *
- * Proposals leave the queue in the order of their arrival, so one that has to wait holds back those behind it.
+ * Proposals leave the queue in the order of their arrival. One that has to wait holds back all behind it, unless it
+ * `mayBePassed`: it then holds back only the others that may be passed.
  */
 import { assert } from "../base/assert.ts";
 import { IdMap } from "../base/id_map.ts";

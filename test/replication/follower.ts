@@ -34,6 +34,16 @@ class NoClients extends Sender<StagedProposal> {
   protected read() {}
 }
 
+/** Begins a WAL write only when the test says so, as if the disk were stalled until then. */
+class ScriptedDriver extends Driver {
+  readonly startWrite = this.log.start.bind(this.log);
+
+  constructor(parts: DriverParts) {
+    super(parts);
+    this.log.start = () => {};
+  }
+}
+
 /** A message to the follower. By default it comes from member 2, which leads term 1. */
 export function message(type: MessageType, fields: Partial<Message> = {}): Message {
   return { ...newMessage(type, 1n), from: 2n, term: 1, ...fields };
@@ -51,7 +61,12 @@ export function append(first: number, last: number, fields: Partial<Message> = {
 }
 
 export async function startFollower(
-  { disk = new SimulatedDisk({ seed: 1 }), voters = [1n, 2n, 3n], parts = {} as Partial<DriverParts> } = {},
+  {
+    disk = new SimulatedDisk({ seed: 1 }),
+    voters = [1n, 2n, 3n],
+    parts = {} as Partial<DriverParts>,
+    onReplaced = () => {},
+  } = {},
 ) {
   const wal = await Wal.create(disk, { ...WAL, metadata: { memberId: 1n, clusterId: 9n } });
   const inbox = new Inbox();
@@ -67,7 +82,7 @@ export async function startFollower(
   const ignore = (): void => {};
   const options = { entropy: new Random(1), tickMs: 100, electionTicks: 10 };
   let written = Promise.withResolvers<void>();
-  const driver = new Driver({
+  const driver = new ScriptedDriver({
     ...{ raft, wal, inbox, replica, statistics },
     sender: new NoClients({ options, statistics, newBarrier: () => ({ id: 0, data: new Uint8Array(1) }) }),
     send: (messages) => sent.push(...messages),
@@ -76,39 +91,41 @@ export async function startFollower(
     admission: { isLimited: false, admitAppend: () => true, admitProposal: () => true },
     holdsWrites: () => false,
     reconfiguration: { take: () => false, propose: ignore },
-    ...{ saveSnapshot: () => Promise.resolve(), discardSnapshot: ignore, onReplaced: ignore },
-    onReplacing: () => replica.isInstalling = true,
+    ...{ saveSnapshot: () => Promise.resolve(), discardSnapshot: ignore },
+    machine: {
+      ...{ addInputs: ignore, onReady: ignore, apply, onReplaced },
+      onReplacing: () => replica.isInstalling = true,
+    },
     onWritten: () => written.resolve(),
     onFailed: (error) => written.reject(error),
-    ...{ snapshotCatchUpEntries: 1000, logSizeMax: () => Infinity, logHold: () => undefined, heldSizeMax: () => 0 },
-    ...{ onCompacting: ignore, wake: ignore, turn: { startMs: 0, isPast: () => false } },
+    retention: { catchUpEntries: 1000, sizeMax: () => Infinity, heldIndex: () => Infinity, onCompacting: ignore },
+    ...{ wake: ignore, turn: { startMs: 0, isPast: () => false } },
     timeline: { onWriteBegun: ignore, onWritten: ignore },
     ...parts,
   });
 
-  function apply(entries: readonly Entry[]): void {
-    for (const entry of entries) {
-      [replica.applied, replica.appliedIndex] = [entry, entry.index];
+  function apply(): void {
+    while (driver.committed.next !== undefined) {
+      const entry = driver.committed.take();
+      replica.applied = entry;
+      replica.appliedIndex = entry.index;
       driver.onApplied(entry);
     }
   }
 
-  /** Takes a turn with these messages, but begins no write, as if the disk were stalled. */
+  /** Takes a turn with these messages, but begins no write. */
   function receive(...messages: Message[]): void {
     for (const message of messages) inbox.add(message);
-    driver.messages.receive();
-    const ready = raft.ready();
-    driver.take(ready);
-    apply(ready.committedEntries);
+    driver.takeTurn();
   }
 
   /** Lets the disk write all that waits for it. */
   async function write(): Promise<void> {
-    for (driver.log.start(); driver.log.isWriting; driver.log.start()) {
+    for (driver.startWrite(); driver.writes.isWriting; driver.startWrite()) {
       written = Promise.withResolvers();
       await written.promise;
     }
   }
 
-  return { raft, wal, driver, confState, statistics, sent, apply, receive, write };
+  return { raft, wal, driver, replica, confState, statistics, sent, receive, write };
 }

@@ -6,6 +6,9 @@ const SEED_COUNT = 100;
 const TIMEOUT_MS = 300_000;
 /** Each of these must happen at least once in four seeds on average, or the test would no longer test what it says. */
 const MET = [
+  "a member misses a series of membership changes",
+  "a process ends directly after a write",
+  "a process restarts in a partition",
   "acknowledged writes",
   "barriers",
   "checkpoints",
@@ -37,7 +40,13 @@ test("whatever is lost, stalled or restarted, a group agrees, and comes to rest 
   expect(countOf("groups at rest")).toBeGreaterThan(0.95 * SEED_COUNT);
 }, TIMEOUT_MS);
 
-test("a removed rule fails a seed", async () => {
-  const { stdout } = await run("--without", "SKIP_CHECK", "--seeds", `${SEED_COUNT}`);
-  expect(stdout).toMatch(/^seed \d+ failed: write \d+ is applied twice/);
+test.each([
+  ["SKIP_CHECK", /write \d+ is applied twice/],
+  ["EARLIER_CHANGES", /member \d campaigns \d+ membership changes behind its log/],
+  ["CHANGE_BEGINS_WRITE", /gets the change \d+ before it commits/],
+  ["CHANGE_WAIT", /applies the change at \d+, but its WAL commits/],
+  ["INSTALLED_OFFER", /offers no snapshot/],
+])("without the rule %s, a seed fails", async (rule, failure) => {
+  const { stdout } = await run("--without", rule, "--seeds", `${SEED_COUNT}`);
+  expect(stdout).toMatch(failure);
 }, TIMEOUT_MS);

@@ -1,6 +1,9 @@
 import { expect, test } from "bun:test";
-import { heldLogSizeMax, logMemorySizeMax, type MemberOptions } from "../../src/member/common/mod.ts";
-import type { LogHold } from "../../src/replication/mod.ts";
+import type { LogHold } from "../../src/member/cluster/mod.ts";
+import type { MemberOptions } from "../../src/member/common/mod.ts";
+import { logRetentionOf } from "../../src/member/loop/log_retention.ts";
+import { LogMemory } from "../../src/replication/log_memory.ts";
+import type { DriverParts } from "../../src/replication/mod.ts";
 import { append, startFollower } from "./follower.ts";
 
 const CATCH_UP = 1000;
@@ -9,21 +12,18 @@ const ENTRIES = 5000;
 /** The entries that are left of ENTRIES applied ones. */
 async function keptBy(voters: bigint[], hold?: LogHold, entrySize = 10, limit = Infinity, durable = ENTRIES) {
   const data = new Uint8Array(entrySize);
-  const options = { memoryLimit: () => limit } as MemberOptions;
-  const parts = {
-    snapshotCatchUpEntries: CATCH_UP,
-    logHold: () => hold,
-    logSizeMax: () => logMemorySizeMax(options),
-    heldSizeMax: (snapshotSize: number) => heldLogSizeMax(options, snapshotSize),
-  };
-  const { raft, driver, apply } = await startFollower({ voters, parts });
+  const options = { memoryLimit: () => limit, snapshotCatchUpEntries: CATCH_UP } as MemberOptions;
+  const { raft, replica } = await startFollower({ voters });
+  const retention = logRetentionOf({ options, raft, logHold: () => hold, onCompacting() {} });
+  const memory = new LogMemory({ raft, replica, retention } as DriverParts);
   // The entries bypass the WAL, which would have to write a gigabyte.
   for (let index = 1; index <= ENTRIES; index++) {
     raft.step(append(index, index, { commit: index }, data));
-    const { appendResponses, committedEntries } = raft.ready();
-    if (index <= durable) driver.messages.sendWritten(appendResponses);
-    apply(committedEntries);
-    driver.memory.compact();
+    const { appendResponses } = raft.ready();
+    if (index <= durable) raft.step(appendResponses.find(({ to }) => to === raft.id)!);
+    replica.appliedIndex = index;
+    raft.applied(index);
+    memory.compact();
   }
   return raft.log.lastIndex - raft.log.offset;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { EMPTY_CONF_STATE, type Entry, MessageType } from "../../src/cluster/raft/mod.ts";
+import { EMPTY_CONF_STATE, type Entry, EntryType, type Message, MessageType } from "../../src/cluster/raft/mod.ts";
 import { StateReplaced } from "../../src/replication/mod.ts";
 import { findSnapshot, Wal } from "../../src/storage/wal/mod.ts";
 import { type Operation, SimulatedDisk } from "../harness/simulated_disk.ts";
@@ -44,8 +44,8 @@ test.each([5, 12])("a crash leaves either the old log of %i entries or the recei
 /** The WAL has entries 1 and 2, and no commit index. From then on, `events` lists what it has finished. */
 async function followerWithTwoEntries() {
   const events: string[] = [];
-  const follower = await startFollower({ parts: { onReplaced: () => events.push("install") } });
-  const { wal, driver: { log } } = follower;
+  const follower = await startFollower({ onReplaced: () => void events.push("install") });
+  const { wal, driver } = follower;
   const appendTo = wal.append.bind(wal);
   const save = wal.saveSnapshot.bind(wal);
   follower.receive(append(1, 2));
@@ -53,8 +53,8 @@ async function followerWithTwoEntries() {
   wal.append = (state, ...rest) =>
     appendTo(state, ...rest).then(() => void events.push(`${state?.term}/${state?.commit}`));
   wal.saveSnapshot = (record) => save(record).then(() => void events.push(`record ${record.index}`));
-  const record = () => log.record({ index: 2, term: 1, confState }).catch((error) => error);
-  return { ...follower, log, events, record };
+  const record = () => driver.recordCheckpoint({ index: 2, term: 1, confState }).catch((error) => error);
+  return { ...follower, events, record };
 }
 
 test("a checkpoint's record that overtakes queued writes stays committed, and takes no later term with it", async () => {
@@ -74,8 +74,9 @@ async function followerAheadOfWal() {
 }
 
 test("a state is durable once the WAL has its entries", async () => {
-  const { log, write, events } = await followerAheadOfWal();
-  const wait = (index: number) => log.whenDurable({ index }).then(({ value }) => events.push(`durable ${value.index}`));
+  const { driver, write, events } = await followerAheadOfWal();
+  const wait = (index: number) =>
+    driver.whenDurable({ index }).then(({ value }) => events.push(`durable ${value.index}`));
   await Promise.all([wait(3), wait(2), write()]);
   expect(events).toEqual(["durable 2", "1/3", "durable 3"]);
 });
@@ -88,8 +89,8 @@ test("a received snapshot is installed only after the WAL has committed its reco
 });
 
 test("a received snapshot drops a checkpoint's record that waits, and a wait for the old entries", async () => {
-  const { log, receive, write, record } = await followerAheadOfWal();
-  const outcomes = Promise.all([record(), log.whenDurable({ index: 3 }).catch((error) => error)]);
+  const { driver, receive, write, record } = await followerAheadOfWal();
+  const outcomes = Promise.all([record(), driver.whenDurable({ index: 3 }).catch((error) => error)]);
   receive(SNAPSHOT);
   await write();
   expect(await outcomes).toEqual([expect.any(StateReplaced), expect.any(StateReplaced)]);
@@ -106,18 +107,66 @@ test("a checkpoint's record is refused while a received snapshot is queued or be
 });
 
 test("a stop reports that the WAL lacks applied entries that a received snapshot has superseded", async () => {
-  const { log, receive, events } = await followerAheadOfWal();
+  const { driver, receive, events } = await followerAheadOfWal();
   receive(SNAPSHOT);
-  await log.stop();
-  expect([await log.writeApplied(), events]).toEqual([undefined, []]);
+  await driver.stop();
+  expect([await driver.writeApplied(), events]).toEqual([undefined, []]);
 });
 
 test("a stop ends the waits for the WAL, and a state is durable again once the applied entries are written", async () => {
-  const { log, record, events } = await followerAheadOfWal();
-  const wait = () => log.whenDurable({ index: 3 }).catch(() => "no");
+  const { driver, record, events } = await followerAheadOfWal();
+  const wait = () => driver.whenDurable({ index: 3 }).catch(() => "no");
   const waiting = [wait(), record().then((error) => error && "no")];
-  await log.stop();
+  await driver.stop();
   expect(await Promise.all([...waiting, wait()])).toEqual(["no", "no", "no"]);
-  await log.writeApplied();
+  await driver.writeApplied();
   expect([await wait(), events]).toMatchObject([{ value: { index: 3 } }, ["1/3"]]);
+});
+
+/** An append whose entries are membership changes at the indexes in `changes`. */
+function withChanges(first: number, last: number, changes: number[], fields: Partial<Message>): Message {
+  const { entries, ...rest } = append(first, last, fields);
+  const typeAt = (index: number) => changes.includes(index) ? EntryType.CONF_CHANGE : EntryType.NORMAL;
+  return { ...rest, entries: entries.map((entry) => ({ ...entry, type: typeAt(entry.index) })) };
+}
+
+test.each([
+  ["in one append", [withChanges(1, 6, [2, 3, 5], { commit: 6 })]],
+  ["from a leader whose commit index is behind", [withChanges(1, 6, [2, 3, 5], { commit: 0 })]],
+  ["in one append each", [1, 2, 3].map((index) => withChanges(index, index, [index], { commit: index - 1 }))],
+])("no crash leaves two membership changes beyond the WAL's commit index if they arrive %s", async (_, appends) => {
+  const copies: SimulatedDisk[] = [];
+  let isWatching = false;
+  const fault = ({ kind }: Operation): undefined => {
+    if (isWatching && kind === "sync") { for (let seed = 0; seed < 30; seed++) copies.push(disk.copy({ seed })); }
+  };
+  const disk: SimulatedDisk = new SimulatedDisk({ seed: 1, fault });
+  const { receive, write } = await startFollower({ disk });
+  isWatching = true;
+  for (const one of appends) receive(one);
+  await write();
+  const counts = new Set<number>();
+  for (const copy of [...copies, disk.kill({ seed: 1 })]) {
+    const { tail } = await Wal.open(copy, { ...WAL, from: { index: 0, term: 0 } }, { metadata() {}, entry() {} });
+    counts.add(tail.filter(({ type }) => type !== EntryType.NORMAL).length);
+  }
+  expect([...counts].sort()).toEqual([0, 1]);
+});
+
+test("a commit index is not durable if its write begins at a higher index than an entry that it replaces", async () => {
+  const { receive, write, wal } = await followerWithTwoEntries();
+  receive(append(3, 3), append(1, 2, { term: 2, commit: 2 }));
+  await write();
+  expect(wal.durableCommit).toBe(0);
+});
+
+test("a membership change, and all behind it, is applied once its commit index is durable", async () => {
+  const { receive, write, replica, wal } = await startFollower();
+  receive(withChanges(1, 2, [2], { commit: 1 }));
+  await write();
+  receive(append(3, 3, { commit: 3 }));
+  expect([replica.appliedIndex, wal.durableCommit]).toEqual([1, 1]);
+  await write();
+  receive();
+  expect([replica.appliedIndex, wal.durableCommit]).toEqual([3, 2]);
 });

@@ -6,8 +6,7 @@ test("a proposal that only a leader may make is not forwarded by a follower", as
   const { driver, receive, write, sent } = await startFollower();
   receive(append(1, 1));
   await write();
-  driver.proposer.addAsLeader(Uint8Array.of(1));
-  driver.proposer.propose(0);
+  driver.proposeAsLeader(Uint8Array.of(1));
   receive();
   expect(sent.filter(({ type }) => type === MessageType.PROPOSAL)).toEqual([]);
 });

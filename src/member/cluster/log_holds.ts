@@ -1,5 +1,4 @@
 import type { Clock, Timer } from "../../io/clock.ts";
-import type { LogHold } from "../../replication/mod.ts";
 
 /**
  * The minimum time for which entries are kept after a snapshot has arrived (etcd's value). The leader also stops
@@ -16,6 +15,14 @@ const INSTALLATION_FACTOR = 4;
  * committed at the previous check.
  */
 const LOOK_MS = 1000;
+
+/** Entries that must stay in memory. */
+export interface LogHold {
+  /** The entries after this index are held. */
+  readonly index: number;
+  /** The size of the snapshot that precedes the entries; 0 while it is unknown. */
+  readonly snapshotSize: number;
+}
 
 export interface LogHoldsParts {
   readonly clock: Clock;

@@ -38,3 +38,4 @@ export { type DowngradeError, shortVersion, Versions } from "./versions.ts";
 export { assembleCluster, type ClusterSubsystem } from "./assemble.ts";
 export type { WatchChangeOutcome, WatchRelay } from "./watch_relay.ts";
 export { PeerClient } from "./peer_client.ts";
+export type { LogHold } from "./log_holds.ts";

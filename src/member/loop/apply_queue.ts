@@ -1,16 +1,15 @@
 import type { Steps } from "../../base/steps.ts";
 import { type Applier, type Outcome, readEntry } from "../../state/apply/mod.ts";
-import { RingBuffer } from "../../base/ring_buffer.ts";
 import type { CompactionJob } from "../../state/mvcc/mod.ts";
 import { type Entry, EntryType } from "../../cluster/raft/mod.ts";
 import { DamagedValueError } from "../../storage/error.ts";
 import type { RaftRequest } from "../../transport/wire/mod.ts";
 import type { Common, EntryTimeline } from "../common/mod.ts";
-import type { Driver } from "../../replication/mod.ts";
+import type { ApplicableEntries, Driver } from "../../replication/mod.ts";
 import { ValuePrefetch } from "./value_prefetch.ts";
 
 export interface ApplyQueueParts extends Pick<Common, "clock" | "replica" | "ids" | "proposals"> {
-  readonly driver: Driver;
+  readonly driver: Pick<Driver, "committed" | "onApplied">;
   readonly applier: Applier;
   readonly timeline: EntryTimeline;
   /** The last log index at startup. Entries up to it may have been applied before the restart too. */
@@ -46,22 +45,16 @@ interface Running {
 /** The clock is read only once per this many entries, because a reading costs as much as applying a small entry. */
 const ENTRIES_PER_CLOCK_READING = 32;
 
-/**
- * Applies committed entries to the state, one after the other.
- *
- * Entries wait in the batches (pages) that Raft hands out. A page is released as soon as its last entry is taken, even
- * if the queue never empties. Raft hands out at most COMMITTED_SIZE_MAX bytes beyond the applied index.
- */
+/** Applies committed entries to the state, one after the other. */
 export class ApplyQueue {
   readonly #parts: ApplyQueueParts;
-  readonly #pages = new RingBuffer<readonly Entry[]>();
-  /** Position of the next entry in the first page. */
-  #position = 0;
+  readonly #committed: ApplicableEntries;
   #running: Running | undefined;
   readonly #prefetch: ValuePrefetch;
 
   constructor(parts: ApplyQueueParts) {
     this.#parts = parts;
+    this.#committed = parts.driver.committed;
     this.#prefetch = new ValuePrefetch(parts.replica, parts.onLoaded);
   }
 
@@ -70,35 +63,21 @@ export class ApplyQueue {
     if (!this.#parts.replica.isBroken) this.#prefetch.add(entries);
   }
 
-  add(page: readonly Entry[]): void {
-    if (page.length === 0) return;
-    this.#pages.push(page);
-    this.#parts.timeline.onCommitted(page[page.length - 1].index);
-  }
-
   /** Whether an entry can be applied now. */
   get hasWork(): boolean {
     if (this.#parts.replica.phase === "installing") return false;
-    return (this.#running !== undefined || this.#pages.size > 0) && !this.awaitsDisk;
+    if (this.#running !== undefined) return !this.#running.isLoading;
+    const { next } = this.#committed;
+    // Begin an entry only once its values have been read from disk. If it waited while half applied, it would block
+    // checkpoints and lease queries.
+    return next !== undefined && !this.#prefetch.isLoading(next.index);
   }
 
   /** Whether the next entry has to wait for this member's disk. */
   get awaitsDisk(): boolean {
     if (this.#running !== undefined) return this.#running.isLoading;
-    if (this.#pages.size === 0) return false;
-    // Begin an entry only once its values have been read from disk. If it waited while half applied, it would block
-    // checkpoints and lease queries.
-    return this.isCommitAwaited || this.#prefetch.isLoading(this.#pages.peek()![this.#position].index);
-  }
-
-  /**
-   * The next entry changes the membership, and a restart might not know that it is committed. Such an entry waits: a
-   * member that forgot the change would ask removed members for their votes.
-   */
-  get isCommitAwaited(): boolean {
-    if (this.#running !== undefined) return false;
-    const next = this.#pages.peek()?.[this.#position];
-    return next !== undefined && next.type !== EntryType.NORMAL && !this.#parts.driver.log.isCommitDurable(next.index);
+    const { next, isCommitAwaited } = this.#committed;
+    return next === undefined ? isCommitAwaited : this.#prefetch.isLoading(next.index);
   }
 
   /** Applies what it can until `isTimeUp`. */
@@ -107,29 +86,17 @@ export class ApplyQueue {
       if (this.#running !== undefined) {
         // Check the time after every multi-step entry, which may be as much work as hundreds of ordinary ones.
         if (!this.#continue(this.#running, isTimeUp) || isTimeUp()) return;
-      } else this.#apply(this.#take());
+      } else this.#apply(this.#committed.take());
       if (count % ENTRIES_PER_CLOCK_READING === 0 && isTimeUp()) return;
     }
   }
 
-  /** Drops the queued entries and a half-applied one, because a snapshot that contains them replaces the state. */
+  /** Drops a half-applied entry and the prefetched values, because a snapshot replaces the state. */
   clear(): void {
-    this.#pages.clear();
-    this.#position = 0;
     // End the generator, so that it releases the rows that it has pinned. They would keep the old database file open.
     this.#running?.steps.return(undefined as never);
     this.#running = undefined;
     this.#prefetch.clear();
-  }
-
-  #take(): Entry {
-    const page = this.#pages.peek()!;
-    const entry = page[this.#position++];
-    if (this.#position === page.length) {
-      this.#pages.shift();
-      this.#position = 0;
-    }
-    return entry;
   }
 
   #apply(entry: Entry): void {

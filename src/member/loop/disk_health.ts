@@ -4,10 +4,10 @@ import { NO_MEMBER } from "../../cluster/raft/mod.ts";
 import { within } from "../../io/clock.ts";
 import type { Common } from "../common/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
-import type { LogWriter } from "../../replication/mod.ts";
+import type { Driver } from "../../replication/mod.ts";
 
 export interface DiskHealthParts extends Common {
-  readonly writer: LogWriter;
+  readonly driver: Pick<Driver, "writes" | "whenDurable">;
   readonly leadership: Leadership;
   /** Whether something that applying needs, other than the current WAL write, waits for this member's disk. */
   readonly awaitsDisk: () => boolean;
@@ -80,10 +80,10 @@ export class DiskHealth {
    * this, since a burst of writes can leave the WAL far behind before any time has passed.
    */
   async whenJudged(): Promise<void> {
-    const { clock, options: { tickMs, electionTicks }, impairments, replica, writer } = this.#parts;
+    const { clock, options: { tickMs, electionTicks }, impairments, replica, driver } = this.#parts;
     let written: Promise<boolean> | undefined;
     for (let i = 0; i <= electionTicks && !impairments.has("DISK_LAGGING"); i++) {
-      written ??= writer.whenDurable(replica.applied).then(() => true, () => true);
+      written ??= driver.whenDurable(replica.applied).then(() => true, () => true);
       if (await within(clock, tickMs, written)) return;
     }
   }
@@ -95,7 +95,8 @@ export class DiskHealth {
   }
 
   #watchWrite(): void {
-    const { writer: { isWriting, writeCount }, log, statistics } = this.#parts;
+    const { driver, log, statistics } = this.#parts;
+    const { isWriting, writeCount } = driver.writes;
     if (!isWriting || writeCount !== this.#writeCount) {
       if (this.stalledMs > 0) log.info("the stalled WAL write has finished", this.#stallFields("took"));
       [this.#writeCount, this.#writeTicks] = [writeCount, 0];

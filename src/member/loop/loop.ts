@@ -1,18 +1,20 @@
 import { Scheduler } from "../../transport/admission/mod.ts";
-import { type ConfState, NO_MEMBER, type Snapshot } from "../../cluster/raft/mod.ts";
+import { type ConfState, NO_MEMBER, type Ready, type Snapshot } from "../../cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../io/disk.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply_queue.ts";
-import { type Common, EntryTimeline, heldLogSizeMax, Jobs, logMemorySizeMax, TurnClock } from "../common/mod.ts";
+import { type Common, EntryTimeline, Jobs, TurnClock } from "../common/mod.ts";
 import type { Copies } from "../database/mod.ts";
 import type { Leadership } from "../leadership/mod.ts";
 import type { Capacity } from "../space/mod.ts";
 import { Driver, type DriverParts } from "../../replication/mod.ts";
+import { logRetentionOf, type LogRetentionParts } from "./log_retention.ts";
 import type { WalCatchUp } from "./wal_catch_up.ts";
 
 export interface LoopParts
   extends
     Common,
-    Pick<DriverParts, "wal" | "send" | "honorsFences" | "reconfiguration" | "saveSnapshot" | "logHold">,
+    Pick<DriverParts, "wal" | "send" | "honorsFences" | "reconfiguration" | "saveSnapshot">,
+    Pick<LogRetentionParts, "logHold">,
     Omit<ApplyQueueParts, "driver" | "onEmptyEntry" | "onLoaded" | "timeline"> {
   readonly leadership: Leadership;
   readonly capacity: Capacity;
@@ -48,6 +50,8 @@ export class Loop {
   /** Whether this turn advances unsynced watchers. The turn right after an append does not, to keep latency low. */
   #isCatchUpDue = false;
   #hasJobStepped = false;
+  /** Whether this turn has applied entries, or a job has taken a step since the last one. */
+  #changesState = false;
   #quietTicks = 0;
   #isStopped = false;
   #hasFailed = false;
@@ -65,7 +69,7 @@ export class Loop {
       },
       onFault: (error) => this.#fail(error),
     });
-    const { options, raft, capacity, copies, directory, walCatchUp } = parts;
+    const { raft, capacity, copies, directory, walCatchUp } = parts;
     this.timeline = new EntryTimeline(parts.clock, this.turn);
     this.driver = new Driver({
       ...parts,
@@ -73,14 +77,16 @@ export class Loop {
       admission: capacity,
       holdsWrites: (nowMs) => copies.throttleWrites(nowMs) || capacity.backlog.isWalFull,
       discardSnapshot: (snapshot) => directory.snapshots.discard(snapshot),
-      onReplacing: () => this.#beginInstalling(),
-      onReplaced: (snapshot) => this.#install(snapshot),
+      machine: {
+        addInputs: () => this.#addInputs(),
+        onReady: (ready) => this.#onReady(ready),
+        apply: () => this.#apply(),
+        onReplacing: () => this.#beginInstalling(),
+        onReplaced: (snapshot) => this.#install(snapshot),
+      },
       onWritten: () => this.#takeTurn(),
       onFailed: (reason) => this.#fail(reason),
-      snapshotCatchUpEntries: options.snapshotCatchUpEntries,
-      logSizeMax: () => logMemorySizeMax(options),
-      heldSizeMax: (snapshotSize) => heldLogSizeMax(options, snapshotSize),
-      onCompacting: (index) => walCatchUp.onCompacting(index),
+      retention: logRetentionOf({ ...parts, onCompacting: (index) => walCatchUp.onCompacting(index) }),
       turn: this.turn,
       timeline: this.timeline,
     });
@@ -128,7 +134,6 @@ export class Loop {
   /** Called after a membership change has taken effect. */
   onConfState(confState: ConfState): void {
     this.#parts.leadership.onConfState(confState);
-    this.driver.memory.offerSnapshot();
     // Wake the loop, because the next membership change may be proposed now.
     this.wake();
   }
@@ -137,7 +142,7 @@ export class Loop {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#scheduler.setApplyBehind(false);
-    await Promise.all([this.driver.log.stop(), this.#parts.walCatchUp.stop()]);
+    await Promise.all([this.driver.stop(), this.#parts.walCatchUp.stop()]);
   }
 
   readonly #scheduledTurn = (): void => {
@@ -160,21 +165,17 @@ export class Loop {
 
   /** Runs one turn. Returns true if more work remains. */
   #work(): boolean {
-    const { raft, replica, reads, inbox, walCatchUp, serveWatchers } = this.#parts;
-    this.driver.messages.receive();
-    walCatchUp.resume();
-    this.driver.proposer.propose(this.turn.startMs);
-    if (!reads.isEmpty && raft.leader !== NO_MEMBER) reads.ask(this.turn.startMs, raft.leader);
-    this.#takeReady();
-    // The disk works on the next append while the entries of the last one are applied.
-    this.driver.log.start();
-    if (this.driver.log.isWriting) this.#quietTicks = 0;
-    this.#apply();
-    if (!replica.isBroken) reads.release(replica.appliedIndex);
+    const { replica, reads, serveWatchers } = this.#parts;
+    this.driver.takeTurn();
+    if (this.driver.writes.isWriting) this.#quietTicks = 0;
+    if (!replica.isBroken) {
+      if (!replica.isInstalling) this.#reportProgress();
+      reads.release(replica.appliedIndex);
+    }
     const hasUnsyncedWatchers = serveWatchers(this.#isCatchUpDue);
     this.#isCatchUpDue = false;
     this.#scheduler.setApplyBehind(this.#queue.hasWork);
-    return hasUnsyncedWatchers || this.#queue.hasWork || raft.hasReady || !inbox.isEmpty;
+    return hasUnsyncedWatchers || this.#queue.hasWork || this.driver.hasWork;
   }
 
   /**
@@ -183,34 +184,33 @@ export class Loop {
    */
   readonly #isApplyTimeUp = (): boolean => this.turn.isPast(this.jobs.hasWork ? 1 / 2 : 1);
 
-  #takeReady(): void {
-    const { raft, leadership, reads } = this.#parts;
-    while (raft.hasReady) {
-      const ready = raft.ready();
-      if (ready.softState !== undefined) leadership.onSoftState(ready.softState);
-      this.driver.take(ready);
-      this.#queue.expect(ready.entries);
-      this.#queue.add(ready.committedEntries);
-      for (const state of ready.readStates) reads.confirm(state);
-    }
+  #addInputs(): void {
+    const { raft, reads, walCatchUp } = this.#parts;
+    walCatchUp.resume();
+    if (!reads.isEmpty && raft.leader !== NO_MEMBER) reads.ask(this.turn.startMs, raft.leader);
+  }
+
+  #onReady({ softState, entries, committedEntries, readStates }: Ready): void {
+    const { leadership, reads } = this.#parts;
+    if (softState !== undefined) leadership.onSoftState(softState);
+    this.#queue.expect(entries);
+    if (committedEntries.length > 0) this.timeline.onCommitted(committedEntries[committedEntries.length - 1].index);
+    for (const state of readStates) reads.confirm(state);
   }
 
   #apply(): void {
-    if (this.#parts.replica.phase === "installing") return;
-    const changesState = this.#queue.hasWork || this.#hasJobStepped;
+    this.#changesState = this.#queue.hasWork || this.#hasJobStepped;
     this.#hasJobStepped = false;
-    if (changesState) this.#quietTicks = 0;
+    if (this.#changesState) this.#quietTicks = 0;
     this.#queue.run(this.#isApplyTimeUp);
-    // Schedule another turn for queued proposals: applying entries may have unblocked them, or queued them for a retry.
-    if (changesState && this.#parts.proposals.hasQueued) this.wake();
-    if (this.#queue.isCommitAwaited) this.driver.log.syncCommit();
-    this.driver.memory.compact();
-    if (this.#parts.replica.isBroken) return;
-    this.#parts.onProgress(this.turn.startMs);
-    if (changesState) this.#parts.onStateChanged(this.turn.startMs);
   }
 
-  /** Gives up everything that waits to be applied: the leader's snapshot contains it. */
+  #reportProgress(): void {
+    this.#parts.onProgress(this.turn.startMs);
+    if (this.#changesState) this.#parts.onStateChanged(this.turn.startMs);
+  }
+
+  /** Gives up a half-applied entry: the leader's snapshot contains it. */
   #beginInstalling(): void {
     this.#queue.clear();
     this.#parts.replica.beginInstalling();
@@ -231,7 +231,7 @@ export class Loop {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
     this.#isStopped = true;
-    void this.driver.log.stop(error);
+    void this.driver.stop(error);
     this.#parts.onFatal(error);
   }
 }

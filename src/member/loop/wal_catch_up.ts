@@ -12,7 +12,7 @@ import { idText } from "../../cluster/membership/mod.ts";
 import { type Entry, EntryType, NO_ENTRIES, type OlderLog, type Raft } from "../../cluster/raft/mod.ts";
 import { SEGMENT_SIZE, type SegmentRetention, WalCursor, WalError } from "../../storage/wal/mod.ts";
 import { retentionReserve } from "../../storage/free_space.ts";
-import type { LogHold } from "../../replication/mod.ts";
+import type { LogHold } from "../cluster/mod.ts";
 import type { MemberOptions } from "../common/mod.ts";
 import { LogSpans } from "./log_spans.ts";
 import { WalFeed } from "./wal_feed.ts";

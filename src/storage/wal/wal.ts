@@ -435,12 +435,12 @@ export class Wal {
       await file.truncate(end);
       await this.#timed(file.syncData());
     }
-    this.#durableCommit = this.#recordedCommit;
     this.#writtenSize += writer.length;
     this.#options.observer?.written(writer.length);
     this.#offset = end;
     writer.reset(WAL_BUFFER_SIZE);
     if (next !== undefined) await this.#cut(next);
+    this.#durableCommit = this.#recordedCommit;
   }
 
   /** Measures a sync, and warns of a slow one as etcd does. */

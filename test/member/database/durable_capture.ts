@@ -3,7 +3,7 @@
 import type { Capture, CheckpointFile } from "../../../src/member/database/checkpoint/file.ts";
 import type { RewriteLinks } from "../../../src/member/database/checkpoint/writer.ts";
 import type { Checkpointer } from "../../../src/member/database/mod.ts";
-import type { Durable, LogWriter } from "../../../src/replication/mod.ts";
+import type { Driver, Durable } from "../../../src/replication/mod.ts";
 import type { WritePace } from "../../../src/storage/database.ts";
 
 export function catchUpWithoutWaiting(capture: Capture): RewriteLinks["catchUp"] {
@@ -11,9 +11,9 @@ export function catchUpWithoutWaiting(capture: Capture): RewriteLinks["catchUp"]
   return () => Promise.resolve(capture);
 }
 
-export async function stopWithIncompleteWal(log: LogWriter, checkpointer: Checkpointer): Promise<void> {
+export async function stopWithIncompleteWal(driver: Driver, checkpointer: Checkpointer): Promise<void> {
   // @ts-expect-error: the WAL may lack applied entries.
-  await checkpointer.saveLast(await log.writeApplied(), 0);
+  await checkpointer.saveLast(await driver.writeApplied(), 0);
 }
 
 export async function forge(file: CheckpointFile, old: Durable<Capture>, value: Capture, pace: WritePace) {

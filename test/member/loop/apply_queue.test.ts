@@ -5,6 +5,7 @@ import { ApplyQueue, type ApplyQueueParts } from "../../../src/member/loop/apply
 import type { Replica } from "../../../src/member/common/replica.ts";
 import { EntryTimeline } from "../../../src/member/common/entry_timeline.ts";
 import { type Entry, EntryType } from "../../../src/cluster/raft/mod.ts";
+import { CommittedEntries } from "../../../src/replication/committed_entries.ts";
 
 const PAGE_LENGTH = 32;
 
@@ -26,29 +27,27 @@ class Entries {
   }
 }
 
-const driverWith = (isCommitDurable: (index: number) => boolean) =>
-  ({ onApplied() {}, log: { isCommitDurable } }) as unknown as ApplyQueueParts["driver"];
-
 /** A queue for entries without operations, which need nothing but a position. */
-function queueOf(parts: Partial<ApplyQueueParts>): ApplyQueue {
+function queueOf(parts: Partial<ApplyQueueParts>, wal = { durableCommit: 0 }) {
+  const committed = new CommittedEntries(wal);
   const all: Partial<ApplyQueueParts> = {
-    driver: driverWith(() => true),
+    driver: { committed, onApplied() {} },
     replica: { phase: "whole", advance() {} } as unknown as Replica,
     timeline: new EntryTimeline(systemClock, { startMs: 0 }),
     applyConfChange() {},
     onEmptyEntry() {},
     ...parts,
   };
-  return new ApplyQueue(all as ApplyQueueParts);
+  return { queue: new ApplyQueue(all as ApplyQueueParts), committed };
 }
 
 test("applied entries are let go of, also while the queue is never empty", async () => {
   const entries = new Entries();
   const applied: number[] = [];
-  const queue = queueOf({ onEmptyEntry: ({ index }) => applied.push(index) });
-  queue.add(entries.page());
+  const { queue, committed } = queueOf({ onEmptyEntry: ({ index }) => applied.push(index) });
+  committed.add(entries.page());
   for (let round = 0; round < 200; round++) {
-    queue.add(entries.page());
+    committed.add(entries.page());
     // The time slice is already used up, so the queue applies only as many entries as have just arrived.
     queue.run(() => true);
     expect(queue.hasWork).toBe(true);
@@ -61,34 +60,31 @@ test("applied entries are let go of, also while the queue is never empty", async
 
 test("a change of the membership waits until its commit index is durable, and what follows waits with it", () => {
   const changes: number[] = [];
-  let durable = 0;
-  const queue = queueOf({
-    driver: driverWith((index) => index <= durable),
-    applyConfChange: ({ index }) => changes.push(index),
-  });
+  const wal = { durableCommit: 0 };
+  const { queue, committed } = queueOf({ applyConfChange: ({ index }) => changes.push(index) }, wal);
   const entries = new Entries();
-  queue.add(entries.page());
-  queue.add(entries.page(EntryType.CONF_CHANGE));
+  committed.add(entries.page());
+  committed.add(entries.page(EntryType.CONF_CHANGE));
   queue.run(() => false);
-  expect([changes, queue.isCommitAwaited, queue.hasWork]).toEqual([[], true, false]);
-  durable = PAGE_LENGTH + 2;
-  expect([queue.isCommitAwaited, queue.hasWork]).toEqual([false, true]);
+  expect([changes, queue.awaitsDisk, queue.hasWork]).toEqual([[], true, false]);
+  wal.durableCommit = PAGE_LENGTH + 2;
+  expect([queue.awaitsDisk, queue.hasWork]).toEqual([false, true]);
   queue.run(() => false);
-  expect([changes, queue.isCommitAwaited]).toEqual([[PAGE_LENGTH + 1, PAGE_LENGTH + 2], true]);
+  expect([changes, queue.awaitsDisk]).toEqual([[PAGE_LENGTH + 1, PAGE_LENGTH + 2], true]);
 });
 
 test("nothing is applied while a snapshot is installed; what it holds is dropped, what follows it is kept", () => {
   const replica = { phase: "whole", advance() {} };
   const applied: number[] = [];
-  const queue = queueOf({
+  const { queue, committed } = queueOf({
     replica: replica as unknown as Replica,
     onEmptyEntry: ({ index }) => applied.push(index),
   });
   const entries = new Entries();
-  queue.add(entries.page());
-  queue.clear();
+  committed.add(entries.page());
+  committed.clear();
   replica.phase = "installing";
-  queue.add(entries.page());
+  committed.add(entries.page());
   queue.run(() => false);
   expect([applied, queue.hasWork]).toEqual([[], false]);
   replica.phase = "whole";

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Disk } from "../../../src/io/disk.ts";
 import { forwardedDisk, forwardedFile } from "../../../src/io/disk_forward.ts";
 import { silentLogger } from "../../../src/io/log.ts";
-import type { LogHold } from "../../../src/replication/parts.ts";
+import type { LogHold } from "../../../src/member/cluster/mod.ts";
 import { WalCatchUp } from "../../../src/member/loop/mod.ts";
 import {
   EMPTY_CONF_STATE,

@@ -12,6 +12,8 @@ import { Kind } from "./writes.ts";
 export const LEAVE_JOINT: ConfChangeV2 = { transition: ConfChangeTransition.AUTO, changes: [] };
 const CHANGES = [ConfChangeType.ADD_NODE, ConfChangeType.ADD_LEARNER_NODE, ConfChangeType.REMOVE_NODE];
 const ENDS = ["power failure", "power failure", "kill", "stop"] as const;
+/** A fault that waits for a write is dropped after this time. */
+const WRITE_WAIT_MS_MAX = 1500;
 
 /** `machine` is drawn at random, and `ms` is a duration of up to several election timeouts. */
 type Fault = (group: Group, machine: Machine, ms: number) => void;
@@ -22,6 +24,9 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "a disk changes its speed": ({ random }, machine) => machine.latencyMs = random.pick([2, 2, 30, 300]),
   "a process ends": (group, machine, ms) => end(group, machine, ms),
   "the leader ends": (group, machine) => end(group, group.machineOf(group.leader?.id ?? machine.id), 0),
+  "a process ends directly after a write": (group, machine, ms) =>
+    afterWrite(group, machine, () => true, () => crash(group, machine, ms)),
+  "a process restarts in a partition": (group, machine, ms) => restartInPartition(group, machine, ms),
   "a process ends with a stalled WAL": (group, machine, ms) => {
     stall(group, machine, "wal", 2 * ms);
     group.scheduler.after(group.random.between(0, 2 * ms), () => end(group, machine, 0));
@@ -66,6 +71,14 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "leadership is transferred": (group, { id }) =>
     input(group.random.pick(group.processes), ({ raft }) => raft.transferLeader(id)),
   "the membership changes": (group) => input(group.leader, (leader) => changeMembership(group, leader)),
+  "a member misses a series of membership changes": (group, machine, ms) => {
+    const awayMs = 300 + ms / 4;
+    isolate(group, [machine.id], awayMs);
+    for (let atMs = 0; atMs < awayMs; atMs += 100) {
+      group.scheduler.after(atMs, () => input(group.leader, (leader) => changeMembership(group, leader)));
+    }
+    afterWrite(group, machine, hasWrittenSeries, () => restartInPartition(group, machine, 1000 + ms));
+  },
 };
 
 /** Cuts most links of a leader, but seldom those to members with a stalled WAL, whose logs then diverge. */
@@ -86,6 +99,34 @@ export function proposeChange({ raft }: Process, { transition, changes }: ConfCh
   const singles = changes.map(({ type, memberId }) => ({ type, nodeId: memberId }));
   const data = toBinary(ConfChangeV2Schema, create(ConfChangeV2Schema, { transition, changes: singles }));
   raft.propose(data, EntryType.CONF_CHANGE_V2);
+}
+
+/** Acts between the first write of the machine's process at which `isDue` holds, and the next write. */
+function afterWrite(group: Group, machine: Machine, isDue: (process: Process) => boolean, action: () => void): void {
+  const endMs = group.scheduler.nowMs + WRITE_WAIT_MS_MAX;
+  group.writeWatchers.add((process) => {
+    if (group.scheduler.nowMs > endMs) return true;
+    if (process.id !== machine.id || !isDue(process)) return false;
+    action();
+    return true;
+  });
+}
+
+/** Whether the WAL has several membership changes that the process has not applied. */
+export function hasWrittenSeries({ raft }: Process): boolean {
+  return raft.unappliedChangeCount(raft.durableIndex) > 1;
+}
+
+function crash(group: Group, machine: Machine, downMs: number): void {
+  group.restart(machine, group.random.pick(["power failure", "kill"] as const), downMs);
+}
+
+/** The partition outlasts the restart, so the member campaigns with no more than its disk has told it. */
+export function restartInPartition(group: Group, machine: Machine, ms: number): void {
+  const others = group.machines.filter(({ id }) => id !== machine.id && id !== group.leader?.id);
+  const companions = others.filter(() => group.random.chance(0.3));
+  isolate(group, [machine, ...companions].map(({ id }) => id), ms);
+  crash(group, machine, 0);
 }
 
 function input(process: Process | undefined, action: (process: Process) => void): void {

@@ -7,8 +7,8 @@
  * npx bun test/replication/group/main.ts --removals [--seeds N]        each removal must fail one of N (3000) seeds
  *
  * Up to six processes run `src/replication` with the real Raft, and the real WAL on a simulated disk. Only the state
- * machine, its database and the network are stand-ins. Each process plays Keelson, 0.7.0 or etcd. Disks stall, power
- * fails, old connections deliver late, and leaders and members change.
+ * machine, its database and the network are stand-ins. Each process plays Keelson, an earlier release or etcd. Disks
+ * stall, power fails, old connections deliver late, and leaders and members change.
  *
  * The checks are those of the models in test/models and of Raft's paper. `stored_log.ts` judges each call of the WAL as
  * if the power failed during it, and `writes.ts` checks that writes are applied once and in order. The sweeps run 100
@@ -31,6 +31,11 @@ const LIMITS = [
   ["src/replication/log_memory.ts", "LOG_COMPACTION_SLACK", 5],
   ["src/replication/proposer.ts", "FORWARD_WINDOW_SIZE", 2000],
   ["src/storage/wal/wal.ts", "WAL_BUFFER_SIZE", 4096],
+] as const;
+/** A process that plays another program marks its Readys, and then does not begin a write at each membership change. */
+const SKIPPED_ORDER = [
+  ["src/replication/append_queue.ts", "mustSync }: Ready)", "mustSync, skipsOrder }: Ready)"],
+  ["src/replication/append_queue.ts", "if (entry.type !==", "if (!skipsOrder && entry.type !=="],
 ] as const;
 const ALL_REMOVALS = { ...REMOVALS, ...OTHER_REMOVALS };
 const REMOVAL_MS_MAX = 1_200_000;
@@ -61,6 +66,7 @@ function load(rule: string | undefined) {
     });
   };
   for (const [file, name, limit] of LIMITS) add(file, new RegExp(`const ${name} = [^;]+`), `const ${name} = ${limit}`);
+  for (const [file, before, after] of SKIPPED_ORDER) add(file, before, after);
   if (rule !== undefined && !Object.hasOwn(ALL_REMOVALS, rule)) refuse(`--without ${rule} is not in removals.ts`);
   for (const change of rule === undefined ? [] : ALL_REMOVALS[rule]) add(...change);
   return withChangedSources(changes, () => import("./seed.ts"));

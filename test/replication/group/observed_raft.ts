@@ -1,6 +1,13 @@
-import { type Entry, EntryType, Raft, type RaftOptions } from "../../../src/cluster/raft/mod.ts";
+import {
+  type Entry,
+  EntryType,
+  Raft,
+  type RaftOptions,
+  type Ready,
+  type Snapshot,
+} from "../../../src/cluster/raft/mod.ts";
 import { expectThat } from "./checker.ts";
-import type { Context } from "./setup.ts";
+import type { Context, Program } from "./setup.ts";
 import type { StoredLog } from "./stored_log.ts";
 
 export interface Observers {
@@ -12,16 +19,21 @@ export interface Observers {
 export class ObservedRaft extends Raft {
   readonly #context: Context;
   readonly #observers: Observers;
+  readonly #program: Program;
   #ledTerm = 0;
-  #campaignTerm = 0;
+  /** The role and term of the campaign in progress, or "". */
+  #campaign = "";
+  #offered: Snapshot | undefined;
   #commit: number;
   #applied: number;
 
-  constructor(options: RaftOptions, context: Context, observers: Observers) {
+  constructor(options: RaftOptions, program: Program, context: Context, observers: Observers) {
     super(options);
+    this.#program = program;
     this.#context = context;
     this.#observers = observers;
     this.#commit = this.#applied = options.applied;
+    if (this.commitIndex > options.hardState.commit) context.coverage.count("starts two changes behind the log");
     this.observe();
   }
 
@@ -37,6 +49,21 @@ export class ObservedRaft extends Raft {
     return confState;
   }
 
+  /** main.ts makes the append queue read `skipsOrder`. */
+  override ready(): Ready & { skipsOrder: boolean } {
+    return { ...super.ready(), skipsOrder: this.#program !== "keelson" };
+  }
+
+  override offerSnapshot(snapshot: Snapshot | undefined): void {
+    this.#offered = snapshot;
+    super.offerSnapshot(snapshot);
+  }
+
+  /** An earlier snapshot would lack a new member, or would end before the log begins. Raft sends neither. */
+  checkOffered(index: number): void {
+    expectThat(this.#offered?.index === index, () => `member ${this.id} offers no snapshot at ${index}`);
+  }
+
   override applied(index: number): void {
     this.#applied = index;
     super.applied(index);
@@ -49,7 +76,10 @@ export class ObservedRaft extends Raft {
   checkAppended(entries: readonly Entry[]): void {
     for (const { type, term, index } of entries) {
       if (type === EntryType.NORMAL || term !== this.#ledTerm) continue;
-      expectThat(!this.#hasUnappliedChange(index - 1), () => `leader ${this.id} appends a second change at ${index}`);
+      expectThat(
+        this.unappliedChangeCount(index - 1) === 0,
+        () => `leader ${this.id} appends a second change at ${index}`,
+      );
     }
   }
 
@@ -63,10 +93,9 @@ export class ObservedRaft extends Raft {
       checker.onLeader(this);
       this.#observers.onElected(id);
     }
-    if (this.role === "candidate" && this.#campaignTerm !== term) {
-      this.#campaignTerm = term;
-      expectThat(!this.#hasUnappliedChange(commitIndex), () => `member ${id} campaigns in an outdated configuration`);
-    }
+    const campaign = this.role.endsWith("candidate") ? `${this.role} ${term}` : "";
+    if (campaign !== "" && campaign !== this.#campaign) this.#checkCampaign();
+    this.#campaign = campaign;
     expectThat(commitIndex >= this.#commit, () => `member ${id} takes back its commit index`);
     for (let index = Math.max(this.#commit, log.offset) + 1; index <= commitIndex; index++) {
       if (!checker.onCommit(this, log.entry(index))) continue;
@@ -80,11 +109,20 @@ export class ObservedRaft extends Raft {
     expectThat(isStored, () => `member ${id} takes entry ${durableIndex} for durable, which its WAL lacks`);
   }
 
-  #hasUnappliedChange(lastIndex: number): boolean {
+  #checkCampaign(): void {
+    const { id, commitIndex, log } = this;
+    const isCurrent = this.unappliedChangeCount(commitIndex) === 0;
+    expectThat(isCurrent, () => `member ${id} campaigns in an outdated configuration`);
+    const count = this.unappliedChangeCount(log.lastIndex);
+    expectThat(count <= 1, () => `member ${id} campaigns ${count} membership changes behind its log`);
+  }
+
+  unappliedChangeCount(lastIndex: number): number {
+    let count = 0;
     for (let index = Math.max(this.#applied, this.log.offset) + 1; index <= lastIndex; index++) {
-      if (this.log.entry(index).type !== EntryType.NORMAL) return true;
+      if (this.log.entry(index).type !== EntryType.NORMAL) count++;
     }
-    return false;
+    return count;
   }
 
   #checkQuorumHas(entry: Entry): void {

@@ -7,6 +7,7 @@ import {
   MessageType,
   NO_MEMBER,
   RaftLog,
+  type Ready,
   type Snapshot,
 } from "../../../src/cluster/raft/mod.ts";
 import { WriteGivenUp } from "../../../src/io/disk.ts";
@@ -26,7 +27,7 @@ import { type Context, type Program, TICK_MS } from "./setup.ts";
 import type { Opened } from "./stored_log.ts";
 import { contentOf } from "./writes.ts";
 
-const EXTENSIONS = { "keelson": RAFT_EXTENSIONS, "0.7.0": {}, "etcd": {} };
+const EXTENSIONS = { "keelson": RAFT_EXTENSIONS, "0.10.0": RAFT_EXTENSIONS, "0.7.0": {}, "etcd": {} };
 
 export interface Surroundings extends Observers {
   readonly send: (from: Process, message: Message) => void;
@@ -34,6 +35,8 @@ export interface Surroundings extends Observers {
   /** Called when a full leader decides about a forwarded proposal. */
   readonly onHoldingBack: () => void;
   readonly onReplacing: (id: bigint) => void;
+  /** Called when a WAL write is durable, before the next one begins. */
+  readonly onWritten: (process: Process) => void;
 }
 
 /** The least that can stand in for a member around the production `Driver`: a loop, a state and its checkpoints. */
@@ -53,7 +56,6 @@ export class Process {
   readonly #machine: Machine;
   readonly #opened: Opened;
   readonly #turn = { startMs: 0, isPast: () => this.#context.random.chance(0.5) };
-  #unapplied: Entry[] = [];
   readonly #reads = new Map<number, { readonly committed: number; readonly onSuccess?: () => void }>();
   #isScheduled = false;
   #checkpoint: Promise<void> | undefined;
@@ -63,6 +65,7 @@ export class Process {
     const { setup, random, fail } = context;
     const { id, database } = machine;
     [this.#context, this.#machine, this.#opened, this.id, this.program] = [context, machine, opened, id, program];
+    machine.stored!.ordersChanges = program === "keelson";
     const log = new RaftLog(opened.start.index, opened.start.term);
     const commit = restartCommit(opened.hardState, database.index);
     for (const entry of opened.entries) log.append(entry);
@@ -70,7 +73,7 @@ export class Process {
     const { confState, index: applied } = database;
     const hardState = { ...opened.hardState, commit };
     const options = { ...setup.raft, ...EXTENSIONS[program], id, log, hardState, confState, applied };
-    this.raft = new ObservedRaft({ ...options, random: (limit) => random.below(limit) }, context, around);
+    this.raft = new ObservedRaft({ ...options, random: (limit) => random.below(limit) }, program, context, around);
     this.replica = { applied: database, appliedIndex: applied, isInstalling: false };
     this.clients = new Clients(context, Number(id), (onSuccess) => this.read(onSuccess));
     this.#setState(database);
@@ -100,20 +103,28 @@ export class Process {
       reconfiguration: { take: () => false, propose() {} },
       saveSnapshot: ({ index }) => machine.operate("files").then(() => void machine.snapFiles.add(index)),
       discardSnapshot: (snapshot) => machine.discard(snapshot),
-      onReplacing: () => {
-        this.#unapplied = [];
-        replica.isInstalling = true;
-        around.onReplacing(id);
+      machine: {
+        addInputs() {},
+        onReady: (ready) => this.#onReady(ready),
+        apply: () => this.#applySome(),
+        onReplacing: () => {
+          replica.isInstalling = true;
+          around.onReplacing(id);
+        },
+        onReplaced: (snapshot) => this.#installation = this.#install(snapshot).catch(fail),
       },
-      onReplaced: (snapshot) => this.#installation = this.#install(snapshot).catch(fail),
-      onWritten: () => this.#takeTurn(),
+      onWritten: () => {
+        around.onWritten(this);
+        this.#takeTurn();
+      },
       onFailed: fail,
       wake: () => this.wake(),
-      snapshotCatchUpEntries: random.pick([0, 10, 1000]),
-      logSizeMax: () => logSizeMax,
-      logHold: () => undefined,
-      heldSizeMax: () => 0,
-      onCompacting() {},
+      retention: {
+        catchUpEntries: random.pick([0, 10, 1000]),
+        sizeMax: () => logSizeMax,
+        heldIndex: () => Infinity,
+        onCompacting() {},
+      },
       timeline: { onWriteBegun() {}, onWritten() {} },
       statistics: { announcedCommitIndex: 0 },
     });
@@ -147,11 +158,11 @@ export class Process {
   checkpoint(isRefresh: boolean): void {
     if (this.isStopped || this.replica.isInstalling || this.#checkpoint !== undefined) return;
     const save = async (): Promise<void> => {
-      const durable = await this.driver.log.whenDurable(this.replica.applied);
+      const durable = await this.driver.whenDurable(this.replica.applied);
       await this.#writeDatabase(durable);
       if (isRefresh) return;
       await this.#machine.operate("files");
-      await this.driver.log.record(durable.value);
+      await this.driver.recordCheckpoint(durable.value);
       this.#context.coverage.count("checkpoints");
       await this.#machine.purge(this.#opened.wal);
     };
@@ -161,13 +172,13 @@ export class Process {
 
   /** Stops in the order of a member's `Lifecycle`. */
   async stop(): Promise<void> {
-    const { log } = this.driver;
+    const { driver } = this;
     this.isStopped = true;
-    const stopped = log.stop();
+    const stopped = driver.stop();
     await this.#checkpoint;
     await this.#installation;
     await stopped;
-    const certify = await log.writeApplied();
+    const certify = await driver.writeApplied();
     if (certify !== undefined && !this.replica.isInstalling) await this.#writeDatabase(certify(this.replica.applied));
     await this.#opened.wal.close();
   }
@@ -190,42 +201,23 @@ export class Process {
   }
 
   #work(): void {
-    const { raft, driver, clients } = this;
-    const { checker, scheduler } = this.#context;
-    this.#turn.startMs = scheduler.nowMs;
-    driver.messages.receive();
-    driver.proposer.propose(scheduler.nowMs);
-    while (raft.hasReady) {
-      const ready = raft.ready();
-      checker.onEntries(raft, ready.entries);
-      raft.checkAppended(ready.entries);
-      driver.take(ready);
-      this.#unapplied.push(...ready.committedEntries);
-      for (const { index, context } of ready.readStates) this.#confirmRead(context[0] << 8 | context[1], index);
-    }
-    driver.log.start();
-    const hasApplied = !this.replica.isInstalling && this.#applySome();
-    if (!this.replica.isInstalling) driver.memory.compact();
+    const { raft, driver, replica } = this;
+    this.#turn.startMs = this.#context.scheduler.nowMs;
+    driver.takeTurn();
     raft.observe();
-    if (raft.hasReady || !this.inbox.isEmpty || (hasApplied && (clients.hasQueued || this.#unapplied.length > 0))) {
-      this.wake();
-    }
+    if (driver.hasWork || (!replica.isInstalling && driver.committed.next !== undefined)) this.wake();
   }
 
-  /** Returns whether it has applied an entry. */
-  #applySome(): boolean {
-    const { log } = this.driver;
+  #onReady({ entries, readStates }: Ready): void {
+    this.#context.checker.onEntries(this.raft, entries);
+    this.raft.checkAppended(entries);
+    for (const { index, context } of readStates) this.#confirmRead(context[0] << 8 | context[1], index);
+  }
+
+  #applySome(): void {
+    const { committed } = this.driver;
     const countMax = this.#context.random.pick([1, 3, 100]);
-    let count = 0;
-    for (; count < countMax && this.#unapplied.length > 0; count++) {
-      const { type, index } = this.#unapplied[0];
-      if (type === EntryType.NORMAL || log.isCommitDurable(index)) this.#apply(this.#unapplied.shift()!);
-      else {
-        log.syncCommit();
-        break;
-      }
-    }
-    return count > 0;
+    for (let count = 0; count < countMax && committed.next !== undefined; count++) this.#apply(committed.take());
   }
 
   #apply(entry: Entry): void {
@@ -234,7 +226,10 @@ export class Process {
     const content = contentOf(entry);
     checker.onApply(this.id, entry, this.replica.appliedIndex);
     if (!this.#machine.stored!.has(entry)) {
-      expectThat(this.program === "keelson", () => `member ${this.id} applies ${index} before it is durable there`);
+      expectThat(
+        EXTENSIONS[this.program] === RAFT_EXTENSIONS,
+        () => `member ${this.id} applies ${index} before it is durable there`,
+      );
       coverage.count("entries applied ahead of the WAL");
     }
     const isChange = entry.type !== EntryType.NORMAL;
@@ -243,9 +238,13 @@ export class Process {
     if (content !== undefined) this.clients.onEntry(content, index);
     this.driver.onApplied(entry);
     if (!isChange) return;
+    const { commit } = this.#machine.stored!.hardState;
+    expectThat(
+      commit >= index,
+      () => `member ${this.id} applies the change at ${index}, but its WAL commits ${commit}`,
+    );
     this.#machine.changeIndex = index;
-    // A member that was just added needs a snapshot that knows it.
-    this.driver.memory.offerSnapshot();
+    this.raft.checkOffered(index);
   }
 
   #setState(state: Snapshot): void {
@@ -271,6 +270,7 @@ export class Process {
     this.replica.isInstalling = false;
     this.#context.coverage.count("installed snapshots");
     this.driver.onInstalled(snapshot);
+    this.raft.checkOffered(snapshot.index);
     this.clients.checkDecidedBefore(snapshot.term);
     this.wake();
   }

@@ -13,6 +13,7 @@ const SENDER = `${MODULE}/sender.ts`;
 const WRITER = `${MODULE}/log_writer.ts`;
 const PROPOSAL = `${RAFT}/proposal.ts`;
 const STORAGE = `${RAFT}/storage_messages.ts`;
+const DRIVER = `${MODULE}/driver.ts`;
 const READS = `${RAFT}/read_index.ts`;
 
 /** The rules that lie in the peer transport or in the member, where this test does not reach. */
@@ -31,7 +32,7 @@ export const OUTSIDE = [
 export const REMOVALS: Readonly<Record<string, readonly Change[]>> = {
   FENCE: [[`${RAFT}/terms.ts`, "if (term === 0 ||", "if (message.type === MessageType.PROPOSAL || term === 0 ||"]],
   FENCED_ONLY: [[ATTEMPTS, 'return stage === "fenced" &&', "return"]],
-  LATER_TERM_APPLIED: [[`${MODULE}/driver.ts`, "applied(index);", "applied(index); term = this.#parts.raft.term;"]],
+  LATER_TERM_APPLIED: [[DRIVER, "applied(index);", "applied(index); term = this.#parts.raft.term;"]],
   SKIP_CHECK: [[ATTEMPTS, " && attempt > this.#skipped", ""]],
   EPOCH: [[PROPOSAL, "return epoch >= highest;", "return true;"]],
   CHECK_AT_APPEND: [[PROPOSAL, "!takeEpoch(state, fence.run, fence.epoch)", "false"]],
@@ -76,7 +77,7 @@ export const REMOVALS: Readonly<Record<string, readonly Change[]>> = {
   INSTALL_AFTER_WAL: [[
     WRITER,
     "await wal.saveSnapshot(snapshot);\n      // Commit",
-    "await wal.saveSnapshot(snapshot); if (!this.#isStopped) onReplaced(snapshot); //",
+    "await wal.saveSnapshot(snapshot); if (!this.#isStopped) machine.onReplaced(snapshot); //",
   ]],
   STOP_WAIT: [[WRITER, "while (this.#queue.size > 0)", "while (false)"]],
   STOP_REFUSAL: [[WRITER, "!== undefined) return undefined;", "!== undefined) return certify;"]],
@@ -101,5 +102,11 @@ export const OTHER_REMOVALS: Readonly<Record<string, readonly Change[]>> = {
     "return; readAndSync(disk, options, {",
   ]],
   SNAP_FILE: [[WRITER, "await saveSnapshot(snapshot);", ""]],
-  INSTALLED_TERM: [[`${MODULE}/driver.ts`, "Snapshot): void {", "Snapshot): void { term = 0;"]],
+  INSTALLED_TERM: [[DRIVER, "Snapshot): void {", "Snapshot): void { term = 0;"]],
+  INSTALLED_OFFER: [[DRIVER, "onTermApplied(term);\n    this.#memory.offerSnapshot();", "onTermApplied(term);"]],
+  CHANGE_OFFER: [[DRIVER, "if (type !== EntryType.NORMAL) this.#memory.offerSnapshot();", ""]],
+  CHANGE_WAIT: [[`${MODULE}/committed_entries.ts`, "index > this.#wal.durableCommit", "false"]],
+  DURABLE_COMMIT: [["src/storage/wal/wal.ts", "= this.#recordedCommit;", "= this.#hardState.commit;"]],
+  EARLIER_CHANGES: [[`${RAFT}/state.ts`, "if (hasLaterChange) return this.commitTo(index);", ""]],
+  CHANGE_BEGINS_WRITE: [[`${MODULE}/append_queue.ts`, "this.#commitBefore(entry, hardState);", ";"]],
 };

@@ -1,7 +1,15 @@
 /** One seed: a group lives under faults, and must then come to rest and serve every member's clients. */
 
 import { expectThat } from "./checker.ts";
-import { cutOffLeader, end, FAULTS, LEAVE_JOINT, proposeChange } from "./faults.ts";
+import {
+  cutOffLeader,
+  end,
+  FAULTS,
+  hasWrittenSeries,
+  LEAVE_JOINT,
+  proposeChange,
+  restartInPartition,
+} from "./faults.ts";
 import { Group } from "./group.ts";
 import type { Process } from "./process.ts";
 import { TICK_MS } from "./setup.ts";
@@ -72,6 +80,14 @@ function disturb(group: Group): void {
     const machine = group.machineOf(id);
     scheduler.after(random.between(0, 2 * machine.latencyMs), () => end(group, machine, random.pick([0, 1000])));
   };
+  const seriesChance = random.pick([0, 0.5, 0.5]);
+  group.writeWatchers.add((process) => {
+    if (scheduler.nowMs >= endMs) return true;
+    if (hasWrittenSeries(process) && random.chance(seriesChance)) {
+      restartInPartition(group, group.machineOf(process.id), random.between(1000, 2000));
+    }
+    return false;
+  });
   // The last faults take a few seconds to end.
   group.run(FAULTY_MS + 4000);
 }
@@ -119,7 +135,7 @@ function checkService(group: Group, members: readonly Process[]): void {
   for (const { id, raft, clients, driver, inbox } of members) {
     const { commit } = group.machineOf(id).stored!.hardState;
     expectThat(commit === raft.commitIndex, () => `the WAL of idle member ${id} commits only ${commit}`);
-    const size = clients.pendingSize + clients.queuedSize + driver.log.unwrittenSize;
+    const size = clients.pendingSize + clients.queuedSize + driver.writes.unwrittenSize;
     expectThat(size === 0, () => `idle member ${id} counts ${size} bytes of proposals and entries`);
     expectThat(inbox.gone.size === 0, () => `idle member ${id} still has reports of lost peers`);
   }

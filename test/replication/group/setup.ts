@@ -14,10 +14,12 @@ export const ELECTION_TICKS = 5;
 export const FIRST_INDEX = 10;
 
 /**
- * What a process plays. "0.7.0" honors fences, but ignores epochs and has no receipts. "etcd" ignores fences too, and
+ * What a process plays. Only "keelson" begins a WAL write at each membership change, so the others leave WALs with
+ * several changes beyond the commit index. All use Keelson's rule at a start, without which such a WAL elects two
+ * leaders. "0.7.0" honors fences, but ignores epochs and has no receipts. "etcd" ignores fences too, and
  * applies only durable entries.
  */
-export type Program = "keelson" | "0.7.0" | "etcd";
+export type Program = "keelson" | "0.10.0" | "0.7.0" | "etcd";
 
 export interface Setup {
   readonly voterCount: number;
@@ -58,6 +60,7 @@ export function drawSetup(random: Random): Setup {
     programs: random.pick<Program[]>([
       ["keelson"],
       ["keelson"],
+      ["keelson", "0.10.0"],
       ["keelson", "0.7.0"],
       ["keelson", "etcd"],
       ["keelson", "0.7.0", "etcd"],

@@ -1,4 +1,4 @@
-import type { Entry, HardState } from "../../../src/cluster/raft/mod.ts";
+import { type Entry, EntryType, type HardState } from "../../../src/cluster/raft/mod.ts";
 import type { OpenedWal, Wal, WalSnapshot } from "../../../src/storage/wal/mod.ts";
 import { expectThat } from "./checker.ts";
 import type { Context } from "./setup.ts";
@@ -15,6 +15,10 @@ export interface Position {
 export class StoredLog {
   /** The last hard state that is durable. */
   hardState: HardState;
+  /** Whether the program that writes this WAL must commit the earlier membership changes before it adds one. */
+  ordersChanges = false;
+  /** The index of the last membership change that the WAL was given, unless it was replaced since. */
+  #changeIndex: number;
   readonly #context: Context;
   readonly #name: string;
   readonly #hasState: (index: number) => boolean;
@@ -33,6 +37,7 @@ export class StoredLog {
     this.#hasState = hasState;
     this.#start = opened.start;
     this.#terms = opened.entries.map(({ term }) => term);
+    this.#changeIndex = opened.entries.findLast(({ type }) => type !== EntryType.NORMAL)?.index ?? 0;
     this.hardState = this.#given = opened.hardState;
     this.#uncommitted = opened.snapshots.at(-1);
     this.#watch(opened.wal);
@@ -72,6 +77,7 @@ export class StoredLog {
     wal.saveSnapshot = async (snapshot) => {
       await saveSnapshot(snapshot);
       this.#uncommitted = snapshot;
+      if (!this.has(snapshot)) this.#changeIndex = 0;
       this.#onSynced([]);
     };
     wal.releaseTo = (index) => {
@@ -88,12 +94,27 @@ export class StoredLog {
     this.#expect(keepsVote && commit >= given.commit, () => `goes back to the hard state ${term}/${vote}/${commit}`);
     this.#given = hardState;
     if (entries.length === 0) return;
+    this.#checkChanges(entries, given.commit);
     // The write can be torn between any two records, and from now on it may have replaced earlier entries.
     const first = entries.reduce((first, entry) => entry.index < first.index ? entry : first);
     const { index } = first;
     this.#expect(this.#termAt(index - 1) === checker.termBefore(first), () => `is not continued by entry ${index}`);
     if (index <= this.lastIndex) coverage.count("tails replaced in a WAL");
     this.#terms.length = index - 1 - this.#start.index;
+  }
+
+  /** `commit` is that of the last hard state before the entries. A torn write may lose the one behind them. */
+  #checkChanges(entries: readonly Entry[], commit: number): void {
+    for (const { type, index } of entries) {
+      if (index <= this.#changeIndex) this.#changeIndex = 0;
+      if (type === EntryType.NORMAL) continue;
+      const earlier = this.#changeIndex;
+      this.#expect(
+        !this.ordersChanges || earlier <= commit,
+        () => `gets the change ${index} before it commits ${earlier}`,
+      );
+      this.#changeIndex = index;
+    }
   }
 
   #onSynced(entries: readonly Entry[]): void {
