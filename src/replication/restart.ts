@@ -1,6 +1,49 @@
 /**
  * How Raft is set up for this driver, and what a restart must do with the WAL that it finds. A restart that finds a
  * received database also calls `syncWal` (storage/wal) before it installs that file.
+ *
+ * Raft's safety needs three things of a disk after a crash:
+ *
+ * A. It has every term, vote and entry on which a sent vote, vote request or acknowledgement relied.
+ * B. Its commit index, and its state, cover only committed entries.
+ * C. The member campaigns in a configuration that is at most one change behind its log. The paper needs no such rule,
+ *    because a configuration takes effect there when it is appended. Here, as in etcd, it does when it is applied.
+ *
+ * These are the ways in which the disk can differ from etcd's after a crash, and why each keeps A, B and C:
+ *
+ *  1. The commit index is lower. A write's hard state commits none of its own entries (`Wal.append`), and a commit index
+ *     alone is synced only after a tick. A lower index cannot break A or B. It would break C, so Raft raises it to the
+ *     second-last membership change in the log (`State.commitEarlierChanges`), and applies that before it campaigns.
+ *     `--force-new-cluster` drops the entries beyond the stored index, so it can keep fewer than etcd would.
+ *  2. A membership change begins a write, behind the commit index of the earlier ones (`AppendQueue`). So a program
+ *     that takes over the directory, and does not raise the commit index, keeps C too. etcd's own WAL can lose that
+ *     index in a torn write, and that of 0.10.0 in any crash. Item 1 covers both.
+ *  3. The commit index of an applied membership change is durable (`CommittedEntries`), so the configuration never
+ *     goes back. etcd's can.
+ *  4. The WAL can lack entries that the member has applied, and has reported to clients. They were committed, so a
+ *     quorum's WALs have them. This member's acknowledgement still waits for its WAL, which keeps A.
+ *  5. The WAL can lack entries for which the member has sent a receipt, and the term in which it has rejected an append
+ *     or responded to a heartbeat. A leader counts none of these toward a commit or an election. A heartbeat's response
+ *     says that the member knew no later term, which was then true of its disk too.
+ *  6. One write merges several Readys, so the disk never had the hard states between them, nor the entries that a
+ *     queued snapshot superseded. Their messages are sent only once the merged write is durable. A peer cannot tell that
+ *     from a member that wrote each Ready, and whose messages were delayed.
+ *  7. A checkpoint's record can overtake queued writes. It repeats the WAL's own term and vote, and commits only entries
+ *     that are applied and durable, which keeps B.
+ *  8. The database is older, since only checkpoints write it. A restart replays the WAL up to the commit index. The
+ *     database never has an entry that the WAL lacks. It can be ahead of the WAL's commit index, as in etcd, and a
+ *     restart then takes that index from the database (`restartCommit`). It has only applied entries, which keeps B.
+ *  9. A received snapshot is committed by a write of its own, before any entry that follows it. A crash leaves the old
+ *     log, or the snapshot with its configuration, and the acknowledgement waits for the latter. A record that was not
+ *     committed is superseded (`supersedeUncommitted`), so later entries cannot commit it.
+ * 10. A start syncs what it reads, and cuts off only a tail that one interrupted write explains (storage/wal/tail.ts).
+ *     So the member acknowledges nothing that only the page cache had, and drops nothing that it has acknowledged.
+ * 11. A first start writes one change for each initial member, and can leave them without a commit index. All members
+ *     begin with the same entries, and none has voted yet, so the start is repeated. etcd would find no configuration
+ *     in that WAL, and would wait for a leader.
+ * 12. `--force-new-cluster` writes its removals together, and commits them with a second write. No leader appended
+ *     them, so they prove nothing about each other. A start without the flag between the two writes still commits all
+ *     but the last, which is a part of what the operator has ordered. The flag has given up A already, as in etcd.
  */
 import type { OpenedWal, WalSnapshot } from "../storage/wal/mod.ts";
 
