@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { concluded, expectSound } from "./verdict.ts";
+import { concluded, expectSound } from "../interop/history/verdict.ts";
 
 const SOUND = { violations: [], inconclusive: [], counts: {}, pauseMs: 0, pauseDuring: "" };
 
