@@ -1,11 +1,13 @@
 /** Handles that meet a limit of the server, or a slow one. */
 
 import { afterAll, expect, spyOn, test } from "bun:test";
-import { utf8 } from "../../src/base/bytes.ts";
+import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { connect as connectGrpc } from "../../src/client/grpc/mod.ts";
 import { Namespaces } from "../../src/client/messages/mod.ts";
 import { connect, EtcdError } from "../../src/client/mod.ts";
 import { Watcher } from "../../src/client/watchers/watcher.ts";
+import { connectErrorContent } from "../../src/http/routes/mod.ts";
+import { ownError } from "../../src/transport/rpc/call/errors.ts";
 import { until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
 import { CuttingProxy } from "./cutting_proxy.ts";
@@ -14,15 +16,15 @@ const server = await startServer();
 const other = connect(server.url);
 afterAll(() => other.close().then(() => server.stop()));
 
-const RATE_LIMIT = "keelson: rate limit exceeded (--max-client-requests-per-second); retry later";
+const RATE_LIMIT = JSON.parse(utf8Text(connectErrorContent(ownError("RATE_LIMIT_EXCEEDED")).body!));
 
 /** A client whose next call of a method can be refused. */
-function refusable(message: string) {
+function refusable(error: object) {
   const refused = new Set<string>();
   const etcd = connect(server.url, {
     fetch: (url, init) =>
       refused.delete(url.slice(url.lastIndexOf("/") + 1))
-        ? Promise.resolve(Response.json({ code: "resource_exhausted", message }, { status: 429 }))
+        ? Promise.resolve(Response.json(error, { status: 429 }))
         : fetch(url, init),
   });
   return { etcd, refused };
@@ -32,7 +34,7 @@ test("a rate limit refuses the first watch, and only delays one that joins a str
   const { etcd, refused } = refusable(RATE_LIMIT);
   await using _ = etcd;
   refused.add("Watch");
-  expect(await etcd.watch("new").begun.catch(({ message }) => message)).toBe(RATE_LIMIT);
+  expect(await etcd.watch("new").begun.catch(({ message }) => message)).toBe(RATE_LIMIT.message);
   const watches = [etcd.watch("throttled")];
   await watches[0].begun;
   refused.add("Change");
@@ -58,7 +60,7 @@ test("a lock waits in its queue, and leaves it, through a rate limit", async () 
 });
 
 test("a registration whose watch was refused still notices that its key is deleted", async () => {
-  const { etcd, refused } = refusable("not now");
+  const { etcd, refused } = refusable({ code: "resource_exhausted", message: "not now" });
   await using _ = etcd;
   refused.add("Watch");
   await etcd.register("service", "here", { ttl: 600 });

@@ -3,8 +3,8 @@
 import { afterAll, expect, test } from "bun:test";
 import { Namespaces } from "../../src/client/messages/mod.ts";
 import { type ClientOptions, connect } from "../../src/client/mod.ts";
-import { base64, utf8 } from "../../src/base/bytes.ts";
-import { detailsOf, ERROR_INFO } from "../../src/base/errors/details.ts";
+import { utf8, utf8Text } from "../../src/base/bytes.ts";
+import { connectErrorContent } from "../../src/http/routes/mod.ts";
 import { ownError } from "../../src/transport/rpc/call/errors.ts";
 import { until } from "../harness/until.ts";
 import { startServer } from "../http/support.ts";
@@ -30,13 +30,7 @@ function open({ Watch = fetch, Change = fetch }: Record<string, Send> = {}, opti
 
 const refusal = (code: string, status: number): Send => () => Promise.resolve(Response.json({ code }, { status }));
 
-const CONNECTION_LIMIT = JSON.stringify({
-  code: "resource_exhausted",
-  details: [{
-    type: ERROR_INFO,
-    value: base64(detailsOf(ownError("CONNECTION_LIMIT_EXCEEDED").details).get(ERROR_INFO)!),
-  }],
-});
+const CONNECTION_LIMIT = utf8Text(connectErrorContent(ownError("CONNECTION_LIMIT_EXCEEDED")).body!);
 
 test("hundreds of watches come and go on one stream, in calls of limited size", async () => {
   const { etcd, counts } = open();
