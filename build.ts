@@ -2,6 +2,7 @@
 
 import { mkdir, readFile, stat } from "node:fs/promises";
 import { parseArgs } from "node:util";
+import { readInstalledCrc32cLibrary } from "./src/build/crc32c_library.ts";
 import { buildExecutable, readCommit } from "./src/build/executable.ts";
 
 const OUTPUT = process.platform === "win32" ? "dist/keelson.exe" : "dist/keelson";
@@ -11,7 +12,8 @@ const compilation = values.jit ? "jit" : "aot";
 
 await mkdir("dist", { recursive: true });
 const commit = await readCommit();
-const page = await buildExecutable(await readFile(process.execPath), OUTPUT, { compilation, commit });
+const crc32cLibrary = process.platform === "linux" ? await readInstalledCrc32cLibrary() : undefined;
+const page = await buildExecutable(await readFile(process.execPath), OUTPUT, { compilation, commit, crc32cLibrary });
 const { size } = await stat(OUTPUT);
 const kilobytes = (bytes: number) => `${(bytes / 1000).toFixed(1)} KB`;
 console.log(

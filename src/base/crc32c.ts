@@ -2,8 +2,8 @@
  * CRC-32C (Castagnoli, reflected polynomial 0x82F63B78), as Go's hash/crc32 computes it, for WAL records and HashKV.
  *
  * Slicing by 16: sixteen bytes per round through sixteen tables of 256 entries, kept in one typed array (16 KiB, it
- * stays in the first-level cache): about 2 GB/s. In compiled code, reading whole words is no faster. Where the CPU has
- * an instruction for it, io/system installs that with `accelerateCrc32c`, which is ten times as fast.
+ * stays in the first-level cache): about 2 GB/s. In compiled code, reading whole words is no faster. For long inputs,
+ * io/system installs a native library with `accelerateCrc32c`, which is up to three times as fast.
  */
 
 const POLYNOMIAL = 0x82f63b78;
@@ -32,39 +32,23 @@ function buildTables(): Int32Array {
  * As Go's `crc32.Update`, so `updateCrc32c(updateCrc32c(0, a), b)` is the checksum of a followed by b.
  */
 export function updateCrc32c(crc: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
-  // The accelerator's machine code has no bounds checks, so the range is checked here.
-  if (accelerator !== undefined && end - start >= accelerator.sizeMin && start >= 0 && end <= bytes.length) {
-    if (end <= ACCELERATED_END_MAX) return ~accelerator.update(~crc, bytes, start, end) >>> 0;
+  if (accelerator !== undefined && end - start >= ACCELERATED_SIZE_MIN) {
+    return accelerator(bytes.subarray(start, end), crc >>> 0);
   }
   return updateCrc32cByTables(crc, bytes, start, end);
 }
 
-/** A CRC-32C implementation that is faster than the tables. */
-export interface Crc32cAccelerator {
-  /** Takes and returns the inverted checksum, as a signed 32-bit number. The range is within `bytes`. */
-  readonly update: (state: number, bytes: Uint8Array, start: number, end: number) => number;
-  /** The fewest bytes for which the accelerator is used; at least 1. For fewer, calling it costs more than it saves. */
-  readonly sizeMin: number;
-}
+/** Computes `updateCrc32c(crc, bytes)` faster than the tables do. */
+export type Crc32cAccelerator = (bytes: Uint8Array, crc: number) => number;
 
-/** The largest end offset for which the CRC accelerator is used, since it takes offsets as signed 32-bit numbers. */
-const ACCELERATED_END_MAX = 2 ** 31 - 1;
-/** The self-test uses sizes near those at which an implementation switches between bytes, words and blocks. */
-const SELF_TEST_SIZES = [1, 7, 8, 9, 255, 767, 768, 769, 1535, 1536, 2345];
+/** A call into native code takes about 300 ns, so the tables are faster for fewer bytes than this. */
+const ACCELERATED_SIZE_MIN = 1024;
 
 let accelerator: Crc32cAccelerator | undefined;
 
-/**
- * Uses `candidate` in this thread from now on, if it agrees with the tables in a self-test. Returns whether it does.
- */
-export function accelerateCrc32c(candidate: Crc32cAccelerator): boolean {
-  const bytes = new Uint8Array(TABLES.buffer, 5);
-  const agrees = SELF_TEST_SIZES.every((size, start) => {
-    const state = TABLES[size];
-    return candidate.update(state, bytes, start, start + size) === updateByBytes(state, bytes, start, start + size);
-  });
-  if (agrees) accelerator = candidate;
-  return agrees;
+/** Uses `implementation` for long inputs in this thread from now on. */
+export function accelerateCrc32c(implementation: Crc32cAccelerator): void {
+  accelerator = implementation;
 }
 
 /** `updateCrc32c` without an accelerator. */

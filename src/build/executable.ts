@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { readdir, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { packFiles } from "../base/packed_files.ts";
+import { CRC32C_LIBRARY_FILE } from "../io/system/mod.ts";
 import { buildConsole, type ConsoleSizes } from "./console.ts";
 import { sealRuntime } from "./runtime.ts";
 
@@ -57,6 +58,8 @@ export interface BuildOptions {
   readonly bun?: readonly string[];
   /** For a JIT build, Bun's name of the target system, such as `windows-x64`. The default is this system. */
   readonly target?: string;
+  /** The native library for CRC-32C of the target system. Only Linux can load it from an executable. */
+  readonly crc32cLibrary?: Uint8Array;
   /** Further flags of `bun build`, for example to profile. */
   readonly flags?: readonly string[];
 }
@@ -68,7 +71,7 @@ export interface BuildOptions {
  * Resolves to the sizes of the console in it.
  */
 export async function buildExecutable(runtime: Buffer, output: string, options: BuildOptions): Promise<ConsoleSizes> {
-  const { compilation, commit, bun = [process.execPath], target, flags = [] } = options;
+  const { compilation, commit, bun = [process.execPath], target, crc32cLibrary, flags = [] } = options;
   const sealed = `${output}.runtime`;
   sealRuntime(runtime);
   await writeFile(sealed, runtime, { mode: 0o755 });
@@ -76,15 +79,22 @@ export async function buildExecutable(runtime: Buffer, output: string, options: 
   const console = `${dirname(output)}/console.pack`;
   const { files, sizes } = await buildConsole();
   await writeFile(console, packFiles(files));
+  const assets = [console];
+  if (crc32cLibrary !== undefined) {
+    const library = `${dirname(output)}/${CRC32C_LIBRARY_FILE}`;
+    await writeFile(library, crc32cLibrary);
+    assets.push(library);
+  }
 
   const command = [
     ...bun,
     "build",
     ...ENTRY_POINTS,
-    console,
+    ...assets,
     // io/system/threads expects workers' paths to be relative to src, wherever the console's file is.
     "--root=src",
     "--loader=.pack:file",
+    "--loader=.addon:file",
     "--asset-naming=[name].[ext]",
     ...CODE_OPTIONS[compilation],
     ...flags,
@@ -101,7 +111,7 @@ export async function buildExecutable(runtime: Buffer, output: string, options: 
   // The compiler's notes on dynamic imports and worker threads would only confuse a user, unless the build has failed.
   const { exitCode, stderr } = await Bun.$`${command}`.quiet().nothrow();
   await rm(sealed);
-  await rm(console);
+  for (const asset of assets) await rm(asset);
   if (exitCode !== 0) throw new Error(`the build failed: ${command.join(" ")}\n${stderr}`);
   // Remove the source map files, since the executable embeds them.
   const folder = dirname(output);

@@ -26,7 +26,7 @@ const BUN_VARIABLES = /^BUN_(?:OPTIONS$|INSPECT)/;
  *
  * @returns {boolean}
  */
-function isMusl() {
+export function isMusl() {
   return ["x86_64", "aarch64"].some((cpu) => existsSync(`/lib/ld-musl-${cpu}.so.1`)) &&
     !["/lib64/ld-linux-x86-64.so.2", "/lib/ld-linux-aarch64.so.1"].some((loader) => existsSync(loader));
 }

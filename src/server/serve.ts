@@ -4,7 +4,7 @@ import { writeSync } from "node:fs";
 import { isTerminal } from "../terminal/mod.ts";
 import { startRejoining } from "./autopilot/mod.ts";
 import { bannerText } from "./banner.ts";
-import { dropStartupCode, lockMemory, requireExecutableMemory } from "../io/system/mod.ts";
+import { dropStartupCode, installCrc32cLibrary, lockMemory, requireExecutableMemory } from "../io/system/mod.ts";
 import { MemberRemovedError } from "../member/mod.ts";
 import type { Config, LiveConfig } from "../config/mod.ts";
 import { identifyDataDirectory } from "./data_directory.ts";
@@ -26,6 +26,7 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
       "dir-type": found,
     });
     log.info("starting an etcd server", startFields(live.atStart, found === "member"));
+    await prepareChecksums(log);
     if (config.memoryMlock) await lockMemory();
     // A signal ends a start at once. But a caller that has had a response may rely on an orderly stop.
     const start = () => startServer(config, log, live, () => signal ??= nextStopSignal());
@@ -46,4 +47,14 @@ export async function serve(config: Config, log: ProcessLogger, live: LiveConfig
     writeSync(2, bannerText(config, server.hasAuthentication === true));
   }
   return await end;
+}
+
+/** Loads the library for checksums, and logs why if that fails. */
+async function prepareChecksums(log: ProcessLogger): Promise<void> {
+  const error = await installCrc32cLibrary();
+  if (error === undefined) return;
+  const message = "cannot load the CRC-32C library; checksums of large values take more CPU time";
+  // The executables for other systems never have the library, so there is nothing for an operator to fix.
+  if (process.platform === "linux") log.warn(message, { error });
+  else log.info(message, { error });
 }

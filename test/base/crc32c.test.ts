@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { accelerateCrc32c, combineCrc32c, updateCrc32c, updateCrc32cByTables } from "../../src/base/crc32c.ts";
+import { combineCrc32c, updateCrc32c, updateCrc32cByTables } from "../../src/base/crc32c.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 
 function bitwiseCrc32c(bytes: Uint8Array): number {
@@ -61,12 +61,4 @@ test("combining works for sizes beyond 32 bits", () => {
   for (const count of [1, 2, 3, 15, 4_000_000]) {
     expect(combineCrc32c(0xe3069283, 0x8a9136aa, count * period + 77)).toBe(combineCrc32c(0xe3069283, 0x8a9136aa, 77));
   }
-});
-
-test("an accelerator that is wrong for some sizes is not used", () => {
-  const update = (state: number, bytes: Uint8Array, start: number, end: number) =>
-    ~updateCrc32cByTables(~state, bytes, start, end) ^ (end - start > 1000 ? 1 : 0);
-  expect(accelerateCrc32c({ update, sizeMin: 1 })).toBe(false);
-  const bytes = new Uint8Array(2000).fill(7);
-  expect(updateCrc32c(0, bytes)).toBe(bitwiseCrc32c(bytes));
 });

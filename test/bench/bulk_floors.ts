@@ -9,7 +9,7 @@ import { closeSync, fdatasyncSync, mkdirSync, openSync, readSync, rmSync, writeS
 import { type AddressInfo, createServer } from "node:net";
 import process from "node:process";
 import { updateCrc32c } from "../../src/base/crc32c.ts";
-import { installCrc32cInstruction } from "../../src/io/system/crc32c.ts";
+import { installCrc32cLibrary } from "../../src/io/system/crc32c.ts";
 
 /** Each rate is measured with the bytes of all live values: 100,000 of 2 KB. */
 const KEYS = 100_000;
@@ -40,7 +40,7 @@ async function socketMs(): Promise<number> {
   return ms;
 }
 
-await installCrc32cInstruction();
+await installCrc32cLibrary();
 mkdirSync(".cache", { recursive: true });
 const file = openSync(".cache/floors", "w+");
 const memory = new Uint8Array(SIZE);

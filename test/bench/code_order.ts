@@ -6,6 +6,7 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readInstalledCrc32cLibrary } from "../../src/build/crc32c_library.ts";
 import { buildExecutable, CODE_ORDER } from "../../src/build/executable.ts";
 import { clientTlsFlags } from "../interop/cluster/certificates.ts";
 import { Cluster } from "../interop/cluster/cluster.ts";
@@ -21,7 +22,11 @@ const ORIGIN = "https://app.example";
 const CALL_COUNT = 20_000;
 
 mkdirSync(join(RECORDER, ".."), { recursive: true });
-await buildExecutable(readFileSync(process.execPath), RECORDER, { compilation: "aot", flags: ["--aot-record-order"] });
+await buildExecutable(readFileSync(process.execPath), RECORDER, {
+  compilation: "aot",
+  crc32cLibrary: await readInstalledCrc32cLibrary(),
+  flags: ["--aot-record-order"],
+});
 
 const host = await TemporaryHost.create([RECORDER]);
 const recording = join(host.directory, "code.order");

@@ -32,4 +32,5 @@ export const BREAKS: readonly Break[] = [
     ],
   },
   { title: "The chart applies a `terminationGracePeriodSeconds` of 604800." },
+  { title: "On Linux, the executable calls `memfd_create`." },
 ];

@@ -39,8 +39,8 @@ export class ForeignSystem implements Requirement {
   }
 
   provide(): void {
-    installOnce(this.#root, SUITE, () => {
-      const libraries = this.#libc === "musl" ? ["musl", "libstdc++6"] : ["libc6"];
+    const libraries = this.#libc === "musl" ? ["musl", "libstdc++6"] : ["libc6", "libgcc-s1"];
+    installOnce(this.#root, [SUITE, ...libraries].join(), () => {
       const emulator = this.#architecture === "amd64" ? [] : ["qemu-user:amd64"];
       unpack([...libraries.map((name) => `${name}:${this.#architecture}`), ...emulator], this.#root);
       symlinkSync("usr/lib", join(this.#root, "lib"));

@@ -11,7 +11,7 @@ import { memberFlags, Program } from "./forms.ts";
 
 const COMMAND_MS_MAX = 300_000;
 /** A long timeout, because the executable may run in an emulator. */
-const SLOW = { timeoutMs: COMMAND_MS_MAX };
+export const SLOW = { timeoutMs: COMMAND_MS_MAX };
 
 /**
  * Runs a member with TLS, authentication and a backup. It writes and reads, kills the member, and restores it from a

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { CRC32C_PACKAGE } from "../crc32c_library.ts";
 import { ENTRY_POINTS } from "../executable.ts";
 
 /** A package, some of whose code is in the executable. */
@@ -24,7 +25,7 @@ const LICENCES_OF_RUNTIME = ["LGPL-2.0-only", "LGPL-2.1-only"];
 export async function findParts(): Promise<Part[]> {
   const server = await findPackages([...ENTRY_POINTS], "bun");
   const console = await findPackages(["src/console/index.html"], "browser");
-  const folders = new Set([...server, ...console, "node_modules/bun"]);
+  const folders = new Set([...server, ...console, "node_modules/bun", `node_modules/${CRC32C_PACKAGE}`]);
   return await Promise.all([...folders].sort().map(readPart));
 }
 

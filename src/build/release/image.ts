@@ -1,5 +1,5 @@
 /**
- * A container image: the executable and the few files of glibc that it needs, in one layer. An archive of this kind is
+ * A container image: the executable and the few system libraries that it needs, in one layer. An archive of this kind is
  * some JSON around a tar file, so neither a daemon nor root is needed. Docker, Podman, containerd, skopeo and crane
  * read it.
  */
@@ -7,8 +7,7 @@
 import { $ } from "bun";
 import { hash } from "node:crypto";
 import { chmod, copyFile, mkdir, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
-import { CRC32C_LIBRARY_PATH, crc32cLibrary } from "../../io/system/mod.ts";
+import { join, resolve } from "node:path";
 import { compress, packFolder } from "./archive.ts";
 
 /** Debian's cross-compilation packages of glibc, which any Debian machine can download, whatever its CPU. */
@@ -17,7 +16,9 @@ const GLIBC: Readonly<Record<string, { package: string; folder: string; loader: 
   arm64: { package: "libc6-arm64-cross", folder: "usr/aarch64-linux-gnu/lib", loader: "ld-linux-aarch64.so.1" },
 };
 const CA_PACKAGE = "ca-certificates";
-const LIBRARIES = ["libc.so.6", "libdl.so.2", "libm.so.6", "libpthread.so.0", "libresolv.so.2"];
+const LIBRARIES = ["libc.so.6", "libdl.so.2", "libm.so.6", "libpthread.so.0", "libresolv.so.2", "librt.so.1"];
+/** The library for CRC-32C needs GCC's runtime library. */
+const LIBGCC = "libgcc_s.so.1";
 /** The user "nobody". */
 const USER = 65534;
 /** The image links these names to the executable, because charts and manifests for etcd run them. */
@@ -66,7 +67,11 @@ interface Image {
 
 /** The Debian packages from which an image takes files. */
 export function imagePackages(architecture: string): string[] {
-  return [GLIBC[architecture].package, CA_PACKAGE];
+  return [GLIBC[architecture].package, libgccPackage(architecture), CA_PACKAGE];
+}
+
+function libgccPackage(architecture: string): string {
+  return `libgcc-s1-${architecture}-cross`;
 }
 
 /**
@@ -84,9 +89,10 @@ export async function makeImages(
   const work = resolve(`${folder}.image`);
   const root = join(work, "root");
   await mkdir(root, { recursive: true });
-  await fillRoot(folder, root, architecture);
-  for (const name of imagePackages(architecture)) await unpackPackage(name, packages, join(work, name), root);
+  await fillRoot(folder, root);
+  for (const name of imagePackages(architecture)) await $`dpkg-deb -x ${name}_*.deb ${join(work, name)}`.cwd(packages);
   await addGlibc(work, root, architecture);
+  await addLibgcc(work, root, architecture);
   await addCaBundle(work, root);
   const layerFile = await packFolder(root, ".", join(work, "layer.tar"), date);
   const digest = `sha256:${hash("sha256", await readFile(layerFile))}`;
@@ -146,12 +152,10 @@ async function writeLayout(folder: string, image: Image): Promise<void> {
   for (const [name, value] of Object.entries(files)) await writeFile(join(folder, name), JSON.stringify(value));
 }
 
-async function fillRoot(folder: string, root: string, architecture: string): Promise<void> {
+async function fillRoot(folder: string, root: string): Promise<void> {
   const programs = join(root, "usr/local/bin");
   const documents = join(root, "usr/share/doc/keelson");
-  const library = join(root, CRC32C_LIBRARY_PATH);
-  for (const each of [programs, documents, dirname(library), join(root, "etc")]) await mkdir(each, { recursive: true });
-  await writeFile(library, crc32cLibrary(architecture === "amd64" ? "x64" : "arm64"));
+  for (const each of [programs, documents, join(root, "etc")]) await mkdir(each, { recursive: true });
   await copyFile(join(folder, "keelson"), join(programs, "keelson"));
   for (const name of OTHER_NAMES) await symlink("keelson", join(programs, name));
   for (const name of ["LICENSE", "THIRD-PARTY-LICENSES.md"]) await copyFile(join(folder, name), join(documents, name));
@@ -174,6 +178,15 @@ async function addGlibc(work: string, root: string, architecture: string): Promi
     await chmod(join(root, "lib", name), 0o755);
   }
   if (architecture === "amd64") await symlink("lib", join(root, "lib64"));
+  await addCopyright(unpacked, glibc.package, root);
+}
+
+async function addLibgcc(work: string, root: string, architecture: string): Promise<void> {
+  const library = join(root, "lib", LIBGCC);
+  await copyFile(join(work, libgccPackage(architecture), GLIBC[architecture].folder, LIBGCC), library);
+  await chmod(library, 0o755);
+  // The cross-compilation package only links to its notice. Every Debian system has it from its own libgcc.
+  await addCopyright("/", "libgcc-s1", root);
 }
 
 /**
@@ -187,11 +200,11 @@ async function addCaBundle(work: string, root: string): Promise<void> {
   await mkdir(join(root, "etc/ssl/certs"), { recursive: true });
   const bundle = certificates.map((text) => `${text.trim()}\n`).join("");
   await writeFile(join(root, "etc/ssl/certs/ca-certificates.crt"), bundle);
+  await addCopyright(join(work, CA_PACKAGE), CA_PACKAGE, root);
 }
 
-/** Unpacks a Debian package, and adds its copyright notice to the image. */
-async function unpackPackage(name: string, packages: string, unpacked: string, root: string): Promise<void> {
-  await $`dpkg-deb -x ${name}_*.deb ${unpacked}`.cwd(packages);
+/** Adds the copyright notice of the Debian package `name`, whose files are below `unpacked`, to the image. */
+async function addCopyright(unpacked: string, name: string, root: string): Promise<void> {
   const documents = join("usr/share/doc", name);
   await mkdir(join(root, documents));
   await copyFile(join(unpacked, documents, "copyright"), join(root, documents, "copyright"));

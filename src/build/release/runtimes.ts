@@ -1,9 +1,10 @@
-/** Bun for the systems that a release is made for, from the npm registry. */
+/** Bun and the library for CRC-32C for the systems that a release is made for, from the npm registry. */
 
 import { $ } from "bun";
 import { hash } from "node:crypto";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { CRC32C_PACKAGE, crc32cSystem } from "../crc32c_library.ts";
 import type { BuildOptions } from "../executable.ts";
 
 export interface Platform {
@@ -54,23 +55,38 @@ export async function buildOptionsFor({ name, npm }: Platform): Promise<BuildOpt
   const program = join(CACHE, runtime);
   await writeFile(program, await fetchRuntime(runtime), { mode: 0o755 });
   const emulator = npm.cpu === "x64" ? [] : ["qemu-aarch64-static", "-L", "/usr/aarch64-linux-gnu"];
-  // With several threads, the compiler orders the fields of some objects differently from one run to the next.
-  return { compilation: "aot", bun: [...AT_FIXED_PATH, ...emulator, program], flags: ["--aot-threads=1"] };
+  return {
+    compilation: "aot",
+    bun: [...AT_FIXED_PATH, ...emulator, program],
+    crc32cLibrary: await fetchCrc32cLibrary(npm),
+    // With several threads, the compiler orders the fields of some objects differently from one run to the next.
+    flags: ["--aot-threads=1"],
+  };
 }
 
-/** The contents of Bun's executable: exactly the one that package-lock.json names. */
-export async function fetchRuntime(name: string): Promise<Buffer> {
+/** The contents of Bun's executable. */
+export function fetchRuntime(name: string): Promise<Buffer> {
+  return fetchFile(`@oven/${name}`, name.includes("windows") ? "bin/bun.exe" : "bin/bun");
+}
+
+/** The contents of the library for CRC-32C for a Linux system. */
+export function fetchCrc32cLibrary({ cpu, libc }: Platform["npm"]): Promise<Buffer> {
+  const system = crc32cSystem(cpu, libc);
+  return fetchFile(`${CRC32C_PACKAGE}-${system}`, `crc32.${system}.node`);
+}
+
+/** The contents of a file in an npm package: exactly the package that package-lock.json names. */
+async function fetchFile(name: string, path: string): Promise<Buffer> {
   const { packages } = JSON.parse(await readFile("package-lock.json", "utf8"));
-  const { version, integrity } = packages[`node_modules/@oven/${name}`];
-  const file = join(CACHE, `oven-${name}-${version}.tgz`);
+  const { version, integrity } = packages[`node_modules/${name}`];
+  const file = join(CACHE, `${name.slice(1).replace("/", "-")}-${version}.tgz`);
   if (await readIntegrity(file) !== integrity) {
     await mkdir(CACHE, { recursive: true });
-    await $`npm pack --silent --pack-destination ${CACHE} @oven/${name}@${version}`.quiet();
+    await $`npm pack --silent --pack-destination ${CACHE} ${name}@${version}`.quiet();
     const received = await readIntegrity(file);
     if (received !== integrity) throw new Error(`${file} is ${received}, but package-lock.json says ${integrity}`);
   }
-  const program = name.includes("windows") ? "bun.exe" : "bun";
-  return Buffer.from(await $`tar -xzOf ${file} package/bin/${program}`.arrayBuffer());
+  return Buffer.from(await $`tar -xzOf ${file} package/${path}`.arrayBuffer());
 }
 
 /** Returns a file's hash in the `integrity` format of package-lock.json, or undefined if the file is missing. */

@@ -1,60 +1,59 @@
 /**
- * Installs the CPU's CRC-32C instruction in base/crc32c. Neither runtime exposes it and WebAssembly has none, so a
- * small shared library (crc32c_code.ts) provides it. That is done on Linux, on x86-64 and ARMv8. Everywhere else, and
- * after any failure, the software implementation with lookup tables stays in use.
+ * Installs the native library `@node-rs/crc32` in base/crc32c. It uses the CPU's CRC-32C instruction, which neither
+ * runtime exposes. A run from the sources loads it from node_modules.
+ *
+ * An executable holds the library's file. Bun would load that through the temporary directory, which may be read-only
+ * or `noexec`, so it is loaded from a memfd instead. Only Linux has those; other executables keep the lookup tables.
  */
-import { closeSync, existsSync, openSync, unlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import process from "node:process";
+import { utf8 } from "../../base/bytes.ts";
 import { accelerateCrc32c, type Crc32cAccelerator } from "../../base/crc32c.ts";
-import { crc32cLibrary } from "./crc32c_code.ts";
-import { type Library, openLibrary, type Signature } from "./library.ts";
+import { openLibrary } from "./library.ts";
 
-/** The images have the library in this file, because their temporary directory may be read-only. */
-export const CRC32C_LIBRARY_PATH = "/usr/lib/keelson/crc32c.so";
+/** The build of an executable defines this constant. */
+declare const KEELSON_COMPILATION: "aot" | "jit" | undefined;
 
-const SYMBOLS = {
-  update: [["i32", "ptr", "i32", "i32"], "i32"],
-  features: [[], "i32"],
-} satisfies Record<string, Signature>;
+/** The name of the library's file in an executable (build/executable). */
+export const CRC32C_LIBRARY_FILE = "crc32c.addon";
 
-/** SSE4.2 and PCLMULQDQ in CPUID leaf 1, and HWCAP_CRC32 */
-const REQUIRED_FEATURES = { x64: (1 << 20) | (1 << 1), arm64: 1 << 7 } as const;
-const AT_HWCAP = 16n;
-/** Below this size, lookup tables are faster than the FFI call, which Deno interprets. */
-const SIZE_MIN = process.versions["bun"] === undefined ? 4096 : 96;
+/** SYS_memfd_create, for which glibc has had a function only since 2.27. */
+const MEMFD_CREATE: Readonly<Record<string, bigint>> = { x64: 319n, arm64: 279n };
+/** MFD_CLOEXEC */
+const CLOSE_ON_EXEC = 1;
 
-let installing: Promise<boolean> | undefined;
-
-/** Makes this thread compute CRC-32C with the CPU's instruction. Resolves to whether that succeeded. Never rejects. */
-export function installCrc32cInstruction(): Promise<boolean> {
-  // There may be no FFI, or no temporary directory that allows writing and executing files.
-  return installing ??= install().catch(() => false);
+interface Crc32Library {
+  readonly crc32c: Crc32cAccelerator;
 }
 
-async function install(): Promise<boolean> {
-  const { platform, arch } = process;
-  if (platform !== "linux" || (arch !== "x64" && arch !== "arm64")) return false;
-  const library =
-    await (existsSync(CRC32C_LIBRARY_PATH)
-      ? openLibrary(CRC32C_LIBRARY_PATH, SYMBOLS)
-      : openTemporary(crc32cLibrary(arch)));
-  // Linux reports the features of ARM to the C library. musl's loader also accepts glibc's name.
-  const features = arch === "x64"
-    ? library.features()
-    : (await openLibrary("libc.so.6", { getauxval: [["u64"], "u32"] })).getauxval(AT_HWCAP);
-  return (Number(features) & REQUIRED_FEATURES[arch]) === REQUIRED_FEATURES[arch] &&
-    accelerateCrc32c({ update: library.update as Crc32cAccelerator["update"], sizeMin: SIZE_MIN });
+let installing: Promise<Error | undefined> | undefined;
+
+/** Makes this thread use the library. Resolves to the reason if it cannot be loaded, and never rejects. */
+export function installCrc32cLibrary(): Promise<Error | undefined> {
+  return installing ??= install().then(() => undefined, (error: Error) => error);
 }
 
-/** The file is loaded through its descriptor and has no name by then, so no other user can replace it. */
-async function openTemporary(contents: Uint8Array): Promise<Library<keyof typeof SYMBOLS>> {
-  const path = `${tmpdir()}/keelson-crc32c-${crypto.randomUUID()}.so`;
-  const fd = openSync(path, "wx", 0o600);
+async function install(): Promise<void> {
+  const library: Crc32Library = typeof KEELSON_COMPILATION === "string"
+    ? await loadEmbedded()
+    : createRequire(import.meta.url)("@node-rs/crc32");
+  accelerateCrc32c(library.crc32c);
+}
+
+async function loadEmbedded(): Promise<Crc32Library> {
+  const file = Bun.embeddedFiles.find((file) => (file as File).name === CRC32C_LIBRARY_FILE);
+  if (file === undefined) throw new Error("only the executables for Linux contain the library");
+  const contents = await file.bytes();
+  // musl's loader also accepts glibc's name.
+  const { syscall } = await openLibrary("libc.so.6", { syscall: [["i64", "ptr", "u32"], "i64"] });
+  const fd = Number(syscall(MEMFD_CREATE[process.arch], utf8("keelson-crc32c\0"), CLOSE_ON_EXEC));
+  if (fd < 0) throw new Error("the system call memfd_create failed");
   try {
-    unlinkSync(path);
     writeFileSync(fd, contents);
-    return await openLibrary(`/proc/self/fd/${fd}`, SYMBOLS);
+    const addon = { exports: {} };
+    process.dlopen(addon, `/proc/self/fd/${fd}`);
+    return addon.exports as Crc32Library;
   } finally {
     closeSync(fd);
   }

@@ -21,7 +21,7 @@ import { dirname } from "node:path";
 import type { Advice, Disk, DiskSpace, File, FileStat, OpenOptions } from "../disk.ts";
 import { DiskError } from "../disk.ts";
 import { installPathSyntax, WINDOWS_PATHS } from "../path.ts";
-import { installCrc32cInstruction } from "./crc32c.ts";
+import { installCrc32cLibrary } from "./crc32c.ts";
 import { readDirect } from "./direct_read.ts";
 import { diskError, errnoError, run } from "./disk_error.ts";
 import { lockFile } from "./file_lock.ts";
@@ -393,8 +393,8 @@ class SystemDisk implements Disk {
   }
 }
 
-/** The CRC instruction is installed when a thread first opens a file, so threads without files do not pay for it. */
-const plainDisk: Disk = new SystemDisk(() => installCrc32cInstruction().then(loadLibc));
+/** The CRC library is installed when a thread first opens a file, so threads without files do not pay for it. */
+const plainDisk: Disk = new SystemDisk(() => installCrc32cLibrary().then(loadLibc));
 
 if (IS_WINDOWS) installPathSyntax(WINDOWS_PATHS);
 export const systemDisk: Disk = IS_WINDOWS ? windowsDisk(plainDisk) : plainDisk;

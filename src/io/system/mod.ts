@@ -12,7 +12,7 @@
  *    from inside a call to its stream.
  * 5. Whatever is thrown and not caught, in a listener, a timer or a promise, ends the process (`endOnFault`).
  *
- * Read: library, cached_read, macos/, windows/, libc, elf, crc32c_code, crc32c, init_daemon, journal, read_threads,
+ * Read: library, cached_read, macos/, windows/, libc, crc32c, init_daemon, journal, read_threads,
  * file_lock, disk_error, direct_read, gradual_free, disk, paths, net/, clock, entropy, crypto, threads,
  * password_worker, passwords, faults, zstd, stream_writer, memory, process_limits, descriptor_limit, own_command.
  */
@@ -42,6 +42,5 @@ export { systemWaker, threadUrl } from "./threads.ts";
 export { descriptorLimit } from "./descriptor_limit.ts";
 export { IS_AOT, ownCommand, typedClientCommand, typedCommand, type TypedFlags, typedWord } from "./own_command.ts";
 export { backgroundZstd } from "./zstd.ts";
-export { CRC32C_LIBRARY_PATH } from "./crc32c.ts";
-export { crc32cLibrary } from "./crc32c_code.ts";
+export { CRC32C_LIBRARY_FILE, installCrc32cLibrary } from "./crc32c.ts";
 export { requireExecutableMemory } from "./library.ts";

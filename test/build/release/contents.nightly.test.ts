@@ -6,6 +6,8 @@ test("a release names what is inside the executable, with the text of every lice
   const names = parts.map(({ name }) => name);
   expect(names).toContain("hono");
   expect(names).toContain("bun");
+  // This native library is embedded as a file.
+  expect(names).toContain("@node-rs/crc32");
   // This package is bundled in the console.
   expect(names).toContain("preact");
   // Development dependencies are not included.

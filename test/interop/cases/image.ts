@@ -1,6 +1,5 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { CRC32C_LIBRARY_PATH } from "../../../src/io/system/mod.ts";
 import { until } from "../../harness/until.ts";
 import { fromConda } from "../../runner/mod.ts";
 import type { Case } from "../context.ts";
@@ -100,10 +99,10 @@ export const image: Case = {
       const etcdctl = [ENTRY_POINT, "etcdctl", "get", "greeting", "--endpoints", endpoint];
       const printed = await run("ctr", "run", "--rm", "--net-host", image, "client", ...etcdctl);
       if (printed !== `greeting\n${name}\n`) throw new Error(`etcdctl in the image printed ${printed}`);
-      // The root file system is read-only, so the member cannot have written this library itself.
+      // The root file system is read-only, and has only the system libraries that the image adds.
       const pid = new RegExp(`^${name} +(\\d+)`, "m").exec(await run("ctr", "task", "ls"))![1];
       const mappings = await run("cat", `/proc/${pid}/maps`);
-      if (!mappings.includes(CRC32C_LIBRARY_PATH)) throw new Error(`${name} has not loaded the CRC library`);
+      if (!mappings.includes("/memfd:keelson-crc32c")) throw new Error(`${name} has not loaded the CRC library`);
       await stop();
       if (!existsSync(join(folder, data, "member/wal"))) throw new Error(`${name} kept its data outside its volume`);
     }

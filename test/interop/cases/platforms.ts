@@ -9,6 +9,7 @@ import { onPath, PROJECT_DIRECTORY, type Requirement, runSetup } from "../../run
 import type { Case } from "../context.ts";
 import { ForeignSystem } from "../foreign_system.ts";
 import { commandOf } from "../forms.ts";
+import { expectChecksumLibrary } from "../checksums.ts";
 import { doMainJob } from "../main_job.ts";
 import { expectAcknowledged, surviveKills } from "../platform/kills.ts";
 import { COMPILER, COMPILER_FOLDER, npmUnderWine, windowsPath, WINE } from "../platform/wine.ts";
@@ -67,7 +68,12 @@ export const platformCrashReports: Case = {
 };
 
 function download(runtime: string): Requirement {
-  const script = `await (await import("./src/build/release/runtimes.ts")).fetchRuntime("${runtime}")`;
+  return fetching(`fetchRuntime("${runtime}")`);
+}
+
+/** Fills the cache of downloads by a call of a function in runtimes.ts. */
+function fetching(call: string): Requirement {
+  const script = `await (await import("./src/build/release/runtimes.ts")).${call}`;
   return { provide: () => void runSetup([process.execPath, "-e", script], PROJECT_DIRECTORY) };
 }
 
@@ -79,7 +85,14 @@ function platform(name: string, system: ForeignSystem): Case {
     about: `the executable for ${name} does its main job, as the member and as the tools`,
     release: "builds an executable, and needs the libraries of its system",
     timeoutMs: 3_600_000,
-    needs: [onPath("unshare"), onPath("apt-get"), onPath("qemu-aarch64-static"), system, download(runtime)],
+    needs: [
+      onPath("unshare"),
+      onPath("apt-get"),
+      onPath("qemu-aarch64-static"),
+      system,
+      download(runtime),
+      fetching(`fetchCrc32cLibrary(${JSON.stringify(target.npm)})`),
+    ],
     async run(context) {
       const directory = realpathSync(context.directory);
       const executable = join(directory, "keelson");
@@ -88,6 +101,7 @@ function platform(name: string, system: ForeignSystem): Case {
       await buildExecutable(await fetchRuntime(runtime), built, await buildOptionsFor(target));
       cpSync(built, executable);
       rmSync(dirname(built), { recursive: true });
+      await expectChecksumLibrary(context, system.command(directory, executable));
       await doMainJob(context, system.command(directory, executable));
       await surviveKills(context, system.command(directory, executable), directory);
     },

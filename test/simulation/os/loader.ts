@@ -18,6 +18,7 @@ const REPLACED: Readonly<Record<string, readonly string[]>> = {
     ...["systemClock", "systemDisk", "systemEntropy", "systemNetwork", "exchangeNames", "backgroundZstd", "ownCommand"],
     ...["memoryLimit", "residentSize", "descriptorLimit", "requireExecutableMemory", "dropStartupCode"],
     "SystemPasswords",
+    "installCrc32cLibrary",
   ],
   "src/io/stores/": ["S3Objects", "systemCompression"],
   "src/observability/log/": ["openLog"],

@@ -18,6 +18,7 @@ export const residentSize = (): number => current!.memorySize;
 export const descriptorLimit = (): number => 65_536;
 export const ownCommand = (): string[] => ["keelson"];
 export const requireExecutableMemory = (): Promise<void> => Promise.resolve();
+export const installCrc32cLibrary = (): Promise<Error | undefined> => Promise.resolve(undefined);
 export const dropStartupCode = (): Promise<void> => Promise.resolve();
 
 /** None, so that checkers can search the object store for a write. */
