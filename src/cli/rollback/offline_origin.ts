@@ -81,8 +81,9 @@ export async function snapshotOrigin(
   if (target.kind === "time") {
     throw badArguments("a snapshot records no times\nOmit --to-time for its newest state, or use --to-revision.");
   }
+  const acceptsLoss = flags.boolean("to-last-readable");
   const { loadSnapshot } = await snapshotLoader();
-  const { state, close } = await loadSnapshot(path, console).catch(async (error) => {
+  const { state, close } = await loadSnapshot(path, console, { acceptsLoss }).catch(async (error) => {
     if (!await earlierExport(systemDisk, path).catch(() => false)) throw error;
     throw badArguments(`${path} is an export file, not a snapshot\nUse \`keelson import FILE --prune\`.`);
   });

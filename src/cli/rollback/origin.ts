@@ -15,7 +15,7 @@ import {
 import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
 import { openCaller, openSession, Session } from "../../connection/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
-import { ARCHIVE_FLAGS } from "../backup/mod.ts";
+import { ARCHIVE_FLAGS, LAST_READABLE } from "../backup/mod.ts";
 import { clusterDoubt } from "../target.ts";
 import { backupOrigin, type Origin, snapshotOrigin } from "./offline_origin.ts";
 
@@ -41,7 +41,8 @@ export async function openCluster(invocation: Invocation): Promise<Session> {
 export function originKind(flags: FlagValues): "history" | "backup" | "snapshot" {
   const from = flags.string("from");
   if (/^[a-z0-9]+:\/\//i.test(from)) return "backup";
-  const stray = ARCHIVE_FLAGS.find(({ name }) => flags.isSet(name));
+  // The WAL of a database file can be incomplete too.
+  const stray = ARCHIVE_FLAGS.find((flag) => flags.isSet(flag.name) && (from === "" || flag !== LAST_READABLE));
   if (stray !== undefined) throw badArguments(`--${stray.name} needs --from with a backup URL`);
   return from === "" ? "history" : "snapshot";
 }

@@ -150,6 +150,12 @@ export const SNAPSHOT_RESTORE: Command = {
       usage: "restore a database file without applying its WAL",
     },
     {
+      name: "to-last-readable",
+      isOwn: true,
+      kind: "bool",
+      usage: "restore a database file although its WAL is damaged, with the part that is readable",
+    },
+    {
       name: "drop-damaged",
       kind: "bool",
       usage: "restore a damaged database file: delete the keys whose values are damaged, and compact the history",

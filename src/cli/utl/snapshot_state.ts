@@ -7,7 +7,7 @@ import { type Console, failed } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { openDatabase, openLocked, requireFile } from "./database.ts";
 import { checkDigest, hasDigest } from "./digest.ts";
-import { applyWal } from "./source_wal.ts";
+import { applyWal, type WalChoice } from "./source_wal.ts";
 
 /** Milliseconds to wait for a process that has the file locked. */
 const LOCK_WAIT_MS = 1000;
@@ -19,6 +19,7 @@ const LOCK_WAIT_MS = 1000;
 export async function loadSnapshot(
   path: string,
   console: Console,
+  { acceptsLoss }: Pick<WalChoice, "acceptsLoss">,
 ): Promise<{ state: OfflineState; close(): Promise<void> }> {
   await requireFile(path);
   if ((await systemDisk.stat(path))?.isDirectory) {
@@ -33,7 +34,7 @@ export async function loadSnapshot(
     // Only a saved snapshot has a digest. Any other file comes from a data directory.
     const replayed = hasDigest(await file.size())
       ? undefined
-      : await applyWal(database, load, { log: await console.log(), verb: "reading" });
+      : await applyWal(database, load, { log: await console.log(), verb: "reading", acceptsLoss });
     const state = replayed ?? await load();
     return { state, close: () => state.close().finally(() => file.close()) };
   } catch (error) {

@@ -3,8 +3,8 @@
  * acknowledged writes are in the WAL only. A command that needs the state applies it here; one that describes the file
  * warns of it.
  *
- * Such a file is a last resort, so a WAL that cannot be used does not stop a command. The operator is told what is
- * missing.
+ * A WAL that cannot be used to its end stops the command, until the operator accepts the loss with `--to-last-readable`.
+ * A file without a WAL is only warned of, because runbooks for etcd copy the file alone.
  */
 
 import * as fs from "node:fs/promises";
@@ -44,6 +44,8 @@ export interface WalChoice {
   readonly named?: string;
   /** Whether `--skip-wal` was given. */
   readonly skips?: boolean;
+  /** Whether `--to-last-readable` was given. */
+  readonly acceptsLoss: boolean;
   /** Set if the new cluster has other members, which may be restored from copies of the file without this WAL. */
   readonly isOneOfSeveral?: boolean;
   /** Called before each entry is applied. It throws to interrupt the replay. */
@@ -76,6 +78,7 @@ export function applySourceWal(
     verb: "restoring",
     named: flags.string("source-wal-dir"),
     skips: flags.boolean("skip-wal"),
+    acceptsLoss: flags.boolean("to-last-readable"),
     isOneOfSeveral: plan.members.length > 1,
     check: () => interruption.check(),
   });
@@ -107,7 +110,7 @@ function walBeside(path: string): string {
 export async function applyWal(
   database: BoltDatabase,
   load: () => Promise<OfflineState>,
-  { log, verb, named = "", skips = false, isOneOfSeveral = false, check = () => {} }: WalChoice,
+  { log, verb, named = "", skips = false, acceptsLoss, isOneOfSeveral = false, check = () => {} }: WalChoice,
 ): Promise<OfflineState | undefined> {
   const { path } = database.file;
   const directory = named || walBeside(path);
@@ -118,6 +121,17 @@ export async function applyWal(
       "file-modified": timeText((await fs.stat(path)).mtimeMs),
       reason,
     });
+  };
+  const requireConsent = (reason: string): void => {
+    if (acceptsLoss) return;
+    throw failed(
+      `the WAL in ${directory} cannot be applied to its end, so acknowledged writes may be missing: ${reason}\n` +
+        "Prefer the files of another member, or a backup. To accept the loss, use --to-last-readable.",
+    );
+  };
+  const skipUnusable = (reason: string): Promise<undefined> => {
+    if (named === "") requireConsent(reason);
+    return skip(reason);
   };
   if (skips) return await skip("--skip-wal is set");
   let state: OfflineState | undefined;
@@ -132,14 +146,16 @@ export async function applyWal(
     }
     const { memberId, entries, problem } = await readRemainder(database, directory);
     isRead = true;
-    if (entries.length === 0) return problem === undefined ? undefined : await skip(problem);
+    if (entries.length === 0) return problem === undefined ? undefined : await skipUnusable(problem);
     state = await load();
     // Skip this check at index 0, since the database of a new member lists no members yet.
     if (state.index > 0 && !state.members.some(({ id }) => id === memberId)) {
       await state.close();
-      return await skip(`the WAL belongs to member ${idText(memberId)}, which the database does not list`);
+      state = undefined;
+      return await skipUnusable(`the WAL belongs to member ${idText(memberId)}, which the database does not list`);
     }
     if (isOneOfSeveral && named === "") throw ambiguousSource(directory, entries.length);
+    if (problem !== undefined) requireConsent(problem);
     const before = state.revision;
     const damage = await applyAll(state, entries, check);
     if (damage !== undefined) {
@@ -166,7 +182,7 @@ export async function applyWal(
     // A disk error after the WAL has been read fails the command, instead of dropping the WAL's writes.
     const isUnreadable = error instanceof DiskError && !isRead;
     if (!(isUnreadable || error instanceof DataDirectoryError || error instanceof OldRequestError)) throw error;
-    return await skip(error.message);
+    return await skipUnusable(error.message);
   }
 }
 

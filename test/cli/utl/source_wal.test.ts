@@ -101,15 +101,25 @@ test("without a WAL it warns with the age of the file, and --source-wal-dir name
 test("the WAL of another member is not applied", async () => {
   rmSync(wal, { recursive: true });
   cpSync(join(root, "foreign/data/member/wal"), wal, { recursive: true });
-  expect(await restore()).toEqual(fileAlone("which the database does not list"));
+  expect((await restore()).error).toMatch(/does not list.*--to-last-readable/s);
+  expect(await restore("--to-last-readable")).toEqual(fileAlone("which the database does not list"));
 });
 
-test("a damaged WAL is applied up to the damage, with a warning", async () => {
+test("a damaged WAL is refused, and with a flag applied up to the damage", async () => {
   const bytes = readFileSync(segment());
   // The record that commits revision 6 follows this entry.
   bytes[bytes.indexOf("value 7")] ^= 1;
   writeFileSync(segment(), bytes);
-  expect(await restore()).toEqual({ revision: 5, warnings: expect.stringContaining("later writes are missing") });
+  const exportIt = (...flags: string[]) =>
+    runTool(["export", "--all", "--from", join(work, "member/snap/db"), join(work, "export"), ...flags], {
+      program: "keelson",
+    });
+  for (const { error } of [await restore(), await restore("--source-wal-dir", wal), await exportIt()]) {
+    expect(error).toContain("use --to-last-readable");
+  }
+  expect(await restore("--to-last-readable"))
+    .toEqual({ revision: 5, warnings: expect.stringContaining("later writes are missing") });
+  expect((await exportIt("--to-last-readable")).out).toContain("at revision 5 ");
 });
 
 test("for a cluster of several members the operator has to choose, so that all start from the same data", async () => {
