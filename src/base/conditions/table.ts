@@ -367,6 +367,9 @@ export const AUTOPILOT_ROWS = {
   DATA_SET_ASIDE: waits(
     "no member has a cluster, but the data directory of {members} holds data that was set aside (removed-*): restore the cluster, or move that data away to found a new one",
   ),
+  PEERS_UNLISTED: waits(
+    "this member is empty, but members that its --cluster-peers omits ({memberIds}) count it as their peer, and may hold the cluster's data. To join them, list them in --cluster-peers, with their --cluster-size. To found a new cluster, stop them",
+  ),
   FOUNDER_AWAITED: waits("waiting for {member} to found the cluster"),
   PROMISES_AWAITED: waits("waiting for {members} to agree to found the cluster"),
   BACKUP_AWAITED: waits("waiting for {members} to read the backup, which may hold an earlier cluster"),
@@ -505,6 +508,11 @@ export const OBSERVED_ROWS = {
     "synchronize the clocks with NTP: certificates and tokens depend on the time",
   ],
   BACKUP_EMPTY: ["warning", "has nothing to restore yet", BACKUP_REMEDY],
+  BACKUP_SCATTERED: [
+    "problem",
+    "is in a directory that the members do not share ({groups}), so none is sure to hold the newest state",
+    "mount the same storage at the path of --backup-to on every machine, or use an object store",
+  ],
   BACKUP_UNKNOWN: [
     "warning",
     "has an unknown state, since its archiver may be on a member that is down",

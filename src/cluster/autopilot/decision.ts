@@ -22,6 +22,8 @@ export interface View {
   readonly peers: readonly Report[];
   /** Addresses of `--cluster-peers` that gave no usable report, and names that did not resolve. */
   readonly silent: readonly Silence[];
+  /** The IDs of the members that have recently asked this empty member for its report. */
+  readonly askerIds?: readonly string[];
   /** The entries of `--cluster-peers`. Undefined if the flag is a single DNS name for all members. */
   readonly listed: readonly Listing[] | undefined;
   /** The peer URLs of the peers found through `--cluster-peers`, as opposed to only through the member list. */

@@ -71,12 +71,23 @@ function draftOf(view: View): Draft | Decision {
     started.length > 0 && wait("PEERS_STARTING", { members: namesOf(started) }),
     sizeDisagreement(all),
     duplicateProblem(all),
+    strangerProblem(view),
   ].flatMap((problem) => problem || []);
   if (problems.length > 0) return combine(problems);
   const found = { size, members: namesOf(all), peerCount: all.length };
   if (all.length < own.size) return wait("PEERS_TOO_FEW", found);
   if (all.length > own.size && listed === undefined) return wait("PEERS_TOO_MANY", found);
   return (listed === undefined ? ordinalProblem(all, size) : undefined) ?? draftFor(view, all);
+}
+
+/**
+ * A member of size 1 lists no peer that could tell it of a cluster. But if it is the last member of an unfinished shrink,
+ * the others still ask it for its report, and they hold the data.
+ */
+function strangerProblem({ own, peers, askerIds = [] }: View): Decision | undefined {
+  const knownIds = [own, ...peers].map(({ disk }) => disk);
+  const memberIds = askerIds.filter((id) => !knownIds.includes(id)).sort();
+  return own.size === 1 && memberIds.length > 0 ? wait("PEERS_UNLISTED", { memberIds }) : undefined;
 }
 
 /**

@@ -42,6 +42,8 @@ const IDLE_PAUSE_MS = 1000;
 const BUSY_MS = 5000;
 /** The interval between two reads of the backup while the member does not serve. */
 const BACKUP_READ_INTERVAL_MS = 10_000;
+/** A running member asks each of its peers for a report within this time: a pause, a round, and a margin. */
+const ASKED_WITHIN_MS = 3 * IDLE_PAUSE_MS;
 
 type OnWait = (conditions: readonly Condition[]) => void;
 
@@ -84,6 +86,8 @@ export class Pilot {
   /** A random ID of this process, which tells copies of one disk apart. */
   readonly #instance = randomUUID();
   readonly #tasks = new TaskGroup(clock);
+  /** When each member last asked for a report while this member's disk was empty, by its ID. */
+  readonly #askedMs = new Map<string, number>();
   #keeper: DataKeeper | undefined;
   #backupWait: BackupWait | undefined;
   #sizeProblem: Decision | undefined;
@@ -108,6 +112,7 @@ export class Pilot {
     this.#backups = new Backups(config, settings);
     transport.serveReports((askerId) => {
       this.#poller.onAsked(askerId);
+      if (askerId !== "" && this.#stage === "empty") this.#askedMs.set(askerId, clock.monotonicMs());
       this.#backupWait?.onPeer(askerId);
       return JSON.stringify(this.#report(askerId));
     });
@@ -133,8 +138,10 @@ export class Pilot {
    */
   async prepare(onWait: OnWait): Promise<Start> {
     const { config, log } = this.#parts;
+    // Give the members of an earlier cluster the time to ask, before this member founds one by itself.
+    if (this.#stage === "empty" && this.#size.value === 1) await this.#tasks.sleep(ASKED_WITHIN_MS);
     while (this.#state.lacksWal || this.#stage === "empty") {
-      const view = await this.#pollPeers();
+      const view = { ...await this.#pollPeers(), askerIds: this.#recentAskerIds() };
       const { lacksWal } = this.#state;
       if (lacksWal || view.peers.some(({ stage }) => stage !== "empty")) this.#backups.forget();
       else void this.#backups.refreshSource(BACKUP_READ_INTERVAL_MS);
@@ -310,6 +317,12 @@ export class Pilot {
     const polled = await this.#poller.run({ own, recorded, isSearching, patienceMs });
     this.#tasks.throwIfStopped();
     return this.#viewOf(polled);
+  }
+
+  #recentAskerIds(): string[] {
+    const nowMs = clock.monotonicMs();
+    for (const [id, askedMs] of this.#askedMs) if (nowMs - askedMs > 2 * ASKED_WITHIN_MS) this.#askedMs.delete(id);
+    return [...this.#askedMs.keys()];
   }
 
   #viewOf(polled: Polled): View {

@@ -281,3 +281,10 @@ test("a higher priority takes leadership only after a learner has caught up, unl
   // A leader with a slow disk transfers the leadership by its own rules, which wait longer.
   expect(decide(false, { hasStalled: true, priority: 0 })).not.toBe("transfer");
 });
+
+test("the last member of a shrink founds no second cluster while the others ask for its report", () => {
+  const own = empty("db", 1);
+  expect(decideEmpty(viewOf([own], { askerIds: [own.disk] })).kind).toBe("propose");
+  expect(decideEmpty(viewOf([own], { askerIds: [own.disk, "b2"] })).conditions)
+    .toMatchObject([{ code: "PEERS_UNLISTED", facts: { memberIds: ["b2"] } }]);
+});
