@@ -108,6 +108,8 @@ const OriginSchema = v.object({
    * The identity and the ancestors of the cluster's incarnation. Missing for etcd, and in archives of earlier releases.
    */
   history: v.optional(v.custom<Incarnation>(isIncarnation)),
+  /** The same for all timelines of one Raft log (succession.ts). Releases up to 0.10.0 neither write nor read it. */
+  logId: v.optional(v.string()),
 });
 export type Origin = Readonly<v.InferOutput<typeof OriginSchema>>;
 

@@ -186,7 +186,7 @@ function isBefore(base: Manifest, goal: Goal): boolean {
 function requireGoal(replayed: Replayed, goal: Goal, recordings: readonly Recording[]): void {
   const { recording, state, ending, damage } = replayed;
   if (ending === undefined) return;
-  if (goal.kind === "newest" && (["whole", goal.tolerates].includes(ending.kind) || goal.tolerates === "hole")) return;
+  if (goal.kind === "newest" && (ending.kind === "whole" || isLastReadable(goal))) return;
   const here = lastState(replayed);
   const later = recording.bases.find(({ index }) => index > state.index) ??
     recordings.flatMap(({ bases }) => bases.slice(0, 1)).sort((a, b) => a.revision - b.revision)

@@ -5,20 +5,25 @@
  */
 
 import type { ArchivedTimeline } from "../cluster/autopilot/mod.ts";
-import { endRangesAt, type Incarnation } from "../cluster/membership/mod.ts";
+import { endRangesAt } from "../cluster/membership/mod.ts";
 import type { Archive } from "./archive.ts";
 import { unlessDamaged } from "./error.ts";
 import { FIRST_REVISION } from "../state/mvcc/mod.ts";
-import { endOf, type Manifest } from "./format.ts";
+import { endOf } from "./format.ts";
 import { isProvenKeyless } from "./keyless.ts";
-import type { Timeline } from "./timeline.ts";
+import { type Lineage, lineageOf, lineOf } from "./succession.ts";
+
+export interface TimelineSummary extends Lineage, Omit<ArchivedTimeline, keyof Lineage> {
+  /** False if this timeline is proven never to have held a key. */
+  readonly mayHaveKeys: boolean;
+}
 
 /**
  * Summarizes the timelines, oldest first within each cluster. A timeline is skipped only if it has neither a base (not
  * even a damaged one) nor WAL chunks.
  */
-export async function summarizeTimelines(archive: Archive): Promise<ArchivedTimeline[]> {
-  const summaries: Omit<ArchivedTimeline, "isKeyless">[] = [];
+export async function summarizeTimelines(archive: Archive): Promise<TimelineSummary[]> {
+  const summaries: Omit<TimelineSummary, "isKeyless">[] = [];
   /** The clusters that have held a key, or may have. */
   const used = new Set<string>();
   for (const timeline of await archive.timelines()) {
@@ -37,18 +42,14 @@ export async function summarizeTimelines(archive: Archive): Promise<ArchivedTime
     );
     const end = head === undefined ? base : endOf(head);
     const ranges = end === undefined ? [] : endRangesAt(head?.ranges ?? base?.ranges ?? [], end);
-    const history = incarnationOf(timeline, base);
-    const memberIds = [...new Set([...bases, head].flatMap((one) => one?.memberIds ?? []))];
     const revision = Math.max(base?.revision ?? 0, ...notes.map(([, revision]) => revision));
-    if (revision > FIRST_REVISION || !await isProvenKeyless(timeline, bases)) used.add(timeline.name.cluster);
+    const mayHaveKeys = isDamaged || revision > FIRST_REVISION || !await isProvenKeyless(timeline, bases);
+    if (mayHaveKeys) used.add(timeline.name.cluster);
     summaries.push({
-      id: timeline.name.id,
-      history,
+      ...lineageOf(timeline, bases, head?.memberIds),
+      mayHaveKeys,
       log: { ranges, commit: Math.max(base?.index ?? 0, chunk?.last ?? 0, missingIndex) },
       peerUrls: head?.peerUrls ?? base?.peerUrls,
-      memberIds,
-      // Include the cluster's initial members, whose IDs are the keys of `history.marks`.
-      members: [...memberIds, ...Object.keys(history.marks)].map((id) => ({ id })),
       revision,
       beganMs: base?.origin.ms ?? 0,
       endMs: Math.max(0, ...notes.map(([, , ms]) => ms)),
@@ -57,10 +58,8 @@ export async function summarizeTimelines(archive: Archive): Promise<ArchivedTime
   return summaries.map((one) => ({ ...one, isKeyless: !used.has(one.history.clusterId) }));
 }
 
-/**
- * Returns the cluster incarnation that a timeline backs up, as the manifest `base` records it. A backup of etcd or of
- * an earlier release has no such record, so its incarnation consists of the cluster ID alone.
- */
-export function incarnationOf({ name }: Timeline, base: Manifest | undefined): Incarnation {
-  return base?.origin.history ?? { clusterId: name.cluster, marks: {}, ancestors: [] };
+/** Returns the restorable timelines that have held keys, and that neither succeed `chosen` nor are succeeded by it. */
+export function unrelatedTo(chosen: TimelineSummary, all: readonly TimelineSummary[]): TimelineSummary[] {
+  const line = lineOf(chosen, all);
+  return all.filter((one) => one.mayHaveKeys && one.beganMs > 0 && !line.has(one) && !lineOf(one, all).has(chosen));
 }

@@ -198,7 +198,7 @@ function requirePlausible(recording: Recording, { recordings, appliedMs }: Archi
 }
 
 const ALTERNATIVES =
-  "Omit --archive to keep the member's own data, or restore the backup with `keelson backup restore`.\n" +
+  "Use --without-archive to keep the member's own data, or restore the backup with `keelson backup restore`.\n" +
   "An earlier timeline may have writes that this member lacks: `keelson backup list` shows where each ends, and\n" +
   "`keelson backup restore --timeline ID` restores one.";
 

@@ -5,8 +5,8 @@ import { timestampOf, timeText } from "../base/text/time_text.ts";
 import { BackupError } from "./error.ts";
 
 export type Target =
-  /** The backup must be whole, unless the target tolerates an early end, or also a hole (see ending.ts). */
-  | { readonly kind: "newest"; readonly tolerates?: "early" | "hole" | undefined }
+  /** The backup must be whole, unless the target tolerates a hole, and so also an early end (see ending.ts). */
+  | { readonly kind: "newest"; readonly tolerates?: "hole" | undefined }
   | { readonly kind: "revision"; readonly revision: number }
   | { readonly kind: "time"; readonly ms: number };
 

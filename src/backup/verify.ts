@@ -7,14 +7,14 @@ import { timeText } from "../base/text/time_text.ts";
 import { ObjectsError } from "../io/objects.ts";
 import type { OfflineState, StateDigest } from "../member/mod.ts";
 import { digestOf, loadBase, type LoadParts } from "./database_file.ts";
-import { lostRivalText, READABLE_ADVICE, shortfallText } from "./ending.ts";
+import { lostRivalText, READABLE_ADVICE, type Shortfall, shortfallText } from "./ending.ts";
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { Manifest } from "./format.ts";
 import type { Recording } from "./recording.ts";
-import { advance, lastState, type OnProgress } from "./replay.ts";
+import { advance, lastState, type OnProgress, replay } from "./replay.ts";
 
 export interface Finding {
-  /** "early" and "problem" fail the verification, because at least one way to restore would refuse the backup. */
+  /** "early" and "problem" fail the verification, because a restore would refuse the backup. */
   readonly kind: "ok" | "note" | "warning" | "early" | "problem";
   readonly text: string;
 }
@@ -49,7 +49,9 @@ export async function verifyRecording(
     const state = await unlessDamaged(loadBase(timeline, base, parts), ({ message }) => report("problem", message));
     const expected = replayed;
     replayed = undefined;
-    if (state === undefined) return;
+    if (state === undefined) {
+      return next === undefined && bases.length > 1 ? await checkEnd(recording, parts, report) : undefined;
+    }
     // Close the loaded state at the end and keep only its digest, so that two states never take memory or disk at once.
     try {
       if (expected === undefined) report("ok", `${describe(base)} can be read`);
@@ -137,12 +139,29 @@ async function replayToNext(
       const missing = `WAL entry ${state.index + 1} is missing or damaged`;
       report("problem", `${missing}: nothing can be restored between ${here} and revision ${next.revision}`);
     } else if (ending.kind === "whole") report("ok", `the WAL after it can be read up to ${here}`);
-    else report(ending.kind === "early" ? "early" : "problem", `${shortfallText(ending, here)}. ${READABLE_ADVICE}`);
+    else reportShortfall(ending, here, report);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     report("problem", error.message);
   }
   return false;
+}
+
+/** If the last base is unreadable, a restore begins at an earlier one. This reports whether it reaches the end. */
+async function checkEnd(recording: Recording, parts: LoadParts, report: Report): Promise<void> {
+  try {
+    const replayed = await replay({ ...recording, bases: recording.bases.slice(0, -1) }, { kind: "newest" }, parts);
+    const ending = replayed.ending!;
+    if (ending.kind !== "whole") reportShortfall(ending, lastState(replayed), report);
+    await replayed.state.close();
+  } catch (error) {
+    // The earlier bases have been reported already.
+    if (!(error instanceof BackupError)) throw error;
+  }
+}
+
+function reportShortfall(shortfall: Shortfall, last: string, report: Report): void {
+  report(shortfall.kind === "early" ? "early" : "problem", `${shortfallText(shortfall, last)}. ${READABLE_ADVICE}`);
 }
 
 function describe({ revision, ms }: Manifest): string {

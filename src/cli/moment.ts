@@ -10,7 +10,7 @@ export function readRevision(flags: FlagValues, name: string): number | undefine
   throw badArguments(`--${name}: ${flags.integer(name)} is not a revision; the first one is 1`);
 }
 
-/** Without any of the flags, the target is the newest state, even of a backup that ends early. */
+/** Without any of the flags, the target is the newest state. */
 export function readTarget(flags: FlagValues): Target {
   const given = ["to-revision", "to-time", "to-last-readable"].filter((name) =>
     flags.isSet(name) && flags.value(name) !== false
@@ -18,7 +18,7 @@ export function readTarget(flags: FlagValues): Target {
   if (given.length > 1) throw badArguments(`--${given[0]} and --${given[1]} are mutually exclusive`);
   const revision = readRevision(flags, "to-revision");
   if (revision !== undefined) return { kind: "revision", revision };
-  if (!flags.isSet("to-time")) return { kind: "newest", tolerates: given.length > 0 ? "hole" : "early" };
+  if (!flags.isSet("to-time")) return { kind: "newest", tolerates: given.length > 0 ? "hole" : undefined };
   try {
     return { kind: "time", ms: parseMoment(flags.string("to-time"), Date.now()) };
   } catch (error) {

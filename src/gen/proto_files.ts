@@ -1617,6 +1617,9 @@ message Backup {
   // The path of --backup-key-file; empty if the backup is not encrypted. It is "KEY_FILE" unless the caller is an
   // administrator.
   string key_file = 10;
+  // The random ID of the directory of a file:// backup; empty if it is unknown, or for an object store. Members that
+  // share the directory have the same ID.
+  string directory_id = 11;
 }
 
 enum Severity {

@@ -18,9 +18,13 @@ import {
   nameProblem,
   readInitialMembers,
 } from "../config/mod.ts";
+import { type FoundingParts, foundUnlessBackedUp } from "./backup/mod.ts";
 import { joinCluster } from "./join/mod.ts";
 
-export type ClusterParts = Omit<JoiningParts, "name" | "initial" | "clusterToken" | "learnersMax">;
+export interface ClusterParts extends Omit<JoiningParts, "name" | "initial" | "clusterToken" | "learnersMax"> {
+  /** Set if the member has `--backup-to`. */
+  readonly founding?: FoundingParts | undefined;
+}
 
 /**
  * Returns the cluster that a member without a WAL founds or joins. As in etcd, a restart does not call this, and so
@@ -46,7 +50,9 @@ export async function clusterOrigin(config: Config, parts: ClusterParts): Promis
   const problem = duplicateProblem(initial);
   if (problem !== undefined) throw new ConfigError(problem);
   const joining = { ...parts, name, initial, clusterToken, learnersMax };
-  return isNew ? await beginNewCluster(joining) : await joinExistingCluster(joining);
+  if (!isNew) return await joinExistingCluster(joining);
+  const askPeers = () => beginNewCluster(joining);
+  return await (parts.founding === undefined ? askPeers() : foundUnlessBackedUp(parts.founding, askPeers));
 }
 
 async function membersOf(config: Config, parts: ClusterParts): Promise<InitialMember[]> {

@@ -42,7 +42,7 @@ import {
   type Tracing,
 } from "../observability/mod.ts";
 import { openPilot, type Pilot, type Start, waitingPage } from "./autopilot/mod.ts";
-import { type BackupSupervisor, startBackup } from "./backup/mod.ts";
+import { BackupLookout, type BackupSupervisor, startBackup } from "./backup/mod.ts";
 import {
   type BackupSettings,
   chooseValueCacheSize,
@@ -165,6 +165,7 @@ export async function startServer(
       config,
       tasks,
       piloted,
+      onWait,
       access,
       statistics: () =>
         processStatistics({
@@ -328,12 +329,13 @@ interface MemberStart {
   readonly statistics: () => ProcessStatistics;
   readonly conditions: () => Condition[];
   readonly onFatal: (reason: Error) => void;
+  readonly onWait: (reasons: readonly Condition[]) => void;
   /** Throws if this member must not found a cluster. */
   readonly checkFounding: () => void;
 }
 
 function startMember(start: MemberStart): Promise<Member> {
-  const { config, live, security, log, transport, statistics, onFatal, piloted, access } = start;
+  const { config, live, log, transport, statistics, onFatal, piloted, access } = start;
   const valueCacheSize = chooseValueCacheSize(config, memoryLimit(), log);
   return Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,
@@ -351,7 +353,7 @@ function startMember(start: MemberStart): Promise<Member> {
     clusterToken: piloted?.clusterToken ?? config.initialClusterToken,
     transport,
     origin: async () => {
-      const origin = await (piloted?.origin() ?? originOf(config, security, log));
+      const origin = await (piloted?.origin() ?? originOf(start));
       if ("initial" in origin) start.checkFounding();
       return origin;
     },
@@ -398,8 +400,9 @@ function startMember(start: MemberStart): Promise<Member> {
   });
 }
 
-function originOf(config: Config, security: Security, log: ProcessLogger): Promise<ClusterOrigin> {
+function originOf({ config, security, log, tasks, onWait }: MemberStart): Promise<ClusterOrigin> {
   const { discovery, peerSecurity } = config;
+  const backup = config.backup && new BackupLookout(config.backup.address, config.backup.keyFile);
   // SRV records could name any host, so certificates must name the domain, unless the operator has set a peer CA.
   if (discovery?.kind === "records" && peerSecurity.caFile === "") security.expectServerName(discovery.domain);
   return clusterOrigin(config, {
@@ -409,6 +412,7 @@ function originOf(config: Config, security: Security, log: ProcessLogger): Promi
     network: systemNetwork,
     ask: urlAsker({ network: systemNetwork, clock: systemClock, tls: security.client() }),
     requestTimeoutMs: 5000 + 2 * config.electionTimeoutMs,
+    founding: backup && { config, backup, tasks, log, onWait },
   });
 }
 

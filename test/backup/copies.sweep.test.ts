@@ -8,7 +8,7 @@ import { FaultyObjects } from "./faulty_objects.ts";
 import { BackupWorld, describeState } from "./support.ts";
 
 const FOLDERS = ["/base/", "/log/", "/entries/", "timelines/"];
-const TOLERANCES = [undefined, "early", "hole"] as const;
+const TOLERANCES = [undefined, "hole"] as const;
 
 function ordersOf<Item>(items: readonly Item[]): Item[][] {
   if (items.length === 0) return [[]];
@@ -60,13 +60,13 @@ async function verify(world: BackupWorld): Promise<Finding[]> {
 async function judge(world: BackupWorld): Promise<string> {
   const results = [];
   for (const tolerates of TOLERANCES) results.push(await restore(world, { kind: "newest", tolerates }));
-  const [whole, early, readable] = results;
+  const [whole, readable] = results;
   const findings = await verify(world);
   const textsOf = (wanted: string) => findings.filter(({ kind }) => kind === wanted).map(({ text }) => text).join("\n");
-  if (early === undefined) expect(textsOf("problem")).not.toBe("");
+  if (readable === undefined) expect(textsOf("problem")).not.toBe("");
   if (whole === undefined) expect(textsOf("problem") + textsOf("early")).not.toBe("");
   if (readable === undefined) {
-    expect(results).toEqual([undefined, undefined, undefined]);
+    expect(results).toEqual([undefined, undefined]);
     return "refused";
   }
   const { kind } = readable.ending;
@@ -74,10 +74,10 @@ async function judge(world: BackupWorld): Promise<string> {
   // Only the most tolerant target falls back from a timeline without a readable base to the one before it.
   if (readable.hasSkipped) {
     expect(readable.caveats.join()).toContain("has no readable base");
-    expect(early?.index ?? readable.index).toBe(readable.index);
+    expect(whole?.index ?? readable.index).toBe(readable.index);
     return "skipped";
   }
-  expect([whole, early]).toEqual([kind === "whole" ? readable : undefined, kind === "hole" ? undefined : readable]);
+  expect(whole).toEqual(kind === "whole" ? readable : undefined);
   expect(readable.caveats.length).toBe(kind === "whole" ? 0 : 1);
   const [cause = ""] = readable.caveats.map((text) => text.split(": ")[0]);
   expect(textsOf(kind === "early" ? "early" : "problem")).toContain(cause);

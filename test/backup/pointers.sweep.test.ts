@@ -44,7 +44,7 @@ test("a timeline that is not listed is still the newest, and is missed if its fo
   objects.contents.delete(world.names("base.json").at(-1)!);
   await expect(world.restore({ kind: "newest" })).rejects.toThrow("the store lists no intact one");
   for (const name of world.names("-000002-")) objects.contents.delete(name);
-  await expect(world.restore({ kind: "newest", tolerates: "early" })).rejects.toThrow(
+  await expect(world.restore({ kind: "newest" })).rejects.toThrow(
     "the newest timeline, which began",
   );
   expect((await world.restore({ kind: "newest", tolerates: "hole" })).revision).toBeGreaterThan(1);

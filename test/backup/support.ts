@@ -21,7 +21,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { silentLogger } from "../../src/io/log.ts";
 import { systemCompression } from "../../src/io/stores/mod.ts";
 import { systemCrypto } from "../../src/io/system/mod.ts";
-import type { Member, MemberOptions, OfflineState } from "../../src/member/mod.ts";
+import { IncarnationFile, type Member, type MemberOptions, type OfflineState } from "../../src/member/mod.ts";
 import { mainOfKey, TOMBSTONE_KEY_SIZE } from "../../src/state/mvcc/mod.ts";
 import { seededEntropy, TestMember } from "../harness/member.ts";
 import { SimulatedRandom } from "../harness/simulated_disk.ts";
@@ -208,6 +208,11 @@ export class BackupWorld {
       clock,
       entropy: seededEntropy(++this.#archiverCount),
       restoredFrom: () => Promise.resolve(""),
+      // As with etcd, only the restore commands leave a record.
+      recordedIncarnation: async (cluster) => {
+        const { history } = (await IncarnationFile.open(disk, "data", cluster)).record;
+        return history.ancestors.length > 0 ? history : undefined;
+      },
       source: this.source(),
       walDirectory: "data/member/wal",
       databasePath: "data/member/snap/db",

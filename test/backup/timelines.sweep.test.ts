@@ -120,13 +120,25 @@ test("an ended timeline expires when its successor is as old as the retention, h
   const world = await BackupWorld.start(6, { baseIntervalMs: 5000, retentionMs: 20_000 });
   await world.pass(8, 3);
   await world.server.clock.advance(60_000);
-  await recreate(world);
+  await forceNewCluster(world);
   await world.pass(15, 1);
-  expect(await reasonsOf(world)).toEqual(["first", "diverged"]);
-  await world.pass(15, 1);
-  expect(await reasonsOf(world)).toEqual(["diverged"]);
+  expect(await reasonsOf(world)).toEqual(["first", "forced"]);
+  await world.pass(20, 1);
+  expect(await reasonsOf(world)).toEqual(["forced"]);
   await world.archive(true);
   await world.expectNewest();
+  await world.server.stop();
+});
+
+test("a re-created cluster never lets the old timeline expire, nor do its own successors", async () => {
+  const world = await BackupWorld.start(6, { baseIntervalMs: 5000, retentionMs: 20_000 });
+  await world.pass(8, 3);
+  await recreate(world);
+  await world.pass(40, 1);
+  await forceNewCluster(world);
+  await world.pass(40, 1);
+  expect(await reasonsOf(world)).toEqual(["first", "forced"]);
+  expect(world.archiver.statistics.sharedWith).toHaveLength(1);
   await world.server.stop();
 });
 
@@ -138,7 +150,8 @@ test.each([true, false])(
     const before = await quietMoment(world);
     await world.archive(true);
     await restoreBackup(world, world.moments.at(-1)!);
-    if (!isKnown) world.startArchiver();
+    const source = (await world.recordings())[0].timeline.name.cluster;
+    if (isKnown) world.archiver = world.makeArchiver({ restoredFrom: () => Promise.resolve(source) });
     await world.pass(5, 1);
     await world.archive(true);
     // Clusters that followed each other need no --cluster.
@@ -159,7 +172,7 @@ test("a timeline verifies at every step of its removal, also by a listing from b
     await world.pass(2, 3);
     await world.archive(true);
   }
-  await recreate(world);
+  await forceNewCluster(world);
   await world.pass(2, 1);
   const [before] = await world.recordings();
   const { contents } = world.objects;
@@ -169,9 +182,9 @@ test("a timeline verifies at every step of its removal, also by a listing from b
     if (name.startsWith(before.timeline.name.folder)) steps.push(new Map(contents));
     return wasThere;
   };
-  await world.pass(30, 1);
+  await world.pass(35, 1);
   await world.archive(true);
-  expect(await reasonsOf(world)).toEqual(["diverged"]);
+  expect(await reasonsOf(world)).toEqual(["forced"]);
   expect(steps.length).toBeGreaterThan(5);
   const problems: string[] = [];
   for (const step of steps) {

@@ -33,4 +33,9 @@ export const BREAKS: readonly Break[] = [
   },
   { title: "The chart applies a `terminationGracePeriodSeconds` of 604800." },
   { title: "On Linux, the executable calls `memfd_create`." },
+  { title: "An empty member reads its backup before it founds a cluster." },
+  { title: "An unrelated timeline neither replaces nor expires an older one." },
+  { title: "`recover` uses the member's own backup." },
+  { title: "`backup verify` fails if the backup ends more than 15 minutes ago." },
+  { title: "A backup or a WAL that lacks its end is refused." },
 ];

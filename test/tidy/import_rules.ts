@@ -256,7 +256,18 @@ export const RULES: Readonly<Record<string, Rule>> = {
     isAtEdge: true,
   },
   "server/backup": {
-    imports: ["base", "io", "io/system", "member", "backup", "config", "observability/prometheus"],
+    imports: [
+      "base",
+      "io",
+      "io/system",
+      "member",
+      "backup",
+      "config",
+      "observability/prometheus",
+      "cluster/autopilot",
+      "cluster/membership",
+    ],
+    packages: ["valibot"],
     isAtEdge: true,
   },
   server: {

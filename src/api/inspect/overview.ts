@@ -265,7 +265,8 @@ function measurementsOf(state: MemberState, askedMs: number, respondedMs: number
   const { syncP99Ms, peerLatencies, nowMs, certificateEndMs, backup, autopilot } = state;
   return {
     hasAutopilot: autopilot !== undefined,
-    backup: backup && { lagMs: Number(backup.lagMs), isRestorable: backup.restorableMs > 0n },
+    backup: backup &&
+      { lagMs: Number(backup.lagMs), isRestorable: backup.restorableMs > 0n, directoryId: backup.directoryId },
     fsyncP99Ms: syncP99Ms || undefined,
     peerRoundTrips: peerLatencies.map(({ memberId, p99Ms }) => ({ id: memberId, p99Ms })),
     clockOffsetMs: clockOffsetOf(Number(nowMs), 1, askedMs, respondedMs),

@@ -28,6 +28,7 @@ import type { ArchiverMetrics } from "./metrics.ts";
 import { Rivals } from "./rivals.ts";
 import { Scrubber } from "./scrubber.ts";
 import { Standby } from "./standby.ts";
+import { logIdOf } from "../succession.ts";
 import { type ArchiveParts, Timeline } from "../timeline.ts";
 import { spaceLack, Upkeep } from "./upkeep.ts";
 import { Writer } from "./writer.ts";
@@ -368,14 +369,19 @@ export class Archiver {
       timelineName(run.cluster, (others.at(-1)?.name.number ?? 0) + 1, random),
     );
     const reason = kind as Origin["reason"];
-    const previousCluster = this.#observer.previousCluster || await this.#options.restoredFrom();
+    const history = await this.#options.recordedIncarnation?.(run.cluster);
+    // The record of a restore is outside the member's own folder, and so it may have outlived the restored data.
+    const previousCluster = history?.ancestors.length ? await this.#options.restoredFrom() : "";
+    const { revision } = before.status;
+    const logId = await logIdOf(timeline, others, { hasDiverged: reason === "diverged", revision });
     // Nothing is archived without this base, so the cause shows at once.
     const lack = this.#upkeep.spaceWarning = await spaceLack(this.#options, before);
     if (lack !== undefined) throw new BackupError(`${this.#options.workDirectory} ${lack.text}`);
     const { manifest: base, poll } = await uploadBase(this.#options, this.#observer, before, timeline, {
       reason,
       previousCluster,
-      history: await this.#options.recordedIncarnation?.(run.cluster),
+      history,
+      logId,
     });
     // Do not reuse this folder name: the next upload may create the timeline even if its response is lost.
     this.#random = undefined;

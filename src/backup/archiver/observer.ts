@@ -51,7 +51,6 @@ export class Observer {
   readonly #parts: ObserverParts;
   #last: Poll | undefined;
   #polling: Promise<unknown> = Promise.resolve();
-  #previousCluster = "";
 
   constructor(parts: ObserverParts) {
     this.#parts = parts;
@@ -59,11 +58,6 @@ export class Observer {
 
   get last(): Poll | undefined {
     return this.#last;
-  }
-
-  /** The cluster that the member belonged to before, if this process saw that change; otherwise empty. */
-  get previousCluster(): string {
-    return this.#previousCluster;
   }
 
   /** Polls the member once, after any polls that are in flight. */
@@ -117,7 +111,6 @@ export class Observer {
       last.status.memberId === memberId && last.status.appliedIndex <= appliedIndex;
     if (isSame) return last.run;
     const cluster = idText(clusterId);
-    if (last !== undefined && last.run.cluster !== cluster) this.#previousCluster = last.run.cluster;
     const held = new HeldLog(this.#parts, `${cluster}-${idText(memberId)}`);
     return { cluster, notes: new Notes(this.#parts.clock), held, holdIndex: 0 };
   }

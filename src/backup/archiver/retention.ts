@@ -2,17 +2,18 @@
  * Removes the objects that are needed only to restore times before a cutoff: the start of the live timeline, and ended
  * timelines. A timeline is the backup of one Raft log: bases (database copies) and the WAL entries after them.
  *
- * A timeline expires by the age of its successor. So if a cluster was down for a month and is then re-created empty by
- * mistake, the old data stays for a whole retention period. Another cluster ID's timelines expire only if this cluster
- * is known to have replaced it: after `backup restore` and `recover --archive`, or if one archiver saw the ID change.
+ * A timeline expires by the age of a successor, which carries on its data (succession.ts). Another cluster ID's
+ * timelines expire only if this cluster was made from them by `backup restore`, or by `recover` with the backup.
  */
 
 import { timeText } from "../../base/text/time_text.ts";
 import { agingTimesOf } from "../../io/age_clock.ts";
 import type { StoredObject } from "../../io/objects.ts";
 import type { Archive } from "../archive.ts";
+import type { Manifest } from "../format.ts";
 import { readTimeline } from "../recording.ts";
 import { entryPointerName, folderOf, indexText, isManifestName, parseChunkName, parseHeartbeatName } from "../names.ts";
+import { type Lineage, lineageOf, lineOf } from "../succession.ts";
 import type { Timeline } from "../timeline.ts";
 
 /**
@@ -20,7 +21,7 @@ import type { Timeline } from "../timeline.ts";
  * this after a base of `live` was stored and read back. Rejects with ObjectsError and DamagedObjectError.
  */
 export async function removeExpired(archive: Archive, live: Timeline, cutoffMs: number, nowMs: number): Promise<void> {
-  await expireTimelines({ archive, live, cutoffMs, visited: new Set() }, live.name.cluster, false);
+  await expireTimelines(archive, live, cutoffMs);
   await trim(live, cutoffMs, nowMs);
 }
 
@@ -56,30 +57,40 @@ async function trim(timeline: Timeline, cutoffMs: number, nowMs: number): Promis
   });
 }
 
-interface Expiry {
-  readonly archive: Archive;
-  readonly live: Timeline;
-  readonly cutoffMs: number;
-  readonly visited: Set<string>;
+interface Candidate extends Lineage {
+  readonly timeline: Timeline;
+  readonly bases: readonly Manifest[];
 }
 
 /**
  * A timeline expires when it ended before the cutoff and a successor began before the cutoff. The first condition
- * spares a copy of the cluster that is still running. The second spares the last backup of a cluster that was down for
- * a long time and is then re-created empty. Other clusters are left alone, unless this one was restored from them.
+ * spares a copy of the cluster that is still running. The second keeps the state before a restore for a whole retention.
  */
-async function expireTimelines(expiry: Expiry, cluster: string, hasOldSuccessor: boolean): Promise<void> {
-  const { archive, live, cutoffMs, visited } = expiry;
-  if (visited.has(cluster)) return;
-  visited.add(cluster);
-  let isSuperseded = hasOldSuccessor;
-  for (const timeline of (await archive.timelines(cluster)).toReversed()) {
-    const origin = (await timeline.bases()).at(0)?.origin;
-    const isOld = origin !== undefined && origin.ms <= cutoffMs;
-    if (origin?.previousCluster && (isOld || isSuperseded)) await expireTimelines(expiry, origin.previousCluster, true);
-    if (isSuperseded && timeline.name.folder !== live.name.folder) await expire(timeline, cutoffMs);
-    isSuperseded ||= isOld;
+async function expireTimelines(archive: Archive, live: Timeline, cutoffMs: number): Promise<void> {
+  const all = await candidatesOf(archive, live.name.cluster);
+  const own = all.find(({ timeline }) => timeline.name.folder === live.name.folder);
+  if (own === undefined) return;
+  const line = lineOf(own, all);
+  const old = all.findLastIndex((one) => line.has(one) && one.bases.length > 0 && one.bases[0].origin.ms <= cutoffMs);
+  // The oldest go first, so that an interruption leaves no timeline without its link to the live one.
+  for (const one of all.slice(0, Math.max(0, old))) {
+    // A timeline without a base, such as an interrupted upload, shows no lineage and can restore nothing.
+    if (one !== own && (line.has(one) || one.bases.length === 0)) await expire(one.timeline, cutoffMs);
   }
+}
+
+/** Returns the timelines of a cluster and of those that it was restored from, oldest first. */
+async function candidatesOf(archive: Archive, cluster: string): Promise<Candidate[]> {
+  const found: Candidate[] = [];
+  const clusters = new Set([cluster]);
+  for (const id of clusters) {
+    for (const timeline of (await archive.timelines(id)).toReversed()) {
+      const bases = await timeline.bases();
+      found.unshift({ ...lineageOf(timeline, bases), timeline, bases });
+      if (bases[0]?.origin.previousCluster) clusters.add(bases[0].origin.previousCluster);
+    }
+  }
+  return found;
 }
 
 async function expire(timeline: Timeline, cutoffMs: number): Promise<void> {

@@ -2,7 +2,7 @@
 
 import { chooseTimeline } from "../../cluster/autopilot/mod.ts";
 import type { Archive } from "../archive.ts";
-import { summarizeTimelines } from "../summary.ts";
+import { summarizeTimelines, unrelatedTo } from "../summary.ts";
 import type { Timeline } from "../timeline.ts";
 
 /** The result is reused for this many checks unless the timelines change, as it costs several requests per timeline. */
@@ -32,8 +32,10 @@ export class Rivals {
   }
 
   async #judge({ name }: Timeline, peerUrls: readonly string[]): Promise<string[]> {
-    const choice = chooseTimeline(await summarizeTimelines(this.#archive), peerUrls);
-    if (!Array.isArray(choice) && choice.history.clusterId === name.cluster && choice.id === name.id) return [];
+    const timelines = await summarizeTimelines(this.#archive);
+    const choice = chooseTimeline(timelines, peerUrls);
+    const own = timelines.find(({ id, history }) => id === name.id && history.clusterId === name.cluster);
+    if (choice === own) return [...new Set(unrelatedTo(own, timelines).map(({ history }) => history.clusterId))];
     const others = (Array.isArray(choice) ? choice : [choice.history.clusterId]).filter((id) => id !== name.cluster);
     return others.length > 0 ? others : [name.cluster];
   }

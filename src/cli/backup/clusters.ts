@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
   Archive,
-  type ArchivedTimeline,
   BackupError,
   currentRecordings,
   type LoadParts,
@@ -16,6 +15,8 @@ import {
   stateAt,
   summarizeTimelines,
   type Target,
+  type TimelineSummary,
+  unrelatedTo,
 } from "../../backup/mod.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemCrypto, systemDisk } from "../../io/system/mod.ts";
@@ -25,7 +26,7 @@ import { FileProgress } from "../file_progress.ts";
 import { openObjects } from "./objects.ts";
 import { PatientObjects } from "./patient_objects.ts";
 
-export { recordRestoredFrom } from "./lineage.ts";
+export { recordRestoredFrom, rememberedBackup } from "./lineage.ts";
 
 /** A missing timeline may have begun with a raised revision, so the usual bump could reuse the same revisions. */
 const LOST_REVISION_COUNT = 1_000_000_000;
@@ -53,7 +54,7 @@ export async function openArchive(
 }
 
 export interface BackupEnds {
-  readonly timelines: readonly ArchivedTimeline[];
+  readonly timelines: readonly TimelineSummary[];
   /** The highest revision of any cluster in the backup. Clients may have seen it, whichever cluster is restored. */
   readonly revision: number;
   /** How many revisions clients may have seen beyond that, in a timeline that is missing. */
@@ -106,7 +107,7 @@ export async function selectedRecordings(
 }
 
 /** Replays the state that the flags and `target` select among the recordings. Rejects with BackupError. */
-export function selectedState(
+export async function selectedState(
   flags: FlagValues,
   request: { selected: readonly Recording[]; ends: BackupEnds; target: Target; parts: LoadParts },
   onProgress: (index: number) => void,
@@ -118,7 +119,35 @@ export function selectedState(
       if (error instanceof NoReadableBaseError && recordings.length < selected.length) return read(selected);
       throw error;
     });
-  return chooseState({ ...request, isChosen: isChosenBy(flags, target) }, read);
+  const found = await chooseState({ ...request, isChosen: isChosenBy(flags, target) }, read);
+  const refusal = target.kind === "newest" ? refusalToReplace(found.recording, selected, request.ends) : undefined;
+  if (refusal === undefined) return found;
+  await found.state.close();
+  throw new BackupError(refusal);
+}
+
+/** Returns the reason why `chosen` must not stand for the newest state, if it is unrelated to other `selected` data. */
+export function refusalToReplace(
+  chosen: Recording,
+  selected: readonly Recording[],
+  { timelines }: BackupEnds,
+): string | undefined {
+  const own = timelines.find((summary) => isSummaryOf(summary, chosen));
+  const unrelated = own === undefined ? [] : unrelatedTo(own, timelines);
+  if (!selected.some((recording) => unrelated.some((summary) => isSummaryOf(summary, recording)))) return undefined;
+  return "the newest timeline does not continue the data of another one, as after a start on an empty disk\n" +
+    `${choicesText(selected)}\nDelete the folder of a timeline once you have given it up.`;
+}
+
+function isSummaryOf({ id, history }: TimelineSummary, { timeline: { name } }: Recording): boolean {
+  return name.id === id && name.cluster === history.clusterId;
+}
+
+function choicesText(selected: readonly Recording[]): string {
+  const choices = selected.flatMap(({ id, timeline, end }) =>
+    end === undefined ? [] : `  --cluster ${timeline.name.cluster} --timeline ${id}   (up to revision ${end.revision})`
+  );
+  return `Give one of these to \`keelson backup restore\`, \`export\` or \`rollback\`:\n${choices.join("\n")}`;
 }
 
 /** Whether the operator has selected a state explicitly. Such a state is restored even if it is empty. */
@@ -136,20 +165,12 @@ export async function chooseState<Found extends { readonly state: Pick<Replayed[
   read: (recordings: readonly Recording[]) => Promise<Found>,
 ): Promise<Found> {
   if (isChosen || selected.length === 1) return await read(selected);
-  const timelines = ends.timelines.filter(({ id, history }) =>
-    selected.some(({ timeline: { name } }) => name.id === id && name.cluster === history.clusterId)
-  );
+  const timelines = ends.timelines.filter((summary) => selected.some((recording) => isSummaryOf(summary, recording)));
   const found = await read(currentRecordings(selected, timelines));
   const hasData = ({ revision }: { revision: number }): boolean => revision > FIRST_REVISION;
   if (hasData(found.state) || !timelines.some(hasData)) return found;
   await found.state.close();
-  const choices = selected.flatMap(({ id, timeline, end }) =>
-    end === undefined ? [] : `  --cluster ${timeline.name.cluster} --timeline ${id}   (up to revision ${end.revision})`
-  );
-  throw new BackupError(
-    "the newest timeline has never held a key, but another one has\n" +
-      `Give one of these to \`keelson backup restore\`, \`export\` or \`rollback\`:\n${choices.join("\n")}`,
-  );
+  throw new BackupError(`the newest timeline has never held a key, but another one has\n${choicesText(selected)}`);
 }
 
 export async function loadParts(flags: FlagValues, console: Console): Promise<LoadParts> {

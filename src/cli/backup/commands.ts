@@ -138,7 +138,7 @@ export const TARGET_FLAGS: readonly Flag[] = [
 export const LAST_READABLE: Flag = {
   name: "to-last-readable",
   kind: "bool",
-  usage: "all that is readable in an incomplete backup",
+  usage: "all that is readable in an incomplete source",
 };
 
 /** The flags, besides `--from`, with which other commands read a state from a backup. */
@@ -163,12 +163,6 @@ const RESTORE: Command = {
     TIMELINE,
     ...TARGET_FLAGS,
     LAST_READABLE,
-    {
-      name: "require-whole",
-      kind: "bool",
-      usage: "refuse a backup that ends early, because a member restores its own cluster",
-      isHidden: true,
-    },
     { name: "for-parent", kind: "bool", usage: "print the result as JSON", isHidden: true },
     {
       name: "output",
@@ -207,8 +201,13 @@ const VERIFY: Command = {
   examples: ["backup verify --from s3://bucket/prod"],
   description: "Replays the WAL from each base to the next one and compares the two states: keys, leases,\n" +
     "users and roles. Needs as much memory as a member, and only read access. Run it on a schedule,\n" +
-    "on another machine. The exit code is 1 if it finds a problem.",
-  flags: [FROM, CLUSTER, TIMELINE, TEMPORARY, KEY_FILE],
+    "on another machine. The exit code is 1 if it finds a problem, or if the backup is not recent.",
+  flags: [FROM, CLUSTER, TIMELINE, TEMPORARY, KEY_FILE, {
+    name: "max-age",
+    kind: "duration",
+    defaultValue: 15 * 60_000,
+    usage: "fail if the backup ends longer ago than this; 0: accept any age",
+  }],
   requiredFlags: ["from"],
   argumentCount: 0,
   run: async (invocation) => (await import("./verify.ts")).verifyBackup(invocation),

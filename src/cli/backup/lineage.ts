@@ -1,14 +1,21 @@
 /**
  * A restored data directory names the cluster that it came from. If it is backed up to the same URL, its archiver then
  * lets that cluster's timelines expire. Without this, the backups of another cluster ID are never touched.
+ *
+ * A data directory also names its own backup, which `recover` then uses.
  */
 
 import { chown, mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import process from "node:process";
+import * as v from "valibot";
+import { utf8, utf8Text } from "../../base/bytes.ts";
+import { reading } from "../../base/errors/reading.ts";
 import type { Incarnation, TermRange } from "../../cluster/membership/mod.ts";
+import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { FailoverFile, IncarnationFile } from "../../member/mod.ts";
+import { BACKUP_DIRECTORY_NAME } from "../../storage/data_directory.ts";
 import type { WalMetadata } from "../../storage/wal/mod.ts";
 
 /**
@@ -32,7 +39,7 @@ export function rangesOf(dataDirectory: string, member: WalMetadata): Promise<re
 }
 
 function pathOf(dataDirectory: string): string {
-  return join(dataDirectory, "backup", "restored-from");
+  return join(dataDirectory, BACKUP_DIRECTORY_NAME, "restored-from");
 }
 
 /** Records the source cluster in a restored data directory, on a best-effort basis. */
@@ -53,4 +60,27 @@ export async function recordRestoredFrom(dataDirectory: string, cluster: string)
 export async function restoredFrom(dataDirectory: string): Promise<string> {
   const text = await readFile(pathOf(dataDirectory), "latin1").catch(() => "");
   return /^([0-9a-f]{1,16})\n$/.exec(text)?.[1] ?? "";
+}
+
+/** The content of `backup/location.json` (frozen). `keyFile` is an absolute path, or empty. */
+const LocationSchema = v.object({ address: v.string(), keyFile: v.string() });
+export type BackupLocation = v.InferOutput<typeof LocationSchema>;
+
+function locationPathOf(dataDirectory: string): string {
+  return join(dataDirectory, BACKUP_DIRECTORY_NAME, "location.json");
+}
+
+/** Records where the member is backed up. Rejects with DiskError. */
+export async function rememberBackup(dataDirectory: string, { address, keyFile }: BackupLocation): Promise<void> {
+  const path = locationPathOf(dataDirectory);
+  const text = JSON.stringify({ address, keyFile: keyFile && resolve(keyFile) });
+  await systemDisk.makeDirectory(dirname(path));
+  await writeAtomically(systemDisk, path, `${path}.tmp`, utf8(`${text}\n`));
+}
+
+/** Returns where the member was last backed up, if it ever was. Rejects if the record cannot be read. */
+export async function rememberedBackup(dataDirectory: string): Promise<BackupLocation | undefined> {
+  const path = locationPathOf(dataDirectory);
+  const bytes = await readSmallFile(systemDisk, path);
+  return bytes && reading(path, () => v.parse(LocationSchema, JSON.parse(utf8Text(bytes))));
 }

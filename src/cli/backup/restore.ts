@@ -1,7 +1,7 @@
 /** `backup restore` writes the state at a point in time to a data directory or a snapshot file. */
 
 import { randomUUID } from "node:crypto";
-import { caveatsOf, endingAt, incarnationOf, type Replayed, type Target } from "../../backup/mod.ts";
+import { caveatsOf, endingAt, incarnationOf, type Replayed } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
@@ -14,7 +14,7 @@ import { recordRestoredFrom } from "./lineage.ts";
 
 export async function restoreBackup(invocation: Invocation): Promise<void> {
   const { flags, console } = invocation;
-  const target: Target = flags.boolean("require-whole") ? { kind: "newest" } : readTarget(flags);
+  const target = readTarget(flags);
   const output = flags.string("output");
   if (output.endsWith("/")) throw badArguments(`--output takes the name of a file, such as ${output}state.db`);
   const isDry = flags.boolean("dry-run");

@@ -6,14 +6,15 @@ import { Archiver, type BackupSource } from "../../backup/mod.ts";
 import { attempt } from "../../base/errors/attempt.ts";
 import { SHORT_RETENTION_GRACE_MS } from "../../base/thresholds.ts";
 import type { Logger } from "../../io/log.ts";
-import { variableNames } from "../../config/mod.ts";
+import { backupUrl, variableNames } from "../../config/mod.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { BACKUP_DIRECTORY_NAME } from "../../storage/data_directory.ts";
 import { badArguments, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
 import { openSession } from "../../connection/mod.ts";
+import { DirectoryId } from "./directory_id.ts";
 import { keepBackup } from "./keeper.ts";
-import { rangesOf, recordedIncarnation, restoredFrom } from "./lineage.ts";
+import { rangesOf, recordedIncarnation, rememberBackup, restoredFrom } from "./lineage.ts";
 import { memberSource } from "./member_source.ts";
 import { openObjects } from "./objects.ts";
 import { ParentMember } from "./parent.ts";
@@ -68,6 +69,14 @@ export async function runBackup(invocation: Invocation): Promise<number> {
     retentionGraceMs: SHORT_RETENTION_GRACE_MS,
     holdSize: Number(flags.integer("backup-hold-bytes")),
   });
+  const address = backupUrl(flags.string("to"), badArguments);
+  const directoryId = parent && address.startsWith("file:") ? new DirectoryId(address) : undefined;
+  const remember = () =>
+    rememberBackup(dataDirectory, { address, keyFile: flags.string("backup-key-file") }).catch((error) =>
+      log.warn("cannot record the backup in the data directory, so `recover` needs --archive", { error: error.message })
+    );
+  // A mistyped --data-dir must not be created.
+  if (await systemDisk.stat(dataDirectory).catch(() => undefined)) await remember();
   // Only the member on the same machine is sensitive to latency. Not every system has process priorities.
   attempt(() => setPriority(constants.priority.PRIORITY_BELOW_NORMAL));
   const release = console.onInterrupt(() => stop.abort());
@@ -78,7 +87,8 @@ export async function runBackup(invocation: Invocation): Promise<number> {
       log,
       stop: stop.signal,
       lingerMs: parent === undefined ? LINGER_MS : 0,
-      onProgress: (failureCount) => parent?.tell(archiver.statistics, failureCount),
+      onProgress: (failureCount) =>
+        parent?.tell({ ...archiver.statistics, directoryId: directoryId?.poll() }, failureCount),
     });
     if (problem === undefined) log.info("stopped the backup", { "last-entry": archiver.storedIndex });
     else log.error("stopped the backup; the last writes may be missing in it", { "error": problem });

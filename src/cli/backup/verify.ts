@@ -11,21 +11,26 @@ import {
   verifyRecording,
 } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
+import { timeText } from "../../base/text/time_text.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
-import { ExitCode, failed, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, ExitCode, failed, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
-import { backupEnds, chooseState, isChosenBy, loadParts, selectedRecordings } from "./clusters.ts";
+import { backupEnds, chooseState, isChosenBy, loadParts, refusalToReplace, selectedRecordings } from "./clusters.ts";
 
 const LABELS = { ok: "ok      ", note: "note    ", warning: "warning ", early: "MISSING ", problem: "PROBLEM " };
 /** The worst finding decides the verdict. */
 const VERDICTS = [
   ["problem", "has problems"],
-  ["early", "ends early, so only `backup restore`, `export` and `--restore-from` accept it without a flag"],
+  ["early", "ends early, so a restore needs --to-last-readable"],
   ["warning", "can be restored, but see the warnings"],
 ] as const;
 
 export async function verifyBackup(invocation: Invocation): Promise<number> {
   const { flags, console } = invocation;
+  const ageMaxMs = flags.duration("max-age");
+  if (ageMaxMs < 0) throw badArguments("--max-age must not be negative");
+  // The age is taken at the start, when the backup is listed, since the replay may take long.
+  const nowMs = Date.now();
   const beganMs = performance.now();
   const line = new LiveLine(console);
   const kinds = new Set<Finding["kind"]>();
@@ -51,6 +56,8 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
     if (refusal !== undefined) {
       onFinding({ kind: "problem", text: `a restore of the newest state would be refused: ${refusal}` });
     }
+    const staleness = ageMaxMs === 0 ? undefined : stalenessOf(selected, nowMs, ageMaxMs);
+    if (staleness !== undefined) onFinding({ kind: "problem", text: staleness });
     line.clear();
     const verdict = VERDICTS.find(([kind]) => kinds.has(kind))?.[1] ?? "is sound";
     const took = formatDuration(Math.round(performance.now() - beganMs));
@@ -61,6 +68,15 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
   }
 }
 
+/** Returns a finding if the backup ends too long ago. Only each cluster's last timeline counts, whatever the dates. */
+function stalenessOf(selected: readonly Recording[], nowMs: number, ageMaxMs: number): string | undefined {
+  const ends = new Map(selected.flatMap(({ timeline, end }) => end ? [[timeline.name.cluster, end.ms] as const] : []));
+  const endMs = Math.max(...ends.values());
+  if (ends.size === 0 || nowMs - endMs <= ageMaxMs) return undefined;
+  return `the backup ends at ${timeText(endMs)}, more than ${formatDuration(ageMaxMs)} ago, so a restore would lose ` +
+    "all later writes. Check its archiver. To accept an old backup, use --max-age 0.";
+}
+
 /** Intact timelines may still be ambiguous. Returns the reason if a restore could not choose among them. */
 async function refusalOfChoice(
   flags: FlagValues,
@@ -69,17 +85,19 @@ async function refusalOfChoice(
   parts: LoadParts,
 ): Promise<string | undefined> {
   if (selected.length === 1) return undefined;
-  const target = { kind: "newest", tolerates: "early" } as const;
+  const target = { kind: "newest" } as const;
   // The choice depends on whether the state has keys. That needs a replay only if no recorded revision proves it.
   const read = async (recordings: readonly Recording[]) => {
-    const { revision } = chooseRecording(recordings, target).recording.end!;
-    if (revision > FIRST_REVISION) return { state: { revision, close: () => Promise.resolve() } };
+    const { recording } = chooseRecording(recordings, target);
+    const { revision } = recording.end!;
+    if (revision > FIRST_REVISION) return { recording, state: { revision, close: () => Promise.resolve() } };
     return await stateAt(recordings, target, parts);
   };
   try {
     const request = { selected, isChosen: isChosenBy(flags, target), ends: await backupEnds(archive) };
-    await (await chooseState(request, read)).state.close();
-    return undefined;
+    const { recording, state } = await chooseState(request, read);
+    await state.close();
+    return refusalToReplace(recording, selected, request.ends);
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     return error.message;

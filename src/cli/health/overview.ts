@@ -62,6 +62,7 @@ export function withOverview(seen: Survey, overview: OverviewResponse | undefine
   const members = seen.members.map((one) => {
     const state = overview?.members.find(({ member_id: id }) => id === one.id);
     if (!state?.is_keelson) return one;
+    const backup = one.measured?.backup && { ...one.measured.backup, directoryId: state.backup?.directory_id };
     const conditions = one.response ? asConditions(parseJson(state.conditions)) ?? one.conditions : one.conditions;
     const uptimeMs = Number(state.now_ms - state.start_ms);
     const connections = one.connections ?? { connectedIds: state.connected_ids, uptimeMs };
@@ -69,7 +70,7 @@ export function withOverview(seen: Survey, overview: OverviewResponse | undefine
       ...one,
       conditions,
       connections,
-      measured: { ...one.measured, hasAutopilot: state.autopilot !== undefined },
+      measured: { ...one.measured, hasAutopilot: state.autopilot !== undefined, backup },
     };
   });
   const hasAutopilot = overview?.members.some(({ autopilot }) => autopilot !== undefined);

@@ -8,7 +8,7 @@
  * 2. The old directory is kept as it was, and no member serves a directory that is half exchanged (places.ts).
  * 3. The new cluster has another ID, so members of the old one cannot connect to it.
  *
- * Read in this order: stopped_member, others, wal_in_place, places, run_record, omitted, recover. resolve implements
+ * Read in this order: stopped_member, others, wal_in_place, places, run_record, archive, omitted, recover. resolve implements
  * `keelson resolve`, which keeps or discards a member's data that conflicts with its cluster's, without creating a new
  * cluster.
  */
@@ -25,8 +25,8 @@ export const RECOVER: Command = {
   description: "Recovers a cluster that has permanently lost its quorum. Reads the data directory of a\n" +
     "stopped survivor, reports what may be lost, asks for confirmation, and turns it into a\n" +
     "new single-member cluster. The old directory is kept. Other members then join it:\n" +
-    "by themselves with --cluster-peers, and otherwise with --join. If there is a backup, pass\n" +
-    "--archive: otherwise the writes that only the backup has are lost.",
+    "by themselves with --cluster-peers, and otherwise with --join. If the member had a backup,\n" +
+    "the writes that only the backup has are added.",
   flags: [
     {
       name: "data-dir",
@@ -45,8 +45,12 @@ export const RECOVER: Command = {
       name: "archive",
       kind: "string",
       isSelector: true,
-      usage:
-        "backup archive that may hold newer entries: s3://bucket/folder, azblob://container/folder or file:///directory",
+      usage: "URL of the backup that may hold newer entries (default: the one that the member last had)",
+    },
+    {
+      name: "without-archive",
+      kind: "bool",
+      usage: "do not read the member's backup, and lose the writes that only it has",
     },
     {
       name: "backup-key-file",
@@ -81,8 +85,7 @@ export const RESOLVE: Command = {
   examples: ["resolve --data-dir /var/lib/keelson --discard"],
   description: "Decides on a member that --cluster-peers holds, because its data conflicts with the cluster's.\n" +
     "Run it on that member's machine; the member may be running. Nothing is deleted. To keep its\n" +
-    "data without reusing revisions that clients have seen, use 'recover' instead of --keep, with\n" +
-    "--archive if there is a backup.",
+    "data without reusing revisions that clients have seen, use 'recover' instead of --keep.",
   flags: [
     {
       name: "data-dir",

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { type Archive, completeLog, type End, hasForked, readRecordings } from "../../backup/mod.ts";
+import { completeLog, type End, hasForked, readRecordings } from "../../backup/mod.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { CAN_RENAME_BUSY_DIRECTORY, canonicalPath, systemDisk, systemNetwork } from "../../io/system/mod.ts";
 import { IncarnationFile, type OfflineState } from "../../member/mod.ts";
@@ -15,6 +15,7 @@ import {
 } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { stateWriters } from "../utl/mod.ts";
+import { archiveOf, WITHOUT_ADVICE } from "./archive.ts";
 import { warnOfOmitted } from "./omitted.ts";
 import { reachableOf } from "./others.ts";
 import { exchange, exchangeData, placesOf, settleExchanges, walDirectoryAt } from "./places.ts";
@@ -78,7 +79,9 @@ async function finish(run: Run, stopped: StoppedMember, invocation: Invocation):
   await conclude(run);
   console.out(`Finished the recovery that was interrupted, with the flags of that run. ${nextStepsText(run)}`);
   const { history } = await recordOf(places.dataDirectory, stopped);
-  return await warnOfOmitted(await archiveOf(invocation), history, console) ? ExitCode.ERROR : ExitCode.SUCCESS;
+  return await warnOfOmitted(await archiveOf(invocation, places.dataDirectory), history, console)
+    ? ExitCode.ERROR
+    : ExitCode.SUCCESS;
 }
 
 /**
@@ -101,13 +104,6 @@ async function recordOf(dataDirectory: string, { clusterId }: StoppedMember): Pr
   return (await IncarnationFile.open(systemDisk, dataDirectory, idText(clusterId))).record;
 }
 
-async function archiveOf({ flags, console }: Invocation): Promise<Archive | undefined> {
-  const address = flags.string("archive");
-  const { openArchive } = await archives();
-  if (address === "" && flags.boolean("to-last-readable")) throw badArguments("--to-last-readable needs --archive");
-  return address === "" ? undefined : await openArchive(address, flags.string("backup-key-file"), console);
-}
-
 async function recoverFrom(
   stopped: StoppedMember,
   { dataDirectory, walDirectory, earlier }: { dataDirectory: string; walDirectory: string; earlier: Run | undefined },
@@ -116,7 +112,7 @@ async function recoverFrom(
   const { flags, console } = invocation;
   const { backupEnds, chooseState, recordingsIn, loadParts } = await archives();
   const cluster = idText(stopped.clusterId);
-  const opened = await archiveOf(invocation);
+  const opened = await archiveOf(invocation, dataDirectory);
   const { history, supersededBy } = await recordOf(dataDirectory, stopped);
   await warnOfOmitted(opened, history, console);
   const isHeld = supersededBy !== undefined;
@@ -124,9 +120,12 @@ async function recoverFrom(
   // An archive that lacks this cluster counts as a wrong URL, unless the member has just been recovered, or is held
   // (kept out of service because its data conflicts with its cluster's).
   const read = isHeld || isJustRecovered ? readRecordings : recordingsIn;
+  const advise = (error: Error): never => {
+    throw flags.isSet("archive") ? error : failed(`${error.message}\n${WITHOUT_ADVICE}`);
+  };
   // Recovering a held member discards the history that conflicts with its WAL. So timelines that have forked from that
   // WAL are not replayed. They only tell which revisions have been used.
-  const selected = (opened === undefined ? [] : await read(opened, cluster))
+  const selected = (opened === undefined ? [] : await read(opened, cluster).catch(advise))
     .filter((timeline) => !isHeld || !hasForked(timeline, stopped.log));
   const survivor = {
     walDirectory: walDirectory || join(dataDirectory, "member", "wal"),
@@ -267,7 +266,7 @@ interface Findings {
   readonly self: ClusterMember;
   readonly others: readonly ClusterMember[];
   readonly reachable: readonly ClusterMember[];
-  /** --archive is given. */
+  /** A backup is used. */
   readonly hasArchive: boolean;
   readonly archived: End | undefined;
   readonly archivedCount: number;

@@ -102,7 +102,7 @@ export function isAt({ peerUrls }: ArchivedTimeline, addresses: readonly string[
  * So a restored snapshot may also come from `source` if the IDs cannot be compared: either etcdutl has dropped them
  * (the ancestor's index is then 0), or `source` has recorded none.
  */
-function mayDescend(timeline: ArchivedTimeline, source: Source): boolean {
+export function mayDescend(timeline: KnownIncarnation, source: Source): boolean {
   const snapshots = timeline.history.ancestors.filter(({ clusterId }) => clusterId === "");
   const isUntied = snapshots.some(({ index }) => index === 0 || source.memberIds?.length === 0);
   return descentOf(timeline, source) !== undefined || (isUntied && source.endMs > 0);

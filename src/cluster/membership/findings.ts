@@ -173,6 +173,13 @@ function ofVersions(members: readonly MemberHealth[]): Condition | undefined {
 function ofBackup(members: readonly MemberHealth[]): Condition | false {
   const backups = members.flatMap(({ measured }) => measured?.backup ?? []);
   if (backups.length === 0) return false;
+  const identified = members.filter(({ measured }) => measured?.backup?.directoryId);
+  const groups = [...Map.groupBy(identified, ({ measured }) => measured!.backup!.directoryId).values()];
+  if (groups.length > 1) {
+    return condition("BACKUP_SCATTERED", {
+      groups: groups.map((group) => `one for ${group.map(nameOf).join(" and ")}`),
+    });
+  }
   const lagMs = Math.max(...backups.map(({ lagMs }) => lagMs));
   const isLate = lagMs >= BACKUP_LAG_WARNING_MS;
   if (backups.some(({ isRestorable }) => isRestorable)) {

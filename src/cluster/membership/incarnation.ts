@@ -78,8 +78,12 @@ export function descentOf(descendant: KnownIncarnation, ancestor: KnownIncarnati
 
 /** Whether two incarnations have the same cluster ID, one was made from the other, or both were made from a third. */
 export function areRelated(a: KnownIncarnation, b: KnownIncarnation): boolean {
-  return a.history.clusterId === b.history.clusterId || ancestorIn(a, b) !== undefined ||
-    ancestorIn(b, a) !== undefined ||
+  return a.history.clusterId === b.history.clusterId || hasDataOf(a, b) || hasDataOf(b, a);
+}
+
+/** Whether incarnation `a` was made from `b`, or both were made from a third. */
+export function hasDataOf(a: KnownIncarnation, b: KnownIncarnation): boolean {
+  return ancestorIn(a, b) !== undefined ||
     a.history.ancestors.some((one) => b.history.ancestors.some((other) => isSameSource(one, other)));
 }
 

@@ -67,6 +67,7 @@ export {
   ancestorsAfter,
   areRelated,
   descentOf,
+  hasDataOf,
   type Incarnation,
   isIncarnation,
   isSameIncarnation,

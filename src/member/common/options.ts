@@ -45,7 +45,10 @@ export interface ExistingCluster {
 }
 
 /** Whether a member without a WAL bootstraps a new cluster or joins an existing one. */
-export type ClusterOrigin = { readonly initial: readonly InitialMember[] } | { readonly existing: ExistingCluster };
+export type ClusterOrigin =
+  /** `isRunning` is set if a peer already runs the cluster, so that this member does not found it. */
+  | { readonly initial: readonly InitialMember[]; readonly isRunning?: true }
+  | { readonly existing: ExistingCluster };
 
 /** Options for authentication. */
 export interface AccessOptions {

@@ -18,6 +18,7 @@ export interface BackupMetrics {
   readonly baseMs: number;
   readonly verifiedMs: number;
   readonly failureCount: number;
+  readonly directoryId?: string | undefined;
 }
 
 /** An action that this member's autopilot has taken or refused. The text includes the reason. */

@@ -82,13 +82,15 @@ export async function beginNewCluster(parts: JoiningParts): Promise<ClusterOrigi
   const own = initial.find((member) => member.name === name)!;
   const id = bootstrapMemberId(own.peerUrls, clusterToken, (data) => crypto.sha1(data));
   // Ask every peer: one whose disk was wiped too would not know that this member has run before.
-  await Promise.all(
+  const isListedBy = await Promise.all(
     otherUrls(parts).map(async (url) => {
       const told = await askForCluster(parts, url, BEGINNING);
-      if (typeof told !== "string") checkNotStarted(told.members, id);
+      if (typeof told === "string") return false;
+      checkNotStarted(told.members, id);
+      return told.members.some((member) => member.id === id);
     }),
   );
-  return { initial };
+  return isListedBy.includes(true) ? { initial, isRunning: true } : { initial };
 }
 
 /** Returns the existing cluster to which this member was added. Rejects with JoiningError. */

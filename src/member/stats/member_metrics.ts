@@ -90,6 +90,7 @@ export class MemberMetrics {
         timeline: backup.timeline,
         location: backup.location,
         keyFile: backup.keyFile,
+        directoryId: backup.directoryId,
         failureCount: BigInt(backup.failureCount),
         firstMs: BigInt(Math.round(backup.firstMs)),
         restorableMs: BigInt(Math.round(backup.restorableMs)),

@@ -1,25 +1,13 @@
-/** Lists and restores backups for the autopilot. As with the archiver, a child process talks to the object store. */
+/** Lists and restores backups for the autopilot. */
 
-import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import {
-  type ArchivedTimeline,
-  type BackupState,
-  chooseTimeline,
-  type Decision,
-  type Plan,
-  type Report,
-  wait,
-} from "../../cluster/autopilot/mod.ts";
+import { chooseTimeline, type Decision, type Plan, type Report, wait } from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
-import { ownCommand, systemClock as clock, systemDisk as disk } from "../../io/system/mod.ts";
+import { systemDisk as disk } from "../../io/system/mod.ts";
 import type { Logger } from "../../io/log.ts";
 import { cleanPath } from "../../io/path.ts";
 import { syncParent } from "../../storage/path.ts";
-import { parseTimelines } from "./formats.ts";
-
-/** The timeout for listing the backup's timelines. */
-const LOOK_MS_MAX = 60_000;
+import { BackupLookout, runBackupCommand } from "../backup/mod.ts";
 
 /** The member's own backup (`--backup-to`), and the one that it only reads (`--restore-from`). */
 export class Backups {
@@ -75,76 +63,6 @@ export class Backups {
   }
 }
 
-class BackupLookout {
-  /** The backup's URL, or "" if none is configured. */
-  readonly address: string;
-  /** The flags with which `keelson backup` reads this backup. */
-  readonly flags: readonly string[];
-  #problem: string | undefined;
-  /** Undefined if the backup has not been read yet, or the last read has failed. */
-  #timelines: ArchivedTimeline[] | undefined;
-  #look: Promise<void> | undefined;
-  /** Aborts the reads in progress. */
-  #controller = new AbortController();
-  #lookedMs = -Infinity;
-
-  constructor(address: string, keyFile: string) {
-    this.address = address;
-    this.flags = ["--from", address, ...keyFile === "" ? [] : ["--backup-key-file", keyFile]];
-  }
-
-  /** "empty", which allows founding a new cluster, requires a successful listing. A failed one gives "unknown". */
-  get state(): BackupState {
-    if (this.address === "") return "none";
-    return this.#timelines === undefined ? "unknown" : this.#timelines.length > 0 ? "present" : "empty";
-  }
-
-  get archived(): readonly ArchivedTimeline[] {
-    return this.#timelines ?? [];
-  }
-
-  /** Why the last read has failed. */
-  get problem(): string | undefined {
-    return this.#problem;
-  }
-
-  /** Starts a read in the background unless the last one ended within `intervalMs`. Resolves when none is running. */
-  refresh(intervalMs: number): Promise<void> {
-    if (this.address !== "" && this.#look === undefined && clock.monotonicMs() - this.#lookedMs >= intervalMs) {
-      this.#look = this.#read();
-    }
-    return this.#look ?? Promise.resolve();
-  }
-
-  /**
-   * Starts another read unless the backup has been read. A read in progress may hang because the network was down, so
-   * it is not awaited. It may also be nearly done, so it is not aborted.
-   */
-  async retry(): Promise<void> {
-    if (this.state === "unknown") await (this.#look = this.#read());
-  }
-
-  /** Aborts reads and discards the result, which goes out of date once a cluster writes to the backup. */
-  forget(): void {
-    this.#controller.abort();
-    this.#controller = new AbortController();
-    this.#look = this.#problem = this.#timelines = undefined;
-    this.#lookedMs = -Infinity;
-  }
-
-  async #read(): Promise<void> {
-    const { signal } = this.#controller;
-    const { output, problem } = await run(["list", "--for-parent", ...this.flags], LOOK_MS_MAX, signal);
-    if (signal.aborted) return;
-    // Abort concurrent reads, so that one which fails later does not erase this result.
-    if (problem === undefined) this.forget();
-    this.#look = undefined;
-    this.#lookedMs = clock.monotonicMs();
-    this.#timelines = problem === undefined ? parseTimelines(output) : undefined;
-    this.#problem = problem;
-  }
-}
-
 /**
  * Restores the newest state of the founders' backup as a cluster of one, and logs the command's summary. The WAL
  * moves into place last: until then a restart finds no member, and restores again. Returns false, and restores nothing,
@@ -170,10 +88,8 @@ export async function restoreBackup(
   await disk.removeDirectory(`${dataDir}/restoring`);
   if (stagedWal !== undefined) await disk.removeDirectory(stagedWal);
   await disk.makeDirectory(staging);
-  // A copy of another cluster may end early. This cluster's own backup must be whole, since its clients saw the rest.
-  const isOwn = source.address === config.backup?.address;
-  const target = config.restoreToLastReadable ? ["--to-last-readable"] : isOwn ? ["--require-whole"] : [];
-  const { output, problem } = await run([
+  const target = config.restoreToLastReadable ? ["--to-last-readable"] : [];
+  const { output, problem } = await runBackupCommand([
     // `--timeline` is omitted, because it would count as an operator's choice and turn off the command's guards.
     ...["restore", "--for-parent", ...source.flags, ...target, "--data-dir", `${staging}/data`, "--work-dir", staging],
     ...["--name", own.name, "--initial-cluster", `${own.name}=${own.peerUrl}`, "--initial-cluster-token", token],
@@ -204,21 +120,4 @@ export async function restoreBackup(
   log.info("restored the backup", { result }, "notable");
   for (const caveat of caveats) log.warn("the restored backup is incomplete", { reason: caveat });
   return true;
-}
-
-/** Runs `keelson backup ...`. A `timeout` of 0 is none. */
-function run(
-  args: readonly string[],
-  timeout: number,
-  signal?: AbortSignal,
-): Promise<{ output: string; problem?: string }> {
-  const [program, ...own] = ownCommand();
-  return new Promise((resolve) => {
-    execFile(program, [...own, "backup", ...args], { timeout, signal }, (error, output, errors) => {
-      const problem = error?.signal === "SIGKILL"
-        ? "the command was killed; if it ran out of memory, raise the memory limit"
-        : errors.trim().replace(/^Error: /, "").replaceAll("\n", "; ") || "no response";
-      resolve(error === null ? { output } : { output, problem });
-    });
-  });
 }

@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import { attempt } from "../../base/errors/attempt.ts";
-import type { ArchivedTimeline, Report } from "../../cluster/autopilot/mod.ts";
+import type { Report } from "../../cluster/autopilot/mod.ts";
 import {
   type FailoverLog,
   type Hold,
@@ -85,21 +85,6 @@ const RecordSchema = v.object({
   aside: v.optional(v.pipe(v.string(), v.regex(/^removed-[\w-]+$/))),
 });
 
-const TimelinesSchema = v.object({
-  timelines: v.array(v.object({
-    id: v.string(),
-    history: v.custom<Incarnation>(isIncarnation),
-    log: v.custom<FailoverLog>(isFailoverLog),
-    revision: Count,
-    peerUrls: v.optional(v.array(v.string())),
-    memberIds: v.optional(v.array(v.string()), []),
-    members: v.array(v.object({ id: v.string() })),
-    isKeyless: v.boolean(),
-    beganMs: Count,
-    endMs: Count,
-  })),
-});
-
 export type DiskRecord = Omit<v.InferOutput<typeof RecordSchema>, "plan" | "joined"> & {
   readonly plan?: Report["plan"];
   readonly joined?: Pick<NonNullable<Report["cluster"]>, "clusterId" | "members"> | undefined;
@@ -107,11 +92,6 @@ export type DiskRecord = Omit<v.InferOutput<typeof RecordSchema>, "plan" | "join
 
 export function parseReport(text: string): Report | undefined {
   return parse(ReportSchema, text);
-}
-
-/** The output of `backup list --for-parent`. */
-export function parseTimelines(text: string): ArchivedTimeline[] | undefined {
-  return parse(TimelinesSchema, text)?.timelines;
 }
 
 export function parseRecord(text: string): DiskRecord | undefined {

@@ -35,7 +35,7 @@ test("list says what can be restored, and verify proves it", async () => {
   const list = await backup("list", ...from);
   expect(list.out).toMatch(/^cluster [0-9a-f]+\n {2}\S+Z to \S+Z {3}revision \d+ to \d+ {3}2 bases, 0 proven/);
   expect(list.out).toContain(` to ${revision} `);
-  const verified = await backup("verify", ...from);
+  const verified = await backup("verify", "--max-age=0", ...from);
   expect(verified.out).toContain("is what the WAL before it leads to");
   expect(verified.out).toMatch(/\nThe backup is sound; reading all of it took .*\n$/);
   expect((await backup("list", ...from)).out).toContain("2 bases, 1 proven");
@@ -172,16 +172,18 @@ test("the empty timeline of a wiped member is not restored, and each printed cho
 });
 
 test.each([false, true])(
-  "a later cluster is restored or exported only if it has held a key (%p), or is selected",
+  "a later, unrelated cluster is restored or exported only if it is selected (it has held a key: %p)",
   async (hasKey) => {
     const { first, later, store } = await withLaterMember({ clusterToken: "later" }, hasKey);
     const exported = await runTool(["export", "--all", "--from", store, join(directory, `all-${hasKey}`)], {
       program: "keelson",
     });
-    expect(exported.out).toContain(`(cluster ${hasKey ? later : first})`);
+    const refusal = { code: 1, error: expect.stringContaining("does not continue the data") };
+    const choice = { code: 0, out: expect.stringContaining(`(cluster ${first}`) };
+    expect(exported).toMatchObject(hasKey ? refusal : choice);
     const restore = ["restore", "--from", store, "--dry-run"];
     expect((await backup(...restore, "--cluster", later)).out).toContain(`(cluster ${later},`);
-    expect((await backup(...restore)).out).toContain(`(cluster ${hasKey ? later : first},`);
+    expect(await backup(...restore)).toMatchObject(hasKey ? refusal : choice);
   },
 );
 

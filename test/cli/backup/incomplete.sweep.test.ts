@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { rememberBackup } from "../../../src/cli/backup/lineage.ts";
 import { restoreBackup, writeStore } from "../../backup/disasters.ts";
 import { BackupWorld } from "../../backup/support.ts";
 import { freePorts } from "../../harness/free_ports.ts";
@@ -61,10 +62,10 @@ function expectWarning({ code, error }: { code: number; error: string }, kind: k
   ]);
 }
 
-test.each(KINDS)("`backup restore` and `export` need the flag only for a hole (%s)", async (kind) => {
+test.each(KINDS)("`backup restore` and `export` need the flag (%s)", async (kind) => {
   const from = `--from=${copyWith(kind)}`;
   for (const command of [["backup", "restore", "--dry-run"], ["export", "--all", join(fresh(), "all.export")]]) {
-    (kind === "early" ? expectWarning : expectRefusal)(await keelson(...command, from), kind);
+    expectRefusal(await keelson(...command, from), kind);
     expectWarning(await keelson(...command, from, "--to-last-readable"), kind);
   }
   for (const command of ["verify", "list"]) {
@@ -89,7 +90,7 @@ test.each(KINDS)("`recover` needs the flag, and then takes what is readable (%s)
 
 test.each(
   [
-    ["--restore-from", "early", true],
+    ["--restore-from", "early", false],
     ["--restore-from", "hole", false],
     ["--restore-to-last-readable --restore-from", "hole", true],
     ["--restore-if-empty --backup-to", "early", false],
@@ -180,13 +181,13 @@ test("a restore skips the revisions of missing entries, and its own backup then 
   await other.archive(true);
   for (const name of other.names("/log/")) if (!kept.includes(name)) other.objects.contents.delete(name);
   const args = ["--from", writeStore(other, fresh()), "--data-dir", join(fresh(), "data"), "--bump-revision=1"];
-  const { out } = await keelson("backup", "restore", ...args);
+  const { out } = await keelson("backup", "restore", ...args, "--to-last-readable");
   expect(Number(/continues at revision (\d+)/.exec(out)![1])).toBeGreaterThan(other.moments.at(-1)!.revision);
-  await restoreBackup(other, moment, "--name", "new", "--initial-cluster", "new=http://localhost:2380");
+  await restoreBackup(other, moment, "--to-last-readable", "--name=new", "--initial-cluster=new=http://localhost:2380");
   await other.pass(5);
   await other.archive(true);
   await other.server.stop();
-  expect(await keelson("backup", "verify", "--from", writeStore(other, fresh())))
+  expect(await keelson("backup", "verify", "--max-age=0", "--from", writeStore(other, fresh())))
     .toMatchObject({ code: 0, out: expect.stringContaining(`warning ${TEXTS.early}`) });
 });
 
@@ -201,4 +202,23 @@ test("a restore to the last revision warns of the later entries that it leaves o
   expect((await keelson("backup", "restore", "--dry-run", ...args)).error).toContain(
     "--to-last-readable includes them",
   );
+});
+
+test("`recover` takes the member's own backup, and needs a flag to go without it", async () => {
+  const address = writeStore(world, fresh());
+  const recover = async (location: string, ...flags: string[]) => {
+    const data = join(fresh(), "data");
+    cpSync(join(directory, "data"), data, { recursive: true });
+    await rememberBackup(data, { address: location, keyFile: "" });
+    return await keelson("recover", "--data-dir", data, "--yes", ...flags);
+  };
+  const added = { code: 0, out: expect.stringMatching(/with \d+ entries from the archive/) };
+  expect(await recover(address)).toMatchObject(added);
+  for (const gone of [`file://${fresh()}`, `file://${fresh()}/unmounted`]) {
+    expect(await recover(gone)).toMatchObject({ code: 1, error: expect.stringContaining("use --without-archive") });
+    expect(await recover(gone, "--archive", address)).toMatchObject(added);
+    // The member is its cluster's only voter, so only the backup could give it something to recover.
+    expect((await recover(gone, "--without-archive")).error).toContain("nothing to recover");
+  }
+  expect((await recover(address, "--without-archive", "--archive", address)).error).toContain("mutually exclusive");
 });

@@ -261,6 +261,16 @@ test("a backup that is late, or has nothing to restore, is a finding", () => {
   expect(backupOf("")).toEqual({});
 });
 
+test("members whose backup directories have different IDs are a finding", () => {
+  const judged = (...ids: string[]) =>
+    told(cluster(...ids.map((directoryId, i) => ({
+      ...member("abc"[i], {}),
+      measured: { backup: { lagMs: 0, isRestorable: true, directoryId } },
+    }))));
+  expect(judged("x", "x", "")).toEqual([]);
+  expect(judged("x", "y", "x")).toEqual([expect.stringMatching(/^problem .*not share \(one for a and c, one for b\)/)]);
+});
+
 test("an empty backup gets the advice for the member's disk if that has no space for a base", () => {
   const measured = { backup: { lagMs: 0, isRestorable: false } };
   const remedies = (...conditions: Condition[]) =>

@@ -102,7 +102,9 @@ export const recover: Event = {
       await life.awaitWhole();
       // The survivor must have been a voter with data.
       if (life.emptied.has(life.site.members[0]!)) return "skipped";
-      const archive = life.setup.features.has("backup") && random.below(2) === 0 ? [`--archive=${BACKUP_URL}`] : [];
+      const archive = life.setup.features.has("backup") && random.below(2) === 0
+        ? [`--archive=${BACKUP_URL}`]
+        : ["--without-archive"];
       return await replaceCluster(life, async (survivor) => {
         const text = await complete(life, random, survivor, ["recover", "--yes", ...archive]);
         return revisionIn(life, text, /data ends at revision (\d+)/);

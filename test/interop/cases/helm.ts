@@ -176,7 +176,8 @@ async function expectJobs(release: Release): Promise<void> {
   const offline: [given: string[], added: string[]][] = [
     [["recover", "--yes"], ["--archive=s3://b", key, data]],
     // The executable refuses an empty --archive, so the chart must not pass it on.
-    [["recover", "--archive="], [key, data]],
+    [["recover", "--archive="], [key, data, "--without-archive"]],
+    [["recover", "--without-archive"], [data]],
     [["recover", "--archive", "s3://other", "--backup-key-file=/mine"], [data]],
     [["backup", "verify"], ["--from=s3://b", key]],
     [["backup", "restore"], ["--from=s3://b", key, data]],

@@ -81,7 +81,7 @@ async function openArchives(context: Context, folder: string): Promise<void> {
   for (const [name, keyFlags] of Object.entries({ plain: [], encrypted: ["--backup-key-file", join(folder, "key")] })) {
     const from = ["--from", `file://${join(folder, name)}`, ...keyFlags];
     await readVerified(join(folder, name), keyFlags[1] ?? "");
-    await context.keelson(["backup", "verify", ...from]);
+    await context.keelson(["backup", "verify", "--max-age=0", ...from]);
     for (const moment of ["earlier", "latest"]) {
       const state = recorded(folder, moment);
       const directory = join(folder, `${name}-${moment}`);
@@ -130,7 +130,7 @@ async function followPointers(context: Context, archive: string): Promise<void> 
   const names = readdirSync(archive, { recursive: true, encoding: "utf8" }).sort();
   const lastChunk = names.findLast((name) => name.endsWith(".log"))!;
   for (const name of [lastChunk, ...names.filter((name) => name.includes("-alive-"))]) rmSync(join(archive, name));
-  await rejects(context.keelson(["backup", "verify", "--from", `file://${archive}`]), /ends early/);
+  await rejects(context.keelson(["backup", "verify", "--max-age=0", "--from", `file://${archive}`]), /ends early/);
 }
 
 async function openLogins(context: Context, folder: string): Promise<void> {

@@ -57,7 +57,7 @@ test("a new cluster begins, whether or not the others are there", async () => {
     let begun: ClusterOrigin | undefined;
     beginNewCluster(partsWith(running, { clock })).then((origin) => begun = origin);
     await clock.advance(1000);
-    expect(begun).toEqual({ initial });
+    expect(begun).toEqual(A in running ? { initial, isRunning: true } : { initial });
   }
 });
 

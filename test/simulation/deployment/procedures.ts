@@ -68,7 +68,7 @@ export async function bestSurvivor(site: Site): Promise<Machine | undefined> {
 /** Turns a stopped member into a new cluster. False if the command refuses. */
 export async function recover(site: Site, survivor: Machine, usesArchive = true): Promise<boolean> {
   const before = tokensOn(survivor.computer.volume);
-  const archive = usesArchive ? archiveFlags(site) : [];
+  const archive = usesArchive ? archiveFlags(site) : ["--without-archive"];
   const result = await survivor.run(["recover", "--data-dir", DATA_DIRECTORY, "--yes", ...archive]);
   const { episode } = site;
   if (result.code !== 0) {

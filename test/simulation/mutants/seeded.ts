@@ -280,7 +280,7 @@ const IN_DEPLOYMENTS: readonly DeploymentBug[] = [
     "conditionalWrite(batch.map(writeOf), leases);",
     "{ ...conditionalWrite(batch.map(writeOf), leases), compare: [] };",
   ],
-  ["end-a-restore-at-a-gap", ["backup"], "backup/replay", '["whole", goal.tolerates].includes(ending.kind)', "true"],
+  ["end-a-restore-at-a-gap", ["backup"], "backup/replay", "isLastReadable(goal)", "true"],
   ["take-a-stalled-wal-for-a-gap", ["backup"], "archiver/lateness", "= mayArrive ?", "= false ?"],
   ["turn-away-without-another-leader", ["memory"], "common/impairments", " && doServe)", ")"],
   [

@@ -44,12 +44,12 @@ spec:
 {{- toJson $args -}}
 {{- end -}}
 
-{{/* As JSON: offline.args, with the data directory and the backup for the commands that take them. A flag in offline.args wins. "--archive=" only keeps the backup from being added, since `recover` refuses an empty source. */}}
+{{/* As JSON: offline.args, with the data directory and the backup for the commands that take them. A flag in offline.args wins. "--archive=" stands for --without-archive, since `recover` refuses an empty source. */}}
 {{- define "keelson.offlineArgs" -}}
 {{- $args := .Values.offline.args -}}
 {{- $words := join " " $args -}}
 {{- $added := list -}}
-{{- with get (dict "recover" "--archive" "backup" "--from") (first $args) -}}
+{{- with and (not (has "--without-archive" $args)) (get (dict "recover" "--archive" "backup" "--from") (first $args)) -}}
   {{- $added = include "keelson.backupArgs" (dict "root" $ "flag" .) | fromJsonArray -}}
 {{- end -}}
 {{- if not (regexMatch "^backup (list|verify)" $words) -}}
@@ -58,5 +58,6 @@ spec:
 {{- range $added -}}
   {{- if not (regexMatch (printf " %s(=| |$)" (splitList "=" . | first)) $words) }}{{ $args = append $args . }}{{ end -}}
 {{- end -}}
-{{- toJson (without $args "--archive=") -}}
+{{- if has "--archive=" $args }}{{ $args = append (without $args "--archive=") "--without-archive" }}{{ end -}}
+{{- toJson $args -}}
 {{- end -}}

@@ -649,6 +649,7 @@ export const Backup = /* @__PURE__ */ schema("Backup", () => ({
   location: string(8),
   failure_count: int64(9),
   key_file: string(10),
+  directory_id: string(11),
 }));
 export type Backup = Of<typeof Backup>;
 

@@ -85,14 +85,13 @@ export async function damagedBackup(rig: Rig): Promise<void> {
     const url = archive.damagedCopy();
     const { code, stdout } = await site.run(["backup", "verify", "--from", url]);
     const { stderr } = await site.run(["backup", "restore", "--from", url, "--dry-run"]);
-    const endsEarly = stderr.includes(`Warning: ${ENDS_EARLY}`);
-    rig.check(!endsEarly || stdout.includes(ENDS_EARLY), `a restore warns, but verify says: ${stdout}`);
+    const endsEarly = stderr.includes(ENDS_EARLY);
+    rig.check(!endsEarly || stdout.includes(ENDS_EARLY), `a restore ends early, but verify says: ${stdout}`);
     for (const [target, count] of [[[], writes.length] as const, random.pick(states)]) {
       const found = await archive.restore(target, url);
       const isRefused = typeof found === "string";
-      const isShort = !isRefused && endsEarly && target.length === 0 && found < count;
-      site.coverage.count(`restores from a damaged backup: ${isRefused ? "refused" : isShort ? "short" : "exact"}`);
-      const isRight = isRefused ? code !== 0 : isShort || found === count;
+      site.coverage.count(`restores from a damaged backup: ${isRefused ? "refused" : "exact"}`);
+      const isRight = isRefused ? code !== 0 : found === count;
       rig.check(isRight, `[${target}] has ${count} writes; the restore gives ${found}`);
     }
   }

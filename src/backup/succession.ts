@@ -1,0 +1,86 @@
+/**
+ * Decides which timelines carry on the data of which. Only such a successor replaces a timeline in a restore, or lets it
+ * expire. The cluster ID does not show that, since a member that starts on an empty disk gets its old ID again.
+ *
+ * A timeline succeeds another if it backs up the same Raft log after a gap, if both have the same mark of a member, or
+ * if its cluster was restored from the other's. etcd records neither marks nor restores, so a cluster that etcd's own
+ * tools have restored counts as unrelated.
+ */
+
+import { mayDescend } from "../cluster/autopilot/mod.ts";
+import { hasDataOf, type Incarnation, isSameIncarnation, type KnownIncarnation } from "../cluster/membership/mod.ts";
+import type { Manifest } from "./format.ts";
+import type { Timeline } from "./timeline.ts";
+
+/** What a timeline records of where its data came from. */
+export interface Lineage extends KnownIncarnation {
+  /** The ID that `--timeline` accepts. */
+  readonly id: string;
+  readonly memberIds: readonly string[];
+  /** Identifies the Raft log among those of one cluster ID: the ID of the timeline that began it, or "" for the first. */
+  readonly logId: string;
+  /** The cluster that this one was restored from, if `history` is not recorded; otherwise empty. */
+  readonly sourceCluster: string;
+}
+
+/** `bases` are the timeline's, oldest first. `laterMemberIds` are those that its WAL chunks name. */
+export function lineageOf(
+  timeline: Timeline,
+  bases: readonly Manifest[],
+  laterMemberIds: readonly string[] = [],
+): Lineage {
+  const { id } = timeline.name;
+  const origin = bases.at(-1)?.origin;
+  const history = incarnationOf(timeline, bases.at(-1));
+  const memberIds = [...new Set([...bases.flatMap(({ memberIds }) => memberIds ?? []), ...laterMemberIds])];
+  return {
+    id,
+    history,
+    memberIds,
+    // Include the cluster's initial members, whose IDs are the keys of `history.marks`.
+    members: [...memberIds, ...Object.keys(history.marks)].map((id) => ({ id })),
+    logId: origin?.logId ?? (origin?.reason === "diverged" ? id : ""),
+    sourceCluster: origin?.history === undefined ? origin?.previousCluster ?? "" : "",
+  };
+}
+
+/**
+ * Returns the cluster incarnation that a timeline backs up, as the manifest `base` records it. A backup of etcd or of
+ * an earlier release has no such record, so its incarnation consists of the cluster ID alone.
+ */
+export function incarnationOf({ name }: Timeline, base: Manifest | undefined): Incarnation {
+  return base?.origin.history ?? { clusterId: name.cluster, marks: {}, ancestors: [] };
+}
+
+/** Returns `last`, and the timelines among `all` whose data it carries on, directly or through others. */
+export function lineOf<T extends Lineage>(last: T, all: readonly T[]): Set<T> {
+  const line = new Set([last]);
+  // The iteration also visits the timelines that it adds.
+  for (const later of line) for (const earlier of all) if (succeeds(later, earlier)) line.add(earlier);
+  return line;
+}
+
+/**
+ * Returns the `logId` of a new timeline, which continues the Raft log of the `earlier` ones of its cluster unless it has
+ * diverged from them. After a gap the logs cannot be compared, but a revision that has fallen shows a divergence too.
+ */
+export async function logIdOf(
+  { name }: Timeline,
+  earlier: readonly Timeline[],
+  { hasDiverged, revision }: { readonly hasDiverged: boolean; readonly revision: number },
+): Promise<string> {
+  if (hasDiverged) return name.id;
+  for (const timeline of earlier.toReversed()) {
+    const bases = await timeline.bases();
+    if (bases.length > 0) return revision < bases[0].revision ? name.id : lineageOf(timeline, bases).logId;
+  }
+  return "";
+}
+
+function succeeds(later: Lineage, earlier: Lineage): boolean {
+  const { history } = later;
+  const hasSameMark = Object.keys(history.marks).some((id) => id in earlier.history.marks);
+  if (isSameIncarnation(history, earlier.history) && (hasSameMark || later.logId === earlier.logId)) return true;
+  return hasDataOf(later, earlier) || mayDescend(later, { ...earlier, endMs: Infinity }) ||
+    later.sourceCluster === earlier.history.clusterId;
+}
