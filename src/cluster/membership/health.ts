@@ -2,7 +2,7 @@
 import { type Condition, fill, find, impairmentsIn, isConflict, isSpare } from "../../base/conditions/condition.ts";
 import { OUT_OF_SERVICE } from "../../base/conditions/impairments.ts";
 import { type Row, ROWS, SHORTFALL } from "../../base/conditions/table.ts";
-import { type Link, linkBetween, type LinkEnd, toleranceOf } from "./links.ts";
+import { type Link, linkBetween, type LinkEnd, reaches, toleranceOf } from "./links.ts";
 import { quorumOf } from "./strict_check.ts";
 
 /** The status that one member reports. */
@@ -89,8 +89,11 @@ export interface Summary {
   readonly isServing: boolean;
   /** There are two clusters, two leaders, or data that cannot serve together. */
   readonly hasConflict: boolean;
-  /** Whether puts are refused because the quota, a tenant's share of it, a disk or memory is exhausted. */
-  readonly refusesPuts: boolean;
+  /**
+   * Whether puts fail although there is a leader: the quota, a tenant's share of it, a disk or memory is exhausted, the
+   * CORRUPT alarm is raised, or no quorum can write its WAL.
+   */
+  readonly failsPuts: boolean;
 }
 
 type Verdict = readonly [state: Summary["state"], detail: string];
@@ -130,8 +133,24 @@ export function summaryOf(cluster: ClusterHealth): Summary {
     state = isServing ? "degraded" : state;
     detail = [detail, ...flaws].join("; ");
   }
-  const refusesPuts = all.some(({ effect }) => effect === "refusal");
-  return { state, text: `${STATES[state]}: ${detail}`, isServing, hasConflict: conflict !== undefined, refusesPuts };
+  const failsPuts = all.some(({ effect }) => effect === "refusal") || stalledQuorumOf(members).length > 0;
+  return { state, text: `${STATES[state]}: ${detail}`, isServing, hasConflict: conflict !== undefined, failsPuts };
+}
+
+/**
+ * Returns the voters whose WAL is stalled, if the others are no quorum. A voter that does not respond to this observer
+ * still counts while another member is connected to it.
+ */
+function stalledQuorumOf(members: readonly MemberHealth[]): MemberHealth[] {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const stalled = voters.filter(({ conditions }) => {
+    const stall = find(conditions, "DISK_STALLED");
+    return stall !== undefined && !stall.facts.tolerated;
+  });
+  const isUp = (voter: MemberHealth): boolean =>
+    voter.response !== undefined || members.some((other) => reaches(other, voter));
+  const workingCount = voters.filter((voter) => isUp(voter) && !stalled.includes(voter)).length;
+  return workingCount < quorumOf(voters.length) ? stalled : [];
 }
 
 function conflictIn(conditions: readonly Condition[]): string | undefined {
@@ -184,6 +203,10 @@ function countMembers(members: readonly MemberHealth[]): Verdict {
   if (following.length === 0) {
     if (upCount >= neededCount) return ["no_leader", `${counts}, but they have not elected one`];
     return ["quorum_lost", fill(SHORTFALL, { upCount, voterCount, neededCount, missing })];
+  }
+  const stalled = stalledQuorumOf(members).map(nameOf);
+  if (stalled.length > 0) {
+    return ["unhealthy", `puts fail because of the stalled WAL of ${stalled.join(", ")}, ${counts}`];
   }
   // The missing voters may be unreachable only from this observer, or the leader may be about to step down.
   if (upCount < neededCount) return ["unconfirmed", `a leader is reported, but only ${counts}`];

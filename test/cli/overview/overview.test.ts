@@ -125,7 +125,7 @@ test("a cluster is not called healthy with an alarm, or on the word of a minorit
   const [a, b, c] = [member("a", {}), member("b", {}), member("c", {})];
   expect(summaryOf(cluster(member("a", { errors: ["memberID:97 alarm:CORRUPT"] })))).toMatchObject({
     text: expect.stringMatching(/^Unhealthy: alarm CORRUPT/),
-    refusesPuts: true,
+    failsPuts: true,
   });
   expect(summaryOf(cluster(a, member("b"), member("c"))).text).toStartWith("Unconfirmed");
   expect(summaryOf(cluster(a, b, member("c", { leader: 0n }))).text).toBe(

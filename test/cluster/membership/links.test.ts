@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { conditionOf } from "../../../src/base/conditions/condition.ts";
+import { conditionOf, TOLERATED } from "../../../src/base/conditions/condition.ts";
 import {
   findingsOf,
   isNeededForQuorum,
@@ -94,4 +94,29 @@ test("with any links between five voters, the promised failures leave a winner w
     const survivors = subsetsOf(names).filter(({ length }) => provenCount > 0 && length === 5 - provenCount);
     expect(survivors.filter((voters) => !elects(voters))).toEqual([]);
   }
+});
+
+// "b~" has a stalled WAL, "b=" a stall that is still tolerated, and "b^" responds to its peers but not to the observer.
+test.each([
+  ["a", "a~", true],
+  ["a", "a=", false],
+  ["abc", "b~", false],
+  ["abc", "b~ c~", true],
+  ["abc", "a~ c~", true],
+  ["abc", "b~ c=", false],
+  ["abc", "b~ c!", true],
+  ["abc", "b~ c^", false],
+  ["abc", "b~ c~ b^ c^", true],
+  ["abcL", "b~ L~", false],
+  ["abcde", "b~ c~", false],
+  ["abcde", "b~ c~ e!", true],
+])("with the members %s and the faults '%s', it is %p that puts fail", (names, faults, failsPuts) => {
+  const members = membersOf(names, faults).map((member) => {
+    const has = (mark: string) => faults.split(" ").includes(member.name + mark);
+    const stall = conditionOf("DISK_STALLED", { stalledMs: 4000, ...has("=") && TOLERATED });
+    const conditions = has("~") || has("=") ? [stall] : [];
+    return { ...member, conditions, ...has("^") && { response: undefined, connections: undefined } };
+  });
+  const summary = summaryOf({ members });
+  expect([summary.failsPuts, summary.text.startsWith("Unhealthy: puts fail")]).toEqual([failsPuts, failsPuts]);
 });
