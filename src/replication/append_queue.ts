@@ -25,6 +25,8 @@ export interface Append {
   entries: Entry[];
   /** The memory that the entries take, in bytes. */
   size: number;
+  /** Whether one of the entries changes the membership. */
+  hasChange: boolean;
   hardState: HardState | undefined;
   mustSync: boolean;
   /** The messages that may be sent once this write and all earlier ones are durable. */
@@ -32,7 +34,15 @@ export interface Append {
 }
 
 export function newAppend(): Append {
-  return { snapshot: undefined, entries: [], size: 0, hardState: undefined, mustSync: false, messages: [] };
+  return {
+    snapshot: undefined,
+    entries: [],
+    size: 0,
+    hasChange: false,
+    hardState: undefined,
+    mustSync: false,
+    messages: [],
+  };
 }
 
 /** Holds what Raft has handed out and the WAL has not begun to write, as a sequence of writes. */
@@ -49,16 +59,21 @@ export class AppendQueue {
 
   add({ snapshot, entries, hardState, mustSync }: Ready): void {
     if (snapshot !== undefined) this.#supersede(snapshot);
-    else if (this.last.size >= APPEND_SIZE && entries.length > 0) this.#beginNext();
-    for (const entry of entries) {
-      if (entry.type !== EntryType.NORMAL) this.#commitBefore(entry, hardState);
-      const size = entry.data.length + ENTRY_MEMORY_SIZE;
-      this.last.entries.push(entry);
-      this.last.size += size;
-      this.size += size;
+    else if (this.last.size >= APPEND_SIZE && entries.length > 0) {
+      this.#full.push(this.last);
+      this.last = newAppend();
     }
-    if (hardState !== undefined) this.last.hardState = hardState;
-    if (mustSync) this.last.mustSync = true;
+    const { last } = this;
+    let size = 0;
+    for (const entry of entries) {
+      last.entries.push(entry);
+      size += entry.data.length + ENTRY_MEMORY_SIZE;
+      if (entry.type !== EntryType.NORMAL) last.hasChange = true;
+    }
+    last.size += size;
+    this.size += size;
+    if (hardState !== undefined) last.hardState = hardState;
+    if (mustSync) last.mustSync = true;
   }
 
   /**
@@ -88,26 +103,6 @@ export class AppendQueue {
     this.size -= first.size;
     assert(this.size >= this.last.size, "the size of the queue is that of its writes");
     return first;
-  }
-
-  #beginNext(): void {
-    this.#full.push(this.last);
-    this.last = newAppend();
-  }
-
-  /**
-   * Lets a membership change begin a write of its own, behind the commit index of the entries before it. The WAL then
-   * never has two changes beyond its commit index, however a write is torn. etcd and Keelson 0.10.0 rely on that when
-   * they start on this directory: they would otherwise campaign in a configuration that is two changes old.
-   *
-   * `hardState` is that of the Ready with the change. Without one, the commit index was handed out earlier.
-   */
-  #commitBefore({ index }: Entry, hardState: HardState | undefined): void {
-    const { last } = this;
-    if (hardState !== undefined) last.hardState = { ...hardState, commit: Math.min(hardState.commit, index - 1) };
-    if (last.hardState === undefined) return;
-    last.mustSync = true;
-    this.#beginNext();
   }
 
   /** Replaces all queued entries by a snapshot that covers them. The waiting messages are still sent. */

@@ -4,6 +4,7 @@ import { WriteGivenUp } from "../io/disk.ts";
 import type { WalSnapshot } from "../storage/wal/mod.ts";
 import { type Append, AppendQueue, newAppend } from "./append_queue.ts";
 import type { DriverParts } from "./parts.ts";
+import { piecesOf } from "./pieces.ts";
 
 /** A copy of the applied state, or of anything that follows from it. `index` is the last entry that it contains. */
 export type Indexed = Pick<Entry, "index">;
@@ -103,7 +104,7 @@ export class LogWriter {
     // A commit index alone is a hint and not worth a write at once: it goes with the next append.
     else if (next.mustSync || next.messages.length > 0) {
       const append = this.#takeAppend();
-      this.#write(this.#parts.wal.append(append.hardState, append.entries, append.mustSync), append);
+      this.#write(this.#append(append, append.mustSync), append);
     }
   }
 
@@ -179,15 +180,12 @@ export class LogWriter {
    * WAL fails.
    */
   async writeApplied(): Promise<Certify | undefined> {
-    const { raft, replica, wal } = this.#parts;
+    const { raft, replica } = this.#parts;
     assert(this.#isStopped && !this.isWriting, "the last entries are written after all other writes");
     const certify: Certify = (state) => new Durable(state);
     if (replica.appliedIndex <= raft.durableIndex) return certify;
     if (this.#queue.first.snapshot !== undefined) return undefined;
-    while (this.#queue.size > 0) {
-      const { hardState, entries } = this.#takeAppend();
-      await wal.append(hardState, entries, true);
-    }
+    while (this.#queue.size > 0) await this.#append(this.#takeAppend(), true);
     this.#isComplete = true;
     return certify;
   }
@@ -205,6 +203,18 @@ export class LogWriter {
     if (append.hardState.commit < commit) append.hardState = { ...append.hardState, commit };
     this.#logged = append.hardState;
     return append;
+  }
+
+  /** Gives the WAL the entries and the hard state of the write that was taken last. */
+  #append({ hardState, entries, hasChange }: Append, mustSync: boolean): Promise<void> {
+    return hasChange ? this.#appendInPieces(entries) : this.#parts.wal.append(hardState, entries, mustSync);
+  }
+
+  async #appendInPieces(all: readonly Entry[]): Promise<void> {
+    const { raft, wal } = this.#parts;
+    for (const { hardState, entries } of piecesOf({ hardState: this.#logged, entries: all }, raft.log.foundingIndex)) {
+      if (entries.length > 0 || hardState.commit > wal.durableCommit) await wal.append(hardState, entries, true);
+    }
   }
 
   /**
@@ -227,7 +237,7 @@ export class LogWriter {
       // between them, the entries would appear to continue the old log.
       if (append.entries.length > 0) await wal.append({ ...append.hardState!, commit: snapshot.index }, [], true);
       // Forces a sync: an append without entries would leave the commit index in memory.
-      await wal.append(append.hardState, append.entries, true);
+      await this.#append(append, true);
       await wal.releaseTo(snapshot.index);
       if (!this.#isStopped) machine.onReplaced(snapshot);
     };

@@ -32,7 +32,7 @@
  *
  * Absent: applying entries, the database, reads, timeouts of callers, and how messages travel.
  *
- * Read: parts, driver; the way to the WAL: inbox, raft_messages, append_queue, log_writer, restart; the way to the
+ * Read: parts, driver; the way to the WAL: inbox, raft_messages, append_queue, log_writer (pieces), restart; the way to the
  * state: committed_entries, log_memory; the way of a proposal: stages, sender (attempts, barrier), proposer
  * (leaderless_queue).
  */

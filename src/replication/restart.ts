@@ -15,7 +15,7 @@
  *     alone is synced only after a tick. A lower index cannot break A or B. It would break C, so Raft raises it to the
  *     second-last membership change in the log (`State.commitEarlierChanges`), and applies that before it campaigns.
  *     `--force-new-cluster` drops the entries beyond the stored index, so it can keep fewer than etcd would.
- *  2. A membership change begins a write, behind the commit index of the earlier ones (`AppendQueue`). So a program
+ *  2. A membership change begins a write, behind the commit index of the earlier ones (`piecesOf`). So a program
  *     that takes over the directory, and does not raise the commit index, keeps C too. etcd's own WAL can lose that
  *     index in a torn write, and that of 0.10.0 in any crash. Item 1 covers both.
  *  3. The commit index of an applied membership change is durable (`CommittedEntries`), so the configuration never
@@ -38,9 +38,11 @@
  *     committed is superseded (`supersedeUncommitted`), so later entries cannot commit it.
  * 10. A start syncs what it reads, and cuts off only a tail that one interrupted write explains (storage/wal/tail.ts).
  *     So the member acknowledges nothing that only the page cache had, and drops nothing that it has acknowledged.
- * 11. A first start writes one change for each initial member, and can leave them without a commit index. All members
- *     begin with the same entries, and none has voted yet, so the start is repeated. etcd would find no configuration
- *     in that WAL, and would wait for a leader.
+ * 11. A first start writes one change for each founder, and can leave them without a commit index. All members begin
+ *     with the same entries, and none has voted yet, so the start is repeated. etcd would find no configuration in that
+ *     WAL, and would wait for a leader. A founder that starts late gets these entries from the leader. Items 1 and 2
+ *     treat them as one change, since a commit index among them would break C. Only a write that continues a torn one
+ *     can store such an index, and Raft then raises it to the last of them.
  * 12. `--force-new-cluster` writes its removals together, and commits them with a second write. No leader appended
  *     them, so they prove nothing about each other. A start without the flag between the two writes still commits all
  *     but the last, which is a part of what the operator has ordered. The flag has given up A already, as in etcd.

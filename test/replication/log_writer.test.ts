@@ -3,6 +3,7 @@ import { EMPTY_CONF_STATE, type Entry, EntryType, type Message, MessageType } fr
 import { StateReplaced } from "../../src/replication/mod.ts";
 import { findSnapshot, Wal } from "../../src/storage/wal/mod.ts";
 import { type Operation, SimulatedDisk } from "../harness/simulated_disk.ts";
+import { until } from "../harness/until.ts";
 import { append, message, startFollower, WAL } from "./follower.ts";
 
 const confState = { ...EMPTY_CONF_STATE, voters: [1n, 2n, 3n] };
@@ -133,7 +134,11 @@ function withChanges(first: number, last: number, changes: number[], fields: Par
 test.each([
   ["in one append", [withChanges(1, 6, [2, 3, 5], { commit: 6 })]],
   ["from a leader whose commit index is behind", [withChanges(1, 6, [2, 3, 5], { commit: 0 })]],
-  ["in one append each", [1, 2, 3].map((index) => withChanges(index, index, [index], { commit: index - 1 }))],
+  ["in one append each", [1, 2, 3, 4].map((index) => withChanges(index, index, [2, 3, 4], { commit: index - 1 }))],
+  ["before their replacement", [
+    withChanges(1, 5, [2, 4], {}),
+    withChanges(3, 6, [6], { term: 2, logTerm: 1, commit: 5 }),
+  ]],
 ])("no crash leaves two membership changes beyond the WAL's commit index if they arrive %s", async (_, appends) => {
   const copies: SimulatedDisk[] = [];
   let isWatching = false;
@@ -169,4 +174,13 @@ test("a membership change, and all behind it, is applied once its commit index i
   await write();
   receive();
   expect([replica.appliedIndex, wal.durableCommit]).toEqual([3, 2]);
+});
+
+test("Raft has a snapshot's configuration before the install, also if a membership change follows it", async () => {
+  const other = { ...snapshot, confState: { ...confState, voters: [1n, 2n, 4n] } };
+  const { raft, driver, receive, replica } = await startFollower();
+  receive(message(MessageType.SNAPSHOT, { term: 3, snapshot: other }), withChanges(11, 13, [12], { term: 3 }));
+  driver.startWrite();
+  await until(() => !driver.writes.isWriting);
+  expect([replica.isInstalling, raft.confState.voters]).toEqual([true, [1n, 2n, 4n]]);
 });

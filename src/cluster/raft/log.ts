@@ -1,6 +1,6 @@
 import { assert, AssertionError } from "../../base/assert.ts";
 import { entrySize } from "./entry.ts";
-import { type Entry, NO_ENTRIES } from "./types.ts";
+import { type Entry, EntryType, NO_ENTRIES } from "./types.ts";
 
 /**
  * The part of the log held in memory: the entries after `offset`, and the term at `offset` itself. Other files keep how
@@ -39,6 +39,17 @@ export class RaftLog {
 
   get lastIndex(): number {
     return this.#offset + this.#entries.length - this.#head;
+  }
+
+  /**
+   * The last of the membership changes with which a new cluster's log begins, one for each founder; 0 if they are not in
+   * memory. No other change can be among them, since every leader begins with an empty entry.
+   */
+  get foundingIndex(): number {
+    if (this.#offset > 0) return 0;
+    let index = 0;
+    while (index < this.lastIndex && this.entry(index + 1).type !== EntryType.NORMAL) index++;
+    return index;
   }
 
   get lastTerm(): number {

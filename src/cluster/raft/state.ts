@@ -156,11 +156,16 @@ export class State {
    * sure to overlap. A member that is two changes behind its log could be elected beside the real leader, because its
    * log is recent enough to get the votes. A stored commit index can be that far behind, and so can that of a leader
    * that runs etcd and has restarted.
+   *
+   * The founders' entries count as one change. No leader appended them one by one, so a part of them is not a
+   * configuration: the first alone would let its member elect itself.
    */
   commitEarlierChanges(): void {
     if (!this.settings.checksConfChanges) return;
+    const { foundingIndex } = this.log;
+    if (this.commit > 0) this.commitTo(foundingIndex);
     let hasLaterChange = false;
-    for (let index = this.log.lastIndex; index > this.commit; index--) {
+    for (let index = this.log.lastIndex; index > this.commit && index >= foundingIndex; index--) {
       if (this.log.entry(index).type === EntryType.NORMAL) continue;
       if (hasLaterChange) return this.commitTo(index);
       hasLaterChange = true;

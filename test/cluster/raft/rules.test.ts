@@ -534,6 +534,15 @@ describe("a membership change in the log commits the earlier ones", () => {
     expect(raft.commitIndex).toBe(FIRST + count);
   });
 
+  test.each([["cc", 0, 0], ["ccc-", 0, 0], ["ccc-", 1, 3], ["ccc-c", 0, 3], ["ccc-cc", 0, 5]])(
+    "the founders' entries are one change: %s with the commit index %i gives %i",
+    (kinds, commit, raised) => {
+      const log = new RaftLog();
+      for (const one of entriesOf(kinds)) log.append({ ...one, index: one.index - FIRST });
+      expect(member([], { log, applied: 0 }, { commit }).commitIndex).toBe(raised);
+    },
+  );
+
   test("a member campaigns only once it has applied them", () => {
     const raft = restarted("cc");
     raft.campaign();

@@ -108,5 +108,5 @@ export const OTHER_REMOVALS: Readonly<Record<string, readonly Change[]>> = {
   CHANGE_WAIT: [[`${MODULE}/committed_entries.ts`, "index > this.#wal.durableCommit", "false"]],
   DURABLE_COMMIT: [["src/storage/wal/wal.ts", "= this.#recordedCommit;", "= this.#hardState.commit;"]],
   EARLIER_CHANGES: [[`${RAFT}/state.ts`, "if (hasLaterChange) return this.commitTo(index);", ""]],
-  CHANGE_BEGINS_WRITE: [[`${MODULE}/append_queue.ts`, "this.#commitBefore(entry, hardState);", ";"]],
+  CHANGE_BEGINS_WRITE: [[`${MODULE}/append_queue.ts`, "last.hasChange = true;", ";"]],
 };
