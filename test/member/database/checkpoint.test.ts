@@ -580,14 +580,17 @@ describe("the database file alone", () => {
     await again.stop();
   });
 
-  test("of a member that is never quiet is written every ten seconds", async () => {
+  test("of a member that is never quiet has every write after 1.2 s", async () => {
     const log = new RecordingLog();
     const server = await TestMember.start({ member: { ...member, log } });
-    for (let i = 0; i < 70; i++) {
+    const indexes: number[] = [];
+    for (let i = 0; i < 50; i++) {
       await put(server, "key", `value${i}`);
-      await server.clock.advance(500);
+      indexes.push(server.member.raftStatus.appliedIndex);
+      await server.clock.advance(200);
+      if (i >= 5) expect(await indexIn(server.disk.copy({ seed: 1 }, 0))).toBeGreaterThanOrEqual(indexes[i - 5]);
     }
-    expect(log.with("refreshed the database file")).toHaveLength(3);
+    expect(log.with("refreshed the database file").length).toBeWithin(10, 15);
     await server.stop();
   });
 });

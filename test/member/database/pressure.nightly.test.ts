@@ -74,10 +74,10 @@ test("a short stall of checkpoints delays puts, and fails none", async () => {
 test("puts that wait for the sake of a rewrite make it due, however rare refreshes are", async () => {
   const cluster = await SimulatedCluster.start(1, { valueCacheSize: 1, walSegmentSize: 1 << 18 });
   const [machine] = cluster.machines;
-  // A refresh pauses 20 times as long as the last one took.
+  // A refresh pauses 10 times as long as the last one took.
   const latency = async ({ kind, path }: Operation) => {
     if (kind.startsWith("sync") && path.endsWith("/db")) {
-      await new Promise<void>((end) => cluster.clock.after(400, end));
+      await new Promise<void>((end) => cluster.clock.after(800, end));
     }
   };
   cluster.crash(machine, { seed: 1, latency });

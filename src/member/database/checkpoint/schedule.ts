@@ -19,16 +19,15 @@ export const CHECKPOINT_INTERVAL_MS = 30_000;
  * That limits a restart's replay, and the values that cannot leave memory before a checkpoint.
  */
 const LOG_SIZE_MAX = 2 * LOG_SIZE;
-/**
- * A checkpoint that a compaction waits for is delayed by this many times the previous checkpoint's duration. Refreshes
- * use twice the factor.
- */
+/** A refresh, or a checkpoint that a compaction waits for, is delayed by this many times the previous one's duration. */
 const PAUSE_FACTOR = 10;
-/** A refresh is due after QUIET_MS without writes, or once the file has lagged behind the state for LAG_MS. */
-const QUIET_MS = 1000;
-const LAG_MS = 10_000;
-/** Limits how often refreshes run: the bytes per millisecond allowed for the buckets that each one writes whole. */
-const WHOLE_RATE = 64;
+/** A refresh is due once the file has lagged behind the state this long. With a tick and the write, that is a second. */
+const LAG_MS = 700;
+/**
+ * Limits how often refreshes run: the bytes per millisecond allowed for what each one writes whole. That is a refresh a
+ * second for 5,000 leases, or for the checksums of 4 GB.
+ */
+const WHOLE_RATE = 256;
 /**
  * WAL growth triggers a refresh only once it is this many times the fixed cost of an append: the bytes of the checksums
  * and of the buckets that are written whole.
@@ -95,9 +94,6 @@ export class Schedule {
    * which is a write that only brings a lagging file up to date.
    */
   #write: LastWrite;
-  /** The applied index when the schedule last checked it. `#seenMs` is when it first saw that index. */
-  #seenIndex = 0;
-  #seenMs = 0;
   /** When an entry that the file lacks was first seen. */
   #behindSinceMs: number | undefined;
 
@@ -143,15 +139,12 @@ export class Schedule {
   }
 
   #isRefreshDue(nowMs: number, { logSize, wholeSize }: DueOptions): boolean {
-    const { replica: { appliedIndex }, wal, file } = this.#parts;
+    const { wal, file } = this.#parts;
     const last = this.#write;
-    const growthMax = Math.max(logSize / 2, GROWTH_FACTOR * (wholeSize + file.checksumsSize));
-    if (wal.writtenSize - last.logSize >= growthMax) return true;
-    if (appliedIndex !== this.#seenIndex) this.#seenMs = nowMs;
-    this.#seenIndex = appliedIndex;
+    const fixedSize = wholeSize + file.checksumsSize;
+    if (wal.writtenSize - last.logSize >= Math.max(logSize / 2, GROWTH_FACTOR * fixedSize)) return true;
     this.#behindSinceMs ??= nowMs;
-    const costMs = Math.max(2 * PAUSE_FACTOR * last.tookMs, wholeSize / WHOLE_RATE);
-    if (nowMs - last.atMs < Math.max(2 * QUIET_MS, Math.min(costMs, CHECKPOINT_INTERVAL_MS))) return false;
-    return nowMs - this.#seenMs >= QUIET_MS || nowMs - this.#behindSinceMs >= LAG_MS;
+    const costMs = Math.max(PAUSE_FACTOR * last.tookMs, fixedSize / WHOLE_RATE);
+    return nowMs - this.#behindSinceMs >= LAG_MS && nowMs - last.atMs >= Math.min(costMs, CHECKPOINT_INTERVAL_MS);
   }
 }
