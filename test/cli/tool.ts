@@ -5,6 +5,9 @@ import { execute } from "../../src/terminal/command_line/mod.ts";
 import { findTool } from "../../src/cli/tools.ts";
 import type { LogFields, LogLevel } from "../../src/io/log.ts";
 
+// A tool that starts this program again, as `lock` does, must not start the test file.
+process.argv[1] = `${import.meta.dirname}/../../src/main.ts`;
+
 export interface ToolRun {
   readonly code: number;
   readonly out: string;

@@ -14,7 +14,7 @@ import {
   Interruption,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
-import { runCommand } from "./run_command.ts";
+import { type HeldLock, runLocked } from "./locked_command.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 
 /** Seconds after which a leadership ends if its holder is gone (etcdctl's value). */
@@ -26,10 +26,14 @@ export async function lock(invocation: Invocation): Promise<number> {
   const timeoutMs = flags.duration("timeout");
   if (timeoutMs < 0) throw badArguments("--timeout must not be negative");
   const session = await openSession(invocation);
-  const hold = async ({ key, revision, lost, isHeld }: Held): Promise<number> => {
-    const variables = { ETCD_LOCK_KEY: rawText(key), ETCD_LOCK_REV: String(revision) };
+  const hold = async ({ key, revision, fencingToken, lost, isHeld }: Held): Promise<number> => {
+    const variables = {
+      ETCD_LOCK_KEY: rawText(key),
+      ETCD_LOCK_REV: String(revision),
+      KEELSON_FENCING_TOKEN: String(fencingToken),
+    };
     if (lost.aborted) throw lockLost("before the command was started", lost);
-    const problem = await runCommand(command, { ...console.environment, ...variables }, lost);
+    const problem = await runLocked(command, { ...console.environment, ...variables }, { key, lost }, console);
     if (lost.aborted) throw lockLost("while the command ran, so the command was stopped", lost);
     if (!await isHeld()) throw lockLost("before the command had ended", lost);
     if (problem === undefined) return ExitCode.SUCCESS;
@@ -77,12 +81,11 @@ interface Wanted {
   readonly timeoutMs: number;
 }
 
-interface Held {
-  readonly key: Uint8Array;
+interface Held extends HeldLock {
   /** The revision at which the lock was acquired. */
   readonly revision: bigint;
-  /** Aborted when the lease may have expired, or the key is deleted. */
-  readonly lost: AbortSignal;
+  /** The create revision of the key, which client libraries use as their token too. */
+  readonly fencingToken: bigint;
   /** Checks whether the lock is still held. This also detects a loss that `lost` has not reported yet. */
   isHeld(): Promise<boolean>;
 }
@@ -106,9 +109,9 @@ async function holding(
     const candidacy = new Candidacy(session.caller, name, lease);
     try {
       const revision = await candidacy.win(rawBytes(value), { signal }).catch(explainTimeout);
-      const { key, lost } = candidacy;
+      const { key, createRevision: fencingToken, lost } = candidacy;
       const isHeld = async () => lease.isHeld && await candidacy.isQueued(session.deadline()).catch(() => true);
-      if (work !== undefined) return await work({ key, revision, lost, isHeld });
+      if (work !== undefined) return await work({ key, revision, fencingToken, lost, isHeld });
       session.show("get", { response: await session.caller.call(KV.range, { key }) });
       await new Promise<void>((resolve, reject) => {
         if (interrupted.aborted) resolve();

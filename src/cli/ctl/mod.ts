@@ -8,8 +8,8 @@
  * 2. A snapshot file gets its final name only when it is complete, verified against its digest, and durable.
  *
  * Read in this order: key_flags, commands/; numbers, input, words; keys, browse, prefix_changes, batch_file,
- * run_command, txn, watch, leases, locks, member_names, members, endpoints, maintenance, access, defrag, snapshot_save,
- * mirror; latencies, load, check, bench; namespace/.
+ * run_command, txn, watch, leases, locks (locked_command, lock_guard, command_processes), member_names, members,
+ * endpoints, maintenance, access, defrag, snapshot_save, mirror; latencies, load, check, bench; namespace/.
  *
  * Output: password prompts go to standard error, an invalid `ETCDCTL_*` value draws a warning, and an unknown flag
  * prints similar ones. On a terminal, control characters are escaped; `keelson`, but not `etcdctl`, also indents JSON

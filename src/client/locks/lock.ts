@@ -59,6 +59,11 @@ export class Candidacy {
     this.key = toBytes(`${name}/${lease.id.toString(16)}`);
   }
 
+  /** @internal After `win`: the create revision of the key, which rises with each holder. */
+  get createRevision(): bigint {
+    return this.#createRevision;
+  }
+
   /** A transaction condition that is true for as long as this candidate's key exists. */
   get condition(): Condition {
     return createRevision(this.key).is(Number(this.#createRevision));

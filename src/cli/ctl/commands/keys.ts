@@ -130,7 +130,9 @@ export const KEY_COMMANDS: readonly Command[] = [{
   summary: "Acquires a lock, optionally to run a command",
   examples: ["lock nightly -- ./backup.sh", "lock --timeout 30s deploy -- ./deploy.sh"],
   description: "Acquires a lock, and holds it until it is interrupted or the command ends. If the lock is lost,\n" +
-    "the command and its child processes get SIGTERM, then SIGKILL, and `lock` fails.",
+    "the command and its child processes get SIGTERM, then SIGKILL, and `lock` fails. If `lock` dies,\n" +
+    "they are killed at once. Signals are passed on to the command, which finds its fencing token in\n" +
+    "KEELSON_FENCING_TOKEN.",
   flags: [{
     name: "ttl",
     kind: "int",
@@ -143,6 +145,11 @@ export const KEY_COMMANDS: readonly Command[] = [{
     isOwn: true,
   }],
   run: async (invocation) => (await import("../locks.ts")).lock(invocation),
+}, {
+  name: "__guard-lock",
+  isHidden: true,
+  summary: "Kills the command of a `lock` that has died",
+  run: async () => (await import("../lock_guard.ts")).guardLock(),
 }, {
   name: "elect",
   group: CONCURRENCY,

@@ -1,0 +1,91 @@
+/** Finds and stops the processes of a command that `lock` runs. */
+
+import { Buffer } from "node:buffer";
+import { execFileSync, spawnSync } from "node:child_process";
+import { readdirSync, readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { attempt } from "../../base/errors/attempt.ts";
+
+const POLL_MS = 50;
+/** Limits the search for processes that were started during the previous search. */
+const FREEZE_ROUNDS_MAX = 100;
+
+/**
+ * The command shares the process group of `lock`, in order to keep the terminal, so the group cannot be signaled. Its
+ * processes are the descendants of the first one. On Linux they are also all that have inherited the lock's key in
+ * their environment, which finds those whose parent has ended.
+ */
+export class CommandProcesses {
+  #pids: readonly number[];
+  readonly #variable: Buffer;
+
+  /** `key` is the value of ETCD_LOCK_KEY. It contains the lease's ID, so no other command has it. */
+  constructor(key: Uint8Array, pids: readonly number[]) {
+    this.#pids = pids;
+    this.#variable = Buffer.concat([Buffer.from("ETCD_LOCK_KEY="), key, Buffer.of(0)]);
+  }
+
+  /** Finds the processes that run now, and remembers them for the time when their parents have ended. */
+  update(): readonly number[] {
+    const running = attempt(() => processTable().filter(({ state }) => !state.startsWith("Z")));
+    if (running === undefined) return this.#pids;
+    const known = running.filter(({ pid }) => this.#pids.includes(pid) || this.#hasVariable(pid));
+    const tree = new Set(known.map(({ pid }) => pid));
+    for (const member of tree) for (const { pid, parent } of running) if (parent === member) tree.add(pid);
+    this.#pids = [...tree];
+    return this.#pids;
+  }
+
+  /** Sends SIGTERM to all processes, and kills those that still run after `graceMs`. */
+  async stop(graceMs: number): Promise<void> {
+    if (process.platform !== "win32") {
+      signalAll(this.update(), "SIGTERM");
+      const untilMs = performance.now() + graceMs;
+      while (this.update().length > 0 && performance.now() < untilMs) await delay(POLL_MS);
+    }
+    this.kill();
+  }
+
+  /** Freezes the processes first, so that none starts a child that the search has missed. */
+  kill(): void {
+    if (process.platform === "win32") {
+      for (const pid of this.#pids) spawnSync("taskkill", ["/T", "/F", "/PID", String(pid)]);
+      return;
+    }
+    const frozen = new Set<number>();
+    for (let round = 0; round < FREEZE_ROUNDS_MAX; round++) {
+      const found = this.update().filter((pid) => !frozen.has(pid));
+      if (found.length === 0) break;
+      signalAll(found, "SIGSTOP");
+      for (const pid of found) frozen.add(pid);
+    }
+    signalAll([...frozen], "SIGKILL");
+  }
+
+  #hasVariable(pid: number): boolean {
+    return attempt(() => readFileSync(`/proc/${pid}/environ`).includes(this.#variable)) === true;
+  }
+}
+
+function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
+  // A process may have exited, or belong to another user.
+  for (const pid of pids) attempt(() => process.kill(pid, signal));
+}
+
+interface ProcessRow {
+  readonly pid: number;
+  readonly state: string;
+  readonly parent: number;
+}
+
+function processTable(): ProcessRow[] {
+  const rowOf = ([pid, state, parent]: string[]): ProcessRow => ({ pid: Number(pid), state, parent: Number(parent) });
+  if (process.platform !== "linux") {
+    const lines = execFileSync("ps", ["-A", "-o", "pid=,state=,ppid="], { encoding: "utf8" }).trim().split("\n");
+    return lines.map((line) => rowOf(line.trim().split(/\s+/)));
+  }
+  return readdirSync("/proc").filter((name) => /^\d+$/.test(name)).flatMap((pid) => {
+    const stat = attempt(() => readFileSync(`/proc/${pid}/stat`, "latin1"));
+    return stat === undefined ? [] : rowOf([pid, ...stat.replace(/^.*\) /s, "").split(" ", 2)]);
+  });
+}
