@@ -38,4 +38,6 @@ export const BREAKS: readonly Break[] = [
   { title: "`recover` uses the member's own backup." },
   { title: "`backup verify` fails if the backup ends more than 15 minutes ago." },
   { title: "A backup or a WAL that lacks its end is refused." },
+  { title: "`keelson lock` passes signals on, and its command does not outlive it." },
+  { title: "`status` exits with 1 while the WALs of a quorum are stalled." },
 ];
