@@ -80,7 +80,7 @@ testWith([LINUX], "the command of `lock` gets the user's runtime options, and no
       env: { UV_THREADPOOL_SIZE: "16" },
     });
     const names = (await new Response(child.stdout).text()).match(/^\w+/gm)?.toSorted();
-    expect(names).toEqual(["ETCD_LOCK_KEY", "ETCD_LOCK_REV", "UV_THREADPOOL_SIZE"]);
+    expect(names).toEqual(["ETCD_LOCK_KEY", "ETCD_LOCK_REV", "KEELSON_FENCING_TOKEN", "UV_THREADPOOL_SIZE"]);
   } finally {
     await server.stop();
   }

@@ -12,7 +12,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { attempt } from "../../base/errors/attempt.ts";
-import { ownCommand } from "../../io/system/own_command.ts";
+import { ownCommand } from "../../io/system/mod.ts";
 import { failed } from "../../terminal/command_line/mod.ts";
 import { CommandProcesses } from "./command_processes.ts";
 
