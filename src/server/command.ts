@@ -3,7 +3,7 @@ import process from "node:process";
 import { retentionCondition } from "../base/conditions/condition.ts";
 import { reading } from "../base/errors/reading.ts";
 import { formatDuration } from "../base/text/duration.ts";
-import { fileText, strictFileText } from "../base/text/file_text.ts";
+import { fileText } from "../base/text/file_text.ts";
 import { hasRawBytes, rawText } from "../base/text/raw_text.ts";
 import { endOnFault, openJournal } from "../io/system/mod.ts";
 import {
@@ -149,9 +149,13 @@ async function openConfiguredLog({ config, settings }: Configured): Promise<Proc
   });
 }
 
-/** Marks invalid bytes as raw bytes, which `Settings` refuses in a value. They do no harm in a comment. */
+/**
+ * Invalid UTF-8 stays as raw bytes, which `Settings` refuses in a value. They do no harm in a comment. Invalid UTF-16
+ * throws, since the lines after the damage would be lost.
+ */
 function decodeFile(bytes: Buffer): string {
-  return strictFileText(bytes) ?? fileText(bytes).replaceAll("\ufffd", rawText(Uint8Array.of(0xff)));
+  const isUtf16 = bytes.includes(0);
+  return isUtf16 ? fileText(bytes, { fatal: true }) : rawText(bytes).replace(/^\ufeff/, "");
 }
 
 async function readConfigFile(path: string, settings: Settings): Promise<void> {

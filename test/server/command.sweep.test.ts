@@ -129,6 +129,10 @@ test("a configuration file may be UTF-16, and have invalid bytes anywhere but in
       expect(configOf(bytes).out).toContain('name: "m\u00e4"');
     }
     expect(configOf(Buffer.from("name: m\ufffd")).out).toContain('name: "m\ufffd"');
+    expect(configOf(Buffer.from("\ufeff# cut\nname: m", "utf16le").subarray(0, 7))).toMatchObject({
+      code: 1,
+      lines: [expect.stringContaining("utf-16")],
+    });
     expect(configOf(Buffer.from("name: m\u00e4", "latin1"))).toMatchObject({
       code: 1,
       lines: [expect.stringContaining("UTF-8")],
