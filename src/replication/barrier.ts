@@ -71,7 +71,9 @@ export class Barrier<Proposal extends StagedProposal> {
       if (!inFlight.some(({ attemptMs }) => wasInterrupted || nowMs - attemptMs >= timeoutMs)) return;
       this.#fence = { ...this.#fence, term: link.term, epoch: this.#fence.epoch + 1 };
       this.#suspects = inFlight.map((proposal) => ({ proposal, attempt: proposal.attempt }));
-      [this.#stateWithSuspects, this.#ids, this.#dueMs] = [wasInterrupted ? "holding" : "probing", [], nowMs];
+      this.#stateWithSuspects = wasInterrupted ? "holding" : "probing";
+      this.#ids = [];
+      this.#dueMs = nowMs;
     } else if (wasInterrupted) this.#dueMs = Math.min(this.#dueMs, this.#sentMs + tickMs);
     // After an election, the new leader's first entry decides the fate of the suspects.
     if (nowMs < this.#dueMs || link.term !== this.#fence.term) return;

@@ -22,8 +22,12 @@ class Lag {
   #target = 0;
 
   tick(index: number, ahead: number): void {
-    if (index < Math.min(this.#target, ahead)) this.ticks++;
-    else [this.ticks, this.#target] = [0, ahead];
+    if (index < Math.min(this.#target, ahead)) {
+      this.ticks++;
+    } else {
+      this.ticks = 0;
+      this.#target = ahead;
+    }
   }
 }
 
@@ -99,7 +103,8 @@ export class DiskHealth {
     const { isWriting, writeCount } = driver.writes;
     if (!isWriting || writeCount !== this.#writeCount) {
       if (this.stalledMs > 0) log.info("the stalled WAL write has finished", this.#stallFields("took"));
-      [this.#writeCount, this.#writeTicks] = [writeCount, 0];
+      this.#writeCount = writeCount;
+      this.#writeTicks = 0;
     } else if (++this.#writeTicks === this.#slowTicks) {
       statistics.diskStallCount++;
       log.warn("the disk is stalled on a WAL write", this.#stallFields("since"));
@@ -133,8 +138,12 @@ export class DiskHealth {
     // A member that took long to reach its target still lacks all that was committed meanwhile.
     const wasPrompt = this.#apply.ticks < this.#slowTicks;
     this.#apply.tick(replica.appliedIndex, leadership.leaderCommitIndex);
-    if (this.#apply.ticks === 0) [this.#waitTicks, this.#cannotFollow] = [0, this.#cannotFollow && !wasPrompt];
-    else if ((this.stalledMs > 0 || awaitsDisk()) && ++this.#waitTicks >= diskPatienceTicks) this.#cannotFollow = true;
+    if (this.#apply.ticks === 0) {
+      this.#waitTicks = 0;
+      if (wasPrompt) this.#cannotFollow = false;
+    } else if ((this.stalledMs > 0 || awaitsDisk()) && ++this.#waitTicks >= diskPatienceTicks) {
+      this.#cannotFollow = true;
+    }
     // Without another leader, no member may serve better.
     const isTooSlow = this.#cannotFollow && leadership.expectsOtherLeader;
     if (isTooSlow === impairments.has("DISK_TOO_SLOW")) return;

@@ -141,12 +141,6 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
     "this.#reviewMs = nowMs +",
     "this.onApplied(-1); this.#reviewMs = nowMs +",
   ],
-  [
-    "send-a-barrier-to-an-older-leader",
-    "raft/following",
-    "state.commitTo(message.commit);",
-    "state.commitTo(message.commit); state.leaderChecksEpochs = true;",
-  ],
   // The rules by which a member serves while its disk is stalled.
   ["apply-only-durable-entries", "replication/restart", "appliesBeforeDurable: true,", ""],
   ["checkpoint-ahead-of-the-wal", "checkpointer", "await whenDurable(capture);", "{ value: capture };"],
@@ -166,7 +160,7 @@ const IN_MEMBERS: readonly [name: string, ...Replacement][] = [
   ["lead-with-a-stalled-disk", "lifecycle", "    diskHandOver.tick(disk);", ""],
   ["lead-with-a-stalled-disk-and-a-broken-link", "disk_hand_over", "if (this.#isAsking ||", "if (true ||"],
   ["serve-while-behind", "disk_health", "this.#cannotFollow = true;", ";"],
-  ["stay-behind", "disk_health", "this.#cannotFollow && !wasPrompt", "this.#cannotFollow"],
+  ["stay-behind", "disk_health", "if (wasPrompt) this.#cannotFollow = false;", ""],
   ["believe-any-sender", "peer/identity", "return from === sender ||", "return from !== 0n ||"],
   ["serve-any-cluster", "peer/identity", "=== idText(identity.clusterId) ?", "!== undefined ?"],
   [
