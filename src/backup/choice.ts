@@ -138,6 +138,8 @@ function byTime(recordings: readonly Recording[], ms: number): Choice {
     throw new BackupError(`the backup begins later: the oldest state that it holds is ${first}`);
   }
   const kind = before.recording === after.recording ? after.span.after : "start";
+  // No key has changed during this pause, as in a restart of an idle member.
+  if (kind === "pause" && before.span.to[1] === after.span.from[1]) return before;
   const range = `the cluster was at one of the revisions ${before.span.to[1]} to ${after.span.from[1]}`;
   const cause = {
     pause: `the archiver was not observing the cluster at ${time}: ${range}`,

@@ -22,6 +22,24 @@ test("a time within a pause of the archiver is refused with its range of revisio
   await world.server.stop();
 });
 
+test("a time within a restart can be restored if no key changed meanwhile", async () => {
+  const world = await BackupWorld.start(1);
+  await world.pass(4, 2);
+  await world.archive(true);
+  const { text } = world.moments.at(-1)!;
+  await world.stopMember();
+  await world.server.clock.advance(60_000);
+  const ms = world.wallMs - 30_000;
+  await world.startMember();
+  world.startArchiver();
+  await world.pass(2);
+  await world.pass(2, 2);
+  await world.archive(true);
+  expect((await world.recordings())[0].spans).toHaveLength(2);
+  expect((await at(world, ms)).text).toBe(text);
+  await world.server.stop();
+});
+
 test("an outage of the store, a pause without writes, and a failover lose no time", async () => {
   const world = await BackupWorld.start(2);
   const { clock } = world.server;

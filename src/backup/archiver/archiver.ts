@@ -10,7 +10,6 @@
 
 import { formatDuration } from "../../base/text/duration.ts";
 import { BACKUP_LAG_WARNING_MS } from "../../base/limits.ts";
-import { AgeClock } from "../../io/age_clock.ts";
 import type { Entropy } from "../../io/entropy.ts";
 import { LogGoneError, WalError } from "../../storage/wal/mod.ts";
 import { Archive } from "../archive.ts";
@@ -67,9 +66,6 @@ export class Archiver {
   readonly #lateness: Lateness;
   readonly #grace: RetentionGrace;
   readonly #checkMs: number;
-  readonly #ages: AgeClock;
-  /** The newest time that the backup could restore when this archiver first read it; Infinity if it had none. */
-  #lastRunMs: number | undefined;
   #standby: Standby;
   #isOnDuty = false;
   /** Set if another archiver is stuck. This one then stores its next chunk at once, so that the other yields. */
@@ -97,7 +93,7 @@ export class Archiver {
   #warnedMs = -Infinity;
 
   constructor(options: ArchiverOptions) {
-    const { clock, intervalMs } = options;
+    const { intervalMs } = options;
     this.#options = options;
     this.#archive = new Archive(options);
     this.#observer = new Observer(options);
@@ -105,7 +101,6 @@ export class Archiver {
     this.#lateness = new Lateness(options);
     this.#grace = new RetentionGrace(options);
     this.#checkMs = Math.min(CHECK_INTERVALS * intervalMs, CHECK_MS);
-    this.#ages = new AgeClock(clock);
     this.#standby = this.#newStandby();
   }
 
@@ -309,7 +304,6 @@ export class Archiver {
   async #resume(poll: Poll, waitMs: number | undefined): Promise<Writer | Discontinuity> {
     const { timeline: newest } = await this.#archive.newestTimeline(poll.run.cluster);
     this.#newestFolder = newest?.name.folder;
-    if (newest === undefined) this.#lastRunMs ??= Infinity;
     const previous = this.#previous?.end.timeline;
     const isOwnOlder = this.#previous?.run === poll.run && previous!.name.folder !== newest?.name.folder;
     let reason: Discontinuity | undefined;
@@ -329,7 +323,6 @@ export class Archiver {
     const previous = this.#previous?.end.timeline.name.folder === folder ? this.#previous : undefined;
     try {
       const found = await findEnd(timeline, previous?.checkedIndex ?? Infinity);
-      this.#lastRunMs ??= found.end.vouched.note[2];
       // If the timeline seems to be ahead of the member, poll again: the status may just predate the listing.
       const endsLater = poll.status.appliedIndex < found.end.position.index;
       const latest = endsLater && waitMs !== undefined
@@ -465,11 +458,10 @@ export class Archiver {
   }
 
   #removeExpired(timeline: Timeline): void {
-    const { clock, log, retentionMs } = this.#options;
+    const { log } = this.#options;
     if (this.#grace.postponesRemoval()) return;
-    const cutoffMs = this.#ages.nowMs(this.#lastRunMs ?? 0) - retentionMs;
     this.#upkeep.start("removal", async () => {
-      await removeExpired(this.#archive, timeline, cutoffMs, clock.wallMs());
+      await removeExpired(this.#archive, timeline, this.#options);
       this.#survey.atMs = -Infinity;
     }, (error) => log.warn("failed to remove old backups", { "error": error.message }));
   }

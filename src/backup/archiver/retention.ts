@@ -2,12 +2,13 @@
  * Removes the objects that are needed only to restore times before a cutoff: the start of the live timeline, and ended
  * timelines. A timeline is the backup of one Raft log: bases (database copies) and the WAL entries after them.
  *
+ * Age is measured by the bases that followed, and never by the current time, so a wrong clock deletes nothing.
+ *
  * A timeline expires by the age of a successor, which carries on its data (succession.ts). Another cluster ID's
  * timelines expire only if this cluster was made from them by `backup restore`, or by `recover` with the backup.
  */
 
 import { timeText } from "../../base/text/time_text.ts";
-import { agingTimesOf } from "../../io/age_clock.ts";
 import type { StoredObject } from "../../io/objects.ts";
 import type { Archive } from "../archive.ts";
 import type { Manifest } from "../format.ts";
@@ -16,23 +17,44 @@ import { entryPointerName, folderOf, indexText, isManifestName, parseChunkName, 
 import { type Lineage, lineageOf, lineOf } from "../succession.ts";
 import type { Timeline } from "../timeline.ts";
 
-/**
- * Deletes the timelines, bases and chunks that have expired by `cutoffMs`. `live` is the timeline being written. Call
- * this after a base of `live` was stored and read back. Rejects with ObjectsError and DamagedObjectError.
- */
-export async function removeExpired(archive: Archive, live: Timeline, cutoffMs: number, nowMs: number): Promise<void> {
-  await expireTimelines(archive, live, cutoffMs);
-  await trim(live, cutoffMs, nowMs);
+export interface Retention {
+  readonly retentionMs: number;
+  readonly baseIntervalMs: number;
 }
 
 /**
- * Removes everything before the last base that is older than the cutoff, once that base has been read back. A base
- * that is dated before an earlier one was stored while the clock was behind, so it does not count as old.
+ * Deletes the timelines, bases and chunks that have expired. `live` is the timeline being written. Call this after a
+ * base of `live` was stored and read back. Rejects with ObjectsError and DamagedObjectError.
  */
-async function trim(timeline: Timeline, cutoffMs: number, nowMs: number): Promise<void> {
+export async function removeExpired(archive: Archive, live: Timeline, retention: Retention): Promise<void> {
+  await expireTimelines(archive, live, retention);
+  await trim(live, retention);
+}
+
+/**
+ * Returns the newest of `bases` that is as old as the retention. The time between two bases counts as at most one
+ * interval, so at least as many bases follow it as the retention holds intervals. A single pause of more than two
+ * intervals may be a jump of the clock, and does not count. Repeated ones do, since the member may run only rarely.
+ */
+export function oldestNeeded<Base extends Pick<Manifest, "ms">>(
+  bases: readonly Base[],
+  { retentionMs, baseIntervalMs }: Retention,
+): Base | undefined {
+  const pausesMs = bases.slice(1).map(({ ms }, i) => ms - bases[i].ms);
+  const isLong = (pauseMs = 0): boolean => pauseMs > 2 * baseIntervalMs;
+  let ageMs = 0;
+  for (let i = pausesMs.length - 1; i >= 0; i--) {
+    const mayBeJump = pausesMs[i] < 0 || (isLong(pausesMs[i]) && !isLong(pausesMs[i - 1]));
+    if (!mayBeJump) ageMs += Math.min(pausesMs[i], baseIntervalMs);
+    if (ageMs >= retentionMs) return bases[i];
+  }
+  return undefined;
+}
+
+/** Removes everything before the oldest base that the retention needs, once that base has been read back. */
+async function trim(timeline: Timeline, retention: Retention): Promise<void> {
   const bases = await timeline.bases();
-  const agingMs = agingTimesOf(bases.map(({ ms }) => ms), nowMs);
-  const first = bases.findLast(({ ms }, i) => ms <= cutoffMs && ms === agingMs[i]);
+  const first = oldestNeeded(bases, retention);
   if (first === undefined || first === bases[0]) return;
   for (const piece of first.pieces) await timeline.readPiece(piece);
   const verified = `${timeline.name.folder}/verified/${indexText(first.index)}`;
@@ -63,19 +85,21 @@ interface Candidate extends Lineage {
 }
 
 /**
- * A timeline expires when it ended before the cutoff and a successor began before the cutoff. The first condition
- * spares a copy of the cluster that is still running. The second keeps the state before a restore for a whole retention.
+ * A timeline expires when a base of a successor is as old as the retention, and the timeline had ended before that base.
+ * The second condition spares a copy of the cluster that is still running.
  */
-async function expireTimelines(archive: Archive, live: Timeline, cutoffMs: number): Promise<void> {
+async function expireTimelines(archive: Archive, live: Timeline, retention: Retention): Promise<void> {
   const all = await candidatesOf(archive, live.name.cluster);
   const own = all.find(({ timeline }) => timeline.name.folder === live.name.folder);
   if (own === undefined) return;
   const line = lineOf(own, all);
-  const old = all.findLastIndex((one) => line.has(one) && one.bases.length > 0 && one.bases[0].origin.ms <= cutoffMs);
+  const earlier = all.slice(0, all.indexOf(own) + 1);
+  const cutoff = oldestNeeded(earlier.filter((one) => line.has(one)).flatMap(({ bases }) => bases), retention);
+  if (cutoff === undefined) return;
   // The oldest go first, so that an interruption leaves no timeline without its link to the live one.
-  for (const one of all.slice(0, Math.max(0, old))) {
+  for (const one of earlier.slice(0, earlier.findIndex(({ bases }) => bases.includes(cutoff)))) {
     // A timeline without a base, such as an interrupted upload, shows no lineage and can restore nothing.
-    if (one !== own && (line.has(one) || one.bases.length === 0)) await expire(one.timeline, cutoffMs);
+    if (line.has(one) || one.bases.length === 0) await expire(one.timeline, cutoff.ms);
   }
 }
 

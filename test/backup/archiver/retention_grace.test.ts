@@ -36,7 +36,7 @@ test("the grace also passes for an archiver on standby", async () => {
   const { world, run } = await start();
   await run(12);
   expect(await run(35, { ...SHORT, source: world.source(() => false) })).toBe(false);
-  expect(await run(8)).toBe(true);
+  expect(await run(12)).toBe(true);
   await world.server.stop();
 });
 
@@ -54,14 +54,20 @@ test.each([
 const HOUR_MS = 3_600_000;
 const DEFAULT = { retentionMs: HOUR_MS, isRetentionSet: false, retentionGraceMs: 30_000 };
 
-/** Returns a backup with two hours of history, which was written with a retention of `hours`. */
+/** Returns a backup with an hour of history and a retention of `hours`. Each `run` adds an hour, and then a base. */
 async function startWithHistory(hours: number) {
   const started = await start();
   const long = { ...DEFAULT, retentionMs: hours * HOUR_MS, isRetentionSet: true };
-  await started.run(12, long);
-  started.world.jumpClock(2 * HOUR_MS);
-  expect(await started.run(2, long)).toBe(false);
-  return started;
+  const run = async (seconds: number, options: typeof DEFAULT) => {
+    started.world.archiver = started.world.makeArchiver({ ...options, baseIntervalMs: HOUR_MS });
+    await started.world.pass(seconds - 4, 1);
+    started.world.jumpClock(HOUR_MS);
+    await started.world.pass(4, 1);
+    await started.world.server.clock.run(started.world.archiver.close());
+    return started.log.with(REMOVED).length > 0;
+  };
+  expect(await run(12, long)).toBe(false);
+  return { ...started, run };
 }
 
 test.each([
@@ -81,7 +87,7 @@ test("a smaller reduction applies at once if it is set, and may then be left to 
   const { world, run } = await startWithHistory(19);
   expect(await run(5, DEFAULT)).toBe(false);
   expect(await run(10, { ...DEFAULT, isRetentionSet: true })).toBe(true);
-  await run(2, DEFAULT);
+  await run(5, DEFAULT);
   expect(world.archiver.statistics.retentionWarning).toBeUndefined();
   await world.server.stop();
 });
