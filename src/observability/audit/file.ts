@@ -4,13 +4,16 @@ import type { Stats } from "node:fs";
 import { constants, writeSync } from "node:fs";
 import { type FileHandle, mkdir, open, rename, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { AgeClock } from "../../io/age_clock.ts";
-import type { Clock } from "../../io/clock.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
 import { newBackupPath, type Rotation, tidyBackups } from "../log/mod.ts";
+import { FileAges } from "./file_ages.ts";
 import type { AuditOutput } from "./trail.ts";
 
 /** How often to check whether another program has moved or removed the file. */
 const PATH_CHECK_INTERVAL_MS = 1000;
+/** The pauses between checks of the old files' ages double, so that a process that is soon killed also counts. */
+const AGING_PAUSE_MS_MIN = 10_000;
+const AGING_PAUSE_MS_MAX = 3_600_000;
 
 const NEWLINE = 10;
 const FILE_MODE = 0o600;
@@ -24,8 +27,8 @@ export interface AuditFileOptions {
 
 export class AuditFile implements AuditOutput {
   readonly #options: AuditFileOptions;
-  /** Returns the time by which old files age. */
-  readonly #nowMs: () => number;
+  readonly #ages: FileAges;
+  #timer: Timer | undefined;
   #handle: FileHandle;
   #size: number;
   #pathCheckedMs: number;
@@ -33,9 +36,8 @@ export class AuditFile implements AuditOutput {
   #written = 0;
   #tidying: Promise<void> = Promise.resolve();
 
-  private constructor(options: AuditFileOptions, handle: FileHandle, { size, mtimeMs }: Stats) {
-    const ages = new AgeClock(options.clock);
-    this.#nowMs = () => ages.nowMs(mtimeMs);
+  private constructor(options: AuditFileOptions, handle: FileHandle, { size }: Stats) {
+    this.#ages = new FileAges(options.path, options.clock);
     this.#options = options;
     this.#handle = handle;
     this.#size = size;
@@ -47,6 +49,7 @@ export class AuditFile implements AuditOutput {
     const handle = await openAppending(options.path);
     const file = new AuditFile(options, handle, await handle.stat());
     file.#tidyLater();
+    if (options.rotation.ageMaxMs !== Infinity) file.#keepAging(AGING_PAUSE_MS_MIN);
     return file;
   }
 
@@ -76,6 +79,8 @@ export class AuditFile implements AuditOutput {
   }
 
   async close(): Promise<void> {
+    this.#timer?.cancel();
+    if (this.#timer !== undefined) this.#tidyLater();
     await this.#tidying;
     await this.#handle.close();
   }
@@ -117,9 +122,16 @@ export class AuditFile implements AuditOutput {
     await old.close();
   }
 
+  #keepAging(pauseMs: number): void {
+    this.#timer = this.#options.clock.after(pauseMs, () => {
+      this.#tidyLater();
+      this.#keepAging(Math.min(2 * pauseMs, AGING_PAUSE_MS_MAX));
+    });
+  }
+
   #tidyLater(): void {
     const { path, rotation } = this.#options;
-    this.#tidying = this.#tidying.then(() => tidyBackups(path, rotation, this.#nowMs()));
+    this.#tidying = this.#tidying.then(() => tidyBackups(path, rotation, (timesMs) => this.#ages.update(timesMs)));
   }
 }
 

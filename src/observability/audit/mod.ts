@@ -10,7 +10,8 @@
  *    second.
  * 4. Lines that any client can cause are sampled, so that a year of them does not fill the files that are kept.
  *
- * Read: limits, time, sampler, trail, file, stream, settings, handshakes, metrics. Rotation uses the helpers in
+ * Read: limits, time, sampler, trail, file (file_ages), stream, settings, handshakes, metrics.
+ * Rotation uses the helpers in
  * observability/log.
  */
 export { auditHandshake } from "./handshakes.ts";

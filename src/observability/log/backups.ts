@@ -4,7 +4,7 @@
  */
 import { access } from "node:fs";
 import { extname } from "node:path";
-import { COMPRESSED, type Rotation } from "./rotation.ts";
+import { type AgesOf, COMPRESSED, type Rotation } from "./rotation.ts";
 
 /** Returns an unused path for a rotated file. */
 export async function newBackupPath(path: string, nowMs: number, hasLocalTime: boolean): Promise<string> {
@@ -25,6 +25,6 @@ function exists(path: string): Promise<boolean> {
  * Removes and compresses old files as `rotation` says. The code is imported on demand, so that a command that only logs
  * a line does not load compression.
  */
-export async function tidyBackups(path: string, rotation: Rotation, nowMs: number): Promise<void> {
-  await (await import("./tidy_backups.ts")).tidyBackups(path, rotation, nowMs);
+export async function tidyBackups(path: string, rotation: Rotation, agesOf: AgesOf): Promise<void> {
+  await (await import("./tidy_backups.ts")).tidyBackups(path, rotation, agesOf);
 }

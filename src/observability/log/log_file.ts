@@ -95,6 +95,7 @@ export class LogFile {
       this.#size = 0;
       return;
     }
-    this.#tidying = this.#tidying.then(() => tidyBackups(this.#path, rotation, nowMs));
+    const agesOf = (timesMs: readonly number[]) => timesMs.map((ms) => nowMs - ms);
+    this.#tidying = this.#tidying.then(() => tidyBackups(this.#path, rotation, agesOf));
   }
 }

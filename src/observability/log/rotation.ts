@@ -17,6 +17,9 @@ export interface Rotation {
   readonly isCompressed: boolean;
 }
 
+/** Takes the times in the names of all old files, and returns the age of each in milliseconds. */
+export type AgesOf = (timesMs: readonly number[]) => readonly number[] | Promise<readonly number[]>;
+
 const MEGABYTE = 1024 * 1024;
 const DAY_MS = 86_400_000;
 /** The size limit if `maxsize` is 0 or omitted. */

@@ -4,19 +4,22 @@ import { readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, extname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
-import { COMPRESSED, type Rotation } from "./rotation.ts";
+import { type AgesOf, COMPRESSED, type Rotation } from "./rotation.ts";
 
 const TIME = /^(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d\.\d{3})$/;
 
 /**
  * Removes and compresses old files as `rotation` says. What cannot be done now is tried again after the next rotation.
  */
-export async function tidyBackups(path: string, rotation: Rotation, nowMs: number): Promise<void> {
+export async function tidyBackups(path: string, rotation: Rotation, agesOf: AgesOf): Promise<void> {
   const { ageMaxMs, backupsMax, isCompressed } = rotation;
-  const backups = (await backupsOf(path, rotation.hasLocalTime)).sort((a, b) => b.timeMs - a.timeMs);
+  const found = await backupsOf(path, rotation.hasLocalTime);
+  const agesMs = await agesOf(found.map(({ timeMs }) => timeMs));
+  const backups = found.map((backup, i) => ({ ...backup, ageMs: agesMs[i] }))
+    .sort((a, b) => a.ageMs - b.ageMs || b.timeMs - a.timeMs);
   for (const [position, backup] of backups.entries()) {
     try {
-      if (position >= backupsMax || nowMs - backup.timeMs > ageMaxMs) await rm(backup.path, { force: true });
+      if (position >= backupsMax || backup.ageMs > ageMaxMs) await rm(backup.path, { force: true });
       else if (isCompressed && !backup.path.endsWith(COMPRESSED)) await compress(backup.path);
     } catch {
       // The disk may be full, or the directory not writable. Logging continues regardless.

@@ -1,14 +1,5 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import {
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  truncateSync,
-  utimesSync,
-} from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
@@ -49,8 +40,8 @@ test("a line that would make the file too large begins the next one, and the new
   }
   await file.close();
   expect(textOf(path)).toMatch(/^8\.+\n9\.+\n$/);
-  const names = readdirSync(directory).sort();
-  expect(names).toHaveLength(3);
+  const [ages, ...names] = readdirSync(directory).sort();
+  expect([ages, names.length]).toEqual([".audit.log.ages", 3]);
   expect(names[0]).toMatch(/^audit-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}\.log$/);
   expect(names.slice(0, 2).map((name) => textOf(join(directory, name))[0])).toEqual(["4", "6"]);
   expect(statSync(path).mode & 0o777).toBe(0o600);
@@ -62,15 +53,29 @@ test("old files are compressed, and removed when they are too old", async () => 
   await file.close();
   const [packed] = readdirSync(directory).filter((name) => name.endsWith(".gz"));
   expect(gunzipSync(readFileSync(join(directory, packed))).toString()).toMatch(/^0\.+\n1\.+\n$/);
+  // Neither downtime nor a clock that is ahead counts, but the running time of all starts does.
   await clock.advance(24 * 3600 * 1000);
-  const writtenAt = (ms: number) => utimesSync(join(directory, "audit.log"), new Date(ms), new Date(ms));
-  // The day since the last line may be a clock that is ahead at the start.
-  writtenAt(clock.wallMs() - 24 * 3600 * 1000);
-  await (await reopen()).close();
-  expect(readdirSync(directory)).toContain(packed);
-  writtenAt(clock.wallMs());
-  await (await reopen()).close();
-  expect(readdirSync(directory)).toEqual(["audit.log"]);
+  for (let start = 0; start < 7; start++) {
+    expect(readdirSync(directory)).toContain(packed);
+    clock.wallOffsetMs += 365 * 86_400_000;
+    const again = await reopen();
+    await clock.advance(9 * 60_000);
+    await again.close();
+  }
+  expect(readdirSync(directory)).not.toContain(packed);
+});
+
+test("the newest old files are kept, also if the clock was set back", async () => {
+  const { directory, clock, file, reopen } = await open({ backupsMax: 1 });
+  for (let i = 0; i < 3; i++) await file.append(line(`${i}`));
+  await file.close();
+  clock.wallOffsetMs = -86_400_000;
+  const again = await reopen();
+  await clock.advance(1000);
+  for (let i = 3; i < 5; i++) await again.append(line(`${i}`));
+  await again.close();
+  const kept = readdirSync(directory).filter((name) => name.startsWith("audit-"));
+  expect(kept.map((name) => textOf(join(directory, name))[0])).toEqual(["2"]);
 });
 
 describe("an operator", () => {
