@@ -1779,7 +1779,8 @@ message RevisionAtResponse {
   int64 time_ms = 2;
   // The revision of the next sample; 0 if nothing has changed since.
   int64 next_revision = 3;
-  // The time of the next sample; 0 if the member did not see those changes happen.
+  // The time of the next sample; 0 if the member did not see those changes happen, or if its clock has jumped, so that
+  // they may lie before the requested time.
   int64 next_time_ms = 4;
   // Whether the member was running at the requested time, and had applied nothing after \`revision\`.
   bool is_exact = 5;

@@ -24,8 +24,8 @@
  *                           acme.json  acme.yaml  from 0.3.0 on: the same as text; data/ then has member/failover
  *                           rollback.plan         from 0.2.0 on: the plan of a finished rollback of /plan/
  *                           hash.txt              the KV hash
- *                           idle.txt              from 0.10.0 on: the last revision. The mark that ends member/times shows
- *                                                 that it was at least `IDLE_MS` old at the stop
+ *                           idle.txt              from 0.10.0 on: the last revision. Its note in member/times was at
+ *                                                 least `IDLE_MS` old at the stop
  *                           held/                 from 0.4.0 on: the data of another member, with a hold in member/history
  *                           hold.json             the code and facts that this member reported
  *

@@ -35,7 +35,7 @@ export async function momentAt(cluster: Cluster, ms: number): Promise<Moment> {
     throw new RollbackError(
       "unknown_time",
       `the member has no record of ${timeText(ms)}: it was at revision ${revision} at ${noted}, and does not know ` +
-        `when the revisions up to ${next} were written`,
+        `when the revisions up to ${next} were written, as after a crash or a jump of its clock`,
     );
   }
   const unheard = found.unheard_members;

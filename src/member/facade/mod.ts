@@ -6,13 +6,14 @@
  *
  * Read: callers (unidentified, guests, jwt_binding), logins (password_queue, verified_passwords), state_access,
  * watch_rights, response_headers, state_reads, result_sizes, state_leases, state_usage, maintenance_writes, plan_check
- * (capacity_forecast), applied_operations, revision_times (cluster_times), state_facade; assemble.
+ * (capacity_forecast), applied_operations, revision_times (stretches, times_file, possible_times,
+ * cluster_times), state_facade; assemble.
  */
 
 export { shownToken, tokenOf } from "./callers.ts";
 export { bestRecords } from "./cluster_times.ts";
 export type { LoginError } from "./logins.ts";
-export { newestRevisionTime, type RevisionTime } from "./revision_times.ts";
+export { newestRevisionTime, type RevisionTime } from "./times_file.ts";
 export { StateFacade } from "./state_facade.ts";
 export type { ReadError } from "./state_reads.ts";
 export type { StateUsage } from "./state_usage.ts";

@@ -13,7 +13,7 @@ export interface AutoCompactionParts extends Pick<Common, "tasks" | "log" | "isL
   /** The store's revision. */
   readonly revision: () => number;
   /**
-   * Returns the newest revision that is known to be at least `ageMs` old, or 0 if there is none. The revision may date
+   * Returns the newest revision since which the member has run for `ageMs`, or 0 if there is none. The revision may date
    * from before this process started.
    */
   readonly revisionBefore: (ageMs: number) => number;

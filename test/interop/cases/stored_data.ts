@@ -200,7 +200,7 @@ async function openManaged(context: Context, folder: string): Promise<void> {
   if (existsSync(join(folder, "held"))) await openHeld(context, folder);
 }
 
-/** Downtime does not count directly after a start, so only the mark of the stop gives the last revision an age. */
+/** The notes are read, whatever follows them in the file. */
 async function readTimes(folder: string): Promise<void> {
   const revision = Number(recorded(folder, "idle"));
   const path = join(folder, "times");
@@ -208,9 +208,9 @@ async function readTimes(folder: string): Promise<void> {
   const parts = { clock: systemClock, disk: systemDisk, log: silentLogger, path };
   const times = new RevisionTimes({ ...parts, revision: () => revision, whenDurable: () => Promise.resolve() });
   await times.start();
-  const aged = times.revisionBefore(IDLE_MS);
+  const ms = times.timeOf(revision);
   await times.stop();
-  deepEqual(aged, revision, "the mark in member/times was not read");
+  ok(ms > 0 && ms <= Date.now() - IDLE_MS, "the notes in member/times were not read");
 }
 
 /** The export names its cluster, so only that cluster may replace it. */

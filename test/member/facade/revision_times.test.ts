@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
 import { RevisionTimes } from "../../../src/member/facade/revision_times.ts";
-import { SETTLING_MS } from "../../../src/io/age_clock.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { SimulatedClock } from "../../harness/simulated_clock.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
@@ -98,15 +97,10 @@ test.each([3_600_000, -3_600_000])("a step of the clock by %i ms makes no revisi
   const times = await startTimes(here);
   clock.wallMs = () => wallMs() + stepMs;
   await write(4, 5);
-  // The earlier process's revisions do not age while the clock is behind them.
-  expect([5, 15, 25, 35, 45].map((seconds) => times.revisionBefore(seconds * 1000)))
-    .toEqual(stepMs < 0 ? [5, 4, 0, 0, 0] : [5, 4, 3, 2, 0]);
+  const aged = (times: RevisionTimes) => [5, 15, 25, 35, 45].map((seconds) => times.revisionBefore(seconds * 1000));
+  expect(aged(times)).toEqual([5, 4, 3, 2, 0]);
   await clock.run(times.stop());
-  // The step back is in the file too.
-  if (stepMs < 0) clock.wallMs = wallMs;
-  const again = await startTimes(here);
-  await clock.advance(SETTLING_MS);
-  expect(again.revisionBefore(SETTLING_MS + 35_000)).toBe(stepMs < 0 ? 2 : 3);
+  expect(aged(await startTimes(here))).toEqual([5, 4, 3, 2, 0]);
 });
 
 const MINUTE_MS = 60_000;
@@ -138,16 +132,88 @@ test("a clock that is a year ahead at a start ages no revision, and stops none f
   expect(await live(here, 5, ageMs)).toBeGreaterThanOrEqual(here.revision - 31);
 });
 
-test("downtime counts as age ten minutes after a start", async () => {
+test("neither downtime nor a clock that stays ahead through several starts counts as age", async () => {
+  const here = world();
+  const ageMs = 60 * MINUTE_MS;
+  await live(here, 3, ageMs);
+  await here.clock.advance(86_400_000);
+  here.clock.wallOffsetMs = YEAR_MS;
+  for (let start = 0; start < 3; start++) expect(await live(here, 15, ageMs)).toBe(0);
+  expect(await live(here, 15, ageMs)).toBeGreaterThanOrEqual(3);
+});
+
+test("history expires under more restarts than the file keeps, and under crashes of an idle member", async () => {
+  const here = world();
+  for (let start = 0; start < 300; start++) await live(here, 1, 200 * MINUTE_MS);
+  expect(await live(here, 1, 200 * MINUTE_MS)).toBeGreaterThan(1);
+  for (let start = 0; start < 5; start++) {
+    await startTimes(here);
+    await here.clock.advance(MINUTE_MS);
+    // The process ends without a stop, since its clock no longer runs.
+    Object.assign(here, { clock: new SimulatedClock() });
+  }
+  expect((await startTimes(here)).revisionBefore(2 * MINUTE_MS)).toBe(here.revision);
+});
+
+/** Returns the revision at `ms`, or "refused" if `momentAt` would refuse that time. */
+function revisionAt(times: RevisionTimes, ms: number): number | "refused" {
+  const { before, after } = times.around(ms);
+  return before === undefined || after?.ms === 0 ? "refused" : before.revision;
+}
+
+test.each(
+  [
+    // The machine has slept, or its clock was an hour behind. So revisions 2 to 4 may be from the minutes 60 to 62.
+    [60, [[1.5, "refused"], [30, "refused"], [61.5, "refused"], [62.5, 4], [63.5, 5], [64.5, 6]]],
+    // The minutes 1 to 3 have occurred twice.
+    [-2, [[1.5, "refused"], [2.5, 6], [3.5, 7]]],
+  ] as const,
+)("after a jump by %d minutes, a time is refused only if the jump matters", async (minutes, expected) => {
+  const here = world();
+  await live(here, 2, YEAR_MS);
+  const earlier = { ms: here.clock.wallMs() - 1000, revision: here.revision };
+  await here.clock.advance(10 * MINUTE_MS);
+  const beganMs = here.clock.wallMs();
+  const times = await startTimes(here);
+  // The table counts this process's revisions from 2.
+  const offset = here.revision - 1;
+  for (let minute = 0; minute < 6; minute++) {
+    if (minute === 3) here.clock.wallOffsetMs = minutes * MINUTE_MS;
+    if (minute === 3) await here.clock.advance(1000);
+    here.revision++;
+    await here.clock.advance(MINUTE_MS);
+  }
+  const check = (times: RevisionTimes) => {
+    expect(expected.map(([minute]) => revisionAt(times, beganMs + minute * MINUTE_MS)))
+      .toEqual(expected.map(([, found]) => found === "refused" ? found : found + offset));
+    expect(revisionAt(times, earlier.ms)).toBe(earlier.revision);
+    expect(Math.round((times.timeOf(offset + 2) - beganMs) / 1000)).toBe(1);
+  };
+  check(times);
+  await here.clock.run(times.stop());
+  check(await startTimes(here));
+});
+
+test("no time is refused because of an ordinary restart", async () => {
+  const here = world();
+  const expected: [number, number][] = [];
+  for (let start = 0; start < 3; start++) {
+    await live(here, 1, YEAR_MS);
+    expected.push([here.clock.wallMs() - 30_000, here.revision], [here.clock.wallMs() + 30_000, here.revision]);
+    await here.clock.advance(60 * MINUTE_MS);
+  }
+  const times = await startTimes(here);
+  expect(expected.map(([ms]) => [ms, revisionAt(times, ms)])).toEqual(expected);
+});
+
+test("a run whose clock was behind does not pass for the state of an earlier time", async () => {
   const here = world();
   await live(here, 3, YEAR_MS);
-  await here.clock.advance(86_400_000);
-  const times = await startTimes(here);
-  await here.clock.advance(9 * MINUTE_MS);
-  expect(times.revisionBefore(60 * MINUTE_MS)).toBe(0);
-  await here.clock.advance(MINUTE_MS);
-  expect(times.revisionBefore(60 * MINUTE_MS)).toBe(here.revision);
-  await here.clock.run(times.stop());
+  const ms = here.clock.wallMs() - 90_000;
+  here.clock.wallOffsetMs = -86_400_000;
+  await live(here, 1, YEAR_MS);
+  here.clock.wallOffsetMs = 0;
+  expect(revisionAt(await startTimes(here), ms)).toBe("refused");
 });
 
 test("a run whose clock was never corrected does not keep later revisions young", async () => {

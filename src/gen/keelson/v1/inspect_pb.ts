@@ -1225,7 +1225,8 @@ export type RevisionAtResponse = Message<"keelson.v1.RevisionAtResponse"> & {
   nextRevision: bigint;
 
   /**
-   * The time of the next sample; 0 if the member did not see those changes happen.
+   * The time of the next sample; 0 if the member did not see those changes happen, or if its clock has jumped, so that
+   * they may lie before the requested time.
    *
    * @generated from field: int64 next_time_ms = 4;
    */
