@@ -1,7 +1,7 @@
 /**
  * The check of the target of Keelson's own commands that grant, delete or overwrite. A doubt stops the command before
- * it changes anything, unless --force is set. A guess about intent only warns, because scripts do such things on
- * purpose. `PrefixCheck` has the rules for a prefix, since the console applies them too.
+ * it changes anything, unless --force is set. `PrefixCheck` has the rules for a prefix, since the console applies
+ * them too.
  */
 
 import { keyBytes } from "../base/text/key_text.ts";
@@ -23,20 +23,9 @@ export function readPrefix(flags: FlagValues, advice: string): Uint8Array {
   throw badArguments(`--prefix is missing\n${advice}`);
 }
 
-/** Returns a doubt if `file` comes from another cluster than the command's. An unknown ID causes none. */
-export function clusterDoubt(file: string, its: string | undefined, own: string | undefined): string | undefined {
-  if (its === undefined || own === undefined || its === own) return undefined;
-  return `${file} was made for cluster ${its}, but this is cluster ${own}. Check --endpoints.`;
-}
-
 /** Throws a CommandError if there is a doubt and --force is not set. */
-export function refuseDoubt({ flags }: Invocation, doubt: string | undefined): void {
+export function refuseDoubt({ flags }: Pick<Invocation, "flags">, doubt: string | undefined): void {
   if (doubt !== undefined && !flags.boolean("force")) throw refusal([doubt]);
-}
-
-/** Prints a warning if there is a guess and --force is not set. */
-export function warnOfGuess({ flags, console }: Invocation, guess: string | undefined): void {
-  if (guess !== undefined && !flags.boolean("force")) console.error(`Warning: ${guess}\n`);
 }
 
 /** The error for `doubts`, and for the `obstacles` that the server has found in a plan. */

@@ -33,6 +33,8 @@ export const BREAKS: readonly Break[] = [
   },
   { title: "The chart applies a `terminationGracePeriodSeconds` of 604800." },
   { title: "On Linux, the executable calls `memfd_create`." },
+  { title: "Commands refuse a doubtful target that they only warned of." },
+  { title: "`keelson put` refuses arguments after the value." },
   { title: "An empty member reads its backup before it founds a cluster." },
   { title: "An unrelated timeline neither replaces nor expires an older one." },
   { title: "`recover` uses the member's own backup." },

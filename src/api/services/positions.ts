@@ -11,7 +11,7 @@
 import { utf8 } from "../../base/bytes.ts";
 import { parseNatural } from "../../base/text/scalars.ts";
 import { WireWriter } from "../../base/varint.ts";
-import { idText } from "../../cluster/membership/mod.ts";
+import { idText, shortMarks } from "../../cluster/membership/mod.ts";
 import { ObserveResponseField } from "../../gen/fields/keelson.v1.ts";
 
 type Marks = Readonly<Record<string, string>>;
@@ -33,7 +33,7 @@ export class Positions {
 
   private constructor(clusterId: string, marks: Marks) {
     this.#clusterId = clusterId;
-    this.#marks = Object.entries(marks).map(([member, mark]) => member.padStart(4, "0").slice(-4) + mark.slice(0, 8));
+    this.#marks = shortMarks(marks);
   }
 
   /**

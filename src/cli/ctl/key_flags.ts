@@ -44,6 +44,7 @@ export const PUT_FLAGS: readonly Flag[] = [
   { name: "prev-kv", kind: "bool", usage: "print the previous key-value pair" },
   { name: "ignore-value", kind: "bool", usage: "keep the current value" },
   { name: "ignore-lease", kind: "bool", usage: "keep the current lease" },
+  { name: "force", kind: "bool", usage: "ignore arguments after the value, as etcdctl does", isOwn: true },
 ];
 
 export const DEL_FLAGS: readonly Flag[] = [

@@ -22,6 +22,7 @@ import {
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { quotedText } from "../../terminal/output/mod.ts";
+import { refuseDoubt } from "../target.ts";
 import { expectArguments, parseDecimal, parseLeaseId } from "./numbers.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 
@@ -180,7 +181,7 @@ export async function putRequest(
     throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
   }
   if (args.length > 2 && console.program === "keelson") {
-    console.error("Warning: arguments after the value are ignored; quote a value that has spaces.\n");
+    refuseDoubt({ flags }, "The arguments after the value would be ignored. Quote a value that has spaces.");
   }
   const isTyped = !ignore_value && args.length === 1;
   if (isTyped && console.isInputTerminal) console.error(`Type the value of ${quotedText(args[0])}, then Ctrl-D:\n`);

@@ -125,7 +125,7 @@ const EXPORT: Command = {
   flags: [...SELECTION_FLAGS, {
     name: "force",
     kind: "bool",
-    usage: "replace the export of another cluster, or a newer one",
+    usage: "replace the export of another prefix or cluster, or a newer one",
   }],
   run: async (invocation) => (await import("./export.ts")).exportPrefix(invocation),
 };

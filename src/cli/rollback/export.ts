@@ -5,14 +5,15 @@ import { dirname } from "node:path";
 import { equalBytes } from "../../base/bytes.ts";
 import { formatSize } from "../../base/text/size.ts";
 import { systemDisk } from "../../io/system/mod.ts";
-import { currentHeader, isManaged, keyCountText, PrefixCheck, type Stored } from "../../client/rollback/mod.ts";
+import { isManaged, keyCountText, PrefixCheck, type Stored } from "../../client/rollback/mod.ts";
 import { badArguments, ExitCode, failed, Interruption, type Invocation } from "../../terminal/command_line/mod.ts";
 import { LiveLine } from "../../terminal/output/mod.ts";
-import { clusterDoubt, refuseDoubt, warnOfGuess } from "../target.ts";
+import { refuseDoubt } from "../target.ts";
 import { readTarget } from "../moment.ts";
 import { prefixName, readSelection } from "./arguments.ts";
 import { earlierExport, type ExportHead, writeExport } from "./export_file.ts";
 import { asCommandError } from "./failure.ts";
+import { clusterDoubt, currentIdentity } from "./identity.ts";
 import type { Origin } from "./offline_origin.ts";
 import { historyOrigin, offlineOrigin, openCluster, originKind } from "./origin.ts";
 
@@ -27,24 +28,37 @@ export async function exportPrefix(invocation: Invocation): Promise<number> {
       ? await offlineOrigin(invocation, prefix, target)
       : await historyOrigin(session, prefix, target);
     try {
-      const cluster = session ? (await currentHeader(session.caller, prefix)).cluster_id.toString(16) : origin.cluster;
-      // A cluster that was founded again with the same flags has the same ID, but its revisions start again.
-      const isBehind = session !== undefined && target.kind === "newest" && origin.revision < (earlier.revision ?? 0);
-      const behind = `${path} is of revision ${earlier.revision}, but this cluster is only at ${origin.revision}: ` +
-        "it is another cluster, or has lost data. Use another name to keep the file.";
-      refuseDoubt(invocation, clusterDoubt(path, earlier.cluster, cluster) ?? (isBehind ? behind : undefined));
-      if (earlier.prefix !== undefined && !equalBytes(earlier.prefix, prefix)) {
-        warnOfGuess(invocation, `This replaces the export of ${prefixName(earlier.prefix)} in ${path}.`);
-      }
+      const identity = session ? await currentIdentity(session.caller, prefix) : origin.identity;
+      const head = { prefix, revision: origin.revision, identity };
+      const isCurrent = session !== undefined && target.kind === "newest";
+      refuseDoubt(invocation, replacementDoubt(path, earlier, head, isCurrent));
       const check = session === undefined ? new PrefixCheck(prefix) : await PrefixCheck.in(session.caller, prefix);
       if (origin.caveat !== undefined) console.error(`Warning: ${origin.caveat}\n`);
-      return await save(invocation, { prefix, revision: origin.revision, cluster }, origin, check);
+      return await save(invocation, head, origin, check);
     } finally {
       await origin.close?.();
     }
   } catch (error) {
     throw await asCommandError(error, session?.settings);
   }
+}
+
+/** Returns a doubt if the `earlier` export has keys that `head`'s does not supersede. */
+function replacementDoubt(
+  path: string,
+  earlier: Partial<ExportHead>,
+  head: ExportHead,
+  isCurrent: boolean,
+): string | undefined {
+  const doubt = clusterDoubt(path, earlier.identity, head.identity);
+  if (doubt !== undefined) return doubt;
+  // A cluster whose disks were reverted keeps its identity, and so does one that etcd has founded again.
+  if (isCurrent && head.revision < (earlier.revision ?? 0)) {
+    return `${path} is of revision ${earlier.revision}, but this cluster is only at ${head.revision}: ` +
+      "it is another cluster, or has lost data. Use another name to keep the file.";
+  }
+  if (earlier.prefix === undefined || equalBytes(earlier.prefix, head.prefix)) return undefined;
+  return `${path} is the export of ${prefixName(earlier.prefix)}. Use another name to keep it.`;
 }
 
 /** Returns what is known of the export that `path` would replace. Throws a CommandError for any other file. */

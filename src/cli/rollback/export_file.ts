@@ -3,22 +3,33 @@
  * (frozen), in the frames of `frames.ts`:
  *
  *     "keelson export 1\n"
- *     first   etcdserverpb.RangeRequest: `key` is the prefix, `revision` the exported one
+ *     first   etcdserverpb.RangeRequest: `key` is the prefix, `revision` the exported one, and `range_end` the
+ *             text of the cluster's identity (`identity.ts`). That is absent if it is unknown, and up to release 0.10.0.
  *     then    etcdserverpb.RangeResponse: only `header.cluster_id`. Absent if it is unknown, and up to release 0.7.0.
  *     then    etcdserverpb.RangeResponse: `kvs` with key, value and lease, ascending through the file
  */
 
 import { randomUUID } from "node:crypto";
 import { dirname } from "node:path";
-import { compareBytes, startsWith, utf8Text } from "../../base/bytes.ts";
+import { compareBytes, startsWith, utf8, utf8Text } from "../../base/bytes.ts";
 import { RangeRequest, RangeResponse } from "../../client/messages/mod.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
+import type { IncarnationId } from "../../cluster/membership/mod.ts";
 import type { Disk, File } from "../../io/disk.ts";
 import { CommandError } from "../../terminal/command_line/mod.ts";
 import { ifReadable } from "./failure.ts";
 import { type Foreign, parseForeign } from "./foreign_formats.ts";
 import { type FileKind, FrameReader, FrameWriter, inFrames } from "./frames.ts";
-import { parseText, prefixInHead, readText, textFormatOf, writeText } from "./text_export.ts";
+import { identityText, parseIdentity } from "./identity.ts";
+import {
+  identityInHead,
+  isCutShort,
+  parseText,
+  prefixInHead,
+  readText,
+  textFormatOf,
+  writeText,
+} from "./text_export.ts";
 import { TextReader } from "./text_reader.ts";
 
 const EXPORT: FileKind = {
@@ -37,8 +48,8 @@ const HEAD_SIZE = 64 * 1024;
 export interface ExportHead {
   readonly prefix: Uint8Array;
   readonly revision: number;
-  /** The ID of the exported cluster in hexadecimal, if it is known. */
-  readonly cluster?: string | undefined;
+  /** The identity of the exported cluster, if it is known. */
+  readonly identity?: IncarnationId | undefined;
 }
 
 /**
@@ -55,12 +66,14 @@ export async function earlierExport(disk: Disk, path: string): Promise<Partial<E
     const head = new Uint8Array(HEAD_SIZE);
     const size = await file.read(head, 0);
     const format = textFormatOf(path);
-    const prefix = format !== undefined && size === HEAD_SIZE ? prefixInHead(format, utf8Text(head)) : undefined;
-    if (prefix !== undefined) return { prefix };
+    const text = utf8Text(head);
+    const identity = identityInHead(text);
+    const prefix = format !== undefined && size === HEAD_SIZE ? prefixInHead(format, text) : undefined;
+    if (prefix !== undefined) return { prefix, identity };
     // A user's own map or dump can be imported, but `export` must not replace it.
     const opened = await openExport(file);
     if (opened.foreign !== undefined) return undefined;
-    return await hasKeys(opened.pages()) ? { prefix: opened.prefix } : {};
+    return await hasKeys(opened.pages()) ? { prefix: opened.prefix, identity } : {};
   } catch (error) {
     if (error instanceof CommandError) return undefined;
     throw error;
@@ -103,9 +116,7 @@ export async function writeExport(
   }
   try {
     try {
-      await (format === undefined
-        ? writeBinary(file, head, counted())
-        : writeText(file, format, head.prefix, counted()));
+      await (format === undefined ? writeBinary(file, head, counted()) : writeText(file, format, head, counted()));
       await file.syncData();
       size = await file.size();
     } finally {
@@ -122,9 +133,11 @@ export async function writeExport(
 
 async function writeBinary(file: File, head: ExportHead, pages: AsyncIterable<readonly Stored[]>): Promise<void> {
   const frames = new FrameWriter(file, EXPORT);
-  await frames.write(RangeRequest.encode({ key: head.prefix, revision: BigInt(head.revision) }));
-  if (head.cluster !== undefined) {
-    await frames.write(RangeResponse.encode({ header: { cluster_id: BigInt(`0x${head.cluster}`) } }));
+  const { prefix, revision, identity } = head;
+  const range_end = utf8(identity === undefined ? "" : identityText(identity));
+  await frames.write(RangeRequest.encode({ key: prefix, range_end, revision: BigInt(revision) }));
+  if (identity !== undefined) {
+    await frames.write(RangeResponse.encode({ header: { cluster_id: BigInt(`0x${identity.clusterId}`) } }));
   }
   for await (const page of pages) {
     for (const group of inFrames(page, ({ key, value }) => key.length + value.length)) {
@@ -140,6 +153,8 @@ export interface OpenExport {
   readonly revision?: number;
   /** The parsed file, if its format is not one that `keelson export` writes. `prefix` is then empty. */
   readonly foreign?: Foreign;
+  /** Set for a YAML export that lacks the last line that its first line announces. */
+  readonly isCutShort?: boolean;
   /** Yields the entries in key order. */
   pages(): AsyncIterable<readonly Stored[]> | Iterable<readonly Stored[]>;
 }
@@ -156,11 +171,12 @@ export async function openExport(file: File): Promise<OpenExport> {
       pages: () => readExport(file),
     };
   }
-  const reader = new TextReader(file.path, format, await readText(file));
+  const text = await readText(file);
+  const reader = new TextReader(file.path, format, text);
   const foreign = parseForeign(reader);
   if (foreign !== undefined) return { prefix: new Uint8Array(0), foreign, pages: () => [foreign.keys] };
   const { prefix, keys } = parseText(reader);
-  return { prefix, pages: () => [keys] };
+  return { prefix, isCutShort: isCutShort(text), pages: () => [keys] };
 }
 
 /** Reads what a binary export records of its source. Rejects with a CommandError or DiskError. */
@@ -170,9 +186,11 @@ export async function readExportHead(file: File): Promise<ExportHead> {
   const first = await payloads.next();
   const second = await payloads.next();
   if (first.done) throw frames.damaged("is damaged: it has no header");
-  const { key, revision } = frames.decode(RangeRequest, first.value);
+  const { key, range_end, revision } = frames.decode(RangeRequest, first.value);
   const header = second.done ? undefined : frames.decode(RangeResponse, second.value).header;
-  return { prefix: key, revision: Number(revision), cluster: header?.cluster_id.toString(16) };
+  const identity = parseIdentity(utf8Text(range_end)) ??
+    (header && { clusterId: header.cluster_id.toString(16), marks: {} });
+  return { prefix: key, revision: Number(revision), identity };
 }
 
 /** Yields validated pages of a binary export. The file is known to be complete only when the iteration ends. */

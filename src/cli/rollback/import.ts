@@ -9,13 +9,14 @@ import { systemDisk } from "../../io/system/mod.ts";
 import type { Source, Stored } from "../../client/rollback/mod.ts";
 import type { Session } from "../../connection/mod.ts";
 import { badArguments, type Invocation } from "../../terminal/command_line/mod.ts";
-import { readPrefix } from "../target.ts";
+import { readPrefix, refuseDoubt } from "../target.ts";
 import { prefixName, readWriteOptions } from "./arguments.ts";
 import { type OpenExport, openExport } from "./export_file.ts";
 import { asCommandError } from "./failure.ts";
 import { openCluster } from "./origin.ts";
 import { reconcile } from "./reconcile.ts";
 import { sourceTask } from "./tasks.ts";
+import { END_LINE } from "./text_export.ts";
 
 const SLASH = 0x2f;
 const PRUNES_ALL =
@@ -36,6 +37,10 @@ export async function importFile(invocation: Invocation): Promise<number> {
     file = await systemDisk.open(path);
     const head = await openExport(file);
     const { foreign } = head;
+    // This does not wait for the plan: if the remaining keys are all unchanged, the import would report success.
+    if (head.isCutShort) {
+      refuseDoubt(invocation, `${path} was cut short: it lacks the line "${END_LINE}". Copy or export it again.`);
+    }
     if (foreign !== undefined && newPrefix === undefined && flags.boolean("prune")) {
       throw badArguments(
         `${path} (${foreign.name}) names no prefix, so it is unclear which keys --prune should delete\n` +

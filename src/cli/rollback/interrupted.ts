@@ -7,9 +7,10 @@ import { lstat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { bytesFromLatin1 } from "../../base/bytes.ts";
 import { type Cluster, planRest } from "../../client/rollback/mod.ts";
+import { isSameIncarnation } from "../../cluster/membership/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { ifReadable } from "./failure.ts";
-import { PlanFile } from "./plan_file.ts";
+import { PlanFile, planIdentity } from "./plan_file.ts";
 
 /** How many of a directory's newest plan files are examined. */
 const EXAMINED_MAX = 100;
@@ -23,7 +24,8 @@ export async function interruptedPlans(cluster: Cluster, current: PlanFile, sign
   const prefix = bytesFromLatin1(current.head.prefix);
   for (const path of await newestPlans(dirname(current.path))) {
     const head = await ifReadable(PlanFile.readHead(systemDisk, path));
-    if (head?.cluster !== current.head.cluster || head.prefix !== current.head.prefix) continue;
+    if (head?.prefix !== current.head.prefix) continue;
+    if (!isSameIncarnation(planIdentity(head), planIdentity(current.head))) continue;
     const spool = await ifReadable(PlanFile.open(systemDisk, path));
     if (spool === undefined) continue;
     const rest = await planRest(cluster, { ...spool.head, prefix, spool }, { signal }).finally(() => spool.close());

@@ -8,8 +8,8 @@
  * 3. A printed command holds no password or token.
  * 4. A new plan file has no name on disk until just before that name is printed.
  *
- * Read: commands, rollback, tasks, reconcile; frames, export_file, text_reader, text_export, foreign_formats,
- * plan_file, interrupted.
+ * Read: commands, rollback, tasks, reconcile; identity, frames, export_file, text_reader, text_export,
+ * foreign_formats, plan_file, interrupted.
  */
 
 export { ROLLBACK_COMMANDS } from "./commands.ts";

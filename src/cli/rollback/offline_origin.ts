@@ -4,8 +4,8 @@ import { caveatsOf, type Target } from "../../backup/mod.ts";
 import { successor } from "../../base/bytes.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { abortError, prefixRange } from "../../client/mod.ts";
-import { RangeResponse } from "../../client/messages/mod.ts";
-import { areRelated } from "../../cluster/membership/mod.ts";
+import { type KeyValue, RangeResponse } from "../../client/messages/mod.ts";
+import { descentOf, type IncarnationId } from "../../cluster/membership/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import type { OfflineState } from "../../member/mod.ts";
 import type { Source } from "../../client/rollback/mod.ts";
@@ -14,23 +14,24 @@ import { LiveLine } from "../../terminal/output/mod.ts";
 import { archives } from "../backup/mod.ts";
 import { snapshotLoader } from "../utl/mod.ts";
 import { earlierExport } from "./export_file.ts";
+import { identityOf } from "./identity.ts";
 
 /** Keys that are copied out of the state at once. */
 const PAGE_KEYS = 128;
 
 /** A prefix's keys in a past state. */
 export interface Origin {
-  readonly source: Source;
+  readonly source: Source<KeyValue>;
   readonly revision: number;
   /** Describes the state for the user, as in "revision 7 of backup.db". */
   readonly description: string;
   /** The flags that select the same state at any later time. */
   readonly words: readonly string[];
   readonly caveat?: string | undefined;
-  /** The ID of a backup's cluster, in hexadecimal. */
-  readonly cluster?: string;
-  /** The clusters that a backup shows to be restored from the state's cluster, or to be its source. */
-  readonly relatives?: readonly string[];
+  /** The identity of a backup's cluster. */
+  readonly identity?: IncarnationId;
+  /** The identities of the clusters that a backup shows to be restored from the state's cluster. */
+  readonly descendants?: readonly IncarnationId[];
   /** The IDs of a snapshot's members, which are all that identifies its cluster. */
   readonly memberIds?: readonly bigint[];
   /** Releases the files that were opened to read the keys from a backup or a snapshot. */
@@ -49,9 +50,8 @@ export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, t
     const found = await selectedState(flags, { selected, ends, target, parts }, onProgress);
     const { state, recording, ms } = found;
     const { cluster } = recording.timeline.name;
-    const { timelines } = ends;
-    const own = timelines.filter(({ history }) => history.clusterId === cluster);
-    const relatives = timelines.filter((other) => own.some((one) => areRelated(one, other)));
+    const timeline = ends.timelines.find(({ id }) => id === recording.id)!;
+    const descendants = ends.timelines.filter((other) => descentOf(other, timeline) !== undefined);
     const given = ["from", "backup-key-file", "work-dir"].filter((name) => flags.isSet(name));
     return {
       source: stateSource(state, prefix, state.revision),
@@ -63,8 +63,8 @@ export async function backupOrigin(invocation: Invocation, prefix: Uint8Array, t
         ...["--cluster", cluster, "--timeline", recording.id, "--to-revision", `${state.revision}`],
       ],
       caveat: caveatsOf(found).join("; ") || undefined,
-      cluster,
-      relatives: relatives.map(({ history }) => history.clusterId),
+      identity: identityOf(timeline.history),
+      descendants: descendants.map(({ history }) => identityOf(history)),
       close: () => state.close(),
     };
   } finally {
@@ -103,7 +103,7 @@ export async function snapshotOrigin(
   };
 }
 
-function stateSource(state: OfflineState, prefix: Uint8Array, revision: number): Source {
+function stateSource(state: OfflineState, prefix: Uint8Array, revision: number): Source<KeyValue> {
   const { key: first, range_end } = prefixRange(prefix);
   return async function* (signal) {
     for (let key = first;;) {

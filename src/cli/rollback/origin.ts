@@ -4,19 +4,18 @@ import { exactTimeText, type Target } from "../../backup/mod.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { Cluster } from "../../client/messages/mod.ts";
 import {
-  currentHeader,
   currentRevision,
+  divergentKey,
   historySource,
   type Moment,
   momentAt,
-  type Plan,
   RollbackError,
 } from "../../client/rollback/mod.ts";
-import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
+import { isSameIncarnation } from "../../cluster/membership/mod.ts";
 import { openCaller, openSession, Session } from "../../connection/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { ARCHIVE_FLAGS, LAST_READABLE } from "../backup/mod.ts";
-import { clusterDoubt } from "../target.ts";
+import { clusterDoubt, currentIdentity } from "./identity.ts";
 import { backupOrigin, type Origin, snapshotOrigin } from "./offline_origin.ts";
 
 /** The client's default limit on responses. A larger response is requested again in smaller pages. */
@@ -75,32 +74,34 @@ export async function originDoubt(
   session: Session,
   prefix: Uint8Array,
   name: string,
-  { cluster, relatives = [], memberIds = [] }: Origin,
+  origin: Origin,
 ): Promise<string | undefined> {
-  const header = await currentHeader(session.caller, prefix);
-  const own = header.cluster_id.toString(16);
-  if (memberIds.length === 0) return relatives.includes(own) ? undefined : clusterDoubt(name, cluster, own);
-  if (memberIds.includes(header.member_id)) return undefined;
-  const { members } = await session.caller.call(Cluster.memberList, { linearizable: false }, session.deadline());
-  if (members.some(({ ID }) => memberIds.includes(ID))) return undefined;
-  return `${name} has none of this cluster's members: it is from another cluster, or from before a restore. ` +
-    "Check --endpoints.";
+  const { identity, descendants = [], memberIds = [] } = origin;
+  const own = await currentIdentity(session.caller, prefix);
+  // A restored cluster may rightly lack writes that its source has, so their histories are not compared.
+  if (descendants.some((descendant) => isSameIncarnation(descendant, own))) return undefined;
+  const doubt = clusterDoubt(name, identity, own);
+  if (doubt !== undefined) return doubt;
+  const evidence = await membersEvidence(session, memberIds) ?? await historyEvidence(session, prefix, origin);
+  return evidence && `${name} ${evidence}: it is from another cluster, or from before a restore. Check --endpoints.`;
 }
 
-/**
- * Returns a doubt if the plan changes a key that was last written at or before the source's `revision`. In the
- * cluster's own past, that key would be as it is now. This detects another cluster that has the same IDs.
- */
-export async function historyDoubt(name: string, revision: number, plan: Plan): Promise<string | undefined> {
-  // A restore has raised the revision since. The source may rightly have writes that the restore left out.
-  if (plan.baseRevision - revision > RECOVERY_REVISION_BUMP / 2) return undefined;
-  for await (const page of plan.spool.read()) {
-    const older = page.find(({ before }) => before !== undefined && before.mod_revision <= revision);
-    if (older === undefined) continue;
-    return `${name} differs in ${keyText(older.key)}, which has not changed here since revision ${revision}: ` +
-      "it is from another cluster, or from before a restore. Check --endpoints.";
-  }
-  return undefined;
+async function membersEvidence(session: Session, memberIds: readonly bigint[]): Promise<string | undefined> {
+  if (memberIds.length === 0) return undefined;
+  const { members } = await session.caller.call(Cluster.memberList, { linearizable: false }, session.deadline());
+  return members.some(({ ID }) => memberIds.includes(ID)) ? undefined : "has none of this cluster's members";
+}
+
+/** Snapshots and etcd's backups have no marks, so only their keys tell them from a cluster with the same IDs. */
+async function historyEvidence(
+  { caller }: Session,
+  prefix: Uint8Array,
+  { source, revision }: Origin,
+): Promise<string | undefined> {
+  const current = await currentRevision(caller, prefix);
+  if (revision > current) return `is of revision ${revision}, but this cluster is only at ${current}`;
+  const key = await divergentKey(caller, prefix, source, revision);
+  return key && `differs in ${keyText(key)} from this cluster's revision ${revision}`;
 }
 
 /**

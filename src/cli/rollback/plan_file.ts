@@ -13,6 +13,7 @@ import { dirname } from "node:path";
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { WatchResponse } from "../../client/messages/mod.ts";
 import { type Change, type LeasePolicy, SKIP_LEASED, type Spool } from "../../client/rollback/mod.ts";
+import type { IncarnationId } from "../../cluster/membership/mod.ts";
 import { type Disk, DiskError, type File } from "../../io/disk.ts";
 import { failed } from "../../terminal/command_line/mod.ts";
 import { type FileKind, FrameReader, FrameWriter, inFrames } from "./frames.ts";
@@ -34,10 +35,16 @@ export interface PlanHead {
   readonly title: string;
   /** The cluster ID, in hexadecimal. */
   readonly cluster: string;
+  /** The cluster's marks, as in `identity.ts`. Absent up to release 0.10.0. */
+  readonly marks?: IncarnationId["marks"];
   /** The bytes of the prefix, as a Latin-1 string. */
   readonly prefix: string;
   readonly baseRevision: number;
   readonly leases: LeasePolicy;
+}
+
+export function planIdentity({ cluster, marks = {} }: PlanHead): IncarnationId {
+  return { clusterId: cluster, marks };
 }
 
 /**

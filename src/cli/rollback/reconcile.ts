@@ -65,10 +65,9 @@ async function perform(run: Run): Promise<number> {
   const findings = await checkPlan(session.caller, plan, task);
   const obstacles = flags.boolean("skip-checks") ? [] : findings.obstacles;
   const isAccepted = task.doubts === undefined || flags.boolean("force") || plan.changeCount === 0;
-  const doubts = isAccepted ? [] : [...task.doubts!(plan), ...findings.doubts];
-  const guesses = isAccepted ? [] : [...await task.guesses?.(plan) ?? [], ...findings.guesses];
+  const doubts = isAccepted ? [] : [...await task.doubts!(plan), ...findings.doubts];
   const interrupted = plan.changeCount === 0 ? [] : await files.interrupted(run.signal);
-  const warnings = [...guesses, ...findings.warnings, ...interrupted.map((path) => interruptedText(invocation, path))];
+  const warnings = [...findings.warnings, ...interrupted.map((path) => interruptedText(invocation, path))];
   for (const warning of warnings) console.error(`Warning: ${warning}\n`);
   const printJson = (outcome?: Outcome) => {
     if (flags.string("write-out") !== "json") return;

@@ -7,7 +7,7 @@ import { badArguments, type Invocation } from "../../terminal/command_line/mod.t
 import { readTarget } from "../moment.ts";
 import { prefixName, prefixWords, readSelection, readWriteOptions } from "./arguments.ts";
 import { asCommandError } from "./failure.ts";
-import { historyDoubt, historyOrigin, offlineOrigin, openCluster, originDoubt, originKind } from "./origin.ts";
+import { historyOrigin, offlineOrigin, openCluster, originDoubt, originKind } from "./origin.ts";
 import { reconcile } from "./reconcile.ts";
 import { fileTask, sourceTask } from "./tasks.ts";
 
@@ -49,12 +49,10 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
         source: origin.source,
         keepsOtherKeys: false,
         isFile: kind !== "history",
-        async guesses(plan) {
+        async doubts(plan) {
           // Filling a new cluster from another one's data destroys nothing.
           if (kind === "history" || plan.summary.update + plan.summary.delete === 0) return [];
-          const name = flags.string("from");
-          const doubt = await originDoubt(session, prefix, name, origin) ??
-            await historyDoubt(name, origin.revision, plan);
+          const doubt = await originDoubt(session, prefix, flags.string("from"), origin);
           return doubt === undefined ? [] : [doubt];
         },
         reservedWords: ["rollback", ...prefixWords(RESERVED_PREFIX), ...origin.words],

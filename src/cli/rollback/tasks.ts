@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { bytesFromLatin1, latin1 } from "../../base/bytes.ts";
 import {
-  currentHeader,
   currentRevision,
   type EarlierPlan,
   type LeasePolicy,
@@ -21,12 +20,13 @@ import {
 import type { Session } from "../../connection/mod.ts";
 import { systemDisk } from "../../io/system/mod.ts";
 import { failed, type Invocation } from "../../terminal/command_line/mod.ts";
-import { clusterDoubt, refuseDoubt } from "../target.ts";
+import { refuseDoubt } from "../target.ts";
 import { commandLine, type WriteOptions } from "./arguments.ts";
 import { deletionsOf } from "./deletions.ts";
 import { ifReadable } from "./failure.ts";
+import { clusterDoubt, currentIdentity } from "./identity.ts";
 import { interruptedPlans } from "./interrupted.ts";
-import { PlanFile, type PlanHead } from "./plan_file.ts";
+import { PlanFile, type PlanHead, planIdentity } from "./plan_file.ts";
 
 /**
  * The directories to try for a plan file. /var/tmp survives a reboot, and /dev/shm is the only writable one in a
@@ -40,9 +40,7 @@ export interface Task extends PrefixOrigin {
    * Returns reasons why the command's arguments are probably a mistake. A task that runs a saved plan file lacks this
    * method, since the user has already accepted the plan's prefix.
    */
-  doubts?(plan: Plan): readonly string[];
-  /** Returns signs of a mistake that an intended command can show too. They are only warnings. */
-  guesses?(plan: Plan): Promise<readonly string[]>;
+  doubts?(plan: Plan): readonly string[] | Promise<readonly string[]>;
   /** The command to suggest for restoring the namespace definitions too, if the source has any. */
   readonly reservedWords?: readonly string[];
   /** The command to suggest with --overwrite after a conflict. The default is `rollback --continue`. */
@@ -72,24 +70,24 @@ export class PlanFiles {
 
   async open(path: string): Promise<PlanFile> {
     const file = this.#opened = await PlanFile.open(systemDisk, resolve(path));
-    const cluster = await this.#clusterId(bytesFromLatin1(file.head.prefix));
-    const doubt = clusterDoubt(path, file.head.cluster, cluster);
+    const own = await currentIdentity(this.#session.caller, bytesFromLatin1(file.head.prefix));
+    const doubt = clusterDoubt(path, planIdentity(file.head), own);
     this.isForeign = doubt !== undefined;
     refuseDoubt(this.#invocation, doubt);
     return file;
   }
 
   /** Makes a plan in a new file. */
-  async create(head: Omit<PlanHead, "cluster">, make: (spool: PlanFile) => Promise<Plan>): Promise<Plan> {
+  async create(head: Omit<PlanHead, "cluster" | "marks">, make: (spool: PlanFile) => Promise<Plan>): Promise<Plan> {
     const { flags, console } = this.#invocation;
-    const cluster = await this.#clusterId(bytesFromLatin1(head.prefix));
+    const { clusterId, marks } = await currentIdentity(this.#session.caller, bytesFromLatin1(head.prefix));
     const name = `keelson-${head.baseRevision}-${randomUUID().slice(0, 8)}.plan`;
     const directories = [...console.environment.TMPDIR ? [console.environment.TMPDIR] : [], ...DIRECTORIES];
     const paths = flags.isSet("plan-file")
       ? [resolve(flags.string("plan-file"))]
       : directories.map((one) => resolve(one, name));
     await this.#refuseEarlierPlan(paths[0]);
-    const file = this.#created = await PlanFile.create(systemDisk, paths, { ...head, cluster });
+    const file = this.#created = await PlanFile.create(systemDisk, paths, { ...head, cluster: clusterId, marks });
     const plan = await make(file);
     await file.complete();
     return plan;
@@ -122,10 +120,6 @@ export class PlanFiles {
         `To continue that run, if it was interrupted:\n  ${resume}\nTo undo it:\n  ${undo}\n` +
         "Use another --plan-file only for a new change: its undo does not reverse the earlier run's writes.",
     );
-  }
-
-  async #clusterId(prefix: Uint8Array): Promise<string> {
-    return (await currentHeader(this.#session.caller, prefix)).cluster_id.toString(16);
   }
 }
 
@@ -168,8 +162,8 @@ export function sourceTask({ caller }: Session, task: SourceTask): Task {
         summary: { ...rest.summary, unchanged, sourceCount, reserved, ...leaseCounts },
       };
     },
-    doubts: (plan) => [
-      ...task.doubts?.(plan) ?? [],
+    doubts: async (plan) => [
+      ...await task.doubts?.(plan) ?? [],
       ...task.isFile && plan.summary.sourceCount === 0 ? ["The source has no key with this prefix."] : [],
     ],
   };

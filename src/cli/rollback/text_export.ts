@@ -1,12 +1,18 @@
 /**
- * An export as JSON or YAML (frozen), which people read, compare and edit. It has no revision, so equal keys give equal
- * files.
+ * An export as JSON or YAML (frozen), which people read, compare and edit. It has no revision, so equal keys of a
+ * cluster give equal files.
  *
+ *     # Keelson export, complete only with the line "# End of export". Cluster: cdf818194e3a8c32-694d0a1b2c3d
  *     prefix: /acme/
  *     keys:
  *       /acme/color: blue
  *       /acme/logo: { base64: iVBORw0KGgo= }
  *       /acme/leader: { text: web-1, lease: 694d7b3c2f1e0a05 }
+ *     # End of export
+ *
+ * YAML that was cut short usually still parses, so the first comment announces the last. A file without the first is
+ * taken as it is. JSON that was cut short does not parse. It names no cluster: it has no comments, and release 0.10.0
+ * refuses further fields.
  *
  * Keys are written as `keyText` does, and a lease in hexadecimal. A value is the text that stands in the file: 1.10 and
  * `no` are not converted.
@@ -21,13 +27,19 @@ import { keyBytes, keyText } from "../../base/text/key_text.ts";
 import { leaseIdOf } from "../../base/text/scalars.ts";
 import { formatSize } from "../../base/text/size.ts";
 import type { Stored } from "../../client/rollback/mod.ts";
+import type { IncarnationId } from "../../cluster/membership/mod.ts";
 import type { File } from "../../io/disk.ts";
 import { CommandError, failed } from "../../terminal/command_line/mod.ts";
+import { identityText, parseIdentity } from "./identity.ts";
 import { type Entry, type TextFormat, TextReader } from "./text_reader.ts";
 
 /** The maximum size in bytes of a JSON or YAML export. Parsing one takes up to a hundred times its size in memory. */
 const TEXT_SIZE_MAX = 16_000_000;
 const TOO_LARGE = `JSON and YAML exports are limited to ${formatSize(TEXT_SIZE_MAX)}`;
+
+export const END_LINE = "# End of export";
+const OPENING = `# Keelson export, complete only with the line "${END_LINE}".`;
+const CLUSTER_LABEL = " Cluster: ";
 
 /** Characters that editors drop or change. A value with one is written in base64. */
 const UNSAFE = /[^\P{Cc}\t\n\r]|[\u2028\u2029\ufeff\ufffe\uffff]/u;
@@ -40,7 +52,7 @@ export function textFormatOf(path: string): TextFormat | undefined {
 export async function writeText(
   file: File,
   format: TextFormat,
-  prefix: Uint8Array,
+  { prefix, identity }: { readonly prefix: Uint8Array; readonly identity?: IncarnationId | undefined },
   pages: AsyncIterable<readonly Stored[]>,
 ): Promise<void> {
   const isJson = format === "JSON";
@@ -61,11 +73,25 @@ export async function writeText(
     if (isJson) return `${isFirst ? "" : ","}\n    ${JSON.stringify(key)}: ${JSON.stringify(value)}`;
     return yamlOf({ keys: new Map([[key, value]]) }).replace(/^.*\n/, isFirst ? "keys:\n" : "");
   };
+  if (!isJson) await write(`${OPENING}${identity === undefined ? "" : CLUSTER_LABEL + identityText(identity)}\n`);
   await write(
     isJson ? `{\n  "prefix": ${JSON.stringify(keyText(prefix))},\n  "keys": {` : yamlOf({ prefix: keyText(prefix) }),
   );
   for await (const page of pages) await write(page.map(entry).join(""));
-  await write(isJson ? "\n  }\n}\n" : count === 0 ? "keys: {}\n" : "");
+  await write(isJson ? "\n  }\n}\n" : `${count === 0 ? "keys: {}\n" : ""}${END_LINE}\n`);
+}
+
+/** Whether `text` announces an end line and lacks it. Users may add lines before the first and after the last. */
+export function isCutShort(text: string): boolean {
+  const lines = text.split("\n");
+  return lines.some((line) => line.startsWith(OPENING)) && !lines.some((line) => line.trimEnd() === END_LINE);
+}
+
+/** Returns the cluster that `head`, the beginning of a text export, names. */
+export function identityInHead(head: string): IncarnationId | undefined {
+  const start = OPENING + CLUSTER_LABEL;
+  const line = head.split(/[\n\ufeff]/).find((line) => line.startsWith(start));
+  return line === undefined ? undefined : parseIdentity(line.slice(start.length));
 }
 
 /**

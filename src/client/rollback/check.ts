@@ -27,8 +27,6 @@ export interface Findings {
   readonly obstacles: readonly string[];
   /** Reasons why the plan's prefix is probably not the intended one, although the plan would succeed. */
   readonly doubts: readonly string[];
-  /** Signs of a mistake that an intended plan can show too. They must not stop it. */
-  readonly guesses: readonly string[];
   /** Consequences for other tenants, and what could not be checked. */
   readonly warnings: readonly string[];
 }
@@ -53,7 +51,7 @@ export async function checkPlan(
   { isPrefixDerived, renamedFrom, prunedTo }: PrefixOrigin = {},
 ): Promise<Findings> {
   const { prefix, summary } = plan;
-  if (plan.changeCount === 0) return { obstacles: [], doubts: [], guesses: [], warnings: [] };
+  if (plan.changeCount === 0) return { obstacles: [], doubts: [], warnings: [] };
   const layout = await Layout.read(cluster, prefix);
   const prefixCheck = await PrefixCheck.in(cluster, prefix);
   const totals = new Totals(prefix, layout ?? new Layout(prefix));
@@ -65,14 +63,13 @@ export async function checkPlan(
   }
   // An import may compute the prefix from its keys. The user has then not typed it, so the only check is whether it
   // covers several tenants.
-  const doubt = isPrefixDerived
+  const nameDoubt = isPrefixDerived
     ? prefixCheck.tenantsDoubt()
     : renamedFrom !== undefined
     ? prefixCheck.renameDoubt(renamedFrom)
-    : prefixCheck.reachDoubt(summary.update + summary.delete === 0);
-  const guess = doubt !== undefined || isPrefixDerived ? undefined : prefixCheck.spellingGuess() ??
-    (prunedTo && await prefixCheck.pruneGuess(prunedTo, summary, renamedFrom !== undefined));
-  return { ...await verdictOf(cluster, totals), doubts: doubt ? [doubt] : [], guesses: guess ? [guess] : [] };
+    : prefixCheck.doubt(summary.update + summary.delete === 0);
+  const doubt = nameDoubt ?? (prunedTo && await prefixCheck.pruneDoubt(prunedTo, summary, renamedFrom !== undefined));
+  return { ...await verdictOf(cluster, totals), doubts: doubt ? [doubt] : [] };
 }
 
 async function verdictOf(cluster: Cluster, totals: Totals): Promise<Pick<Findings, "obstacles" | "warnings">> {

@@ -37,21 +37,23 @@ export function isManaged(prefix: Uint8Array, key: Uint8Array): boolean {
   return !startsWith(key, RESERVED_PREFIX) || startsWith(prefix, RESERVED_PREFIX);
 }
 
-interface Pair<Item> extends Pick<Change, "key" | "before"> {
+interface Pair<Current, Item> {
+  readonly key: Uint8Array;
+  readonly before: Current | undefined;
   readonly after: Item | undefined;
 }
 
 /** Yields every key of either stream with both of its states, equal ones too. */
-export async function* pairs<Item extends { readonly key: Uint8Array }>(
-  current: AsyncIterable<readonly Versioned[]>,
+export async function* pairs<Current extends Versioned, Item extends { readonly key: Uint8Array }>(
+  current: AsyncIterable<readonly Current[]>,
   wanted: AsyncIterable<readonly Item[]>,
-): AsyncGenerator<Pair<Item>[], void, undefined> {
+): AsyncGenerator<Pair<Current, Item>[], void, undefined> {
   const left = new Cursor(current);
   const right = new Cursor(wanted);
   try {
     for (;;) {
       await Promise.all([left.fill(), right.fill()]);
-      const page: Pair<Item>[] = [];
+      const page: Pair<Current, Item>[] = [];
       while (!left.needsPage && !right.needsPage) {
         const before = left.item;
         const after = right.item;

@@ -22,12 +22,13 @@
  * The plan is a merge of two sorted streams, the present and the wanted state. Its transactions compare mod revisions.
  * The server's `PlanCheck` judges the plan's totals, and asks about capacity only through `forecastCapacity`.
  *
- * Read: error, requests, source, moment, difference, leases, spool, plan, notes, layout, tenants, prefix_check, check,
- * writer, apply, replan.
+ * Read: error, requests, source, moment, difference, divergence, leases, spool, plan, notes, layout, tenants,
+ * prefix_check, check, writer, apply, replan.
  */
 
 export { type ApplyOptions, applyPlan } from "./apply.ts";
 export { type Change, copyOf, isManaged, type Kind, kindOf } from "./difference.ts";
+export { divergentKey } from "./divergence.ts";
 export { RollbackError, type RollbackErrorKind } from "./error.ts";
 export { type LeasePolicy, SKIP_LEASED } from "../mod.ts";
 export type { Skipped } from "./leases.ts";
@@ -37,7 +38,7 @@ export { checkPlan, type Findings, type PrefixOrigin } from "./check.ts";
 export { PrefixCheck } from "./prefix_check.ts";
 export { type Plan, planCreation, type PlanOptions, planRollback, type Summary } from "./plan.ts";
 export { type Deletions, type EarlierPlan, planOverwrite, planRest, planUndo, type ReplanOptions } from "./replan.ts";
-export { type Cluster, ifOffered } from "./requests.ts";
+export { type Cluster, ifOffered, withRetries } from "./requests.ts";
 export { currentHeader, currentRevision, historySource, type Source, type Stored } from "./source.ts";
 export type { Spool } from "./spool.ts";
 export { readTenants, type Tenants } from "./tenants.ts";

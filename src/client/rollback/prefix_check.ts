@@ -69,7 +69,7 @@ export class PrefixCheck {
 
   /** Records the existing keys on either side of `PREFIX/`, for a command that affects all keys but lists none. */
   async addSiblings(read: RangeReader): Promise<this> {
-    if (!this.isOpenEnded) return this;
+    if (!this.#isOpenEnded) return this;
     const prefix = this.#prefix;
     const folder = concatBytes([prefix, Uint8Array.of(SLASH)]);
     for (const [key, range_end] of [[prefix, folder], [prefixEnd(folder), prefixEnd(prefix)]]) {
@@ -80,24 +80,24 @@ export class PrefixCheck {
 
   /** Returns a warning if the prefix looks wrong. `isHarmless` means that no existing key is changed or disclosed. */
   doubt(isHarmless: boolean): string | undefined {
-    return this.reachDoubt(isHarmless) ?? this.spellingGuess();
+    return this.#reachDoubt(isHarmless) ?? this.#spellingDoubt();
   }
 
   /** Returns a warning if the prefix reaches beyond one tenant or folder. */
-  reachDoubt(isHarmless: boolean): string | undefined {
+  #reachDoubt(isHarmless: boolean): string | undefined {
     if (this.#isTenant) return undefined;
     const text = keyText(this.#prefix);
     const ofTenants = this.tenantsDoubt();
     if (ofTenants !== undefined) return ofTenants;
     // The prefix may match this key by accident, as "/team1" matches "/team10/config".
-    if (this.isOpenEnded && this.#nested !== undefined) {
+    if (this.#isOpenEnded && this.#nested !== undefined) {
       return `The prefix ${text} does not end in "/", so it also matches ${this.#nested}.`;
     }
     return text === "/" && !isHarmless ? 'The prefix is "/", as it would be with an unset shell variable.' : undefined;
   }
 
   /** Returns a warning if the prefix looks mistyped. Keys may really have such names. */
-  spellingGuess(): string | undefined {
+  #spellingDoubt(): string | undefined {
     if (this.#isTenant) return undefined;
     const text = keyText(this.#prefix);
     const name = latin1(this.#prefix);
@@ -111,8 +111,7 @@ export class PrefixCheck {
     if (from !== "" && from.endsWith("/") !== to.endsWith("/")) {
       return `Only one of the prefixes ${from} and ${to} ends in "/", so the keys would get other names.`;
     }
-    const addsEmptySegment = EMPTY_SEGMENT.test(to) && from !== "/" && !from.includes("//");
-    return this.reachDoubt(false) ?? (addsEmptySegment ? this.spellingGuess() : undefined);
+    return this.doubt(false);
   }
 
   /**
@@ -120,7 +119,7 @@ export class PrefixCheck {
    * other prefix, so only the plan shows that it names the parent of the intended one: renamed keys then match no
    * existing key. If the file has that prefix itself, or a few keys match, several whole folders are deleted.
    */
-  async pruneGuess(source: Source, summary: Readonly<Summary>, isRenamed: boolean): Promise<string | undefined> {
+  async pruneDoubt(source: Source, summary: Readonly<Summary>, isRenamed: boolean): Promise<string | undefined> {
     const matchCount = summary.update + summary.unchanged;
     if (this.#isTenant || summary.delete <= matchCount) return undefined;
     const doubt = `The prefix ${keyText(this.#prefix)} may lack its last segment, as with an unset shell variable.`;
@@ -151,12 +150,12 @@ export class PrefixCheck {
   /** A note for standard error if the prefix ends inside a segment, and so may match unintended keys. Otherwise "". */
   get note(): string {
     const text = keyText(this.#prefix);
-    if (!this.isOpenEnded) return "";
+    if (!this.#isOpenEnded) return "";
     return `Note: the prefix ${text} does not end in "/", so it also matches ${text}-copy/ and the like.\n`;
   }
 
   /** Whether the prefix ends inside a segment. */
-  get isOpenEnded(): boolean {
+  get #isOpenEnded(): boolean {
     return this.#prefix.length > 0 && !CLOSED.test(latin1(this.#prefix));
   }
 

@@ -2,7 +2,7 @@
 
 import { successor } from "../../base/bytes.ts";
 import { prefixRange } from "../mod.ts";
-import { KV, type RangeResponse, type ResponseHeader } from "../messages/mod.ts";
+import { type KeyValue, KV, type RangeResponse, type ResponseHeader } from "../messages/mod.ts";
 import { RollbackError } from "./error.ts";
 import { callFirst, callOnce, type Cluster, hasReason, isOutOfBuffers, isTooLarge, withRetries } from "./requests.ts";
 
@@ -46,7 +46,7 @@ export async function currentRevision(cluster: Cluster, prefix: Uint8Array): Pro
 }
 
 /** The keys of `prefix` at `revision`, from the cluster's history. */
-export function historySource(cluster: Cluster, prefix: Uint8Array, revision: number): Source<Versioned> {
+export function historySource(cluster: Cluster, prefix: Uint8Array, revision: number): Source<KeyValue> {
   const { key: first, range_end } = prefixRange(prefix);
   return async function* (signal) {
     let limit = FIRST_PAGE_KEYS;

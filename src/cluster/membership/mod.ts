@@ -69,11 +69,13 @@ export {
   descentOf,
   hasDataOf,
   type Incarnation,
+  type IncarnationId,
   isIncarnation,
   isSameIncarnation,
   type KnownIncarnation,
   type Parent,
   RECOVERY_REVISION_BUMP,
+  shortMarks,
 } from "./incarnation.ts";
 export * from "./member.ts";
 export { isIpAddress, type MemberUrl, parseUrls } from "./member_url.ts";

@@ -69,7 +69,7 @@ export function PreviewView({ preview: { revision, plan, sample, findings } }: {
         {facts.map(([name, value]) => <Fact key={name} name={name}>{value}</Fact>)}
       </dl>
       {planNotes(summary, LEASE_ADVICE).map((note) => <p key={note}>{note}</p>)}
-      {[...findings.doubts, ...findings.guesses, ...findings.warnings].map((text) => <p key={text}>{text}</p>)}
+      {[...findings.doubts, ...findings.warnings].map((text) => <p key={text}>{text}</p>)}
       {findings.obstacles.map((text) => <Problem key={text} text={text} />)}
       {summary.conflicts > 0 && (
         <p>Other clients have changed {counted(summary.conflicts, "key")} since, which will be left alone.</p>

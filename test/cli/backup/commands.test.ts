@@ -122,7 +122,7 @@ test("a place that is none is refused", async () => {
   );
 });
 
-test("a rollback from another cluster's backup warns before it asks, and --yes goes ahead", async () => {
+test("a rollback from another cluster's backup needs --force", async () => {
   const server = await startServer({}, { clusterToken: "unrelated" });
   const run = (line: string) =>
     runTool(`${line} --endpoints ${server.url}`.split(" "), { program: "keelson", environment: { TMPDIR: tmpdir() } });
@@ -130,10 +130,11 @@ test("a rollback from another cluster's backup warns before it asks, and --yes g
   try {
     expect((await run(`${line} --dry-run`)).error).toBe("");
     await run("put theirs 1");
-    expect((await run(line)).error).toMatch(/^Warning: .* made for cluster[^]*cannot be confirmed/);
+    const refusal = expect.stringMatching(/made for cluster[^]*--force/);
+    expect(await run(`${line} --yes`)).toMatchObject({ code: 1, error: refusal });
     expect((await run("get theirs")).out).toBe("theirs\n1\n");
     expect(await run(`${line} --dry-run --force`)).toMatchObject({ code: 0, error: "" });
-    expect(await run(`${line} --yes`)).toMatchObject({ code: 0, error: expect.stringContaining("made for cluster") });
+    expect(await run(`${line} --yes --force`)).toMatchObject({ code: 0, error: "" });
     expect((await run("get theirs")).out).toBe("");
   } finally {
     await server.stop();

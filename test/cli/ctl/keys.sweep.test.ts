@@ -35,6 +35,21 @@ async function bash(script: string): Promise<string> {
   return await new Response(child.stdout).text();
 }
 
+test("put refuses an argument after the value, unless it is forced or linked as etcdctl", async () => {
+  const refused = { code: expect.any(Number), out: "", error: expect.stringMatching(/Quote a value[^]*--force/) };
+  expect(await ctl(["put", "motd", "hello", "world"])).toMatchObject({ ...refused, code: 1 });
+  expect(await ctl(["txn"], { input: "\nput motd hello world\n\n\n" })).toMatchObject(refused);
+  expect(await etcd.get("motd")).toBeUndefined();
+  const stored = async (args: string[], options?: ToolOptions) => {
+    expect(await ctl(args, options)).toMatchObject({ code: 0, error: "" });
+    return (await etcd.get("motd"))?.text();
+  };
+  expect(await stored(["put", "motd", "one", "more", "--force"])).toBe("one");
+  expect(await stored(["txn"], { input: "\nput motd two more --force\n\n\n" })).toBe("two");
+  expect(await stored(["put", "motd", "three", "more"], { program: "etcdctl" })).toBe("three");
+  await etcd.delete("motd");
+});
+
 test("keys, values and commands keep bytes that are not UTF-8", async () => {
   const output = await bash(String.raw`
     k put $'\x01\xe4' $'\xd6\xd0\xef\xbf\xbd'

@@ -68,15 +68,18 @@ test.each(["/team10/a", "/team1-old/a"])("a prefix that takes in the sibling %s 
   const { code, error } = await run("namespace create team1 --prefix /team1");
   expect([code, error]).toEqual([0, expect.stringContaining(`also matches ${sibling}. That key now`)]);
   const line = "namespace delete team1 --delete-keys";
-  expect((await run(line)).error).toMatch(new RegExp(`also matches ${sibling}[^]*--yes`));
+  expect((await run(`${line} --yes`)).error).toMatch(new RegExp(`also matches ${sibling}[^]*--force`));
   expect((await run(`${line} --force`)).error).not.toContain("also matches");
-  expect((await run(`${line} --yes`)).out).toBe("Namespace team1 deleted with 2 keys\n");
+  expect((await run(`${line} --yes --force`)).out).toBe("Namespace team1 deleted with 2 keys\n");
 });
 
 test.each([
   ["/", "unset shell variable"],
   ["/shop", "also matches /shop2/password"],
   ["/t/bl", 'covers "/t/blue/" of role blue'],
+  ["/t//", "empty segment"],
+  ["/shop/\\x20", "white space"],
+  ["/t/", 'covers "/t/blue/" of role blue and "/t/red/" of role red'],
 ])("--role grants the prefix %s only with --force", async (prefix, doubt) => {
   await etcd.put("/shop2/password", "theirs");
   for (const name of ["blue", "red"]) {
@@ -89,30 +92,17 @@ test.each([
   for (const line of ["namespace delete shop", "role delete shop"]) await run(line);
 });
 
-test.each([
-  ["/t//", "empty segment"],
-  ["/shop/\\x20", "white space"],
-  ["/t/", 'covers "/t/blue/" of role blue and "/t/red/" of role red'],
-  ["/t", 'covers "/t/blue/" of role blue and "/t/red/" of role red'],
-])("--role grants the prefix %s with a warning", async (prefix, guess) => {
-  for (const name of ["blue", "red"]) {
-    for (const line of [`role add ${name}`, `role grant-permission ${name} --prefix read /t/${name}/`]) await run(line);
-  }
-  await etcd.deleteAll("/t");
-  expect(await run(`namespace create shop --prefix ${prefix} --role`)).toMatchObject({
-    code: 0,
-    out: expect.stringContaining("Role shop can read and write"),
-    error: expect.stringContaining(guess),
-  });
-  for (const line of ["namespace delete shop", "role delete shop"]) await run(line);
-});
-
-test("the parent of one other role's keys is granted and deleted with a warning", async () => {
+test("the parent of one other role's keys is granted and deleted only with --force", async () => {
   for (const line of ["role add one", "role grant-permission one --prefix readwrite /tenants/one/"]) await run(line);
   await etcd.put("/tenants/one/a", "");
-  const warned = { code: 0, error: expect.stringMatching(/^Warning: .* of role one/) };
-  expect(await run("namespace create tenant --prefix /tenants/ --role")).toMatchObject(warned);
-  expect(await run("namespace delete tenant --delete-keys --yes")).toMatchObject(warned);
+  const refused = { code: 1, error: expect.stringMatching(/of role one[^]*--force/) };
+  for (
+    const line of ["namespace create tenant --prefix /tenants/ --role", "namespace delete tenant --delete-keys --yes"]
+  ) {
+    expect(await run(line)).toMatchObject(refused);
+    expect(await etcd.get("/tenants/one/a")).toBeDefined();
+    expect((await run(`${line} --force`)).code).toBe(0);
+  }
   expect(await etcd.get("/tenants/one/a")).toBeUndefined();
 });
 

@@ -2,10 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { historyDoubt } from "../../../src/cli/rollback/origin.ts";
 import { type Client, connect } from "../../../src/client/mod.ts";
-import { planRollback } from "../../../src/client/rollback/mod.ts";
-import { RECOVERY_REVISION_BUMP } from "../../../src/cluster/membership/mod.ts";
 import { startServer, type TestServer } from "../../http/support.ts";
 import { startProxy } from "../../server/proxy/grpc/support.ts";
 import { runTool } from "../tool.ts";
@@ -29,6 +26,11 @@ function run(line: string, ...more: string[]) {
   return runTool([...line.split(" "), ...more], { program: "keelson", environment });
 }
 
+function runAt({ port }: TestServer, line: string) {
+  const environment = { TMPDIR: directory };
+  return runTool(`${line} --endpoints 127.0.0.1:${port}`.split(" "), { program: "keelson", environment });
+}
+
 test("an export of no keys warns, and does not replace a file", async () => {
   const path = join(directory, "keys.export");
   await etcd.put("/e/a", "1");
@@ -46,7 +48,7 @@ test("an export of no keys warns, and does not replace a file", async () => {
   expect([readFileSync(path), readdirSync(directory)]).toEqual([good, ["keys.export"]]);
 });
 
-test.each(["same.export", "same.json", "same.yaml"])("replacing %s by another prefix warns", async (name) => {
+test.each(["same.export", "same.json", "same.yaml"])("replacing %s by another prefix needs --force", async (name) => {
   const path = join(directory, name);
   const silent = { code: 0, error: "" };
   await etcd.put("/other/a", "1");
@@ -56,17 +58,21 @@ test.each(["same.export", "same.json", "same.yaml"])("replacing %s by another pr
     for (const line of ["export --prefix /other/", "export --all"]) {
       expect(await run("export --prefix /same/ --force", path)).toMatchObject(silent);
       expect(await run("export --prefix /same/", path)).toMatchObject(silent);
-      const warning = `Warning: This replaces the export of /same/ in ${path}.\n`;
-      expect(await run(line, path)).toMatchObject({ code: 0, error: warning });
+      const refusal = expect.stringMatching(/is the export of \/same\/[^]*--force/);
+      expect(await run(line, path)).toMatchObject({ code: 1, error: refusal });
+      expect(readFileSync(path, "latin1")).not.toContain("/other/a");
+      expect(await run(`${line} --force`, path)).toMatchObject(silent);
       expect(readFileSync(path, "latin1")).toContain("/other/a");
     }
   }
 });
 
-test("another cluster's export or plan is refused unless forced, and its snapshot draws a warning", async () => {
+test("another cluster's export, plan or snapshot is refused unless forced", async () => {
   const [exported, snapshot, plan] = ["own.export", "own.db", "own.plan"].map((name) => join(directory, name));
   await etcd.put("/own/a", "1");
   await run("export --prefix /own/", exported);
+  const yaml = join(directory, "own.yaml");
+  await run("export --prefix /own/", yaml);
   await run("snapshot save", snapshot);
   await etcd.put("/own/a", "2");
   const rollBack = `rollback --prefix /own/ --yes --from ${snapshot}`;
@@ -75,18 +81,18 @@ test("another cluster's export or plan is refused unless forced, and its snapsho
 
   // The second cluster has the first one's ID, as one has that is founded again with the same flags.
   const [other, refounded] = [await startServer({}, { clusterToken: "other" }), await startServer()];
-  const runAt = ({ port }: TestServer, line: string) =>
-    runTool(`${line} --endpoints 127.0.0.1:${port}`.split(" "), {
-      program: "keelson",
-      environment: { TMPDIR: directory },
-    });
   try {
     expect((await runAt(other, rollBack)).out).toContain("1 created");
     for (const at of [other, refounded]) await runAt(at, "put /own/a theirs");
     for (
       const [at, line, text] of [
         [other, `export --prefix /own/ ${exported}`, "was made for cluster"],
-        [refounded, `export --prefix /own/ ${exported}`, "this cluster is only at 2"],
+        [refounded, `export --prefix /own/ ${exported}`, "another cluster with the same ID"],
+        [other, `export --prefix /own/ ${yaml}`, "was made for cluster"],
+        [refounded, `export --prefix /own/ ${yaml}`, "another cluster with the same ID"],
+        [refounded, `rollback --undo ${plan} --overwrite --yes`, "another cluster with the same ID"],
+        [other, rollBack, "none of this cluster's members"],
+        [refounded, rollBack, "this cluster is only at 2"],
         [other, `export --prefix /unrelated/ ${exported}`, "was made for cluster"],
         [other, `rollback --undo ${plan} --overwrite --yes`, "was made for cluster"],
       ] as const
@@ -97,23 +103,45 @@ test("another cluster's export or plan is refused unless forced, and its snapsho
       });
     }
     expect([readFileSync(exported), (await runAt(other, "get /own/a")).out]).toEqual([good, "/own/a\ntheirs\n"]);
-    for (const [at, text] of [[other, "none of this cluster's members"], [refounded, "differs in /own/a"]] as const) {
-      const warned = { code: 0, out: expect.stringContaining("1 updated"), error: expect.stringContaining(text) };
-      expect(await runAt(at, rollBack)).toMatchObject(warned);
-    }
+    for (const at of [other, refounded]) expect((await runAt(at, `${rollBack} --force`)).out).toContain("1 updated");
     expect((await runAt(other, `export --prefix /own/ --force ${exported}`)).code).toBe(0);
+    expect((await runAt(refounded, `export --prefix /own/ --force ${yaml}`)).code).toBe(0);
   } finally {
     await Promise.all([other.stop(), refounded.stop()]);
   }
 });
 
-test("a key that a source should have but lacks proves another history, except after a restore", async () => {
-  const revision = await etcd.put("/past/a", "1");
-  const plan = await planRollback(etcd, async function* () {}, { prefix: new TextEncoder().encode("/past/") });
-  expect(await historyDoubt("file", revision - 1, plan)).toBeUndefined();
-  expect(await historyDoubt("file", revision, plan)).toContain("differs in /past/a");
-  const restored = { ...plan, baseRevision: revision + RECOVERY_REVISION_BUMP };
-  expect(await historyDoubt("file", revision + 50, restored)).toBeUndefined();
+test.each([
+  // The snapshot is of revision 3, after `put /a 1` and `put /b 1`.
+  ["its own past", ["put /a 1", "put /b 1", "put /a 2", "del /b"], undefined],
+  ["its own compacted past", ["put /a 1", "put /b 1", "put /a 2", "del /b", "compaction 5"], undefined],
+  ["another value", ["put /a 0", "put /b 1", "put /a 2"], "/a"],
+  ["a key that it never had", ["put /a 1", "put other 1", "put /a 2"], "/b"],
+  ["another value, after a compaction", ["put /a 1", "put /b 0", "put /a 2", "compaction 4"], "/b"],
+  ["a key of another age, after a compaction", ["put /b 1", "put /a 1", "put /a 2", "put /b 2", "compaction 5"], "/a"],
+])("a cluster with the same IDs is compared with a snapshot that has %s", async (_, lines, key) => {
+  const snapshot = join(directory, "twin.db");
+  const [source, twin] = [await startServer(), await startServer()];
+  try {
+    for (const line of ["put /a 1", "put /b 1", `snapshot save ${snapshot}`]) await runAt(source, line);
+    for (const line of lines) await runAt(twin, line);
+    const { code, error } = await runAt(twin, `rollback --all --yes --from ${snapshot}`);
+    expect([code, /differs in (\S+)/.exec(error)?.[1]]).toEqual([key === undefined ? 0 : 1, key]);
+  } finally {
+    await Promise.all([source.stop(), twin.stop()]);
+  }
+});
+
+test("a YAML export that was cut short is imported only with --force, also if nothing would change", async () => {
+  const path = join(directory, "cut.yaml");
+  for (const key of ["/cut/a", "/cut/b"]) await etcd.put(key, "value");
+  await run("export --prefix /cut/", path);
+  writeFileSync(path, readFileSync(path, "utf8").split("  /cut/b")[0]);
+  for (const line of ["import --yes", "import --yes --prune"]) {
+    expect(await run(line, path)).toMatchObject({ code: 1, error: expect.stringMatching(/cut short[^]*--force/) });
+  }
+  expect(await etcd.list("/cut/")).toHaveLength(2);
+  expect((await run("import --yes --prune --force", path)).out).toContain("1 deleted");
 });
 
 test("a rollback from an export file names the command that reads it", async () => {
@@ -155,8 +183,8 @@ test("JSON and YAML are chosen by name, and a binary export is imported whatever
     "/t/logo": { base64: "/w==" },
     "/t/port": "8080",
   });
-  expect(readFileSync(path("t.YML"), "utf8")).toBe(
-    'prefix: /t/\nkeys:\n  /t/logo:\n    base64: /w==\n  /t/port: "8080"\n',
+  expect(readFileSync(path("t.YML"), "utf8").replace(/^# Keelson export.*\n/, "")).toBe(
+    'prefix: /t/\nkeys:\n  /t/logo:\n    base64: /w==\n  /t/port: "8080"\n# End of export\n',
   );
   renameSync(path("t.export"), path("released.json"));
   for (const name of ["t.json", "t.YML", "released.json"]) {

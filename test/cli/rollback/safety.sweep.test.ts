@@ -49,12 +49,12 @@ async function expectRefusal(line: string, text: string | RegExp): Promise<void>
   expect([code > 0, await revision(), readdirSync(directory)]).toEqual([true, ...before]);
 }
 
-/** Expects a warning before the confirmation, which --force ends. With --yes, the changes are written and undone. */
-async function expectGuess(line: string, text: RegExp): Promise<void> {
-  await expectRefusal(line, new RegExp(`^Warning: .*${text.source}[^]*cannot be confirmed`));
-  expect(await run(`${line} --dry-run --force`)).toMatchObject({ code: 0, error: "" });
-  const { code, out, error } = await run(`${line} --yes -w json`);
-  expect([code, JSON.parse(out)]).toMatchObject([0, { doubts: [], warnings: [expect.stringMatching(text)] }]);
+/** Expects a refusal, of which a dry run warns. With --force, the changes are written and undone. */
+async function expectDoubt(line: string, text: RegExp): Promise<void> {
+  await expectRefusal(`${line} --yes`, new RegExp(`${text.source}[^]*add --force`));
+  expect(await run(`${line} --dry-run`)).toMatchObject({ code: 0, error: expect.stringMatching(text) });
+  const { code, out, error } = await run(`${line} --yes --force -w json`);
+  expect([code, JSON.parse(out)]).toMatchObject([0, { doubts: [], warnings: [] }]);
   expect((await run(`${printed(error, "To undo")} --yes`)).code).toBe(0);
 }
 
@@ -221,20 +221,20 @@ test("a prefix that is probably a mistake is refused, unless forced", async () =
   expect(await state("/teams/red/")).toBe("/teams/red/a=new");
 });
 
-test("a prefix with an empty segment or stray white space draws a warning, but not one with a URL", async () => {
+test("a prefix with an empty segment or stray white space is refused, but not one with a URL", async () => {
   const good = await putAll("/odd/a", "/odd//a", "/odd/http://host/a");
   const file = `${directory}/odd.export`;
   await run(`export --prefix /odd/ ${file}`);
   await etcd.deleteAll("/odd/");
-  await expectGuess(`rollback --prefix /odd// --to-revision ${good}`, /has an empty segment/);
+  await expectDoubt(`rollback --prefix /odd// --to-revision ${good}`, /has an empty segment/);
   for (const prefix of ["\\x20/odd2/", "/odd2\\x20/", "/odd2\r/", "/\todd2/"]) {
-    await expectGuess(`import ${file} --prefix ${prefix}`, /has white space/);
+    await expectDoubt(`import ${file} --prefix ${prefix}`, /has white space/);
   }
   expect((await run(`rollback --prefix /odd/http://host/ --to-revision ${good} --yes`)).code).toBe(0);
   expect((await run(`import ${file} --prefix /odd\\x20two/ --yes`)).code).toBe(0);
 });
 
-test("an import that prunes /t/$UNSET draws a warning, also without namespaces", async () => {
+test("an import that prunes /t/$UNSET is refused, also without namespaces", async () => {
   await putAll("/t/red/color", "/t/red/users/1", "/t/red/users/2", "/t/blue/color", "/template/color", "/x/y/color");
   const exported = async (prefix: string) => {
     const path = `${directory}/${prefix.replaceAll("/", "_")}.export`;
@@ -242,30 +242,30 @@ test("an import that prunes /t/$UNSET draws a warning, also without namespaces",
     return `import ${path} --prune --prefix`;
   };
   const [red, template, deep] = [await exported("/t/red/"), await exported("/template/"), await exported("/x/y/")];
-  for (const line of [red, template, deep]) await expectGuess(`${line} /t/`, /last segment/);
+  for (const line of [red, template, deep]) await expectDoubt(`${line} /t/`, /last segment/);
   // An earlier slip without --prune has left a key that the files have too.
   await etcd.put("/t/color", "old");
-  for (const line of [red, template, deep]) await expectGuess(`${line} /t/`, /last segment/);
+  for (const line of [red, template, deep]) await expectDoubt(`${line} /t/`, /last segment/);
   const file = `${directory}/tenant.yaml`;
   const write = (keys: string) => writeFileSync(file, `prefix: /t/\nkeys: ${keys}`);
   write("{ /t/color: new }");
-  await expectGuess(`import ${file} --prune`, /last segment.* 2 whole folders: \/t\/blue\/, \/t\/red\//);
+  await expectDoubt(`import ${file} --prune`, /last segment.* 2 whole folders: \/t\/blue\/, \/t\/red\//);
   // Most keys are deleted here too, but only one whole folder.
   write("{ /t/red/color: old }");
   expect(await run(`import ${file} --prune --dry-run`)).toMatchObject({ code: 0, error: "" });
   // Resetting one tenant deletes most of its keys on purpose.
   expect([(await run(`${template} /t/red/ --yes`)).code, await state("/t/red/")]).toEqual([0, "/t/red/color=old"]);
-  expect([(await run(`${red} /t/ --yes`)).code, await state("/t/blue/")]).toEqual([0, ""]);
+  expect([(await run(`${red} /t/ --yes --force`)).code, await state("/t/blue/")]).toEqual([0, ""]);
 });
 
 test.each([["u:red:", "u:"], ["app.red.", "app."], ["/pattern/", "/single/"]])(
-  "an export of %s prunes %s, whose keys it lacks, with a warning",
+  "an export of %s prunes %s, whose keys it lacks, only with --force",
   async (from, parent) => {
     await putAll(`${from}a`, `${parent}blue${parent.at(-1)}a`);
     const path = `${directory}/parent${from.length}.export`;
     const line = `import ${path} --prune --prefix`;
     await run(`export --prefix ${from} ${path}`);
-    await expectGuess(`${line} ${parent}`, /last segment.* none of its keys/);
+    await expectDoubt(`${line} ${parent}`, /last segment.* none of its keys/);
     for (const name of ["blue", "new"]) {
       expect((await run(`${line} ${parent}${name}${parent.at(-1)} --yes`)).code).toBe(0);
     }
@@ -324,4 +324,15 @@ test("a user's permissions and limits are checked before the first write", async
   expect((await rollBack()).error).toMatch(/nothing was changed.*\n.*limited to 5 bytes of history/);
   await asRoot("namespace update u --history-bytes 0");
   expect((await rollBack()).out).toContain("1 created, 0 updated, 1 deleted");
+  // Reading the cluster's identity needs no watcher, and waits for the rate limit.
+  await asRoot("namespace update u --watchers 1 --requests-per-second 1");
+  const tenant = connect(server.url, { user: "ann", password: "a" });
+  try {
+    await tenant.watch("/u/a/1").begun;
+    const path = join(directory, "u.yaml");
+    expect(await run(`export --prefix /u/ ${path} --user ann:a`)).toMatchObject({ code: 0, error: "" });
+    expect(readFileSync(path, "utf8")).toMatch(/Cluster: \w+-\w{12}\n/);
+  } finally {
+    tenant.close();
+  }
 });

@@ -71,7 +71,30 @@ test("other YAML readers see strings, and lines stay lines", async () => {
   const keys = values.map((value, index) => ({ key: utf8(`k${index}`), value: utf8(value), lease: 0n }));
   const text = utf8Text((await save("a.yaml", utf8("k"), keys)).contents().get("a.yaml")!);
   for (const version of ["1.1", "1.2"] as const) expect(Object.values(parse(text, { version }).keys)).toEqual(values);
-  expect(text).toEndWith("  k5: |\n    first\n    second\n");
+  expect(text).toEndWith("  k5: |\n    first\n    second\n# End of export\n");
+});
+
+/** Resolves to true only if `import` would take `text` as a whole file. */
+async function isAccepted(path: string, text: string): Promise<boolean> {
+  const file = await new SimulatedDisk({ seed: 1 }).open(path, { write: true, create: true });
+  await file.write(utf8(text), 0);
+  return await openExport(file).then(({ isCutShort }) => !isCutShort, () => false);
+}
+
+test.each(["a.json", "a.yaml"])("%s is not accepted if it is cut anywhere", async (path) => {
+  const values = ["plain", "first\n# End of export\nlast\n", "}\n}"];
+  const keys = values.map((value, index) => ({ key: utf8(`k${index}`), value: utf8(value), lease: 0n }));
+  const text = utf8Text((await save(path, utf8("k"), keys)).contents().get(path)!).trimEnd();
+  for (let size = 0; size <= text.length; size++) {
+    expect([size, await isAccepted(path, text.slice(0, size))]).toEqual([size, size === text.length]);
+  }
+});
+
+test("a YAML export can be edited", async () => {
+  const disk = await save("a.yaml", utf8("k"), [{ key: utf8("k1"), value: utf8("old"), lease: 0n }]);
+  const text = utf8Text(disk.contents().get("a.yaml")!);
+  const edits = [text.replace("k1: old", "k2: new"), `# Ours\n${text}  k2: new\n`, text.replace(/^#.*\n/gm, "")];
+  for (const edited of [...edits, text.replaceAll("\n", "\r\n")]) expect(await isAccepted("a.yaml", edited)).toBe(true);
 });
 
 const YAML =

@@ -181,7 +181,6 @@ test("a server without the RPC is not probed, and the preview says what was not 
   expect(await checkPlan(etcd, plan)).toEqual({
     obstacles: [],
     doubts: [],
-    guesses: [],
     warnings: [expect.stringContaining("Not checked")],
   });
   expect([...paths]).toEqual(["keelson.v1.Namespaces"]);

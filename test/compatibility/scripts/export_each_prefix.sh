@@ -2,6 +2,6 @@
 export_keys() { keelson export --prefix /default/ "$@" >&2; }
 for team in red blue; do
   keelson put /teams/$team/lead $team >&2
-  export_keys --prefix /teams/$team/ scratch.json
+  export_keys --prefix /teams/$team/ --force scratch.json
   tr -d '\n' <scratch.json && echo
 done

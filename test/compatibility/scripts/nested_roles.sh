@@ -4,6 +4,6 @@ for team in web db; do
   keelson role grant-permission $team --prefix readwrite /org/$team/ >&2
   keelson put /org/$team/lead $team >&2
 done
-keelson namespace create department --prefix /org/ --role -w json
+keelson namespace create department --prefix /org/ --role --force -w json
 keelson role get department -w json
-keelson namespace delete department --delete-keys --yes -w json
+keelson namespace delete department --delete-keys --yes --force -w json

@@ -137,7 +137,8 @@ const exportAndImport: Event = {
       if (code !== 0) return story.comment("there is nothing to import");
       await delay(random.below(MISTAKE_MS_MAX));
       await workload.order("retain", { isOn: true });
-      const args = ["import", EXPORT_FILE, `--prefix=${target}`, "--prune"];
+      // The copy may hold another tenant's keys, which are all pruned.
+      const args = ["import", EXPORT_FILE, `--prefix=${target}`, "--prune", "--force"];
       await withTenant(life, tenant, () => rewrite(life, random, { tenant, prefix: target, wanted, args }));
     }),
 };

@@ -4,7 +4,7 @@
  * output or an expected exit code.
  *
  * The case compares the exit codes and the JSON. Before a command refuses anything new, add the job that would do it on
- * purpose.
+ * purpose, with the flag that lets it through.
  */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, symlinkSync } from "node:fs";

@@ -1,6 +1,6 @@
 /** `namespace create`, `update` and `delete`. */
 
-import { equalBytes, prefixEnd, utf8Text } from "../../../base/bytes.ts";
+import { equalBytes, prefixEnd } from "../../../base/bytes.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import { flagOf, NAMESPACE_LIMITS } from "../../../base/namespace_limits.ts";
 import { KV, type Namespace, type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
@@ -15,10 +15,10 @@ import {
   readConfirmation,
 } from "../../../terminal/command_line/mod.ts";
 import { isJson } from "../../overview/mod.ts";
-import { readBytes, readPrefix, refuseDoubt, warnOfGuess } from "../../target.ts";
+import { readBytes, readPrefix, refuseDoubt } from "../../target.ts";
 import { readLimits, readName } from "./arguments.ts";
 import { namespaceJson, tenantJson, warningsText } from "./report.ts";
-import { addRole, hasRole, readGrants, roleName, rolesDoubt } from "./role.ts";
+import { addRole, hasRole, roleName, rolesDoubt } from "./role.ts";
 import { callService } from "./service.ts";
 
 export async function createNamespace(invocation: Invocation): Promise<void> {
@@ -35,13 +35,7 @@ export async function createNamespace(invocation: Invocation): Promise<void> {
   const asJson = isJson(session.display.format);
   const check = new PrefixCheck(prefix);
   const caution = await check.namespaceCaution((range) => session.call(KV.range, range, maintenance(session)), each);
-  if (role !== undefined) {
-    const grants = await readGrants(session, name, prefix);
-    // Only a missing final slash makes the prefix reach these grants.
-    const beside = grants.filter((grant) => check.isOpenEnded && !grant.prefix.startsWith(`${utf8Text(prefix)}/`));
-    refuseDoubt(invocation, check.reachDoubt(false) ?? rolesDoubt(name, prefix, beside));
-    warnOfGuess(invocation, rolesDoubt(name, prefix, grants));
-  }
+  if (role !== undefined) refuseDoubt(invocation, await prefixDoubt(session, name, prefix));
   const needsRole = role !== undefined && !await hasRole(session, role, prefix);
   const response = await callService(session, Namespaces.create, { name, prefix, each, limits });
   const namespace = response.namespace!;
@@ -53,13 +47,13 @@ export async function createNamespace(invocation: Invocation): Promise<void> {
   if (!namespace.is_counting) console.error(warningsText(namespace));
 }
 
-/** Returns a warning if the prefix looks wrong for deleting all its keys. */
-async function deletionGuess(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<string | undefined> {
+/** Returns a doubt if the prefix looks wrong for granting or deleting all its keys. */
+async function prefixDoubt(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<string | undefined> {
   // The check needs no list of tenants, because namespaces cannot overlap.
   const check = await new PrefixCheck(prefix).addSiblings((range) =>
     session.call(KV.range, range, maintenance(session))
   );
-  return check.doubt(false) ?? rolesDoubt(name, prefix, await readGrants(session, name, prefix));
+  return check.doubt(false) ?? await rolesDoubt(session, name, prefix);
 }
 
 function maintenance(session: Session): CallOptions {
@@ -119,7 +113,7 @@ async function deleteKeys(invocation: Invocation, session: Session, name: Uint8A
   const namespace = await read();
   const range = { key: namespace.prefix, range_end: prefixEnd(namespace.prefix) };
   // A namespace with --each is meant to cover many folders.
-  if (!namespace.each) warnOfGuess(invocation, await deletionGuess(session, name, namespace.prefix));
+  if (!namespace.each) refuseDoubt(invocation, await prefixDoubt(session, name, namespace.prefix));
   if (!invocation.flags.boolean("yes")) {
     const { count } = await session.call(KV.range, { ...range, count_only: true }, maintenance(session));
     await confirm(invocation.console, namespace, Number(count));

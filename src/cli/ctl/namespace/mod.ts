@@ -5,7 +5,7 @@
  * Invariants
  * 1. Names and prefixes are read and printed with the same escapes, so any output can be used as an argument.
  * 2. Keys are deleted only after a confirmation, and an existing role never gains a permission.
- * 3. A role gets "/", or the keys of others for lack of a final slash, only with --force.
+ * 3. The keys of a doubtful prefix are granted or deleted only with --force.
  *
  * Read: commands; service, arguments, report; show, change, role.
  */

@@ -52,7 +52,7 @@ async function requireUnused(session: Session, role: string): Promise<void> {
 }
 
 /** Reads the grants of the roles that may be other tenants than the namespace `name`. */
-export async function readGrants(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<PrefixGrant[]> {
+async function readGrants(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<PrefixGrant[]> {
   const own = { role: utf8Text(name), prefix: utf8Text(prefix) };
   const all: PrefixGrant[] = [];
   // Reading thousands of roles is slow, so those that cannot make the prefix doubtful are skipped.
@@ -71,8 +71,9 @@ export async function readGrants(session: Session, name: Uint8Array, prefix: Uin
   return all;
 }
 
-/** Returns a doubt if the prefix of the namespace `name` seems to cover other tenants, which have only `grants`. */
-export function rolesDoubt(name: Uint8Array, prefix: Uint8Array, grants: readonly PrefixGrant[]): string | undefined {
+/** Returns a doubt if the prefix of the namespace `name` seems to cover other tenants, which have only roles. */
+export async function rolesDoubt(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<string | undefined> {
+  const grants = await readGrants(session, name, prefix);
   const doubt = grantDoubt({ role: utf8Text(name), prefix: utf8Text(prefix) }, grants);
   return doubt && `The prefix ${keyText(prefix)} also ${doubt}.`;
 }
