@@ -117,7 +117,8 @@ export class Observed<Value = Entry>
     const signal = this.#signal;
     for (;;) {
       const create = { ...range, ...HOW_TO_WATCH, start_revision: this.#revision + 1n };
-      const options = { ...watcherOptions(caller, range.key, read.header, { signal }), onLink: this.#onLink };
+      const { premise, ...usual } = watcherOptions(caller, range.key, read.header, { signal });
+      const options = { ...usual, premise: { ...premise!, endsInDoubt: true }, onLink: this.#onLink };
       for await (
         const { canceled, compact_revision, cancel_reason, events } of watchResponses(caller, create, options)
       ) {

@@ -2372,6 +2372,10 @@ message WatchResponse {
   }
   // True beside \`member_id\` if the server will send the frequent heartbeats that you requested.
   optional bool frequent_heartbeats = 4;
+  // Beside \`member_id\`: random marks that tell this cluster from an earlier one with the same ID, joined by dots. If two streams
+  // share no mark, and one of them has any, the cluster may have been wiped or restored in between. etcd's Watch begins with a
+  // message of this type, with only this field, if the call has the metadata \`keelson-marks: true\` and the member has marks.
+  optional string marks = 5;
 }
 
 // Sent on a Watch call that has been idle.

@@ -171,7 +171,7 @@ test.each([
   const premise = { since, revisionNow: () => Promise.resolve(revision) };
   const watcher = new Watcher({ follow() {}, leave() {} }, { start_revision: 10n }, { premise });
   const { response } = Watch.watch;
-  watcher.onCreated({}, response.decode(response.encode({ header, created: true })));
+  watcher.onCreated({}, response.decode(response.encode({ header, created: true })), "");
   await delay(0);
   expect(watcher.hasEnded).toBe(hasEnded);
 });

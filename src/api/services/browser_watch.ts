@@ -3,6 +3,7 @@
  * sends the current keys and values before their changes.
  */
 import { assert } from "../../base/assert.ts";
+import { marksText } from "../../base/marks.ts";
 import { Watch as EtcdWatch } from "../../gen/etcdserverpb/watch_pb.ts";
 import { ObserveRequestSchema, Watch } from "../../gen/keelson/v1/watch_pb.ts";
 import { TXN_STEP_OPERATIONS } from "../../state/apply/mod.ts";
@@ -47,10 +48,11 @@ export const browserWatchService = implement(Watch, setUp, {
     effect: "read",
     audit: ({ creates }) => ({ keys: watchedKeys(creates) }),
     handle({ creates, createCount, streamId, frequentHeartbeats }, context) {
-      const { local, heartbeats, frequent, changes, call, caller } = context;
+      const { local, member, heartbeats, frequent, changes, call, caller } = context;
       if (createCount === 0) throw ownError("INVALID_REQUEST", { detail: "a watch needs at least one create request" });
       const watch = new BrowserWatch(call, heartbeats, creates, createCount);
       watch.hasFrequentHeartbeats = frequentHeartbeats;
+      watch.marks = marksText(member?.marks ?? {});
       const changing = streamId.length === 0 ? undefined : changes.add(streamId, watch, caller);
       watch.start(local.stream(EtcdWatch.method.watch, changing ?? caller), changing && changes.memberId);
       if (frequentHeartbeats) frequent.add(call, BARE_HEARTBEAT);

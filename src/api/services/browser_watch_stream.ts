@@ -41,7 +41,10 @@ const BROWSER_WATCH_CREATES_PER_TURN = 64;
 /** How many streams get a heartbeat in one step. Streams that last received the same event all fall due together. */
 const HEARTBEATS_PER_STEP = 32;
 
-true satisfies Handles<typeof WatchResponseField, "response" | "heartbeat" | "memberId" | "frequentHeartbeats">;
+true satisfies Handles<
+  typeof WatchResponseField,
+  "response" | "heartbeat" | "memberId" | "frequentHeartbeats" | "marks"
+>;
 true satisfies Handles<typeof HeartbeatField, "revision">;
 
 /** The protobuf tag of `events`, which is the last field of a watch response. */
@@ -112,6 +115,8 @@ export class Heartbeats {
  */
 export class BrowserWatch extends ForwardedStreamCall implements ChangeableStream {
   hasFrequentHeartbeats = false;
+  /** The cluster's marks (base/marks.ts), which are sent with the member ID. */
+  marks = "";
   readonly #heartbeats: Heartbeats;
   /** The requests that remain to be passed to the handler, or undefined if there are none. */
   #requests: Iterator<Uint8Array, void> | undefined;
@@ -148,6 +153,7 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
       const first = create(WatchResponseSchema, {
         message,
         frequentHeartbeats: this.hasFrequentHeartbeats || undefined,
+        marks: this.marks || undefined,
       });
       this.#noteSent(this.target.send(toBinary(WatchResponseSchema, first)));
     }

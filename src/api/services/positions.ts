@@ -2,16 +2,15 @@
  * A position is the token with which a client resumes an Observe call. Positions are also the event IDs of `/kv?watch`
  * (frozen: clients keep them): `CLUSTER-MARKS-REVISION`.
  *
- * A cluster that is wiped or restored reuses its ID and its revisions, but its initial members draw new random
- * identifiers, called marks (cluster/membership/incarnation.ts). MARKS has, for each member, four digits of its ID and
- * eight of its mark. A member may know only some of the marks, so only two different marks for the same member prove
- * that the clusters differ. An older copy of a data directory has the same marks, so it accepts the positions of the
- * newer copy.
+ * MARKS tells apart clusters with the same ID (base/marks.ts). A position resumes only if it shares a mark with this
+ * member, or if neither has any. An older copy of a data directory has the same marks, so it accepts the positions of
+ * the newer copy.
  */
 import { utf8 } from "../../base/bytes.ts";
+import { compareMarks, marksText } from "../../base/marks.ts";
 import { parseNatural } from "../../base/text/scalars.ts";
 import { WireWriter } from "../../base/varint.ts";
-import { idText, shortMarks } from "../../cluster/membership/mod.ts";
+import { idText } from "../../cluster/membership/mod.ts";
 import { ObserveResponseField } from "../../gen/fields/keelson.v1.ts";
 
 type Marks = Readonly<Record<string, string>>;
@@ -20,7 +19,7 @@ const known = new WeakMap<Marks, Positions>();
 
 export class Positions {
   readonly #clusterId: string;
-  readonly #marks: readonly string[];
+  readonly #marks: string;
   /** The last encoding is cached, because all observers of an event or a heartbeat request the same one in a row. */
   #last: { readonly flag: number; readonly revision: number; readonly fields: Uint8Array } | undefined = undefined;
 
@@ -33,17 +32,16 @@ export class Positions {
 
   private constructor(clusterId: string, marks: Marks) {
     this.#clusterId = clusterId;
-    this.#marks = shortMarks(marks);
+    this.#marks = marksText(marks);
   }
 
   /**
-   * Returns the revision of a position, or undefined if the position is malformed or known to be from another cluster.
+   * Returns the revision of a position, or undefined if the position is malformed or may be from another cluster.
    */
   revisionOf(position: string): number | undefined {
     const [, cluster, marks, revision] = /^(\w{1,16})-([\w.]{0,4096})-([1-9]\d*)$/.exec(position) ?? [];
-    const contradicts = (mark: string): boolean =>
-      !this.#marks.includes(mark) && this.#marks.some((own) => own.slice(0, 4) === mark.slice(0, 4));
-    return cluster === this.#clusterId && !marks.split(".").some(contradicts) ? parseNatural(revision) : undefined;
+    const isOwn = cluster === this.#clusterId && compareMarks(this.#marks, marks) === "same";
+    return isOwn ? parseNatural(revision) : undefined;
   }
 
   /** Encodes the ObserveResponse fields that tell the client that it has every change up to `revision`. */
@@ -79,7 +77,7 @@ export class Positions {
   }
 
   #writePosition(writer: WireWriter, revision: number): void {
-    writer.bytesField(ObserveResponseField.position, utf8(`${this.#clusterId}-${this.#marks.join(".")}-${revision}`));
+    writer.bytesField(ObserveResponseField.position, utf8(`${this.#clusterId}-${this.#marks}-${revision}`));
   }
 }
 

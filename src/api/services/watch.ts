@@ -1,7 +1,8 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { Watch, WatchRequestSchema } from "../../gen/etcdserverpb/watch_pb.ts";
-import { Watch as BrowserWatch } from "../../gen/keelson/v1/watch_pb.ts";
+import { Watch as BrowserWatch, WatchResponseSchema as BrowserResponseSchema } from "../../gen/keelson/v1/watch_pb.ts";
 import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
+import { MARKS_METADATA, marksText } from "../../base/marks.ts";
 import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
 import {
   ownError,
@@ -72,10 +73,18 @@ export const watchService = implement(Watch, (host: MemberHost) => ({ host }), {
     audit: (request) => request.kind === "create" ? { keys: [{ use: "watch", ...request.create }] } : {},
     handle(onRequest, { host, call, caller }) {
       const session = new WatchSession(host, caller, call);
+      sendMarks(host, call);
       onRequest((request, bytes) => session.take(request, bytes));
     },
   }),
 });
+
+/** Sends the cluster's marks if the client has asked for them. keelson.v1.Watch, which runs on this, sends its own. */
+function sendMarks({ member }: MemberHost, call: StreamCall): void {
+  if (call.metadata.get(MARKS_METADATA) !== "true" || call.path !== pathOf(Watch.method.watch)) return;
+  const marks = marksText(member.marks);
+  if (marks !== "") call.send(toBinary(BrowserResponseSchema, create(BrowserResponseSchema, { marks })));
+}
 
 /** One client's stream: requests go to the hub, responses are taken from the stream's outbox while the client reads. */
 class WatchSession implements WatchOwner {

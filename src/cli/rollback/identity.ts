@@ -7,13 +7,12 @@
  * As text, an identity is a position without its revision (frozen: export files have it): `CLUSTER-MARKS`.
  */
 
+import { MEMBER_DIGITS, shortMarks } from "../../base/marks.ts";
 import { KeelsonWatch } from "../../client/messages/mod.ts";
 import type { Caller } from "../../client/mod.ts";
 import { currentHeader, ifOffered, withRetries } from "../../client/rollback/mod.ts";
-import { type IncarnationId, isSameIncarnation, shortMarks } from "../../cluster/membership/mod.ts";
+import { type IncarnationId, isSameIncarnation } from "../../cluster/membership/mod.ts";
 
-/** The number of digits of a member's ID that precede its mark. */
-const MEMBER_DIGITS = 4;
 /** The deadline of one attempt to read a position. */
 const OBSERVE_MS_MAX = 30_000;
 

@@ -5,6 +5,8 @@ import type { Watcher } from "./watcher.ts";
 
 /** Maps the watch IDs of one stream to their watchers. */
 export class WatchRoutes {
+  /** The marks of the stream's cluster (base/marks.ts). etcd, older releases and proxies send none. */
+  marks = "";
   readonly #watchers = new Map<bigint, Watcher>();
   readonly #ids = new Map<Watcher, bigint>();
   /**
@@ -72,7 +74,7 @@ export class WatchRoutes {
       else {
         this.#watchers.set(id, watcher);
         this.#ids.set(watcher, id);
-        watcher.onCreated(this, response);
+        watcher.onCreated(this, response, this.marks);
       }
       return undefined;
     }

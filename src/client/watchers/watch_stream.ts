@@ -1,5 +1,6 @@
 /** The two kinds of watch stream: etcd's bidirectional gRPC stream, and Keelson's server stream over Connect. */
 
+import { MARKS_METADATA } from "../../base/marks.ts";
 import { WireError } from "../../base/varint.ts";
 import { EtcdError } from "../error.ts";
 import { ETCDSERVERPB_WATCH_WATCH, KEELSON_V1_WATCH_WATCH } from "../messages/gen/paths/mod.ts";
@@ -27,6 +28,9 @@ const RELEASE_MS = 200;
 const CHANGE_CANCELS_MAX = 2048;
 const CHANGE_CREATES_SIZE = 48 * 1024;
 const CREATE_SIZE = 48;
+
+/** The first byte of a message with the cluster's marks. A response of etcd's Watch never begins with it. */
+const MARKS_TAG = 0x2a;
 
 export interface WatchStream extends WatcherOwner {
   /** Requests a progress notification for all watchers. */
@@ -81,7 +85,10 @@ class EtcdWatchStream implements WatchStream, CallListener {
 
   constructor(transport: Transport, headers: Headers, listener: WatchStreamListener) {
     this.#listener = listener;
-    this.#call = transport.open(ETCDSERVERPB_WATCH_WATCH, [...headers, ["keelson-heartbeats", "true"]], this);
+    this.#call = transport.open(ETCDSERVERPB_WATCH_WATCH, [...headers, ["keelson-heartbeats", "true"], [
+      MARKS_METADATA,
+      "true",
+    ]], this);
   }
 
   get patienceMs(): number {
@@ -124,6 +131,7 @@ class EtcdWatchStream implements WatchStream, CallListener {
     // An empty message is a heartbeat. Heartbeats are expected only after the first one, because etcd sends none.
     if (message.length === 0) return void (this.silenceMsMax = HEARTBEAT_OVERDUE_MS);
     try {
+      if (message[0] === MARKS_TAG) return void (this.#routes.marks = KeelsonWatchResponse.decode(message).marks!);
       const response = WatchResponse.decode(message);
       if (response.created && this.#lastId === 1n) this.#isOrdered = response.watch_id === 1n;
       this.#forget(this.#routes.receive(response, message.length));
@@ -281,7 +289,8 @@ class ConnectWatchStream implements WatchStream, CallListener {
     const address = this.#address!;
     this.#heardMs = performance.now();
     try {
-      const { response, heartbeat, member_id, frequent_heartbeats } = KeelsonWatchResponse.decode(message);
+      const { response, heartbeat, member_id, frequent_heartbeats, marks } = KeelsonWatchResponse.decode(message);
+      if (marks !== undefined) this.#routes.marks = marks;
       if (frequent_heartbeats) this.silenceMsMax = HEARTBEAT_OVERDUE_MS;
       // This message arrives before any watcher is accepted, so it does not count as `onAlive`.
       if (member_id !== undefined) return void (address.member_id = member_id);

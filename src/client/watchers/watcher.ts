@@ -1,3 +1,4 @@
+import { compareMarks } from "../../base/marks.ts";
 import { abortError, cancellationOf, EtcdError } from "../error.ts";
 import type { Event, Init, ResponseHeader, WatchCreateRequest, WatchResponse } from "../messages/mod.ts";
 import { listen, unlisten } from "../waiting.ts";
@@ -40,6 +41,11 @@ export interface Premise {
   readonly since?: ResponseHeader;
   /** Reads the cluster's revision linearizably, to distinguish a store that was rolled back from a member that lags. */
   revisionNow(): Promise<bigint>;
+  /**
+   * Whether the watcher also ends if the cluster's marks neither prove nor rule out a replacement. That suits a reader
+   * of the state, but a reader of events would lose some whenever it moves between etcd and Keelson in a mixed cluster.
+   */
+  readonly endsInDoubt?: boolean;
 }
 
 /**
@@ -66,6 +72,8 @@ export class Watcher {
   /** The ID of the watched cluster, and the highest revision seen there. Each is 0 while it is unknown. */
   #clusterId: bigint;
   #reached: bigint;
+  /** The marks of the watched cluster (base/marks.ts), or undefined before the first stream. */
+  #marks: string | undefined;
   readonly openedMs: number = performance.now();
   /** The watcher's current stream. Late responses from other streams are ignored. */
   #source: object | undefined;
@@ -108,8 +116,8 @@ export class Watcher {
     return this.#hasBegun || this.#premise?.since !== undefined;
   }
 
-  /** Called when a server has created the watcher on the stream `source`. */
-  onCreated(source: object, response: WatchResponse): void {
+  /** Called when a server has created the watcher on the stream `source`, whose cluster has `marks`. */
+  onCreated(source: object, response: WatchResponse, marks: string): void {
     if (this.#isAway || this.#end !== undefined) return;
     this.#source = source;
     // Drop any incomplete revision, because the new stream starts at `next` and sends it again.
@@ -118,7 +126,7 @@ export class Watcher {
     this.#hasBegun = this.waitsForReady = true;
     clearTimeout(this.#resumeTimer);
     this.#settle.resolve(this.next);
-    if (this.#premise !== undefined) this.#check(this.#premise, response);
+    if (this.#premise !== undefined) this.#check(this.#premise, response, marks);
     if (!this.hasEnded) this.#onLink?.(true);
   }
 
@@ -126,11 +134,14 @@ export class Watcher {
     this.#onLink?.(false);
   }
 
-  #check(premise: Premise, response: WatchResponse): void {
+  #check(premise: Premise, response: WatchResponse, marks: string): void {
     const { cluster_id: clusterId, revision } = response.header!;
     const reached = this.#reached;
     const end = () => this.hasEnded || this.onCanceled({ ...response, canceled: true, compact_revision: this.next });
     if (clusterId !== 0n && this.#clusterId !== 0n && clusterId !== this.#clusterId) return void end();
+    const relation = compareMarks(this.#marks ?? marks, marks);
+    if (relation === "different" || (relation === "unknown" && premise.endsInDoubt)) return void end();
+    if (marks !== "" || this.#marks === undefined) this.#marks = marks;
     // If the read fails, assume that the store was replaced. The reader then reads all keys again, which is safe.
     if (revision < reached) premise.revisionNow().then((now) => now < reached && end(), end);
     // A gRPC proxy synthesizes a header without a cluster ID, and its revision may not exist yet.

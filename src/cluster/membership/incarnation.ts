@@ -62,11 +62,6 @@ export interface KnownIncarnation {
   readonly members: readonly { readonly id: string }[];
 }
 
-/** Abbreviates each mark to four digits of its member's ID and eight of its own (frozen: clients keep them). */
-export function shortMarks(marks: IncarnationId["marks"]): string[] {
-  return Object.entries(marks).map(([member, mark]) => member.padStart(4, "0").slice(-4) + mark.slice(0, 8));
-}
-
 /** Two incarnations count as the same unless their cluster IDs differ, or their marks for some member do. */
 export function isSameIncarnation(a: IncarnationId, b: IncarnationId): boolean {
   return a.clusterId === b.clusterId && Object.entries(a.marks).every(([id, mark]) => (b.marks[id] ?? mark) === mark);

@@ -75,7 +75,6 @@ export {
   type KnownIncarnation,
   type Parent,
   RECOVERY_REVISION_BUMP,
-  shortMarks,
 } from "./incarnation.ts";
 export * from "./member.ts";
 export { isIpAddress, type MemberUrl, parseUrls } from "./member_url.ts";

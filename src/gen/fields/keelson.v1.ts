@@ -52,6 +52,7 @@ export enum WatchResponseField {
   heartbeat = 2,
   memberId = 3,
   frequentHeartbeats = 4,
+  marks = 5,
 }
 
 /** The tags (field number and wire type) of keelson.v1.WatchResponse. */
@@ -60,4 +61,5 @@ export enum WatchResponseTag {
   heartbeat = 18,
   memberId = 24,
   frequentHeartbeats = 32,
+  marks = 42,
 }

@@ -17,6 +17,7 @@ import {
   isFailoverLog,
   isIncarnation,
   isSameIncarnation,
+  sharedIndex,
 } from "../../cluster/membership/mod.ts";
 import type { IntegrityParts, OriginReport } from "./parts.ts";
 
@@ -58,6 +59,32 @@ export class FirstContact {
 
   start(): void {
     for (const id of [...this.#doubted]) this.#parts.tasks.run(() => this.#verify(id));
+    if (!hasMarks(this.#parts.data.file.record.history)) this.#parts.tasks.run(() => this.#learnMarks());
+  }
+
+  /**
+   * A member that was added later has drawn no mark, so it takes the marks of a peer whose log provably shares entries
+   * with its own. Otherwise every observer that moves to or from this member would have to read its keys again. A peer
+   * without marks, as in a cluster that etcd founded, is asked only once.
+   */
+  async #learnMarks(): Promise<void> {
+    const { tasks, ask, peerIds, hasJoined, data, log } = this.#parts;
+    while (!hasJoined()) await tasks.sleep(SILENT_RETRY_MS);
+    const candidates = new Set(peerIds());
+    while (candidates.size > 0) {
+      for (const id of candidates) {
+        const report = await ask.origin(id, false);
+        if (tasks.isStopped || hasMarks(data.file.record.history)) return;
+        if (report === "other_program" || (report && !hasMarks(report.history)) || !peerIds().includes(id)) {
+          candidates.delete(id);
+        } else if (report !== undefined && sharedIndex(data.standing().log.ranges, report.log.ranges) > 0) {
+          await data.file.update(({ history }) => ({ history: { ...history, marks: report.history.marks } }))
+            .catch((error) => log.warn("cannot record the cluster's marks", { "error": (error as Error).message }));
+          return;
+        }
+      }
+      await tasks.sleep(DIFFERENT_RETRY_MS);
+    }
   }
 
   /** Whether Raft messages may be exchanged with this peer. */
@@ -169,6 +196,10 @@ export class FirstContact {
     this.#alarmed.add(id);
     if (!await raiseAlarm(id)) this.#alarmed.delete(id);
   }
+}
+
+function hasMarks({ marks }: Incarnation): boolean {
+  return Object.keys(marks).length > 0;
 }
 
 /** Returns undefined unless parsed JSON is a report. */

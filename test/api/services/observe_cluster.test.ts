@@ -46,6 +46,18 @@ test("a member that does not yet know that it is cut off sends no outdated state
   expect(await observe(follower)()).toStartWith("14 etcdserver: ");
 });
 
+test("a member that was added later learns the marks, and so continues from a founder's position", async () => {
+  await cluster.healthy();
+  const next = observe(leader);
+  await next();
+  const { position } = await next() as { position: string };
+  const added = await cluster.add("added", false, leader);
+  await cluster.ready();
+  await cluster.until(() => Object.keys(added.running.marks).length > 0);
+  expect(added.running.marks).toEqual(leader.running.marks);
+  expect(await observe(added, position)()).toMatchObject({ progress: true });
+});
+
 test("a learner, and a member whose disk cannot follow, are unavailable for Observe", async () => {
   await cluster.healthy();
   const learner = await cluster.add("learner", true, leader);

@@ -1064,6 +1064,7 @@ export const KeelsonWatchResponse = /* @__PURE__ */ schema("WatchResponse", () =
   heartbeat: message(2, () => Heartbeat),
   member_id: optional(uint64(3)),
   frequent_heartbeats: optional(bool(4)),
+  marks: optional(string(5)),
 }));
 export type KeelsonWatchResponse = Of<typeof KeelsonWatchResponse>;
 

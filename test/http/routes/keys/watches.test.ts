@@ -75,8 +75,8 @@ test("it resumes behind an ID, unless that is compacted, of another cluster or i
   for (const value of ["2", "3", "4"]) await write(["c", value]);
   await grpc.call(KV.method.compact, { revision: BigInt(first + 1) });
   const after = (id: string) => new Stream("/kv/c?watch", id).eventsUpTo(first + 3);
-  // Another member may know other marks, or none.
-  for (const origin of [ORIGIN, `${CLUSTER}-000cf2.${MARK}`, `${CLUSTER}-000cf2`, `${CLUSTER}-`]) {
+  // Another member may know more marks.
+  for (const origin of [ORIGIN, `${CLUSTER}-000cf2.${MARK}`]) {
     expect(await after(`${origin}-${first + 1}`)).toMatchObject([
       { event: "progress", id: `${ORIGIN}-${first + 1}` },
       { entries: [{ value: "3" }] },
@@ -87,6 +87,8 @@ test("it resumes behind an ID, unless that is compacted, of another cluster or i
     const id of [
       `${ORIGIN}-${first}`,
       `c2-${MARK}-${first + 1}`,
+      `${CLUSTER}-000cf2-${first + 1}`,
+      `${CLUSTER}--${first + 1}`,
       `${CLUSTER}-000cf2.${MARK.slice(0, 4)}f1-${first + 1}`,
       `${ORIGIN}-${first + 4}`,
       "nonsense",
