@@ -32,6 +32,7 @@ import { findProxy, PROXY_COMMANDS } from "./proxy/mod.ts";
 import {
   DATA_DIRECTORY_FLAG,
   DEFRAG_FILE,
+  ETCDUTL_RESTORE,
   FILE_FLAGS,
   HASH_KV,
   MIGRATE,
@@ -78,7 +79,7 @@ const SNAPSHOT: Command = {
   name: "snapshot",
   group: "Cluster",
   summary: "Saves, checks and restores snapshots",
-  examples: ["snapshot save backup.db", "snapshot restore backup.db --initial-cluster-token NEW_TOKEN"],
+  examples: ["snapshot save backup.db", "snapshot restore backup.db --data-dir restored"],
   subcommands: [withFileFlags(SNAPSHOT_RESTORE), SNAPSHOT_SAVE, withFileFlags(SNAPSHOT_STATUS)],
 };
 
@@ -112,7 +113,7 @@ const ETCDUTL: Command = {
       name: "snapshot",
       summary: "Checks and restores snapshots",
       examples: ["snapshot status backup.db -w table"],
-      subcommands: [SNAPSHOT_RESTORE, SNAPSHOT_STATUS],
+      subcommands: [ETCDUTL_RESTORE, SNAPSHOT_STATUS],
     },
     versionCommand("etcdutl"),
   ],

@@ -19,6 +19,7 @@ import { type BackupWorld, databaseOf, type Moment } from "./support.ts";
 
 /** The flags that give a restored member the IDs that it had. */
 const OLD_IDENTITY = ["--name", "test", "--initial-cluster", "test=http://localhost:2380"];
+const OLD_TOKEN = "--initial-cluster-token=etcd-cluster";
 /** A restored WAL is preallocated zeros after this. */
 const WAL_SIZE = 16 * 1024;
 
@@ -58,7 +59,7 @@ export async function forceNewCluster(world: BackupWorld): Promise<void> {
 export async function restoreSnapshot(world: BackupWorld, { database, moment }: Saved): Promise<void> {
   await restoreWith(world, (directory) => {
     writeFileSync(join(directory, "saved.db"), database);
-    return ["snapshot", "restore", join(directory, "saved.db"), "--skip-hash-check"];
+    return ["snapshot", "restore", join(directory, "saved.db"), "--skip-hash-check", "--bump-revision=0", OLD_TOKEN];
   }, moment);
 }
 

@@ -42,4 +42,6 @@ export const BREAKS: readonly Break[] = [
   { title: "A backup or a WAL that lacks its end is refused." },
   { title: "`keelson lock` passes signals on, and its command does not outlive it." },
   { title: "`status` exits with 1 while the WALs of a quorum are stalled." },
+  { title: "`keelson snapshot restore` raises the revision, compacts, and gives the cluster a new ID." },
+  { title: "`recover` and `backup restore` raise the revision by a billion." },
 ];

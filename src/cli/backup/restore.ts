@@ -1,6 +1,5 @@
 /** `backup restore` writes the state at a point in time to a data directory or a snapshot file. */
 
-import { randomUUID } from "node:crypto";
 import { caveatsOf, endingAt, incarnationOf, type Replayed } from "../../backup/mod.ts";
 import { formatDuration } from "../../base/text/duration.ts";
 import { timeText } from "../../base/text/time_text.ts";
@@ -19,8 +18,6 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
   if (output.endsWith("/")) throw badArguments(`--output takes the name of a file, such as ${output}state.db`);
   const isDry = flags.boolean("dry-run");
   if (!isDry) refuseSeveralMembers(flags);
-  // A random token gives a new cluster ID. With the old ID, surviving members could connect to the new cluster.
-  if (!flags.isSet("initial-cluster-token")) flags.set(flags.find("initial-cluster-token")!, randomUUID());
   const beganMs = performance.now();
   const line = new LiveLine(console);
   let found: Replayed | undefined;

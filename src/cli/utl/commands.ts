@@ -5,6 +5,7 @@
 
 import type { Command, Flag } from "../../terminal/command_line/mod.ts";
 import { WRITE_OUT } from "../../connection/mod.ts";
+import { ETCD_TOKEN } from "./new_history.ts";
 
 /** etcdutl's default for --initial-memory-map-size. Keelson does not use mmap, and ignores the flag. */
 const MEMORY_MAP_SIZE = 10n * 1024n ** 3n;
@@ -97,7 +98,7 @@ export const SNAPSHOT_STATUS: Command = {
   run: async (invocation) => (await import("./snapshot_status.ts")).showSnapshotStatus(invocation),
 };
 
-export const SNAPSHOT_RESTORE: Command = {
+export const ETCDUTL_RESTORE: Command = {
   name: "restore",
   argumentsUsage: "<filename> --data-dir {output dir} [options]",
   completes: ["file"],
@@ -122,7 +123,7 @@ export const SNAPSHOT_RESTORE: Command = {
     {
       name: "initial-cluster-token",
       kind: "string",
-      defaultValue: "etcd-cluster",
+      defaultValue: ETCD_TOKEN,
       usage: "token from which the new cluster's ID is derived; use a new one for each restore",
     },
     {
@@ -177,5 +178,31 @@ export const SNAPSHOT_RESTORE: Command = {
       usage: "compact at the raised revision, so that watchers resynchronize (required with --bump-revision)",
     },
   ],
-  run: async (invocation) => (await import("./snapshot_restore.ts")).restoreSnapshot(invocation),
+  run: async (invocation) => (await import("./snapshot_restore.ts")).restoreSnapshot(invocation, "etcdutl"),
+};
+
+/** The flags whose defaults differ from etcdutl's. */
+const NEW_HISTORY_FLAGS: readonly Flag[] = [
+  {
+    name: "initial-cluster-token",
+    kind: "string",
+    usage: `token from which the new cluster's ID is derived (default: random for one member, else ${ETCD_TOKEN})`,
+  },
+  {
+    name: "bump-revision",
+    kind: "uint64",
+    usage: "amount to raise the revision by; 0: not at all (default: a billion, or by the clock for one member)",
+  },
+];
+
+export const SNAPSHOT_RESTORE: Command = {
+  ...ETCDUTL_RESTORE,
+  examples: ["snapshot restore backup.db --data-dir restored"],
+  description: `${ETCDUTL_RESTORE.description}\n\n` +
+    "By default the revision is raised, the history is compacted and the cluster gets a new ID,\n" +
+    "so that clients notice the restore. To restore several members from the same file a second\n" +
+    "time, pass a new --initial-cluster-token. For etcdutl's result, pass --bump-revision 0 and\n" +
+    `--initial-cluster-token ${ETCD_TOKEN}.`,
+  flags: ETCDUTL_RESTORE.flags!.map((flag) => NEW_HISTORY_FLAGS.find(({ name }) => name === flag.name) ?? flag),
+  run: async (invocation) => (await import("./snapshot_restore.ts")).restoreSnapshot(invocation, "keelson"),
 };

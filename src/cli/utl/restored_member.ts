@@ -33,6 +33,7 @@ import {
   memberJson,
   Membership,
   type Parent,
+  RECOVERY_REVISION_BUMP,
 } from "../../cluster/membership/mod.ts";
 import { EMPTY_CONF_STATE, EntryType } from "../../cluster/raft/mod.ts";
 import { AlarmType } from "../../state/keyspace/mod.ts";
@@ -46,12 +47,15 @@ import {
   Interruption,
 } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
+import { randomSuffix } from "./data_directory.ts";
 import { readInitialCluster } from "./initial_cluster.ts";
 import { hasSameFounders, KEPT_ID_WARNING } from "./kept_id.ts";
+import { defaultBump, ETCD_TOKEN, raisedToken } from "./new_history.ts";
 import type { Buckets } from "./rewrite.ts";
 import { mainRevision, revisionKey } from "./schema.ts";
 import { isVacant, StagedDirectory } from "./staging.ts";
 
+const AUTH_REVISION_KEY = "authRevision";
 const UNKNOWN_PARENT: Parent = { history: { clusterId: "", marks: {}, ancestors: [] }, ranges: [] };
 
 export interface MemberPlan {
@@ -64,24 +68,29 @@ export interface MemberPlan {
   readonly token: string;
   /** The members, sorted by ascending ID. */
   readonly members: readonly ClusterMember[];
-  /** How far the revision is raised; 0n: not at all. */
-  readonly bump: bigint;
+  /** How far the revision is raised; 0n: not at all. "default" also changes the IDs: see `withDefaultBump`. */
+  readonly bump: bigint | "default";
   /** Describes the cluster that the restored data comes from. Default: unknown, as for a snapshot file. */
   readonly parent?: Parent;
 }
 
-/** Plans the member that the flags of `snapshot restore` describe. Throws a CommandError if they are invalid. */
-export async function planMember(flags: FlagValues, bump: bigint): Promise<MemberPlan> {
+/**
+ * Plans the member that the flags of `snapshot restore` describe. A single member without a token gets a random one.
+ * Throws a CommandError if the flags are invalid.
+ */
+export async function planMember(flags: FlagValues, bump: MemberPlan["bump"]): Promise<MemberPlan> {
   const name = flags.string("name");
   const cluster = await readInitialCluster(
     name,
     flags.string("initial-cluster"),
     flags.string("initial-advertise-peer-urls"),
   );
+  const hasToken = flags.isSet("initial-cluster-token") || flags.string("initial-cluster-token") !== "";
+  const defaultToken = cluster.length === 1 ? randomSuffix() : ETCD_TOKEN;
   return {
     dataDirectory: flags.string("data-dir") || `${name}.etcd`,
     walDirectory: flags.string("wal-dir"),
-    ...identify(cluster, name, flags.string("initial-cluster-token")),
+    ...identify(cluster, name, hasToken ? flags.string("initial-cluster-token") : defaultToken),
     bump,
   };
 }
@@ -151,11 +160,13 @@ export function identify(
  * Writes the member's directories under temporary names and then renames them, so each appears complete or not at all.
  */
 export async function writeMember(
-  plan: MemberPlan,
+  given: MemberPlan,
   buckets: Buckets,
   console: Console,
   interruption: RestoreInterruption,
 ): Promise<void> {
+  const plan = given.bump === "default" ? await withDefaultBump(given, buckets) : { ...given, bump: given.bump };
+  if (given.bump === "default") bumpAuthRevision(buckets);
   const ancestors = await ancestorsOf(buckets, plan);
   if (keepsClusterId(buckets, plan)) {
     (await console.log()).warn(KEPT_ID_WARNING, { "cluster-id": idText(plan.clusterId) });
@@ -192,6 +203,37 @@ export async function writeMember(
   }
 }
 
+type SettledPlan = MemberPlan & { readonly bump: bigint };
+
+/** Settles how far the revision is raised, and derives the IDs from the result. */
+async function withDefaultBump(plan: MemberPlan, buckets: Buckets): Promise<SettledPlan> {
+  const { members, self, token } = plan;
+  const latest = await latestRevision(buckets);
+  const bump = defaultBump(latest, members.length, systemClock.wallMs());
+  return { ...plan, ...identify(members, self.name, raisedToken(token, latest + bump)), bump };
+}
+
+/**
+ * A JWT is valid at one auth revision, and etcd's JWTs name no cluster. Without this raise, the restored cluster would
+ * reach the auth revisions of the lost changes again, and accept the JWTs that were issued at them.
+ */
+function bumpAuthRevision(buckets: Buckets): void {
+  const raised = numberIn(buckets, Bucket.AUTH, AUTH_REVISION_KEY) + RECOVERY_REVISION_BUMP;
+  buckets.change(Bucket.AUTH, [[AUTH_REVISION_KEY, uint64Bytes(BigInt(raised))]]);
+}
+
+/** Returns the integer in a row of a small bucket, or 0 if there is none. */
+function numberIn(buckets: Buckets, bucket: string, name: string): number {
+  const value = buckets.rows(bucket).find(({ key }) => utf8Text(key) === name)?.value;
+  return value?.length === 8 ? Number(new DataView(value.buffer, value.byteOffset).getBigUint64(0)) : 0;
+}
+
+/** Returns the revision of the last row, or 0n if there is none. */
+async function latestRevision(buckets: Buckets): Promise<bigint> {
+  const last = await buckets.lastRevisionKey();
+  return last === undefined ? 0n : mainRevision(last, 0, last.length) ?? 0n;
+}
+
 export function asRestoreError(reason: unknown): unknown {
   // A WalError's text is written for a member that starts, and would mislead here.
   const error = reason instanceof WalError && reason.cause instanceof DiskError ? reason.cause : reason;
@@ -215,22 +257,17 @@ function keepsClusterId(buckets: Buckets, { parent, clusterId, members, token }:
  * cluster's members, term and index.
  */
 async function ancestorsOf(buckets: Buckets, { parent = UNKNOWN_PARENT }: MemberPlan): Promise<Ancestor[]> {
-  const metaOf = (name: string): number => {
-    const value = buckets.rows(Bucket.META).find(({ key }) => utf8Text(key) === name)?.value;
-    return value?.length === 8 ? Number(new DataView(value.buffer, value.byteOffset).getBigUint64(0)) : 0;
-  };
-  const last = await buckets.lastRevisionKey();
   return ancestorsAfter(parent, {
     memberIds: buckets.rows(Bucket.MEMBERS).map(({ key }) => utf8Text(key)),
-    term: metaOf(MetaKey.TERM),
-    index: metaOf(MetaKey.CONSISTENT_INDEX),
-    revision: Number(last && mainRevision(last, 0, last.length) || 1n),
+    term: numberIn(buckets, Bucket.META, MetaKey.TERM),
+    index: numberIn(buckets, Bucket.META, MetaKey.CONSISTENT_INDEX),
+    revision: Number(await latestRevision(buckets) || 1n),
     ms: systemClock.wallMs(),
   });
 }
 
 /** Replaces the old cluster's membership and Raft position with the new cluster's, and bumps the revision. */
-async function changeBuckets(buckets: Buckets, { members, bump }: MemberPlan, log: CommandLog): Promise<void> {
+async function changeBuckets(buckets: Buckets, { members, bump }: SettledPlan, log: CommandLog): Promise<void> {
   buckets.empty(Bucket.MEMBERS);
   buckets.empty(Bucket.MEMBERS_REMOVED);
   buckets.change(Bucket.MEMBERS, members.map((member) => [idText(member.id), utf8(memberJson(member))]));
@@ -267,8 +304,7 @@ const BUMPED_REVISION_MAX = BigInt(REVISION_MAX - REVISION_MAX % 1e15);
 
 /** Raises the revision by appending an empty row at the new revision, and schedules a compaction there. */
 export async function bumpRevision(buckets: Buckets, bump: bigint, log: CommandLog): Promise<void> {
-  const last = await buckets.lastRevisionKey();
-  const latest = last === undefined ? 0n : mainRevision(last, 0, last.length) ?? 0n;
+  const latest = await latestRevision(buckets);
   const raised = latest + bump;
   if (raised > BUMPED_REVISION_MAX) {
     const text = `--bump-revision=${bump} exceeds the largest possible revision, ${BUMPED_REVISION_MAX}`;

@@ -32,8 +32,14 @@ import { Buckets } from "./rewrite.ts";
 import { refuseRecordedDamage, salvageState } from "./salvage.ts";
 import { applySourceWal, type SourceWalOptions, spillFor } from "./source_wal.ts";
 
-export async function restoreSnapshot({ flags, arguments: paths, console }: Invocation): Promise<number> {
-  const { source, bump } = readSourceFlags(flags, paths);
+/** Whose defaults apply. Only Keelson's raise the revision unasked: see new_history.ts. */
+type Defaults = "keelson" | "etcdutl";
+
+export async function restoreSnapshot(
+  { flags, arguments: paths, console }: Invocation,
+  defaults: Defaults,
+): Promise<number> {
+  const { source, bump } = readSourceFlags(flags, paths, defaults);
   const plan = await planMember(flags, bump);
   const fields = {
     path: source,
@@ -63,7 +69,11 @@ export async function restoreSnapshot({ flags, arguments: paths, console }: Invo
 }
 
 /** Throws a CommandError for an invalid combination of flags and arguments. */
-function readSourceFlags(flags: FlagValues, paths: readonly string[]): { source: string; bump: bigint } {
+function readSourceFlags(
+  flags: FlagValues,
+  paths: readonly string[],
+  defaults: Defaults,
+): { source: string; bump: MemberPlan["bump"] } {
   if (paths.length !== 1) throw badArguments("snapshot restore requires exactly one argument");
   const bump = flags.integer("bump-revision");
   if ((bump > 0n) !== flags.boolean("mark-compacted")) {
@@ -80,7 +90,8 @@ function readSourceFlags(flags: FlagValues, paths: readonly string[]): { source:
       "--drop-damaged restores a single member, because all must start from the same data; add the others with --join",
     );
   }
-  return { source: paths[0], bump };
+  const isAsGiven = flags.isSet("bump-revision") || flags.isSet("mark-compacted") || defaults === "etcdutl";
+  return { source: paths[0], bump: isAsGiven ? bump : "default" };
 }
 
 async function restoreFrom(

@@ -3,8 +3,8 @@
  * users and passwords. So Keelson's tokens are also bound to the cluster's incarnation, an identity that changes with a
  * restore.
  *
- * Limit: members that etcd founded, or that joined by `member add`, know none of the random marks that identify an
- * incarnation (cluster/membership/incarnation.ts). They detect a restore only by the cluster ID.
+ * A cluster that etcd founded has none of the random marks that identify an incarnation
+ * (cluster/membership/incarnation.ts). Its restore is detected by the cluster ID, which a restore changes by default.
  */
 import { type Incarnation, isIncarnation, isSameIncarnation } from "../../cluster/membership/mod.ts";
 import type { TokenClaims } from "../../io/tokens.ts";

@@ -47,10 +47,10 @@ test("a restore goes into a directory or a file, above every revision that clien
   expect(dry.out).toContain(`It would be revision ${wanted} of `);
   const file = join(directory, "state.db");
   expect((await backup("restore", ...from, "--to-revision", wanted, "--output", file)).out).toContain(
-    `The cluster continues at revision ${revision + 1_000_000}.`,
+    `The cluster continues at revision ${revision + 1_000_000_000}.`,
   );
   const status = await runTool(["snapshot", "status", file, "-w", "json"]);
-  expect(JSON.parse(status.out).revision).toBe(revision + 1_000_000);
+  expect(JSON.parse(status.out).revision).toBe(revision + 1_000_000_000);
   const data = join(directory, "new.etcd");
   expect((await backup("restore", ...from, "--data-dir", data)).code).toBe(0);
   expect(readdirSync(join(data, "member")).sort()).toEqual(["history", "snap", "wal"]);

@@ -72,6 +72,7 @@ async function makeMember(...flags: string[]): Promise<void> {
     join(directory, "state.db"),
     "--data-dir",
     data,
+    "--bump-revision=0",
     ...cluster,
     ...flags,
   );
@@ -117,13 +118,13 @@ test("it says what may be lost, asks, and keeps the old directory", async () => 
 
   const done = await recover([], { isInputTerminal: true, input: "y\n" });
   expect(done.out).toContain(
-    `b is now a single-member cluster at revision ${revision + 1_000_000}. The old data is kept`,
+    `b is now a single-member cluster at revision ${revision + 1_000_000_000}. The old data is kept`,
   );
   expect(done.code).toBe(0);
   const [kept] = lost();
   expect([await hashOf(join(directory, kept)), readdirSync(data)]).toEqual([hash, ["member"]]);
   const status = await keelson("snapshot", "status", join(data, "member/snap/db"), "-w", "json");
-  expect(JSON.parse(status.out).revision).toBe(revision + 1_000_000);
+  expect(JSON.parse(status.out).revision).toBe(revision + 1_000_000_000);
 });
 
 test("a second run says that the first was done, also with an archive that lacks the new cluster", async () => {
@@ -131,7 +132,7 @@ test("a second run says that the first was done, also with an archive that lacks
   expect((await recover(["--yes"])).code).toBe(0);
   for (const flags of [[], ["--archive", `file://${join(directory, "store")}`]]) {
     const { code, error } = await recover(["--yes", ...flags]);
-    expect(error).toContain(`${ALREADY_RECOVERED} at revision ${revision + 1_000_000}\n`);
+    expect(error).toContain(`${ALREADY_RECOVERED} at revision ${revision + 1_000_000_000}\n`);
     expect([code, lost().length]).toEqual([1, 1]);
   }
 });
@@ -240,11 +241,11 @@ test("it says if the backup has later data that it does not recover, and reuses 
   const [archive, early] = [`file://${join(directory, "store")}`, `${data}.db`];
   const target = ["--to-revision", String(revision - 1), "--bump-revision", "0"];
   expect((await keelson("backup", "restore", "--from", archive, "--output", early, ...target)).error).toBe("");
-  await keelson("snapshot", "restore", early, "--data-dir", data, ...cluster);
+  await keelson("snapshot", "restore", early, "--data-dir", data, "--bump-revision=0", ...cluster);
   const path = join(data, "member/history");
   writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), supersededBy: "b is held" }));
   expect((await recover(["--archive", archive])).out).toContain(`also has other data, up to revision ${revision}:`);
-  expect((await recover(["--archive", archive, "--yes"])).out).toContain(`at revision ${revision + 1_000_000}.`);
+  expect((await recover(["--archive", archive, "--yes"])).out).toContain(`at revision ${revision + 1_000_000_000}.`);
 });
 
 test.each([0, 1_000_000_000])("--bump-revision %d raises the revision by that much", async (bump) => {

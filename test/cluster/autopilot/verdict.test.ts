@@ -355,7 +355,7 @@ test("a hold names the disk, both revisions and the commands, and the members th
 test("the command to keep held data raises the revision above that of the other side", () => {
   const reasonBeside = (revision: number) =>
     judgeData(viewOf([idle("b", AHEAD, { revision: 7 }), serving("a", { ...RECOVERED, revision })]))!.reason;
-  expect(reasonBeside(1_000_032)).toContain("recover --archive s3://b --bump-revision 2000025, and start b first");
+  expect(reasonBeside(1_000_032)).toContain("recover --archive s3://b --bump-revision 1001000025, and start b first");
   expect(reasonBeside(7)).toContain("recover --archive s3://b, and start b first");
 });
 

@@ -20,7 +20,7 @@ const AGE_MS_MAX = 3000;
 const BACKUP_MS = 60_000;
 const POLL_MS = 1000;
 const NO_BACKUP = /no backup/;
-const BUMP = 1_000_000;
+const BUMP = 1_000_000_000;
 const SNAPSHOT = "/scratch/snapshot.db";
 
 function disaster(life: Life, action: () => Result): Result {
@@ -124,7 +124,7 @@ const snapshotRestore: Event = {
       await delay(random.below(AGE_MS_MAX));
       return await replaceCluster(life, async (first) => {
         await emptyDisk(life, first);
-        const token = `--initial-cluster-token=restore-${marks.length}-${random.below(BUMP)}`;
+        const token = `--initial-cluster-token=restore-${marks.length}-${random.below(1_000_000)}`;
         const bump = [`--bump-revision=${BUMP}`, "--mark-compacted"];
         await complete(life, random, first, [
           "snapshot",

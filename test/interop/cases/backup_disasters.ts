@@ -45,7 +45,8 @@ async function outliveMember(context: Context): Promise<void> {
   renameSync(server.dataDirectory, `${server.dataDirectory}.old`);
   const peer = `http://127.0.0.1:${context.settings.port + 91}`;
   const identity = ["--name", "interop", "--initial-cluster", `interop=${peer}`, "--initial-advertise-peer-urls", peer];
-  await context.attempt(["snapshot", "restore", snapshot, "--data-dir", server.dataDirectory, ...identity]);
+  const plain = ["--bump-revision=0", "--initial-cluster-token=etcd-cluster"];
+  await context.attempt(["snapshot", "restore", snapshot, "--data-dir", server.dataDirectory, ...identity, ...plain]);
   await server.start();
   await listed("restored, re-created or rolled back");
   await expectStored(context, url, await put(server.url));

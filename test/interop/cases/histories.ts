@@ -138,6 +138,7 @@ export const historiesEtcdutl: Case = {
     const restore = [
       ...["snapshot", "restore", snapshot, "--data-dir", m0.dataDirectory, "--name", "m0"],
       ...["--initial-cluster", cluster.initialCluster, "--initial-advertise-peer-urls", m0.peerUrl],
+      ...["--bump-revision=0", "--initial-cluster-token=etcd-cluster"],
     ];
     const restoreWith = async (tool: () => Promise<unknown>) => {
       await m0.stop("SIGTERM");

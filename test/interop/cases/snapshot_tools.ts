@@ -132,7 +132,8 @@ async function compareRestores(context: Context, file: string, more: readonly st
   };
   for (const directory of Object.values(directories)) rmSync(directory, { recursive: true, force: true });
   const args = ["snapshot", "restore", file, "--name", "interop", "--initial-cluster", "interop=http://127.0.0.1:1"];
-  args.push("--initial-advertise-peer-urls", "http://127.0.0.1:1", ...more);
+  args.push("--initial-advertise-peer-urls", "http://127.0.0.1:1");
+  args.push("--bump-revision=0", "--initial-cluster-token=etcd-cluster", ...more);
   await executeOrThrow(programPath("etcdutl"), [...args, "--data-dir", directories.theirs]);
   await oursOrThrow(context, [...args, "--data-dir", directories.ours]);
   const what = `${basename(file)} ${more.join(" ")}`;

@@ -61,7 +61,15 @@ export const storedData: Case = {
 
 async function openData(context: Context, folder: string): Promise<void> {
   const restored = join(folder, "restored");
-  await context.keelson(["snapshot", "restore", join(folder, "snapshot.db"), "--data-dir", restored, ...IDENTITY]);
+  await context.keelson([
+    "snapshot",
+    "restore",
+    join(folder, "snapshot.db"),
+    "--data-dir",
+    restored,
+    "--bump-revision=0",
+    ...IDENTITY,
+  ]);
   for (const [name, stateName] of [["killed", "killed"], ["stopped", "stopped"], ["restored", "stopped"]]) {
     const directory = join(folder, name);
     const server = await start(context, "subject", directory);

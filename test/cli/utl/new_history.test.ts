@@ -1,0 +1,90 @@
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { defaultBump } from "../../../src/cli/utl/new_history.ts";
+import { systemDisk } from "../../../src/io/system/mod.ts";
+import { BoltDatabase } from "../../../src/storage/bolt/mod.ts";
+import { runTool } from "../tool.ts";
+import recorded from "./recorded.json";
+
+const root = mkdtempSync(join(tmpdir(), "utl-"));
+const saved = join(root, "saved.db");
+const SAVED_REVISION = 9;
+const TWO = ["--initial-cluster=default=http://localhost:2380,b=http://10.0.0.2:2380"];
+const SECOND = ["--name=b", "--initial-advertise-peer-urls=http://10.0.0.2:2380"];
+const TOKEN = "--initial-cluster-token=etcd-cluster";
+
+beforeAll(() => writeFileSync(saved, gunzipSync(Buffer.from(recorded.snapshot, "base64"))));
+afterAll(() => rmSync(root, { recursive: true }));
+
+async function restore(program: "keelson" | "etcdutl", flags: readonly string[] = []) {
+  const target = mkdtempSync(join(root, "restored-"));
+  const run = await runTool(["snapshot", "restore", saved, "--data-dir", target, ...flags], { program });
+  expect(run.error).toBe("");
+  const path = join(target, "member/snap/db");
+  const { hashRevision, compactRevision } = JSON.parse((await runTool(["hashkv", path, "-w", "json"])).out);
+  const file = await systemDisk.open(path);
+  const auth = await (await BoltDatabase.open(file)).get(utf8("auth"), utf8("authRevision"));
+  await file.close();
+  return {
+    revision: hashRevision as number,
+    isCompacted: compactRevision === hashRevision,
+    authRevision: Number(Buffer.from(auth!).readBigUInt64BE()),
+    clusterId: JSON.parse(readFileSync(join(target, "member/history"), "utf8")).history.clusterId as string,
+  };
+}
+
+test("linked as etcdutl, a restore keeps the revision and derives etcd's ID", async () => {
+  expect(await restore("etcdutl")).toMatchObject({ revision: SAVED_REVISION, clusterId: "cdf818194e3a8c32" });
+});
+
+test.each([
+  [["--bump-revision=0", TOKEN], []],
+  [["--mark-compacted=false", TOKEN], []],
+  [["--bump-revision=0", ...TWO], TWO],
+  [["--bump-revision=5", "--mark-compacted", ...TWO], ["--bump-revision=5", "--mark-compacted", ...TWO]],
+])("with %j, the result is etcdutl's", async (flags, etcdutlFlags) => {
+  expect(await restore("keelson", flags)).toEqual(await restore("etcdutl", etcdutlFlags));
+});
+
+test("members that restore one file agree on a raised and compacted revision, and on their ID", async () => {
+  const first = await restore("keelson", TWO);
+  expect(first).toMatchObject({ revision: SAVED_REVISION + 1e9, isCompacted: true });
+  expect(await restore("keelson", [...TWO, ...SECOND])).toEqual(first);
+});
+
+test.each([[[]], [[TOKEN]], [["--initial-cluster-token=new"]]])(
+  "with %j, a raised member cannot form a cluster with one that etcdutl has restored",
+  async (token) => {
+    const flags = [...TWO, ...token];
+    expect((await restore("keelson", flags)).clusterId).not.toBe((await restore("etcdutl", flags)).clusterId);
+  },
+);
+
+test("a default restore leaves behind the auth revisions at which old JWTs are valid", async () => {
+  expect((await restore("keelson")).authRevision).toBe((await restore("etcdutl")).authRevision + 1e9);
+});
+
+test("a second restore of a single member starts above the first, with another ID", async () => {
+  const first = await restore("keelson");
+  const second = await restore("keelson");
+  expect(first.revision).toBeGreaterThan(1e9);
+  expect(second.revision).toBeGreaterThan(first.revision);
+  expect(second.clusterId).not.toBe(first.clusterId);
+});
+
+test("a single member gets a random token even if its revision is kept", async () => {
+  const flags = ["--bump-revision=0"];
+  expect((await restore("keelson", flags)).clusterId).not.toBe((await restore("keelson", flags)).clusterId);
+});
+
+test("the raises of successive restores do not add up, and a clock that is behind still raises", () => {
+  const nowMs = Date.UTC(2030, 0, 1);
+  const first = 9n + defaultBump(9n, 1, nowMs);
+  expect(defaultBump(first, 1, nowMs + 60_000)).toBe(6_000_000n);
+  expect(defaultBump(first, 1, nowMs - 60_000)).toBe(1_000_000_000n);
+  expect(defaultBump(9n, 1, 0)).toBe(1_000_000_000n);
+});
