@@ -40,7 +40,7 @@ export function services(member: Member, options: ServiceOptions): Method[] {
   const slowCalls = new SlowCalls(member.facade, clock);
   const renewedTokens = new RenewedTokens();
   const host = { ...options, member, metrics, slowCalls, renewedTokens };
-  const own = withAccessChecks(MEMBER_SERVICES.flatMap(({ methods }) => methods(host)), member.facade);
+  const own = withAccessChecks(MEMBER_SERVICES.flatMap(({ methods }) => methods(host)), member);
   const local = LocalServices.ofMember(own, clock);
   const frequent = new FrequentHeartbeats(clock, () => checkMember(member));
   const derived = derivedMethods({ local, clock, member, frequent, checkCluster: (call) => checkMember(member, call) });

@@ -47,6 +47,16 @@ export interface Declaration<Request, Response> {
    * permission.
    */
   readonly servesGuests?: true;
+  /**
+   * A caller on the member's machine may use the method while authentication is disabled, even if the member then serves
+   * only guests. The operator needs it to enable authentication.
+   */
+  readonly servesSetup?: true;
+  /**
+   * An administrator's write that must work without a quorum, so its permission is checked against this member's state.
+   * For any other, the member first catches up.
+   */
+  readonly needsNoQuorum?: true;
   /** A trusted certificate is enough even if it names no user. gRPC proxies and health checks use such certificates. */
   readonly servesProxies?: true;
   /** The method serves callers without credentials, who learn from its response that they must log in. */

@@ -56,10 +56,7 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
       prefixes: prefixes.length > 0 ? prefixes.map(({ prefix, size }) => `${prefix} (${formatSize(size)})`) : undefined,
     }),
     // The state of a member that still catches up may be empty, and would show authentication as disabled.
-    ...isCurrent ? guestConditions(auth, options) : [],
-    // With a guest role, a condition above already says that authentication is disabled.
-    isCurrent && options.providerTokens !== undefined && !auth.isEnabled && options.guestRole === undefined &&
-    conditionOf("OIDC_UNENFORCED"),
+    ...isCurrent ? guestConditions(auth, common.membership, options) : [],
     ...options.processConditions?.() ?? [],
   ].filter((one) => one !== false);
   // Every impairment is a condition, since other processes derive its effects from this list.

@@ -39,6 +39,7 @@ export {
   type OperationTimes,
   type ProcessStatistics,
   ProgressLog,
+  type Protection,
   READ_ONLY_TXN,
   type Settle,
 } from "./common/mod.ts";

@@ -48,9 +48,6 @@ export function accessOptions(
     providerTokens: provider?.tokens,
     keepsWatches: config.authKeepWatches,
     guestRole: config.authGuestRole || undefined,
-    // With `--secret-file`, guests are limited to their role even while authentication is disabled. Without it they are
-    // not, because the administrator needs open access to add the first user.
-    confinesGuests: config.authGuestRole !== "" && config.secretFile !== "",
     certificateUser: config.clientSecurity.requiresCertificate || config.secretFile !== ""
       ? certificateUser(config.authCertUsername)
       : undefined,

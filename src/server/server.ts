@@ -159,7 +159,8 @@ export async function startServer(
     let isReady = false;
     const watched = () => ({ clock: systemClock, log, member: member!, peers: peers.transport.statistics });
     const { budget } = front;
-    const { keyConditions, keyExpiries, ...access } = accessOptions(config, tasks, log);
+    const { keyConditions, keyExpiries, ...credentials } = accessOptions(config, tasks, log);
+    const access = { ...credentials, protection: authentication.protection };
     const expiries = () => [...expiriesOf(security, config, member?.members ?? []), ...keyExpiries()];
     member = await startMember({
       config,

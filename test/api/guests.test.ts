@@ -20,7 +20,7 @@ import {
 } from "../../src/transport/rpc/call/mod.ts";
 import { type Shown, TestMember } from "../harness/member.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
-import { enableAccess, logIn, permissionOf, plainReason, withToken } from "../harness/users.ts";
+import { disableElsewhere, enableAccess, logIn, permissionOf, plainReason, withToken } from "../harness/users.ts";
 
 const NO_USER = "3 etcdserver: user name is empty";
 const PUBLIC = permissionOf("rw p/-p0");
@@ -162,16 +162,13 @@ test("the member's conditions say what is public, or why the flag has no effect"
   const perm = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
   await server.call(Auth.method.roleGrantPermission, { name: "guest", perm }, root);
   expect(server.member.conditions[1]).toMatchObject({ code: "ALL_KEYS_PUBLIC", severity: "warning" });
-  await server.call(Auth.method.authDisable, {}, root);
-  expect(server.member.conditions).toMatchObject([{ code: "GUESTS_UNRESTRICTED", severity: "problem" }]);
-  expect(await server.errorOf(KV.method.put, KEY)).toBe("no error");
 });
 
 test("a confined guest's open stream gains nothing by `auth disable`, and still loses what is revoked", async () => {
-  await start({ confinesGuests: true, certificateUser: latin1 });
+  await start({ protection: { settings: ["--auth-guest-role"] }, certificateUser: latin1 });
   const stream = await watch();
   root = { certificate: utf8("root") };
-  await server.call(Auth.method.authDisable, {}, root);
+  await disableElsewhere(server);
   expect(server.member.conditions[0]).toMatchObject({ code: "LOGINS_DISABLED", severity: "problem" });
   stream.send({ requestUnion: { case: "createRequest", value: { key: utf8("a") } } });
   expect(await stream.next()).toMatchObject({ canceled: true });

@@ -15,7 +15,7 @@ import type { MemberOptions } from "../../src/member/mod.ts";
 import type { ClientLimits } from "../../src/transport/admission/mod.ts";
 import { Code, metadataFromPairs, PROXY_METADATA } from "../../src/transport/rpc/call/mod.ts";
 import { type Shown, TestMember } from "../harness/member.ts";
-import { enableAccess, logIn, plainReason, withToken } from "../harness/users.ts";
+import { disableElsewhere, enableAccess, logIn, plainReason, withToken } from "../harness/users.ts";
 
 const NO_USER = "etcdserver: user name is empty";
 const INVALID = "etcdserver: invalid auth token";
@@ -162,12 +162,12 @@ test("beyond the guests' limits, the calls that precede a login and health check
 });
 
 test("where guests are confined, `auth disable` gives a token's open streams nothing", async () => {
-  await start({ guestRole: "guest", confinesGuests: true });
+  await start({ guestRole: "guest", protection: { settings: ["--auth-guest-role"] } });
   const ann = await logIn(server, "ann");
   const [watching, empty] = [0, 1].map(() => server.stream(Watch.method.watch, undefined, ann));
   watching.send(CREATE);
   await watching.next();
-  await server.call(Auth.method.authDisable, {}, ROOT);
+  await disableElsewhere(server);
   await server.call(KV.method.put, A, ROOT);
   await expect(watching.next()).rejects.toMatchObject({ code: Code.UNAVAILABLE });
   empty.send(CREATE);
@@ -175,14 +175,14 @@ test("where guests are confined, `auth disable` gives a token's open streams not
 });
 
 test("no method gives a confined guest more after `auth disable`", async () => {
-  await start({ guestRole: "guest", confinesGuests: true });
+  await start({ guestRole: "guest", protection: { settings: ["--auth-guest-role"] } });
   await server.call(Lease.method.leaseGrant, { ID: 7n, TTL: 600n }, ROOT);
   await server.call(KV.method.put, { key, lease: 7n }, ROOT);
   const before = await askAll({});
   const oldToken = await logIn(server, "root");
   expect(Object.keys(before).filter((path) => before[path] === "").sort())
     .toEqual(["/etcdserverpb.Auth/AuthStatus", "/keelson.v1.Inspect/WhoAmI"]);
-  await server.call(Auth.method.authDisable, {}, ROOT);
+  await disableElsewhere(server);
   for (const shown of [{}, NAMELESS, { ...ROOT, ...PROXIED }, withToken("a.b.c"), oldToken]) {
     expect(await askAll(shown)).toEqual(before);
     await server.call(KV.method.range, { key: utf8("p") }, shown);

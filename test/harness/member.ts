@@ -73,7 +73,7 @@ export interface StartedCall<Response> {
 }
 
 /** The caller's credentials: its metadata and its client certificate. */
-export type Shown = Pick<LocalCallOptions, "metadata" | "certificate">;
+export type Shown = Pick<LocalCallOptions, "peer" | "metadata" | "certificate">;
 
 export class TestMember {
   readonly member: Member;

@@ -1,8 +1,9 @@
 /** Sets up authentication and RBAC on a test member, through the member's own services. */
-import { utf8 } from "../../src/base/bytes.ts";
+import { EMPTY_BYTES, utf8 } from "../../src/base/bytes.ts";
 import { Permission_Type } from "../../src/gen/authpb/auth_pb.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { metadataFromPairs } from "../../src/transport/rpc/call/local.ts";
+import { RaftOperation } from "../../src/transport/wire/mod.ts";
 import type { Shown, TestMember } from "./member.ts";
 
 /** "rw a", "r a-c" (from a to before c), "w a-" (from a on). */
@@ -27,6 +28,13 @@ export async function enableAccess(
   await server.call(Auth.method.userAdd, { name: "root", password: "root" }, shown);
   await server.call(Auth.method.userGrantRole, { user: "root", role: "root" }, shown);
   await server.call(Auth.method.authEnable, {}, shown);
+}
+
+/** Disables authentication as another member would that has no access settings, or etcd. */
+export function disableElsewhere({ member, clock }: TestMember): Promise<unknown> {
+  const root = { proof: "none" as const, credential: undefined, identify: () => member.keyspace.auth.ownRequester };
+  const propose = (settle: () => void) => member.facade.propose(root, RaftOperation.AUTH_DISABLE, EMPTY_BYTES, settle);
+  return clock.run(new Promise<void>(propose));
 }
 
 export function permissionOf(text: PermissionText) {

@@ -601,7 +601,7 @@ function readsAtOnce({ running }: ClusterMember): boolean {
 }
 
 test("a member that still catches up reports neither a lagging WAL nor that authentication is disabled", async () => {
-  const cluster = await SimulatedCluster.start(3, { guestRole: "guest" });
+  const cluster = await SimulatedCluster.start(3, { protection: { settings: ["--auth-users-file"] } });
   const leader = await cluster.untilLeader();
   const [late] = cluster.others(leader);
   const codes = () => late.running.conditions.map(({ code }) => code);
@@ -613,6 +613,6 @@ test("a member that still catches up reports neither a lagging WAL nor that auth
   expect(codes()).toEqual(["STARTING"]);
   cluster.network.filter = () => true;
   await cluster.until(() => !codes().includes("STARTING"), 20_000);
-  expect(codes()).toEqual(["GUESTS_UNRESTRICTED"]);
+  expect(codes()).toEqual(["LOGINS_DISABLED"]);
   await cluster.stopAll();
 });

@@ -58,17 +58,15 @@ test.each([0, 1])("with %d front threads, a client certificate over HTTP is told
   expect(await curl("/kv/a", "--http1.1", ...certificate)).toMatch(/ 401 .*only over gRPC.*"USER_NAME_IS_EMPTY"/s);
 }, 60_000);
 
-test("after `auth disable` a visitor is still a guest, and status and doctor name the problem", async () => {
+test("`auth disable` is refused, so a visitor stays a guest", async () => {
   await start();
   for (const command of ["put p public", "put a private", "role add guest", "role grant-permission guest read p"]) {
     await asRoot(command);
   }
-  await asRoot("auth disable");
+  const args = ["auth", "disable", "--secret-file=secret", `--endpoints=${url}`];
+  expect((await execute(builtExecutable(), args, { directory })).stderr).toContain("--secret-file, --auth-guest-role");
   expect(await curl("/kv/p")).toEndWith("public");
   expect(await curl("/kv/a", "-H", "Authorization: any")).toContain('"status":401');
   expect(await curl("/kv/p", "-XPUT", "-dx")).toContain('"status":401');
-  expect(await asRoot("status")).toMatch(/Degraded.*authentication is disabled/s);
-  expect(await asRoot("doctor")).toContain("all others are only guests");
-  await asRoot("auth enable");
   expect(await asRoot("status")).toContain("Healthy");
 }, 60_000);

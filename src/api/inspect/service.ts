@@ -45,6 +45,7 @@ export const inspectService = implement(Inspect, setUp, {
   overview: {
     ...LOCAL_READ,
     access: "user",
+    servesSetup: true,
     handle: (_, { overviews, call, caller }) => overviews.follow(call, caller),
   },
   listFolder: { ...LOCAL_READ, access: "request", servesGuests: true, audit: aboutPrefix, handle: listFolder },

@@ -1,16 +1,21 @@
-import { type Caller, isNameless, type StateFacade } from "../../member/mod.ts";
+import { type Caller, isNameless, type Member } from "../../member/mod.ts";
+import { confirmAdmin, mayLagInAccess } from "../confirm_admin.ts";
 import { fromApply } from "../errors.ts";
 import type { EitherCall, ServiceMethod } from "../service.ts";
 
 /** Refuses callers that lack the `access` of a method, before the request is decoded. */
-export function withAccessChecks(methods: readonly ServiceMethod[], facade: StateFacade): ServiceMethod[] {
+export function withAccessChecks(methods: readonly ServiceMethod[], member: Member): ServiceMethod[] {
+  const { facade } = member;
   return methods.map((method): ServiceMethod => {
     const required = method.access;
     if (required === "open" || required === "request") return method;
+    const mustConfirm = required === "admin" && method.effect !== "read" && !method.needsNoQuorum;
     const handle = (call: EitherCall, request: Uint8Array, caller: Caller) => {
       const denied = required === "admin" ? facade.access.checkAdmin(caller) : facade.access.checkUser(caller);
       if (denied !== undefined && !(method.servesProxies && isNameless(caller))) throw fromApply(denied);
-      return method.handle(call, request, caller);
+      if (!mustConfirm || !mayLagInAccess(member)) return method.handle(call, request, caller);
+      const copy = request.slice();
+      return confirmAdmin(member, caller, call).then(() => method.handle(call, copy, caller));
     };
     return { ...method, handle };
   });

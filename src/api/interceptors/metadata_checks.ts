@@ -77,10 +77,14 @@ function restating(restate: (refusal: RpcError) => RpcError, handle: StreamHandl
 }
 
 /** Identifies the user who makes the call. Rejects with an RpcError if the call's token cannot be checked. */
-function callerOf({ access, servesGuests }: ServiceMethod, call: Call, member: Member): Caller | Promise<Caller> {
+function callerOf(
+  { access, servesGuests, servesSetup }: ServiceMethod,
+  call: Call,
+  member: Member,
+): Caller | Promise<Caller> {
   // The calls that renew a key's TTL over `/kv` are exempt from limits, so they get no guest access. A guest could
   // otherwise use them to read without limit.
-  const use = servesGuests && !call.part?.isRenewal ? "reader" : "other";
+  const use = servesGuests && !call.part?.isRenewal ? "reader" : servesSetup ? "setup" : "other";
   const caller = access === "open" ? ANONYMOUS : member.facade.callerOf(call, use);
   if (!(caller instanceof Promise)) return caller;
   return caller.then((found) => typeof found === "string" ? Promise.reject(fromLogin(found)) : found);

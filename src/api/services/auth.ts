@@ -32,6 +32,7 @@ const TOO_MANY_LOGINS = tryLater("TOO_MANY_LOGINS");
 const NOT_REDUCED = ownError("PERMISSION_NOT_REDUCED");
 
 const proposeStatus = replicated(Auth.method.authStatus, RaftOperation.AUTH_STATUS);
+const disable = replicated(Auth.method.authDisable, RaftOperation.AUTH_DISABLE);
 const getUser = replicated(Auth.method.userGet, RaftOperation.AUTH_USER_GET);
 const addUser = replicated(Auth.method.userAdd, RaftOperation.AUTH_USER_ADD);
 const addRole = replicated(Auth.method.roleAdd, RaftOperation.AUTH_ROLE_ADD);
@@ -43,16 +44,27 @@ const contextOf = ({ member: { facade }, renewedTokens }: MemberHost) => ({ faca
 export const authService = implement(Auth, contextOf, {
   authEnable: {
     access: "request",
+    servesSetup: true,
     effect: "write",
     handle: replicated(Auth.method.authEnable, RaftOperation.AUTH_ENABLE),
   },
   authDisable: {
     access: "request",
+    servesSetup: true,
     effect: "write",
-    handle: replicated(Auth.method.authDisable, RaftOperation.AUTH_DISABLE),
+    handle(request, context) {
+      const { facade: { access }, caller } = context;
+      const settings = access.protectingSettings;
+      if (settings.length > 0 && access.isEnabled) {
+        const denied = access.checkAdmin(caller);
+        throw denied ? fromApply(denied) : ownError("AUTHENTICATION_REQUIRED", { detail: settings.join(", ") });
+      }
+      return disable(request, context);
+    },
   },
   authStatus: {
     access: "request",
+    servesSetup: true,
     needsNoUser: true,
     effect: "read",
     // An unauthenticated caller must not cause a WAL entry, so its request is served as a read, without a proposal.
@@ -81,6 +93,7 @@ export const authService = implement(Auth, contextOf, {
   },
   userAdd: {
     access: "request",
+    servesSetup: true,
     effect: "write",
     audit: aboutUser,
     async handle(request, context) {
@@ -90,6 +103,7 @@ export const authService = implement(Auth, contextOf, {
   },
   userGet: {
     access: "request",
+    servesSetup: true,
     effect: "read",
     audit: aboutUser,
     handle(request, context) {
@@ -101,17 +115,20 @@ export const authService = implement(Auth, contextOf, {
   },
   userList: {
     access: "request",
+    servesSetup: true,
     effect: "read",
     handle: replicated(Auth.method.userList, RaftOperation.AUTH_USER_LIST),
   },
   userDelete: {
     access: "request",
+    servesSetup: true,
     effect: "write",
     audit: aboutUser,
     handle: replicated(Auth.method.userDelete, RaftOperation.AUTH_USER_DELETE),
   },
   userChangePassword: {
     access: "request",
+    servesSetup: true,
     effect: "write",
     audit: aboutUser,
     async handle(request, context) {
@@ -121,35 +138,41 @@ export const authService = implement(Auth, contextOf, {
   },
   userGrantRole: {
     access: "request",
+    servesSetup: true,
     effect: "write",
     audit: ({ user, role }) => ({ about: { user, role } }),
     handle: replicated(Auth.method.userGrantRole, RaftOperation.AUTH_USER_GRANT_ROLE),
   },
   userRevokeRole: {
     access: "request",
+    servesSetup: true,
     effect: "write",
     audit: ({ name, role }) => ({ about: { user: name, role } }),
     handle: replicated(Auth.method.userRevokeRole, RaftOperation.AUTH_USER_REVOKE_ROLE),
   },
   roleAdd: {
     access: "request",
+    servesSetup: true,
     effect: "write",
     audit: ({ name }) => ({ about: { role: name } }),
     handle: (request, context) => addRole(storable(request), context),
   },
   roleGet: {
     access: "request",
+    servesSetup: true,
     effect: "read",
     audit: ({ role }) => ({ about: { role } }),
     handle: replicated(Auth.method.roleGet, RaftOperation.AUTH_ROLE_GET),
   },
   roleList: {
     access: "request",
+    servesSetup: true,
     effect: "read",
     handle: replicated(Auth.method.roleList, RaftOperation.AUTH_ROLE_LIST),
   },
   roleDelete: {
     access: "request",
+    servesSetup: true,
     effect: "write",
     audit: ({ role }) => ({ about: { role } }),
     handle: replicated(Auth.method.roleDelete, RaftOperation.AUTH_ROLE_DELETE),
@@ -159,6 +182,7 @@ export const authService = implement(Auth, contextOf, {
   // WAL.
   roleGrantPermission: {
     access: "request",
+    servesSetup: true,
     effect: "write",
     audit: ({ name, perm }) => ({
       about: { role: name, permission: perm && Permission_Type[perm.permType] },
@@ -178,6 +202,7 @@ export const authService = implement(Auth, contextOf, {
   },
   roleRevokePermission: {
     access: "request",
+    servesSetup: true,
     effect: "write",
     audit: ({ role, key, rangeEnd }) => ({ about: { role }, keys: [{ use: "revoke", key, rangeEnd }] }),
     handle: replicated(Auth.method.roleRevokePermission, RaftOperation.AUTH_ROLE_REVOKE_PERMISSION),

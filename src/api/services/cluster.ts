@@ -3,7 +3,7 @@ import { attempt } from "../../base/errors/attempt.ts";
 import { type ClusterMember, idText, parseUrls } from "../../cluster/membership/mod.ts";
 import { Cluster, type MemberSchema } from "../../gen/etcdserverpb/cluster_pb.ts";
 import { type Member, type ReconfigurationSettle, shownToken } from "../../member/mod.ts";
-import { ApiError, completion, fromMember, fromRead, fromReconfiguration } from "../errors.ts";
+import { ApiError, completion, fromMember, fromReconfiguration } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import type { CallContext } from "../implementation.ts";
@@ -55,6 +55,7 @@ export const clusterService = implement(Cluster, setUp, {
     access: "user",
     // A gRPC proxy calls this method for --endpoints-auto-sync-interval.
     servesProxies: true,
+    servesSetup: true,
     effect: "read",
     whileBehind: true,
     async handle({ linearizable }, { member, call }) {
@@ -83,8 +84,6 @@ async function membersAfter(
   change: (member: Member, settle: ReconfigurationSettle) => void,
 ): Promise<MessageInitShape<typeof MemberSchema>[]> {
   const { member } = context;
-  const denied = await member.facade.access.confirmAdmin(context.caller, context.call);
-  if (denied !== undefined) throw fromRead(denied);
   return await new Promise((resolve, reject) =>
     change(
       member,

@@ -15,7 +15,8 @@ import {
 import { isNameless, type Member, shortVersion } from "../../member/mod.ts";
 import { statusOfFault } from "../../transport/rpc/call/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import { ApiError, completion, fromApply, fromDowngrade, fromMember, fromRead, fromTransfer } from "../errors.ts";
+import { confirmAdmin, mayLagInAccess } from "../confirm_admin.ts";
+import { ApiError, completion, fromApply, fromDowngrade, fromMember, fromTransfer } from "../errors.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
@@ -34,18 +35,20 @@ export const maintenanceService = implement(Maintenance, setUp, {
     servesProxies: true,
     effect: ({ action }) => action === AlarmAction.GET ? "read" : "write",
     audit: ({ action, memberID }) => ({ about: { action: AlarmAction[action], member: idText(memberID) } }),
-    handle(request, context) {
-      const { facade, caller } = context;
+    async handle(request, context) {
+      const { member, facade, caller, call } = context;
       const isRead = request.action === AlarmAction.GET;
       if (isRead && isNameless(caller)) return readAlarms(request.alarm, context);
       const denied = isRead ? facade.access.checkUser(caller) : facade.access.checkAdmin(caller);
       if (denied !== undefined) throw fromApply(denied);
+      if (!isRead && mayLagInAccess(member)) await confirmAdmin(member, caller, call);
       return replicate(context, RaftOperation.ALARM, toBinary(AlarmRequestSchema, request), AlarmResponseSchema);
     },
   },
   status: {
     access: "user",
     servesProxies: true,
+    servesSetup: true,
     effect: "read",
     onLearner: true,
     inQuarantine: true,
@@ -54,6 +57,7 @@ export const maintenanceService = implement(Maintenance, setUp, {
   },
   defragment: {
     access: "admin",
+    needsNoQuorum: true,
     effect: "write",
     whileBehind: true,
     omitsHeader: true,
@@ -105,6 +109,7 @@ export const maintenanceService = implement(Maintenance, setUp, {
   // This method is `encoded` so that gigabytes can pass through one reused buffer.
   snapshot: encoded(decoderOf(SnapshotRequestSchema), {
     access: "admin",
+    needsNoQuorum: true,
     // A snapshot discloses all keys, values and password hashes, so it is audited like a write.
     effect: "write",
     onLearner: true,
@@ -133,9 +138,7 @@ export const maintenanceService = implement(Maintenance, setUp, {
     effect: ({ action }) => action === DowngradeAction.VALIDATE ? "read" : "write",
     audit: ({ action, version }) => ({ about: { action: DowngradeAction[action], version } }),
     async handle({ action, version }, context) {
-      const { facade, versions } = context.member;
-      const denied = await facade.access.confirmAdmin(context.caller, context.call);
-      if (denied !== undefined) throw fromRead(denied);
+      const { versions } = context.member;
       await completion(fromDowngrade, (settle) => {
         if (action === DowngradeAction.VALIDATE) versions.validateDowngrade(version, settle);
         else if (action === DowngradeAction.ENABLE) versions.enableDowngrade(version, settle);

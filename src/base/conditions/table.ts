@@ -111,13 +111,8 @@ export const MEMBER_ROWS = {
   ],
   LOGINS_DISABLED: [
     "problem",
-    "authentication is disabled, so a client with a user's certificate has full access, and all others are only guests",
-    "run `auth enable --secret-file FILE`",
-  ],
-  GUESTS_UNRESTRICTED: [
-    "problem",
-    "--auth-guest-role is set, but authentication is disabled, so every client may read and write every key",
-    "run `auth enable`",
+    "has {settings}, but authentication is disabled, so every client without root's certificate is only a guest",
+    "run `user add root`, `user grant-role root root` and `auth enable` {access}; if the cluster is meant to be open, remove those settings",
   ],
   LEARNER: ["fine", "is a learner", "once it has caught up, promote it: `member promote {memberId}`"],
   QUARANTINED: [
@@ -254,7 +249,7 @@ export const MEMBER_ROWS = {
   OIDC_KEYS_STALE: ["warning", "cannot reload the OIDC signing keys, so it refuses tokens of newer keys", OIDC_REMEDY],
   OIDC_UNENFORCED: [
     "problem",
-    "has --auth-oidc-issuer, but authentication is disabled, so no token is checked and any text works as one",
+    "has --auth-oidc-issuer, but authentication is disabled, so no token is checked while the cluster adopts its secret",
     "add the user root with the role root, and run `auth enable`; or remove the --auth-oidc-* flags",
   ],
   AUDIT_FAILING: [
@@ -286,7 +281,7 @@ export const MEMBER_ROWS = {
   AUTHENTICATION_MISSING: [
     "warning",
     "gives every client full access, since authentication was never enabled: {reason}",
-    "add the user root with the role root, and run `auth enable`; if the cluster is meant to be open, remove ETCD_ROOT_PASSWORD, ETCD_ROOT_PASSWORD_FILE, ALLOW_NONE_AUTHENTICATION and --auth-users-file",
+    "add the user root with the role root, and run `auth enable`; if the cluster is meant to be open, remove that variable, or set ALLOW_NONE_AUTHENTICATION=yes",
   ],
   SETTING_DOUBTFUL: [
     "warning",

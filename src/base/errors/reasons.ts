@@ -363,6 +363,12 @@ export const REASONS = {
     text: "keelson: the credentials of this watch are out of date; authenticate and watch again",
     cause: "The token of a watch has expired, or users or roles were changed.",
   },
+  AUTHENTICATION_REQUIRED: {
+    status: "FAILED_PRECONDITION",
+    applied: "no",
+    text: "keelson: authentication cannot be disabled until the members are restarted without #",
+    cause: "These settings say who may do what, so without authentication the members would serve only guests.",
+  },
   NAME_TOO_LONG: {
     status: "INVALID_ARGUMENT",
     applied: "no",

@@ -208,3 +208,8 @@ function unreadable(bucket: string, key: Uint8Array, reason: string): Membership
     `bucket ${bucket} of the database holds an unreadable entry under the key ${name}: ${reason}`,
   );
 }
+
+/** Whether one of the members advertises a client URL without TLS. */
+export function hasCleartextClients(members: readonly ClusterMember[]): boolean {
+  return members.some(({ clientUrls }) => clientUrls.some((url) => url.startsWith("http:")));
+}

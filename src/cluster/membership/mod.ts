@@ -78,7 +78,7 @@ export {
 } from "./incarnation.ts";
 export * from "./member.ts";
 export { isIpAddress, type MemberUrl, parseUrls } from "./member_url.ts";
-export { Membership, type MembershipRecords } from "./membership.ts";
+export { hasCleartextClients, Membership, type MembershipRecords } from "./membership.ts";
 export { RefusedMembers } from "./refused_members.ts";
 export {
   type Hold,

@@ -48,6 +48,7 @@ export type {
   ExistingCluster,
   InitialMember,
   MemberOptions,
+  Protection,
 } from "./options.ts";
 export { logPassedOver } from "./passed_over.ts";
 export { MEMBER_ERROR_TEXTS, type MemberError } from "./member_error.ts";

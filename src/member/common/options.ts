@@ -70,11 +70,21 @@ export interface AccessOptions {
   readonly keepsWatches?: boolean;
   /** Callers without a credential may read and watch what this role may read. Default: none may. */
   readonly guestRole?: string;
-  /**
-   * Whether callers are limited to `guestRole` even while authentication is disabled, unless their certificate names a
-   * user. Default: false.
-   */
-  readonly confinesGuests?: boolean;
+  /** Default: none, so every caller may do everything while authentication is disabled, as in etcd. */
+  readonly protection?: Protection | undefined;
+}
+
+/**
+ * The operator has named a protection. While authentication is disabled, every caller is then a guest unless it has
+ * root's certificate, and authentication cannot be disabled through this member.
+ */
+export interface Protection {
+  /** The flags and variables, for messages. */
+  readonly settings: readonly string[];
+  /** The protection begins only once no member serves clients over http. Default: at once. */
+  readonly mayAdoptSecret?: boolean;
+  /** Callers on this machine may manage users and enable authentication. Default: false. */
+  readonly trustsLoopback?: boolean;
 }
 
 /** A member's settings and its I/O interfaces, such as the disk and the clock. Durations are in milliseconds. */

@@ -1,4 +1,4 @@
-import { type AuthError, NO_USER, type Requester } from "../../state/auth/mod.ts";
+import { type AuthError, NO_USER, type Requester, ROOT } from "../../state/auth/mod.ts";
 import { type Call, PROXY_METADATA } from "../../transport/rpc/call/mod.ts";
 import type { Incarnation } from "../../cluster/membership/mod.ts";
 import { type Person, ProviderUnavailableError, type TokenClaims } from "../../io/tokens.ts";
@@ -13,6 +13,7 @@ import {
   usersNamed,
 } from "../common/mod.ts";
 import type { SimpleTokens } from "../tokens/mod.ts";
+import { confinesCallers, isFromThisMachine } from "./confinement.ts";
 import { isBoundTo } from "./jwt_binding.ts";
 import { UnidentifiedCaller } from "./unidentified.ts";
 
@@ -23,13 +24,16 @@ export interface CallersParts extends Pick<Common, "clock" | "log" | "replica" |
 }
 
 /** A call's token and certificate, and how long the call can wait for their verification. */
-export type Credentials = Patience & Pick<Call, "metadata" | "certificate">;
+export type Credentials = Patience & Pick<Call, "metadata" | "certificate"> & Partial<Pick<Call, "peer">>;
 
 /** Why a token could not be checked. It may well be valid. */
 export type CallerError = MemberError | "provider_unavailable";
 
-/** Whether an RPC serves guests ("reader"), or gives callers without a credential no permission ("other"). */
-export type GuestUse = "reader" | "other";
+/**
+ * What an RPC allows a caller without a credential: to read the public keys ("reader"), to set up authentication from
+ * this machine ("setup"), or nothing ("other").
+ */
+export type GuestUse = "reader" | "setup" | "other";
 
 /** Authenticates callers by token or client certificate. */
 export class Callers {
@@ -42,24 +46,29 @@ export class Callers {
     this.#people = new People(parts);
     const { guestRole } = parts.access;
     const proof = guestRole === undefined ? "none" : "guest";
-    this.#guests = {
-      reader: new UnidentifiedCaller(parts, proof, "user_empty", guestRole),
-      other: new UnidentifiedCaller(parts, proof, "user_empty"),
-    };
+    const other = new UnidentifiedCaller(parts, proof, "user_empty");
+    this.#guests = { reader: new UnidentifiedCaller(parts, proof, "user_empty", guestRole), setup: other, other };
   }
 
   /** Identifies a caller, at no cost while auth is disabled. Returns a promise if verification has to wait. */
   callerOf(call: Credentials, use: GuestUse): Caller | Promise<Caller | CallerError> {
-    const { replica: { keyspace: { auth } }, access } = this.#parts;
-    if (!auth.isEnabled && !access.confinesGuests) return ANONYMOUS;
+    if (!this.#parts.replica.keyspace.auth.isEnabled) return this.#whileDisabled(call, use);
     const shown = shownToken(call);
-    // While authentication is disabled a token proves nothing, and is ignored as in etcd.
-    if (shown === undefined || !auth.isEnabled) return this.#certified(call) ?? this.#guests[use];
+    if (shown === undefined) return this.#certified(call) ?? this.#guests[use];
     const token = withoutScheme(shown);
     if (!this.#isSimple(token)) return this.#signed(token, call);
     // Fast path: a token that is known to be valid needs only this one lookup.
     if (this.#parts.tokens.userOf(token) !== undefined) return new SimpleTokenCaller(this.#parts, token);
     return this.#unlessRefused(this.#simple(token, call));
+  }
+
+  /** While authentication is disabled a token proves nothing, and is ignored as in etcd. */
+  #whileDisabled(call: Credentials, use: GuestUse): Caller {
+    const { access, replica } = this.#parts;
+    if (!confinesCallers(access, replica.membership)) return ANONYMOUS;
+    if (use === "setup" && access.protection!.trustsLoopback && isFromThisMachine(call)) return ANONYMOUS;
+    const certified = this.#certified(call);
+    return certified?.credential === ROOT || certified?.refusal !== undefined ? certified : this.#guests[use];
   }
 
   /** Identifies a caller by its certificate, unless a gateway or proxy presents its own certificate for all clients. */
@@ -175,7 +184,7 @@ type CallerParts = Pick<CallersParts, "clock" | "replica" | "tokens" | "access">
 
 /** Returns the user or the error for a token, if authentication has been disabled since its call began. */
 function whileDisabled({ access }: Pick<CallersParts, "access">): Requester | AuthError {
-  return access.confinesGuests ? "invalid_auth_token" : NO_USER;
+  return access.protection === undefined ? NO_USER : "invalid_auth_token";
 }
 
 /** Implements `Caller.pin`: returns a caller that stays the same user even if its token expires. */
@@ -201,8 +210,8 @@ class SimpleTokenCaller implements Caller {
     return "simple token";
   }
 
-  get isConfined(): boolean | undefined {
-    return this.#parts.access.confinesGuests;
+  get isConfined(): boolean {
+    return this.#parts.access.protection !== undefined;
   }
 
   identify(): Requester | AuthError {
@@ -230,8 +239,8 @@ class SignedTokenCaller implements Caller {
     return "jwt";
   }
 
-  get isConfined(): boolean | undefined {
-    return this.#parts.access.confinesGuests;
+  get isConfined(): boolean {
+    return this.#parts.access.protection !== undefined;
   }
 
   identify(): Requester | AuthError {
@@ -269,7 +278,7 @@ class People {
       if (typeof found !== "string") last = found.username;
       return found;
     };
-    const isConfined = this.#parts.access.confinesGuests;
+    const isConfined = this.#parts.access.protection !== undefined;
     const pin = () => this.callerOf({ ...person, untilMs: Infinity });
     return { proof: "oidc", credential: person, usernames: person.usernames, isConfined, identify, pin };
   }
@@ -319,8 +328,13 @@ class CertifiedCaller implements Caller {
     return "certificate";
   }
 
-  identify(): Requester {
+  get isConfined(): boolean {
+    return this.#parts.access.protection !== undefined && this.credential !== ROOT;
+  }
+
+  identify(): Requester | AuthError {
     const { auth } = this.#parts.replica.keyspace;
-    return auth.isEnabled ? { username: this.credential, authRevision: auth.revision } : NO_USER;
+    if (auth.isEnabled) return { username: this.credential, authRevision: auth.revision };
+    return this.isConfined ? "permission_denied" : NO_USER;
   }
 }

@@ -1,18 +1,23 @@
-/** The conditions that a member reports about `--auth-guest-role`. */
+/** The conditions that a member reports about callers without a credential. */
 import { equalBytes, prefixEnd, successor } from "../../base/bytes.ts";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { keyText } from "../../base/text/key_text.ts";
+import type { Membership } from "../../cluster/membership/mod.ts";
 import type { AuthStore, KeySpan } from "../../state/auth/mod.ts";
 import type { AccessOptions } from "../common/mod.ts";
+import { confinesCallers } from "./confinement.ts";
 
 const RANGES_NAMED_MAX = 20;
 
 /** Returns the status conditions that report what unauthenticated callers can access, and warn of likely mistakes. */
-export function guestConditions(auth: AuthStore, { guestRole: role, confinesGuests }: AccessOptions): Condition[] {
-  if (role === undefined) return [];
-  if (auth.isEnabled) return publicKeys(auth, role);
-  if (!confinesGuests) return [condition("GUESTS_UNRESTRICTED", {})];
-  return [condition("LOGINS_DISABLED", {}), ...publicKeys(auth, role)];
+export function guestConditions(auth: AuthStore, membership: Membership, options: AccessOptions): Condition[] {
+  const { guestRole, protection, providerTokens } = options;
+  const keys = guestRole === undefined ? [] : publicKeys(auth, guestRole);
+  if (auth.isEnabled) return keys;
+  if (!confinesCallers(options, membership)) return providerTokens ? [condition("OIDC_UNENFORCED", {})] : [];
+  const { settings, trustsLoopback } = protection!;
+  const access = trustsLoopback ? "on this member's machine, through 127.0.0.1" : "with --secret-file";
+  return [condition("LOGINS_DISABLED", { settings, access }), ...keys];
 }
 
 function publicKeys(auth: AuthStore, role: string): Condition[] {

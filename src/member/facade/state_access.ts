@@ -13,6 +13,7 @@ import {
   type Replica,
 } from "../common/mod.ts";
 import type { Requests } from "../loop/mod.ts";
+import { confinesCallers } from "./confinement.ts";
 
 /** Permission checks that do not depend on the data that a request reads or changes. */
 export class StateAccess {
@@ -33,7 +34,12 @@ export class StateAccess {
 
   /** Whether a caller without a credential may do everything. Pages that need no login then have nothing to hide. */
   get isOpen(): boolean {
-    return !this.isEnabled && !this.#options.confinesGuests;
+    return !this.isEnabled && !confinesCallers(this.#options, this.#replica.membership);
+  }
+
+  /** The settings because of which authentication must stay enabled. */
+  get protectingSettings(): readonly string[] {
+    return confinesCallers(this.#options, this.#replica.membership) ? this.#options.protection!.settings : [];
   }
 
   /** Whether permissions apply to the caller. */
@@ -106,11 +112,11 @@ export class StateAccess {
   }
 
   /**
-   * Like `checkAdmin`, for a change whose entry names no user. For a simple token it first makes a linearizable read,
-   * so that it sees every completed logout.
+   * Like `checkAdmin`, for a change whose permission no member checks when it is applied. It first makes a linearizable
+   * read, so that it sees every completed logout and change of users, however far this member lags.
    */
   async confirmAdmin(caller: Caller, call: Patience): Promise<AuthError | MemberError | undefined> {
-    return (caller.proof === "simple token" ? await this.#catchUp(call) : undefined) ?? this.checkAdmin(caller);
+    return await this.#catchUp(call) ?? this.checkAdmin(caller);
   }
 
   #catchUp(call: Patience): Promise<MemberError | undefined> {

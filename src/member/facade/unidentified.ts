@@ -26,7 +26,7 @@ export class UnidentifiedCaller implements Caller {
     this.#parts = parts;
     this.proof = proof;
     this.refusal = refusal;
-    this.isConfined = parts.access.confinesGuests === true;
+    this.isConfined = parts.access.protection !== undefined;
     this.#identity = refusal === "user_empty" ? { ...NO_USER, guestRole, isConfined: this.isConfined } : refusal;
   }
 

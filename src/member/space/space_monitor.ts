@@ -57,7 +57,7 @@ export class SpaceMonitor {
    */
   get largestPrefixes(): readonly PrefixSize[] {
     const { keyspace, options } = this.#parts;
-    return this.#warnings === 0 || keyspace.auth.isEnabled || options.confinesGuests ? [] : this.#largestPrefixes;
+    return this.#warnings === 0 || keyspace.auth.isEnabled || options.protection ? [] : this.#largestPrefixes;
   }
 
   /**

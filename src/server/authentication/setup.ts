@@ -1,8 +1,16 @@
 import { type Condition, condition } from "../../base/conditions/condition.ts";
-import type { Config, Environment } from "../../config/mod.ts";
+import { hasCleartextClients } from "../../cluster/membership/mod.ts";
+import type { Environment } from "../../config/mod.ts";
 import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
-import { type Declarations, type Member, Provisioner, type ProvisioningReport } from "../../member/mod.ts";
+import {
+  type Declarations,
+  type Member,
+  type Protection,
+  Provisioner,
+  type ProvisioningReport,
+} from "../../member/mod.ts";
+import { type ProtectionConfig, protectionOf } from "./protection.ts";
 import { emptyRootVariable, hasRootPassword, readRootPassword, requiresAuthentication } from "./root_credential.ts";
 import type { UsersFile } from "./users_file.ts";
 import { UsersReview } from "./users_review.ts";
@@ -18,10 +26,11 @@ export interface AuthenticationParts {
   readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly environment: Environment;
-  readonly config: Pick<Config, "secretFile" | "isAdoptingSecret" | "authUsersFile">;
+  readonly config: ProtectionConfig;
 }
 
 export class AuthenticationSetup {
+  readonly protection: Protection | undefined;
   readonly #parts: AuthenticationParts;
   readonly #file: UsersFile | undefined;
   readonly #review: UsersReview;
@@ -38,6 +47,7 @@ export class AuthenticationSetup {
   private constructor(parts: AuthenticationParts, file: UsersFile | undefined) {
     this.#parts = parts;
     this.#file = file;
+    this.protection = protectionOf(parts.config, parts.environment);
     this.#review = new UsersReview(parts.log);
   }
 
@@ -83,8 +93,10 @@ export class AuthenticationSetup {
       );
     }
     if (this.#isExpected && !member.facade.access.isEnabled) {
-      const who = member.facade.access.isOpen ? "that can connect" : "with a user's certificate";
-      log.warn(`authentication is disabled: every client ${who} has full access`, {
+      const who = member.facade.access.isOpen
+        ? "that can connect has full access"
+        : "without root's certificate is only a guest";
+      log.warn(`authentication is disabled: every client ${who}`, {
         reason: this.#whyDisabled(provisioner),
         remedy: "give the clients users, add the user root with the role root, then run: keelson auth enable",
       });
@@ -96,8 +108,9 @@ export class AuthenticationSetup {
   /** The warnings about access that the settings may not mean. */
   get conditions(): Condition[] {
     const provisioner = this.#provisioner;
-    // A cluster with a secret lacks authentication only while it adopts that secret, which is no mistake.
-    const isMissing = this.#isExpected && provisioner?.wasEverEnabled === false && !this.#hasSecret;
+    // A member with a protection is not open, and a cluster that adopts a secret is open on purpose.
+    const isOpenByMistake = this.#isExpected && this.protection === undefined && !this.#hasSecret;
+    const isMissing = isOpenByMistake && provisioner?.wasEverEnabled === false;
     return [
       ...isMissing ? [condition("AUTHENTICATION_MISSING", { reason: this.#whyDisabled(provisioner) })] : [],
       ...this.#review.conditions,
@@ -117,8 +130,7 @@ export class AuthenticationSetup {
   /** Whether a setting suggests that the operator expects authentication to be enabled. */
   get #isExpected(): boolean {
     const { environment } = this.#parts;
-    return this.#hasRootCredential || this.#file !== undefined || requiresAuthentication(environment) ||
-      emptyRootVariable(environment) !== undefined;
+    return this.protection !== undefined || this.#hasSecret || emptyRootVariable(environment) !== undefined;
   }
 
   get #hasRootCredential(): boolean {
@@ -132,8 +144,7 @@ export class AuthenticationSetup {
    * open to everyone, since it accepts TLS without a client certificate.
    */
   #hasAdoptedSecret({ members }: Member): boolean {
-    const hasCleartext = members.some(({ clientUrls }) => clientUrls.some((url) => url.startsWith("http:")));
-    return this.#hasSecret && !this.#parts.config.isAdoptingSecret && !hasCleartext;
+    return this.#hasSecret && !this.#parts.config.isAdoptingSecret && !hasCleartextClients(members);
   }
 
   #whyDisabled({ wasEverEnabled }: Provisioner): string {

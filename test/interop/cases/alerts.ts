@@ -171,7 +171,7 @@ const SITUATIONS: readonly Situation[] = [
   { values: { ...reporting("DISK_LAGGING", "problem", [1]), ...reporting("LEARNER", "fine", [1]) }, firing: [] },
   // A problem that fails no request must not hide those that fail.
   {
-    values: { ...failing(50), ...reporting("GUESTS_UNRESTRICTED", "problem", [1, 1, 1]) },
+    values: { ...failing(50), ...reporting("LOGINS_DISABLED", "problem", [1, 1, 1]) },
     firing: ["KeelsonProblem critical", `${FAILED} warning`, `${FAILED} critical`],
     mixin: [`${FAILED} warning`, `${FAILED} critical`],
   },

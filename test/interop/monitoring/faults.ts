@@ -128,12 +128,6 @@ export function securedFaults(site: Site, provider: Provider): Fault[] {
       },
     },
     {
-      alert: "critical KeelsonProblem OIDC_UNENFORCED",
-      advice: /`auth enable`/,
-      cause: () => cluster.asRoot("auth", "disable"),
-      follow: () => cluster.asRoot("auth", "enable"),
-    },
-    {
       alert: "critical KeelsonNotServing",
       advice: /readyz\?verbose/,
       async cause() {
@@ -237,7 +231,7 @@ export function openFaults(site: Site, monitor: Monitor, disks: { data: SmallDis
       follow: () => disks.audit.makeRoom(),
     },
     {
-      alert: "critical KeelsonProblem GUESTS_UNRESTRICTED",
+      alert: "critical KeelsonProblem LOGINS_DISABLED",
       advice: /`auth enable`/,
       async cause() {
         await first.stop();

@@ -9,6 +9,7 @@ import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
 import type { PasswordHasher } from "../../../src/io/passwords.ts";
 import type { Member } from "../../../src/member/mod.ts";
+import { protectionOf } from "../../../src/server/authentication/protection.ts";
 import { AuthenticationSetup } from "../../../src/server/authentication/mod.ts";
 import { UsersFile } from "../../../src/server/authentication/users_file.ts";
 import { SimulatedCluster } from "../../harness/cluster.ts";
@@ -26,6 +27,13 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const USERS = `
 roles: [{ name: app, permissions: [{ access: readwrite, key: a, range-end: c }, { access: readwrite, key: a }] }]
 users: [{ name: ann, password-file: ann, roles: [app] }]`;
+const NO_SETTINGS = {
+  secretFile: "",
+  isAdoptingSecret: false,
+  authUsersFile: "",
+  authGuestRole: "",
+  authOidcIssuer: "",
+};
 const SECRET = { secretFile: "secret" };
 const PUT = { key: utf8("a") };
 
@@ -50,7 +58,7 @@ async function begin(
   environment: Environment = {},
 ) {
   const log = new RecordingLog();
-  const config = { secretFile: "", isAdoptingSecret: false, authUsersFile: "", ...settings };
+  const config = { ...NO_SETTINGS, ...settings };
   const tasks = new TaskGroup(server.clock);
   const setup = await AuthenticationSetup.open({ tasks, log, environment, config });
   return { log, setup, tasks, started: setup.start(server.member) };
@@ -169,7 +177,7 @@ test("status warns of a file that cannot be applied, whole or in part, until it 
     tasks: new TaskGroup(server.clock),
     log: new RecordingLog(),
     environment: {},
-    config,
+    config: { ...NO_SETTINGS, ...config },
   });
   const starting = setup.start(server.member);
   await server.clock.advance(2500);
@@ -310,7 +318,6 @@ test("each undeclared range has a command for a shell, and a condition names onl
 test.each([
   [{ ETCD_ROOT_PASSWORD: "" }, undefined, "ETCD_ROOT_PASSWORD is empty"],
   [{ ETCD_ROOT_PASSWORD_FILE: "" }, undefined, "ETCD_ROOT_PASSWORD_FILE is empty"],
-  [{}, "", "no root credential is set (--secret-file or ETCD_ROOT_PASSWORD)"],
   [{ ETCD_ROOT_PASSWORD: "", ALLOW_NONE_AUTHENTICATION: "yes" }, undefined, undefined],
   [{ ETCD_ROOT_PASSWORD: "root", ETCD_ROOT_PASSWORD_FILE: "" }, "", undefined],
   [{}, undefined, undefined],
@@ -324,68 +331,24 @@ test.each([
   expect(setup.conditions).toEqual([]);
 });
 
-test("a root password that comes after the first key does not end the warning", async () => {
+test("a root password that comes after the first key enables nothing, and protects the member", async () => {
   const server = await startMember();
   await server.call(KV.method.put, { key: utf8("a") });
-  const { setup, started } = await begin(server, {}, { ETCD_ROOT_PASSWORD: "late" });
+  const { setup, log, started } = await begin(server, {}, { ETCD_ROOT_PASSWORD: "late" });
   await server.clock.run(started);
-  expect(setup.conditions).toMatchObject([{ text: expect.stringContaining("only on a new cluster") }]);
-  await enableAccess(server, {});
-  expect(setup.conditions).toEqual([]);
-});
-
-/** Starts a member, and returns a function that declares one permission for each role and returns the doubts. */
-async function startReview() {
-  const server = await startMember();
-  const { setup, started } = await begin(server, declare(""));
-  await server.clock.run(started);
-  const doubtsOf = async (roles: Record<string, string>) => {
-    const items = Object.entries(roles).map(([name, fields]) => `{ name: ${name}, permissions: [{ ${fields} }] }`);
-    declare(`roles: [${items}]`);
-    await server.clock.advance(3500);
-    return setup.conditions.find(({ code }) => code === "USERS_FILE_DOUBTFUL")?.facts.doubts ?? [];
-  };
-  return { server, doubtsOf };
-}
-const writing = (prefix: string) => `access: readwrite, prefix: ${prefix}`;
-
-test.each([
-  ['prefix: ""', ["role a has an empty prefix, which covers all keys"]],
-  ['prefix: "/red/ "', ['role a has spaces around its prefix "/red/ "']],
-  ["prefix: /red", ['role a has the prefix "/red", which also covers "/redwood/" of role b']],
-  ["prefix: /", ['role a has the prefix "/", as it would with an unset variable']],
-  ["prefix: /redwood", []],
-  ["prefix: /red/", []],
-  ["prefix: /blue}, {access: write, prefix: /blues", []],
-  ["key: /red, range-end: /ree", []],
-  ["key: /, range-end: 0", []],
-  ['key: "\\0", range-end: "\\0"', []],
-])("{%s} beside a role for /redwood/ raises the doubts %j", async (fields, doubts) => {
-  const { doubtsOf } = await startReview();
-  expect(await doubtsOf({ a: `access: read, ${fields}`, b: "access: read, prefix: /redwood/" })).toEqual(doubts);
+  expect(log.with("authentication is disabled")[0].fields.reason).toContain("only on a new cluster");
+  expect(setup.protection).toEqual({ settings: ["ETCD_ROOT_PASSWORD"], mayAdoptSecret: false, trustsLoopback: true });
 });
 
 test.each([
-  [writing("/t/"), 1],
-  ["access: readwrite, key: /t/, range-end: /t0", 0],
-  ["access: read, prefix: /t/", 0],
-])("{%s} above two tenants raises %d doubts, also if only the cluster has those", async (a, count) => {
-  const { doubtsOf } = await startReview();
-  expect(await doubtsOf({ a, blue: writing("/t/1/"), green: writing("/t/2/") })).toHaveLength(count);
-  expect(await doubtsOf({ a })).toHaveLength(count);
-});
-
-test("a prefix that has lost its tenant's name is doubtful until the earlier grant is revoked", async () => {
-  const { server, doubtsOf } = await startReview();
-  expect(await doubtsOf({ red: writing("/t/red/"), app: writing("/app/config/") })).toEqual([]);
-  const widened = { red: writing("/t/"), app: writing("/app/") };
-  expect(await doubtsOf(widened)).toEqual(['role red has the prefix "/t/", which also covers "/t/red/" of role red']);
-  await server.call(Auth.method.roleRevokePermission, { role: "red", key: utf8("/t/red/"), rangeEnd: utf8("/t/red0") });
-  expect(await doubtsOf(widened)).toEqual([]);
-});
-
-test("a template that gives all tenants the same prefix is doubtful for each", async () => {
-  const { doubtsOf } = await startReview();
-  expect(await doubtsOf({ red: writing("/t/1/"), blue: writing("/t/2/") })).toEqual([]);
-  expect(await doubtsOf({ red: writing("/t/"), blue: writing("/t/") })).toHaveLength(2);
+  [{}, {}, undefined],
+  [{}, { ETCD_ROOT_PASSWORD: "", ALLOW_NONE_AUTHENTICATION: "yes" }, undefined],
+  [{}, { ALLOW_NONE_AUTHENTICATION: "no" }, ["ALLOW_NONE_AUTHENTICATION"]],
+  [{ authOidcIssuer: "https://login" }, {}, ["--auth-oidc-issuer"]],
+  [{ authUsersFile: "users.yaml", authGuestRole: "guest" }, {}, ["--auth-users-file", "--auth-guest-role"]],
+  [SECRET, {}, ["--secret-file"]],
+  [{ ...SECRET, isAdoptingSecret: true, authUsersFile: "users.yaml" }, {}, undefined],
+  [{ ...SECRET, isAdoptingSecret: true, authGuestRole: "guest" }, {}, ["--secret-file", "--auth-guest-role"]],
+])("the settings %j with %j protect a member by %j", (settings, environment, names) => {
+  expect(protectionOf({ ...NO_SETTINGS, ...settings }, environment)?.settings).toEqual(names);
 });

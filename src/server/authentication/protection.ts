@@ -1,0 +1,32 @@
+import type { Config, Environment } from "../../config/mod.ts";
+import type { Protection } from "../../member/mod.ts";
+import { requiresAuthentication } from "./root_credential.ts";
+
+export type ProtectionConfig = Pick<
+  Config,
+  "secretFile" | "isAdoptingSecret" | "authUsersFile" | "authGuestRole" | "authOidcIssuer"
+>;
+
+/**
+ * Returns the settings that say who may do what, or undefined if there are none. They are enforced even while
+ * authentication is disabled.
+ *
+ * A running cluster adopts a secret while its clients have no credentials yet, so it stays open until then. A guest
+ * role ends that exemption, because it says that strangers reach the port.
+ */
+export function protectionOf(config: ProtectionConfig, environment: Environment): Protection | undefined {
+  const hasSecret = config.secretFile !== "";
+  const mayAdoptSecret = hasSecret && config.authGuestRole === "";
+  if (mayAdoptSecret && config.isAdoptingSecret) return undefined;
+  const settings = Object.entries({
+    "--secret-file": hasSecret,
+    "--auth-oidc-issuer": config.authOidcIssuer,
+    "--auth-users-file": config.authUsersFile,
+    "--auth-guest-role": config.authGuestRole,
+    "ETCD_ROOT_PASSWORD": environment.ETCD_ROOT_PASSWORD,
+    "ETCD_ROOT_PASSWORD_FILE": environment.ETCD_ROOT_PASSWORD_FILE,
+    "ALLOW_NONE_AUTHENTICATION": requiresAuthentication(environment),
+  }).flatMap(([name, value]) => value ? name : []);
+  // With a secret, root has a certificate. Loopback then needs no trust, which a proxy on this machine would pass on.
+  return settings.length === 0 ? undefined : { settings, mayAdoptSecret, trustsLoopback: !hasSecret };
+}

@@ -1,0 +1,83 @@
+/** A member with access settings, while authentication is disabled. */
+import { afterEach, expect, test } from "bun:test";
+import { latin1, utf8 } from "../../src/base/bytes.ts";
+import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
+import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
+import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
+import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
+import type { Protection } from "../../src/member/mod.ts";
+import { metadataFromPairs, PROXY_METADATA } from "../../src/transport/rpc/call/mod.ts";
+import { TestMember } from "../harness/member.ts";
+import { disableElsewhere, enableAccess, logIn, withToken } from "../harness/users.ts";
+
+const NO_USER = "3 etcdserver: user name is empty";
+const KEY = { key: utf8("a") };
+const ROOT = { certificate: utf8("root") };
+const ANN = { certificate: utf8("ann") };
+const LOCAL = { peer: "127.0.0.1:4000" };
+
+let server: TestMember;
+afterEach(() => server.stop());
+
+async function start(protection: Partial<Protection> = {}): Promise<void> {
+  const settings = ["--auth-users-file"];
+  server = await TestMember.start({
+    member: { certificateUser: latin1, protection: { settings, trustsLoopback: true, ...protection } },
+  });
+}
+
+test("only root's certificate reads and writes", async () => {
+  await start();
+  for (const shown of [{}, LOCAL, ANN, withToken("any text")]) {
+    expect(await server.errorOf(KV.method.put, KEY, shown)).toBe(NO_USER);
+    expect(await server.errorOf(KV.method.range, KEY, shown)).toBe(NO_USER);
+    expect(await server.errorOf(Maintenance.method.defragment, {}, shown)).toBe(NO_USER);
+  }
+  expect(await server.errorOf(KV.method.put, KEY, ROOT)).toBe("no error");
+  expect(server.member.conditions).toMatchObject([{ code: "LOGINS_DISABLED", severity: "problem" }]);
+});
+
+test.each(["127.0.0.1:4000", "[::1]:4000", "@"])("a caller at %s can enable authentication, once", async (peer) => {
+  await start();
+  await enableAccess(server, { ann: ["rw a"] }, { peer });
+  expect(await server.errorOf(KV.method.put, KEY, await logIn(server, "ann"))).toBe("no error");
+  expect(await server.errorOf(Auth.method.roleAdd, { name: "more" }, { peer })).toBe(NO_USER);
+});
+
+test("no other caller can manage users, also not through a proxy on this machine", async () => {
+  await start();
+  const proxied = [PROXY_METADATA, "x-forwarded-for", "forwarded"]
+    .map((name) => ({ ...LOCAL, metadata: metadataFromPairs([[name, "true"]]) }));
+  for (const shown of [{ peer: "10.0.0.1:4000" }, { ...ANN, peer: "10.0.0.1:4000" }, ...proxied]) {
+    expect(await server.errorOf(Auth.method.userAdd, { name: "root", password: "mine" }, shown)).toBe(NO_USER);
+    expect(await server.errorOf(Auth.method.authEnable, {}, shown)).toBe(NO_USER);
+  }
+});
+
+test("with a secret, loopback gives nothing", async () => {
+  await start({ trustsLoopback: false });
+  expect(await server.errorOf(Auth.method.roleAdd, { name: "app" }, LOCAL)).toBe(NO_USER);
+});
+
+test("a member stays open while its cluster adopts a secret, and still has clients over http", async () => {
+  await start({ mayAdoptSecret: true });
+  expect(await server.errorOf(KV.method.put, KEY)).toBe("no error");
+  await enableAccess(server, {});
+  expect(await server.errorOf(Auth.method.authDisable, {}, ROOT)).toBe("no error");
+});
+
+test("`auth disable` is refused, and tells only an administrator why", async () => {
+  await start();
+  await enableAccess(server, { ann: ["rw a"] }, ROOT);
+  expect(await server.errorOf(Auth.method.authDisable, {}, ROOT)).toEndWith("restarted without --auth-users-file");
+  expect(await server.errorOf(Auth.method.authDisable, {}, ANN)).toBe("7 etcdserver: permission denied");
+});
+
+test("a user's open stream gains nothing if another member disables authentication", async () => {
+  await start();
+  await enableAccess(server, { ann: ["rw a"] }, ROOT);
+  const stream = server.stream(Watch.method.watch, undefined, ANN);
+  await disableElsewhere(server);
+  stream.send({ requestUnion: { case: "createRequest", value: { key: utf8("private") } } });
+  expect(await stream.next()).toMatchObject({ canceled: true });
+});
