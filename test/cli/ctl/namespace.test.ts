@@ -179,6 +179,27 @@ test("a reused name or prefix is refused or warned of, with the command that mak
   expect(await run(`${create} --role`)).toMatchObject({ code: 0, error: "" });
 });
 
+test("--role refuses a prefix that has only history, until that is compacted or --force is given", async () => {
+  const create = (name: string) => `namespace create ${name} --prefix /${name}/ --role`;
+  for (const name of ["used", "meant", "left"]) {
+    await etcd.put(`/${name}/secret`, "1");
+    await etcd.delete(`/${name}/secret`);
+  }
+  const revision = await etcd.put("/used/current", "1");
+  expect((await run(create("used"))).code).toBe(0);
+  expect((await run(create("meant"))).code).toBe(1);
+  expect((await run(`${create("meant")} --force`)).code).toBe(0);
+
+  const { code, error } = await run(create("left"));
+  expect([code, error]).toEqual([1, expect.stringMatching(/deleted values[^]*--force/)]);
+  expect([(await run("namespace get left")).code, (await run("role get left")).code]).toEqual([1, 1]);
+  const readSecret = `get /left/secret --print-value-only --rev ${revision - 2}`;
+  expect((await run(readSecret)).out).toBe("1\n");
+  await run(/keelson (compaction \d+)/.exec(error)![1]);
+  expect((await run(create("left"))).code).toBe(0);
+  expect((await run(readSecret)).error).toContain("compacted");
+});
+
 test("one child gets other limits, is made read-only, and returns to those of its namespace", async () => {
   await run("namespace create teams --prefix /teams/ --each --keys 1");
   expect((await run("namespace update teams --child red --keys 2")).out).toBe(

@@ -18,7 +18,7 @@ import { isJson } from "../../overview/mod.ts";
 import { readBytes, readPrefix, refuseDoubt } from "../../target.ts";
 import { readLimits, readName } from "./arguments.ts";
 import { namespaceJson, tenantJson, warningsText } from "./report.ts";
-import { addRole, hasRole, roleName, rolesDoubt } from "./role.ts";
+import { addRole, hasRole, historyDoubt, roleName, rolesDoubt } from "./role.ts";
 import { callService } from "./service.ts";
 
 export async function createNamespace(invocation: Invocation): Promise<void> {
@@ -37,6 +37,8 @@ export async function createNamespace(invocation: Invocation): Promise<void> {
   const caution = await check.namespaceCaution((range) => session.call(KV.range, range, maintenance(session)), each);
   if (role !== undefined) refuseDoubt(invocation, await prefixDoubt(session, name, prefix));
   const needsRole = role !== undefined && !await hasRole(session, role, prefix);
+  // The search reads the history, so --force skips it.
+  if (role !== undefined && !flags.boolean("force")) refuseDoubt(invocation, await historyDoubt(session, prefix));
   const response = await callService(session, Namespaces.create, { name, prefix, each, limits });
   const namespace = response.namespace!;
   if (needsRole) await addRole(session, role, prefix);

@@ -11,7 +11,7 @@ const LIMIT_FLAGS: readonly Flag[] = NAMESPACE_LIMITS.map((limit): Flag => {
 const FORCE: Flag = {
   name: "force",
   kind: "bool",
-  usage: "grant or delete the keys of a prefix that looks like a mistake, such as /",
+  usage: "grant or delete the keys of a prefix that looks like a mistake, such as / or a former tenant's",
 };
 
 export const NAMESPACE: Command = {

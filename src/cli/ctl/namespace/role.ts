@@ -1,12 +1,13 @@
-/** The role of `namespace create --role`, and the other roles that a namespace's prefix covers. */
+/** The role of `namespace create --role`, and the other roles and the history that a namespace's prefix covers. */
 
 import { equalBytes, prefixEnd, utf8, utf8Text } from "../../../base/bytes.ts";
 import { grantDoubt, mayBeOtherTenant, type PrefixGrant } from "../../../base/text/grant_doubt.ts";
 import { keyText, shellWord } from "../../../base/text/key_text.ts";
-import { Auth } from "../../../client/messages/mod.ts";
-import { EtcdError } from "../../../client/mod.ts";
+import { Auth, KV } from "../../../client/messages/mod.ts";
+import { EtcdError, prefixRange } from "../../../client/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import { badArguments, CommandError, failed } from "../../../terminal/command_line/mod.ts";
+import { prefixChanges } from "../prefix_changes.ts";
 
 /** Permission.Type of authpb. */
 const READ_WRITE = 2;
@@ -76,6 +77,24 @@ export async function rolesDoubt(session: Session, name: Uint8Array, prefix: Uin
   const grants = await readGrants(session, name, prefix);
   const doubt = grantDoubt({ role: utf8Text(name), prefix: utf8Text(prefix) }, grants);
   return doubt && `The prefix ${keyText(prefix)} also ${doubt}.`;
+}
+
+/** Returns a doubt if the prefix has no key, but deleted values that a role for it could still read. */
+export async function historyDoubt(session: Session, prefix: Uint8Array): Promise<string | undefined> {
+  const count = { ...prefixRange(prefix), count_only: true };
+  const current = await session.call(KV.range, count);
+  if (current.count > 0n) return undefined;
+  const { changes: [last] } = await prefixChanges(session, prefix, 1);
+  if (last === undefined) return undefined;
+  // A compaction at the revision of a deletion keeps the deletion, but not the value before it.
+  const isReadable = await session.call(KV.range, { ...count, revision: last.kv!.mod_revision - 1n }).then(
+    () => true,
+    (error) => error.cause?.reason === "REQUIRED_REVISION_HAS_BEEN_COMPACTED" ? false : Promise.reject(error),
+  );
+  if (!isReadable) return undefined;
+  return `The prefix ${keyText(prefix)} has no keys, but the role could read its deleted values with --rev.\n` +
+    "If they are a former tenant's, first discard the whole cluster's history up to their deletion: " +
+    `keelson compaction ${last.kv!.mod_revision}`;
 }
 
 export async function addRole(session: Session, role: string, prefix: Uint8Array): Promise<void> {
