@@ -2,6 +2,7 @@ import { isNearMiss } from "../base/text/typo.ts";
 import {
   badArguments,
   type Console,
+  DURATION_FORM,
   failed,
   type Flag,
   FlagError,
@@ -35,8 +36,8 @@ export function misspelledSecretVariables(environment: Console["environment"]): 
 
 /**
  * Reads the flags that the command line does not set from ETCDCTL_ variables. As in etcdctl, setting both a flag and
- * its variable is an error, an invalid boolean is false, and an invalid number or duration is ignored. Throws a
- * CommandError.
+ * its variable is an error, an invalid boolean is false, and an invalid number or duration is ignored. Unlike
+ * etcdctl, it never logs a value, which may be a password under the wrong name. Throws a CommandError.
  */
 export async function readEnvironment(flags: FlagValues, console: Console): Promise<void> {
   for (const name in console.environment) {
@@ -52,7 +53,7 @@ export async function readEnvironment(flags: FlagValues, console: Console): Prom
     if (text === undefined) continue;
     const flag = CLIENT_FLAGS.find((flag) => variableName(flag) === name);
     if (flag === undefined || text === "") {
-      (await console.log()).warn("unrecognized environment variable", { "environment-variable": `${name}=${text}` });
+      (await console.log()).warn("unrecognized environment variable", { "environment-variable": name });
       continue;
     }
     if (flags.isSet(flag.name)) {
@@ -76,8 +77,8 @@ export async function readEnvironment(flags: FlagValues, console: Console): Prom
       // connect without TLS.
       if (flag.kind === "bool") flags.set(flag, false);
       (await console.log()).warn("invalid environment variable", {
-        "environment-variable": `${name}=${text}`,
-        error: error.message.replaceAll("\n", ". "),
+        "environment-variable": name,
+        expected: flag.kind === "bool" ? "true or false" : flag.kind === "duration" ? DURATION_FORM : "an integer",
         using: flag.kind === "bool" ? "false" : "the default",
       });
     }

@@ -223,7 +223,7 @@ test("variables stand for flags; beside them, unknown or unreadable they are tol
   expect((await save([], { environment: variables })).logged[0]).toEqual({
     level: "warn",
     message: "unrecognized environment variable",
-    fields: { "environment-variable": "ETCDCTL_API=3" },
+    fields: { "environment-variable": "ETCDCTL_API" },
   });
   expect((await save(["--endpoints", endpoint], { environment: variables })).code).toBe(1);
   const { code, logged } = await save([], {
@@ -234,12 +234,21 @@ test("variables stand for flags; beside them, unknown or unreadable they are tol
     level: "warn",
     message: "invalid environment variable",
     fields: {
-      "environment-variable": "ETCDCTL_DIAL_TIMEOUT=soon",
-      error: 'time: invalid duration "soon". Use a duration such as 500ms, 2s, 1h30m or 7d.',
+      "environment-variable": "ETCDCTL_DIAL_TIMEOUT",
+      expected: "a duration such as 500ms, 2s, 1h30m or 7d",
       using: "the default",
     },
   });
 });
+
+test.each(["PASWORD", "DEBUG", "DIAL_TIMEOUT", "MAX_REQUEST_BYTES"])(
+  "ETCDCTL_%s is reported without its value",
+  async (name) => {
+    const result = await save([], { environment: { ETCDCTL_ENDPOINTS: endpoint, [`ETCDCTL_${name}`]: "hunter2" } });
+    expect(result.logged[0].fields).toMatchObject({ "environment-variable": `ETCDCTL_${name}` });
+    expect(JSON.stringify(result)).not.toContain("hunter2");
+  },
+);
 
 test("an invalid boolean variable is false, as in etcdctl, so it never turns TLS off", async () => {
   const environment = { ETCDCTL_ENDPOINTS: endpoint.replace("http://", "") };
