@@ -18,7 +18,7 @@ export async function archiveOf({ flags, console }: Invocation, dataDirectory: s
   try {
     const own = goesWithout ? undefined : await rememberedBackup(dataDirectory);
     if (own !== undefined) {
-      console.out(`Reading this member's backup, ${own.address}\n`);
+      console.error(`Reading this member's backup, ${own.address}\n`);
       // An outage is not waited out, so that the operator learns at once how to do without the backup.
       return await openArchive(own.address, keyFile || own.keyFile, console, false);
     }

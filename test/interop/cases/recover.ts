@@ -136,7 +136,7 @@ async function newestOf(context: Context, survivors: readonly Member[]): Promise
 async function expectOmissionNamed(context: Context, member: Member, archive: string): Promise<void> {
   const copy = { dataDirectory: `${member.dataDirectory}-copy` };
   cpSync(member.dataDirectory, copy.dataDirectory, { recursive: true });
-  const first = await recoverMember(context, copy, ["--yes"]);
+  const first = await recoverMember(context, copy, ["--yes", "--without-archive"]);
   const { code, stderr } = await recoverMember(context, copy, ["--yes", "--archive", archive]);
   if (first.code !== 0 || code !== 1 || !stderr.includes(OMITTED)) {
     throw new Error(`a second run does not name the archive's writes\n${first.stderr}${stderr}`);
