@@ -42,7 +42,7 @@ export function killRunningCases(): void {
 export async function runInProcess(assignment: Assignment, timeoutMs: number | undefined): Promise<Outcome> {
   const roots: number[] = [];
   const takeStalls = recordStalls(() => roots.flatMap(processTree));
-  const child = spawn(process.execPath, process.argv.slice(1), {
+  const child = spawn(process.execPath, [Bun.main, ...process.argv.slice(2)], {
     // No test may ask the instance metadata service of the machine that it runs on for credentials.
     env: { ...process.env, AWS_EC2_METADATA_DISABLED: "true", [ASSIGNMENT_VARIABLE]: JSON.stringify(assignment) },
     stdio: ["ignore", "inherit", "inherit", "ipc"],
