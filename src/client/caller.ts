@@ -3,6 +3,7 @@
  * can have received it.
  */
 
+import { IDEMPOTENCY_KEY } from "../base/text/idempotency.ts";
 import { CLIENT_RETRY_MS } from "../base/limits.ts";
 import { WireError } from "../base/varint.ts";
 import { Endpoints, type Need, type Turn, WriteOrder } from "./failover/mod.ts";
@@ -187,7 +188,7 @@ export class Caller {
         if (options.requiresLeader === true) headers = [...headers, ...REQUIRES_LEADER];
         if (options.isMaintenance === true) headers = [...headers, ["keelson-maintenance", "true"]];
         // If the runtime resends the request by itself, the server refuses the duplicate by this key.
-        if (transport.mayRepeat && !isRepeatable) headers = [...headers, ["idempotency-key", randomKey()]];
+        if (transport.mayRepeat && !isRepeatable) headers = [...headers, [IDEMPOTENCY_KEY, randomKey()]];
         return make(transport, headers, isRepeatable ? patienceMs : undefined);
       },
       repeatsAt: (error) => {

@@ -4,11 +4,13 @@
  * JSON.
  */
 
-import { bytesFromBase64, concatBytes, utf8Text } from "../base/bytes.ts";
+import { bytesFromBase64, concatBytes, EMPTY_BYTES, utf8Text } from "../base/bytes.ts";
+import { IDEMPOTENCY_KEY } from "../base/text/idempotency.ts";
 import { EtcdError, STATUS_NAMES, type StatusName } from "./error.ts";
 import { failureText, fetchFailure, isOldBun, TELLS_REASONS } from "./failure.ts";
+import { KeyPrefix } from "./failover/mod.ts";
 import { type FetchPool, openPool } from "./fetch_pool.ts";
-import { ENDLESS_STREAMS, STREAMS } from "./messages/gen/paths/mod.ts";
+import { ENDLESS_STREAMS, GRPC_HEALTH_V1_HEALTH_CHECK, STREAMS } from "./messages/gen/paths/mod.ts";
 import {
   appliedAfter,
   type CallListener,
@@ -16,6 +18,7 @@ import {
   type Headers,
   PREFIX_SIZE,
   proxyError,
+  randomKey,
   type Transport,
   type TransportCall,
 } from "./transport.ts";
@@ -49,6 +52,8 @@ export class ConnectTransport implements Transport {
   readonly #mayTunnel: boolean;
   readonly #open = new Map<AbortController, CallListener>();
   #hasResponded = false;
+  /** Set if `fetch` may resend a write. */
+  readonly #prefix: KeyPrefix | undefined;
 
   /** `endpoint` is "host:port" or a URL. An empty one means the server of the current page. */
   constructor(endpoint: string, ownFetch?: Fetch) {
@@ -63,8 +68,8 @@ export class ConnectTransport implements Transport {
     this.#ownFetch = ownFetch;
     this.#mayTunnel = !TELLS_REASONS && ownFetch === undefined && "location" in globalThis;
     this.tellsUnsent = ownFetch === undefined && TELLS_REASONS && !isOldBun();
-    // Browsers skip the probe before a write: it would cost a round trip over the internet, and they do not report
-    // refused connections anyway.
+    this.#prefix = this.tellsUnsent ? undefined : new KeyPrefix();
+    // Browsers skip this probe, which would cost most writes a round trip over the internet.
     this.trustMs = TELLS_REASONS && !this.tellsUnsent ? RESENDING_TRUST_MS : undefined;
   }
 
@@ -92,10 +97,14 @@ export class ConnectTransport implements Transport {
       let error: EtcdError | undefined;
       try {
         const body = isStream ? enveloped(request) : request;
-        const response = await this.#post(path, headers, body, isRepeatable, abort.signal);
+        const sent = this.#prefix === undefined
+          ? headers
+          : await this.#keyed(this.#prefix, path, headers, abort.signal);
+        const response = await this.#post(path, sent, body, isRepeatable, abort.signal);
         if (isStream) await readStream(response, listener, gate, abort.signal);
         else listener.onMessage(await readWhole(response, listener));
       } catch (reason) {
+        if (!(reason instanceof EtcdError)) this.#prefix?.forget();
         error = reason instanceof EtcdError
           ? reason
           : fetchFailure(reason, this.endpoint, this.#hasResponded, this.tellsUnsent || isRepeatable);
@@ -111,6 +120,33 @@ export class ConnectTransport implements Transport {
       pause: () => gate.close(),
       resume: () => gate.open(),
     };
+  }
+
+  /**
+   * Returns `headers` with a recent prefix in front of the idempotency key, if they have one. A health check always
+   * gets a key, so that its response has a prefix.
+   */
+  async #keyed(prefix: KeyPrefix, path: string, headers: Headers, signal: AbortSignal): Promise<Headers> {
+    if (path === GRPC_HEALTH_V1_HEALTH_CHECK) return [...headers.filter(isNotKey), [IDEMPOTENCY_KEY, randomKey()]];
+    if (headers.every(isNotKey)) return headers;
+    const value = await prefix.get(() => this.#askForPrefix(signal));
+    return headers.map((header) => isNotKey(header) ? header : [IDEMPOTENCY_KEY, value + header[1]]);
+  }
+
+  /** Rejects with an EtcdError which says that the write is unsent, if no member responds. */
+  async #askForPrefix(signal: AbortSignal): Promise<void> {
+    try {
+      const headers: Headers = [[IDEMPOTENCY_KEY, randomKey()]];
+      await (await this.#post(GRPC_HEALTH_V1_HEALTH_CHECK, headers, EMPTY_BYTES, true, signal)).arrayBuffer();
+    } catch (reason) {
+      const error = reason instanceof EtcdError
+        ? reason
+        : fetchFailure(reason, this.endpoint, this.#hasResponded, true);
+      const { status, message, details, retryAfterMs } = error;
+      // After other errors the write is sent, since a proxy may pass it on, but not the health check.
+      if (status !== "UNAVAILABLE" && status !== "RESOURCE_EXHAUSTED") return;
+      throw new EtcdError(status, message, { cause: error.cause, details, retryAfterMs, isUnsent: true });
+    }
   }
 
   async #post(
@@ -136,6 +172,7 @@ export class ConnectTransport implements Transport {
     const once = isRepeatable ? {} : withoutResending(body);
     const response = tunneled ?? await this.#fetch(this.endpoint + path, { ...request, ...once });
     this.#hasResponded = true;
+    if (!headers.every(isNotKey)) this.#prefix?.note(response);
     if (!response.ok) throw errorOf(await response.text(), response.status, this.endpoint, path);
     return response;
   }
@@ -160,9 +197,13 @@ export class ConnectTransport implements Transport {
   }
 }
 
+function isNotKey([name]: Headers[number]): boolean {
+  return name !== IDEMPOTENCY_KEY;
+}
+
 /**
- * Options of `fetch` that keep a runtime from sending a request again when its connection is lost. The second one could
- * reach another member, which does not know its `idempotency-key`. Browsers have no such option.
+ * Options of `fetch` that keep a runtime from sending a request again when its connection is lost. Browsers have no such
+ * option, and rely on `KeyPrefix`.
  */
 function withoutResending(body: Uint8Array): object {
   if ("Deno" in globalThis) return { body: streamOf(body), duplex: "half" };

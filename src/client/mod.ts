@@ -51,8 +51,9 @@
  *
  * Runtimes and protocols
  * - Browsers, Deno and older Bun silently resend a POST when its connection drops. So writes carry an
- *   `idempotency-key`, and use the runtime's way to prevent resending (`withoutResending`). Browsers have none, so few
- *   of their errors prove that a write was not applied.
+ *   `idempotency-key`, and use the runtime's way to prevent resending (`withoutResending`). Browsers have none, so
+ *   their keys name the process that checks them (`KeyPrefix`), and few of their errors prove that a write was not
+ *   applied.
  * - A stream of Connect carries no further requests. Watchers are therefore added and canceled by calls of
  *   `Watch/Change`, which any member relays to the one that holds the stream (`WatchRelay`).
  * - The client has its own HTTP/2 and small message tables. With node:http2 and descriptors, `keelson get` would take

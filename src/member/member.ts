@@ -33,7 +33,7 @@ import { Lifecycle } from "./lifecycle.ts";
 import { type CapacityView, logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { raftDetails } from "./stats/mod.ts";
 import { TokenTable } from "./tokens/mod.ts";
-import type { ReconfigurationSettle, Versions, WatchRelay } from "./cluster/mod.ts";
+import type { ClaimRelay, ReconfigurationSettle, Versions, WatchRelay } from "./cluster/mod.ts";
 import { bestRecords, type StateFacade } from "./facade/mod.ts";
 
 /** The part of `Status` about raft. */
@@ -249,6 +249,10 @@ export class Member implements MemberDatabase {
 
   get watchRelay(): WatchRelay {
     return this.#parts.cluster.peerClient.watchRelay;
+  }
+
+  get claimRelay(): ClaimRelay {
+    return this.#parts.cluster.peerClient.claimRelay;
   }
 
   /** Returns a member's metric series for the last hour, or for the last day. */

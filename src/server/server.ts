@@ -462,8 +462,13 @@ function serve({ config, log, member, front }: Running, { methods, operations, d
   };
   impairments.onOutage(tellOutage);
   tellOutage();
+  const claimingMember = {
+    id: member.id,
+    process: systemEntropy.fill(new Uint8Array(8)).toHex(),
+    relay: member.claimRelay,
+  };
   front.start({
-    central: new OwnCentral({ ...operations, debug, methods, clock: systemClock }),
+    central: new OwnCentral({ ...operations, debug, methods, clock: systemClock, claimingMember }),
     log,
     methods,
     descriptors: serviceDescriptors,

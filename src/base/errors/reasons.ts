@@ -243,7 +243,7 @@ export const REASONS = {
     status: "UNAVAILABLE",
     applied: "maybe",
     text: "keelson: the connection was lost and the request sent again: the first attempt may have been applied",
-    cause: "The browser resent a write automatically.",
+    cause: "The browser resent a write automatically, or the member that could rule that out has just stopped.",
     remedy: "Read what it would have changed.",
   },
   INVALID_REQUEST: {

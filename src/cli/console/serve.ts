@@ -88,7 +88,7 @@ function centralOf(links: Links, onRedeemed: () => void): Central {
   const seen = new SeenRequests();
   return {
     pages: new Hono(),
-    claimRequest: async (key) => seen.claim(key),
+    claimRequest: (key) => seen.claim(key),
     async logIn({ name, password }) {
       if (name !== "") {
         throw ownError("CONSOLE_LOGIN_REFUSED", { detail: "To sign in, restart `keelson console` with --user." });

@@ -11,13 +11,15 @@
  *    no heartbeats. Reads wait with it, so that the program sees the same order as without the probe.
  * 4. Whatever its options, a write goes to a member that is suspected of silence only if no other is found in the time
  *    of two elections. A web page with one URL cannot choose its connection, and is exempt.
+ * 5. If `fetch` may resend a write, the write also waits for a recent prefix for its idempotency key (`KeyPrefix`).
  *
  * Read in this order: facts, decide, row, call_rows, connection_rows, patience, probe, hedged_call, connection,
- * write_order, attempt, endpoints.
+ * write_order, attempt, endpoints; key_prefix.
  */
 
 export { ABANDONED } from "./connection.ts";
 export { Endpoints } from "./endpoints.ts";
 export { type Need, SUSPICION_MS } from "./facts.ts";
+export { KeyPrefix } from "./key_prefix.ts";
 export { checkReadiness, probe } from "./probe.ts";
 export { type Turn, WriteOrder } from "./write_order.ts";

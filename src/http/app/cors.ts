@@ -2,6 +2,7 @@
 
 import { cors } from "@connectrpc/connect";
 import type { MiddlewareHandler } from "hono";
+import { IDEMPOTENCY_KEY, IDEMPOTENCY_PREFIX } from "../../base/text/idempotency.ts";
 import { listOf } from "../../base/text/header_values.ts";
 import type { Logger } from "../../io/log.ts";
 import type { HttpField } from "../../io/net.ts";
@@ -29,7 +30,7 @@ const USUAL_HEADERS: Readonly<Record<RouteKind, readonly string[]>> = {
     ...cors.allowedHeaders.map((name) => name.toLowerCase()),
     "token",
     "hasleader",
-    "idempotency-key",
+    IDEMPOTENCY_KEY,
   ],
   keys: [...ETCD_HEADERS, "if-match", "if-none-match", "last-event-id", "cache-control"],
   etcd: ETCD_HEADERS,
@@ -42,6 +43,7 @@ const EXPOSED_HEADERS: Readonly<Record<RouteKind, readonly HttpField[]>> = {
     "grpc-accept-encoding",
     "connect-accept-encoding",
     "accept-encoding",
+    IDEMPOTENCY_PREFIX,
   ),
   keys: exposing("etag"),
   etcd: [],

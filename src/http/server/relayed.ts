@@ -60,7 +60,7 @@ export function frontOptions(plan: FrontPlan, relay: FrontRelay, { files, ...par
       { isOn: () => console.isOn, cookie: console.cookie, methods: methods.slice(serviceCount), files },
     central: {
       pages: new Hono().all("*", ({ req, env }) => askForPage(page, req.url, env as HttpRequest)),
-      claimRequest: async (key, client) => (await ask(claimRequest, key, client))[0] === 1,
+      claimRequest: async (key, client) => JSON.parse(utf8Text(await ask(claimRequest, key, client))),
       checkCaller: async (path, metadata, { peer, budget }) =>
         void await ask(checkCaller, path, { peer, budget, metadata }),
       logIn: async (credentials, client) => utf8Text(await ask(logIn, credentials, client)),
@@ -95,7 +95,7 @@ function centralMethods(central: Central): Method[] {
     }),
     relayedMethod(
       "claimRequest",
-      async (key: string, call) => Uint8Array.of(await central.claimRequest(key, call) ? 1 : 0),
+      async (key: string, call) => utf8(JSON.stringify(await central.claimRequest(key, call))),
     ),
     relayedMethod("checkCaller", async (path: string, call) => await central.checkCaller?.(path, call.metadata, call)),
     relayedMethod("logIn", async (credentials: Credentials, call) => utf8(await central.logIn(credentials, call))),

@@ -100,6 +100,7 @@ export function assembleCluster(common: Common, links: ClusterLinks): ClusterSub
     repair: () => integrity.quarantine.onReport(),
     sendDatabase: (to) => peers.sendDatabase(to),
     changeWatch: (request) => peerClient.watchRelay.respond(request),
+    claim: (request) => peerClient.claimRelay.respond(request),
     storageVersion: () => storageVersionOf(membership.clusterVersion),
   });
   const ownMembership = new OwnMembership({ ...common, ...links, peers, reconfiguration });

@@ -32,6 +32,7 @@ import {
   type RepairResponse,
   type StatePosition,
 } from "../integrity/mod.ts";
+import { ClaimRelay } from "./claim_relay.ts";
 import { WatchRelay } from "./watch_relay.ts";
 
 /** The timeout for asking a peer for its state, metrics or tokens. */
@@ -62,6 +63,7 @@ export class PeerClient {
   readonly watchRelay: WatchRelay = new WatchRelay((to, body, authorization) =>
     this.#ask(to, { ...ENDPOINTS.changeWatch, authorization }, REPORT_TIMEOUT_MS, body)
   );
+  readonly claimRelay: ClaimRelay = new ClaimRelay((to, key) => this.#ask(to, ENDPOINTS.claim, REPORT_TIMEOUT_MS, key));
   readonly #parts: PeerClientParts;
 
   constructor(parts: PeerClientParts) {

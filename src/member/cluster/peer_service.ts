@@ -96,6 +96,7 @@ export interface PeerServiceParts
   /** Returns the changes to the table of auth tokens that a peer asks for. */
   readonly tokens: (request: Uint8Array) => Uint8Array;
   readonly changeWatch: Handler;
+  readonly claim: Handler;
 }
 
 const REPAIR_STATUSES: Readonly<Record<RepairResponse, number>> = { accepted: 200, refused: 409, unknown: 503 };
@@ -140,6 +141,7 @@ export class PeerService {
       capacity: ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) }),
       tokens: (request) => this.#tokens(request),
       changeWatch: parts.changeWatch,
+      claim: parts.claim,
       renewal: (request) => this.#serveBatch("renewal", request),
       query: (request) => this.#serveBatch("query", request),
       renewLease: (request) => this.#renewLease(request),

@@ -30,6 +30,8 @@ export const ENDPOINTS = {
   tokens: post("/keelson/v1/tokens", JSON_TYPE),
   /** Applies a client's WatchChangeRequest on the member that holds the watch stream. */
   changeWatch: post("/keelson/v1/watch-change", PROTOBUF_TYPE),
+  /** Claims the idempotency key in the body, on the member whose process it names. */
+  claim: post("/keelson/v1/claim", "text/plain"),
   /** Hashes the current rows. It takes the same body as `hashKv`. */
   hashRows: get("/keelson/v1/hash", JSON_TYPE),
   /** Tells a member that its data differs. */

@@ -130,7 +130,7 @@ class LiveCopy {
 
 async function write(program: Program, what: string, make: (key: string, options: CallOptions) => Promise<unknown>) {
   const key = `writes/${program.nextId()}`;
-  const record: Write = { key, applied: "maybe", mayBeResent: program.resends, isBalanced: program.isBalanced };
+  const record: Write = { key, applied: "maybe" };
   program.stage.writes.push(record);
   const error = await program.call(`${what} ${key}`, "request", (options) => make(key, options));
   if (!(error instanceof EtcdError)) return void Object.assign(record, { applied: "yes", told: "success" });

@@ -169,6 +169,7 @@ class ResponseReader {
     };
     const text = async () => latin1(await arrayBuffer());
     const body = { getReader: () => ({ read }) };
-    this.#onHead({ ok: status === 200, status, url: "", body, arrayBuffer, text } as unknown as Response);
+    const headers = { get: (name: string) => new RegExp(`^${name}: (.*)`, "im").exec(head)?.[1] ?? null };
+    this.#onHead({ ok: status === 200, status, url: "", headers, body, arrayBuffer, text } as unknown as Response);
   }
 }

@@ -198,12 +198,9 @@ class Life {
     for (const [key, { value, version }] of store) {
       stage.story.tell(() => `stored: ${key}=${value}, version ${version}`);
     }
-    for (const { key, applied, told, mayBeResent, isBalanced, hasSpannedRestart } of writes) {
+    for (const { key, applied, told } of writes) {
       const count = store.get(key)?.version ?? 0;
       stage.coverage.count(`writes that were told ${applied}, and ${count > 0 ? "were" : "were not"} applied`);
-      // docs/client.md#failover: another member, or one that has restarted, does not recognize a repetition.
-      const mayBeUnrecognized = hasSpannedRestart || (isBalanced && stage.computers.length > 1);
-      if (mayBeResent && mayBeUnrecognized && applied !== "no" && count === 2) continue;
       if (!{ yes: [1], no: [0], maybe: [0, 1] }[applied].includes(count)) {
         stage.fail("truth", `${key} was written ${count} times, and its program was told: ${told ?? "nothing"}`);
       }

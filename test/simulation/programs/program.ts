@@ -24,7 +24,6 @@ export class Program {
   readonly process: Process;
   readonly etcd: Client;
   /** Its `fetch` sends a request again when the connection is lost. */
-  readonly resends: boolean;
   /** Its only URL is that of the balancer. */
   readonly isBalanced: boolean;
   /** The watchers that a member has created, by their marks. */
@@ -59,8 +58,8 @@ export class Program {
     this.random = random;
     this.process = new Process(stage.laptop, []);
     this.#connectTimeoutMs = random.pick([5000, 5000, 60_000]);
-    this.resends = kind === "Connect with a fetch that resends";
-    this.#fetch = kind === "gRPC" ? undefined : new SimulatedFetch(this.resends, random.pick(POOLINGS));
+    const resends = kind === "Connect with a fetch that resends";
+    this.#fetch = kind === "gRPC" ? undefined : new SimulatedFetch(resends, random.pick(POOLINGS));
     const first = random.below(3);
     const { endpoints } = stage;
     const spreads = !isBalanced && random.chance(0.5);

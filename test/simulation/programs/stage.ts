@@ -19,11 +19,6 @@ export interface Write {
   applied: "yes" | "no" | "maybe";
   /** Undefined while the call waits. */
   told?: string;
-  /** Its program's `fetch` resends. */
-  readonly mayBeResent: boolean;
-  readonly isBalanced: boolean;
-  /** It was waiting from before a member ended until that started again. */
-  hasSpannedRestart?: boolean;
 }
 
 export class Stage {
@@ -172,10 +167,7 @@ export class Stage {
     const whileDown = async (computers: readonly Computer[], refuses: boolean) => {
       if (refuses) this.someDownMs = this.nowMs;
       if (refuses && computers.length === this.computers.length) this.allDownMs = this.nowMs;
-      const isWaiting = ({ told }: Write) => told === undefined;
-      const waiting = this.writes.filter(isWaiting);
       await this.sleep(durationMs);
-      for (const write of waiting.filter(isWaiting)) write.hasSpannedRestart = true;
       this.someDownMs = this.allDownMs = Infinity;
       for (const one of computers) this.#start(one);
     };

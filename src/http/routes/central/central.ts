@@ -32,7 +32,7 @@ import {
   operationsRoutes,
   versionResponse,
 } from "../operations/mod.ts";
-import { SeenRequests } from "./seen_requests.ts";
+import { type Claim, type ClaimingMember, SeenRequests } from "./seen_requests.ts";
 
 export type CentralClient = Pick<Call, "peer" | "budget">;
 
@@ -44,8 +44,8 @@ export interface Credentials {
 export interface Central {
   /** The routes for operators, such as /health, /metrics and /debug. */
   readonly pages: Hono;
-  /** Records the `idempotency-key` of a request. Resolves to false if an earlier request had the same key. */
-  claimRequest(key: string, client: CentralClient): Promise<boolean>;
+  /** Records the `idempotency-key` of a request. See `SeenRequests`. */
+  claimRequest(key: string, client: CentralClient): Promise<Claim>;
   /** Runs `Method.checkCaller` of the method at `path`. Default: no caller is refused. */
   checkCaller?(path: string, metadata: Metadata, client: CentralClient): Promise<void>;
   /** Resolves with etcd's token for a user of the console. Rejects with an RpcError. */
@@ -58,24 +58,27 @@ export interface CentralOptions extends OperationsOptions {
   /** Options for the /debug pages. Default: they are not served. */
   readonly debug?: DebugOptions;
   readonly methods: readonly Method[];
+  /** Default, as for a proxy: each idempotency key is checked only by this process. */
+  readonly claimingMember?: ClaimingMember;
 }
 
 /** The implementation on the core thread, which runs the member. */
 export class OwnCentral implements Central {
   readonly pages: Hono;
   readonly #options: CentralOptions;
-  readonly #seen = new SeenRequests();
+  readonly #seen: SeenRequests;
   readonly #attempts: LoginAttempts;
 
   constructor(options: CentralOptions) {
     this.pages = operationsRoutes(options).all("/version", ({ req }) => versionResponse(req.method, options.status));
     if (options.debug !== undefined) this.pages.route("/", debugRoutes(options.debug));
     this.#options = options;
+    this.#seen = new SeenRequests(options.claimingMember);
     this.#attempts = new LoginAttempts(options.clock);
   }
 
-  claimRequest(key: string): Promise<boolean> {
-    return Promise.resolve(this.#seen.claim(key));
+  claimRequest(key: string): Promise<Claim> {
+    return this.#seen.claim(key);
   }
 
   async checkCaller(path: string, metadata: Metadata): Promise<void> {

@@ -5,4 +5,4 @@
  */
 
 export { type Central, type CentralClient, type Credentials, OwnCentral } from "./central.ts";
-export { SeenRequests } from "./seen_requests.ts";
+export { IDEMPOTENCY_KEY_SIZE_MAX, SeenRequests } from "./seen_requests.ts";
