@@ -9,6 +9,7 @@ import { isIpAddress, type MemberUrl } from "../cluster/membership/mod.ts";
 import { type Config, derive } from "./derived.ts";
 import { readFlagConfig, type Settings } from "./flags/mod.ts";
 import { providerProblem } from "./provider.ts";
+import { protectionProblem } from "./protections.ts";
 import { secretProblem } from "./secret_settings.ts";
 
 export type { Config };
@@ -28,7 +29,8 @@ export function makeConfig(settings: Settings, defaultHost?: string): Config {
   try {
     const flags = readFlagConfig(settings);
     const config: Config = Object.freeze({ ...flags, ...derive(flags, settings, defaultHost) });
-    const problem = configProblem(config) ?? secretProblem(settings) ?? providerProblem(settings);
+    const problem = protectionProblem(settings) ?? configProblem(config) ?? secretProblem(settings) ??
+      providerProblem(settings);
     if (problem !== undefined) throw new Error(problem);
     return config;
   } catch (error) {

@@ -15,6 +15,7 @@ import { parseRetention } from "./retention.ts";
 import { type MemberUrl, parseUrls } from "../cluster/membership/mod.ts";
 import { readPortSecurity } from "./port_security.ts";
 import { isAdoptingSecret, urlsOf } from "./secret_settings.ts";
+import { chosenNetworkUrl } from "./protections.ts";
 import { readProvider } from "./provider.ts";
 
 type Derived = Readonly<ReturnType<typeof derive>>;
@@ -108,6 +109,7 @@ export function derive(flags: FlagConfig, settings: Settings, defaultHost: strin
     grpcKeepaliveIntervalMs: hasKeepalive ? flags.grpcKeepaliveIntervalMs : 7_200_000,
     grpcKeepaliveTimeoutMs: hasKeepalive ? flags.grpcKeepaliveTimeoutMs : 20_000,
     isAdoptingSecret: isAdoptingSecret(settings),
+    chosenNetworkUrl: chosenNetworkUrl(settings),
     clientSecurity: readPortSecurity(settings, "client", hosts),
     peerSecurity: readPortSecurity(settings, "peer", hosts),
 

@@ -46,10 +46,6 @@ export function isAdoptingSecret(settings: Settings): boolean {
 /** Why the settings do not go together; undefined if they do. */
 export function secretProblem(settings: Settings): string | undefined {
   if (settings.string("secret-file") === "") {
-    // Refuse an empty value, or `--secret-file=$UNSET_VARIABLE` would start a member without TLS.
-    if (settings.all().some(({ flag, source }) => flag.name === "secret-file" && source === "flag")) {
-      return "--secret-file is empty: give the path of a file that `keelson secret new` wrote";
-    }
     return settings.list("tls-san").length > 0 ? "--tls-san requires --secret-file" : publicNamesProblem(settings);
   }
   const misplaced = secretPathProblem(settings.string("secret-file"));

@@ -30,7 +30,7 @@ import { flagAdvice, NOT_UTF8 } from "../terminal/command_line/mod.ts";
 import { faultText, isTerminal, print, stackOf } from "../terminal/mod.ts";
 import { JOURNAL, openLog, type ProcessLogger } from "../observability/log/mod.ts";
 import { awaitPlacement, findPlace } from "./autopilot/mod.ts";
-import { defaultToDataVolume, withoutOverriddenDefaults } from "./container.ts";
+import { defaultToDataVolume, markImageDefaults, withoutOverriddenDefaults } from "./container.ts";
 import { serve } from "./serve.ts";
 import { versionText } from "./version.ts";
 
@@ -57,6 +57,7 @@ export async function run(argv: readonly string[], environment: Environment): Pr
     return 2;
   }
 
+  markImageDefaults(argv.slice(1), settings, environment);
   let live: LiveConfig | undefined = undefined;
   // A start can last indefinitely, on a spare or without a quorum, so SIGHUP is handled from here on. On a terminal it
   // keeps its default action, so that closing the terminal ends the member.
@@ -123,10 +124,6 @@ async function readSettings(flagSettings: Settings, environment: Environment): P
   }
   const settings = new Settings();
   await readConfigFile(path, settings);
-  // If --secret-file were ignored like the other flags, the member would run without TLS and authentication.
-  if ((flagSettings.isSet("secret-file") || environment.KEELSON_SECRET_FILE) && settings.string("secret-file") === "") {
-    throw new ConfigError(`--config-file overrides --secret-file and its variable: set secret-file in ${path}`);
-  }
   reportOverridden(flagSettings, environment, settings);
   return settings;
 }

@@ -21,6 +21,12 @@ export function withoutOverriddenDefaults(args: readonly string[], environment: 
     .map((arg) => environment.KEELSON_SECRET_FILE ? arg.replace("=http:", "=https:") : arg);
 }
 
+/** Records that the image's default arguments are not the operator's choice. Call it when only the flags are read. */
+export function markImageDefaults(args: readonly string[], settings: Settings, environment: Environment): void {
+  if (args.join(" ") !== environment.KEELSON_IMAGE_ARGS) return;
+  for (const { flag, text } of settings.all()) settings.set(flag, text, "derived");
+}
+
 /**
  * etcd's image keeps the default data directory in /var/lib/etcd. If a volume is mounted there, the data belongs on it,
  * unless the working directory already has this member's data.

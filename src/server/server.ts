@@ -149,6 +149,7 @@ export async function startServer(
         log,
         tls: security.peer.client(),
         transport: peers.transport,
+        checkFounding: () => authentication.checkFounding(),
       });
     const onWait = (reasons: readonly Condition[]): void => {
       const conditions = [conditionOf("OPENING"), ...reasons];

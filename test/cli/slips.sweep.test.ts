@@ -205,10 +205,13 @@ test("one of etcd's flags cannot swallow one of ours, and is reported if it swal
 });
 
 test("a flag that is joined to the value of another is reported by a member, and refused by a command", () => {
-  expect(doubtsOf(["--data-dir=d --secret-file=s", "--name=a --b"])).toEqual([
+  expect(() => doubtsOf(["--data-dir=d --secret-file=s"])).toThrow("would run without --secret-file");
+  expect(doubtsOf(["--data-dir=d --backup-interval=1s", "--name=a --b"])).toEqual([
     { setting: "--data-dir", slip: "joined", isSensitive: true },
   ]);
-  expect(doubtsOf([], { KEELSON_BACKUP_TO: "s3://b/p --backup-key-file=key" })).toMatchObject([{ slip: "joined" }]);
+  expect(() => doubtsOf([], { KEELSON_BACKUP_TO: "s3://b/p --backup-key-file=key" })).toThrow(
+    "without --backup-key-file",
+  );
   const { path } = findCommand(findTool("keelson", ["import"])!, ["import"]);
   expect(() => parseFlags(["--plan-file=p --dry-run"], flagsOf(path))).toThrow("has another flag inside its value");
 });

@@ -49,4 +49,6 @@ export const BREAKS: readonly Break[] = [
     title: "Access settings are enforced while authentication is disabled.",
     removed: ["condition GUESTS_UNRESTRICTED"],
   },
+  { title: "An empty or overridden protection is an error." },
+  { title: "Founding a cluster on a network address that Keelson chose takes a credential." },
 ];

@@ -145,7 +145,24 @@ test("a configuration file may be UTF-16, and have invalid bytes anywhere but in
 test("a configuration file does not silently override --secret-file", () => {
   const { code, lines } = command(["config", "--config-file=/dev/null", "--secret-file=secret"]);
   expect(code).not.toBe(0);
-  expect(lines.join()).toContain("set secret-file in /dev/null");
+  expect(lines.join()).toContain("set secret-file in the configuration file");
+});
+
+test.each([
+  [[], "KEELSON_SECRET_FILE", ""],
+  [[], "KEELSON_AUTH_USERS_FILE", ""],
+  [[], "ETCD_AUTH_OIDC_ISSUER", ""],
+  [["--backup-to=file:///tmp"], "KEELSON_BACKUP_KEY_FILE", ""],
+  [["--config-file=/dev/null"], "KEELSON_SECRET_FILE", ""],
+  [["--config-file=/dev/null"], "KEELSON_AUDIT_LOG", "audit.log"],
+])("with the flags %j, %s=%j is refused, since it drops a protection", (flags, name, value) => {
+  const { code, lines } = command(["config", ...flags], { environment: { [name]: value } });
+  expect([code, lines.join()]).toEqual([1, expect.stringMatching(`${name} is .*would run without`)]);
+});
+
+test("empty settings that protect nothing, and those of etcd and of Bitnami's image, are accepted", () => {
+  const names = ["KEELSON_BACKUP_TO", "KEELSON_BACKUP_KEY_FILE", "ETCD_CERT_FILE", "ETCD_ROOT_PASSWORD"];
+  expect(command(["config"], { environment: Object.fromEntries(names.map((name) => [name, ""])) }).code).toBe(0);
 });
 
 test("flags of clients may stand before the command, and those that a member has are a member's", () => {

@@ -33,6 +33,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   for (const name of DURATION_FLAGS) {
     if (flags.duration(name) <= 0) throw badArguments(`--${name} must be more than 0`);
   }
+  if (!flags.boolean("for-parent")) refuseDroppedKey(invocation);
   const stop = new AbortController();
   const parent = flags.boolean("for-parent") ? new ParentMember(() => stop.abort()) : undefined;
   // The archiver reads the disk of one member, so it cannot move to another if that one is exhausted.
@@ -99,9 +100,20 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   }
 }
 
+/** A backup that was begun without its key cannot be encrypted later. */
+function refuseDroppedKey({ flags, console }: Invocation): void {
+  if (flags.string("backup-key-file") !== "") return;
+  const variable = variableNames("backup-key-file").find((name) => name in console.environment);
+  const problem = flags.isSet("backup-key-file")
+    ? "--backup-key-file is empty"
+    : variable && `backup run ignores ${variable}`;
+  if (problem === undefined) return;
+  throw badArguments(`${problem}, so the backup would not be encrypted: pass --backup-key-file FILE, or remove it`);
+}
+
 /** Warns of a member's variables for the backup. Released versions ignore them, so reading one could stop a backup. */
 function warnOfVariables({ flags, console }: Invocation, log: Logger): void {
-  for (const name of [...DURATION_FLAGS, "backup-hold-bytes", "backup-key-file"]) {
+  for (const name of [...DURATION_FLAGS, "backup-hold-bytes"]) {
     for (const variable of variableNames(name)) {
       if (!console.environment[variable] || flags.isSet(name)) continue;
       log.warn(`backup run ignores ${variable}`, { remedy: `pass --${name}, or unset the variable` });

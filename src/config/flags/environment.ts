@@ -8,7 +8,7 @@ import { doubtNearMiss, refuseNearMiss } from "./near_miss.ts";
 import { replaceRetiredFlags, RETIRED_FLAGS } from "./retired.ts";
 import type { Settings } from "./settings.ts";
 import { findFlag, FLAGS } from "./table.ts";
-import { SECURITY_FLAGS } from "./verdicts.ts";
+import { PROTECTION_FLAGS, SECURITY_FLAGS } from "./verdicts.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -133,7 +133,10 @@ export function reportOverridden(flags: Settings, environment: Environment, sett
     }
   }
   for (const { name } of FLAGS.filter(({ name, isOwn }) => isOwn && !settings.isSet(name))) {
-    const given = flags.isSet(name) ? `--${name}` : variableNames(name).find((variable) => environment[variable]);
+    // An empty protection shows that one was meant, as it does without a file.
+    const isGiven = (variable: string) =>
+      PROTECTION_FLAGS.includes(name) ? variable in environment : environment[variable];
+    const given = flags.isSet(name) ? `--${name}` : variableNames(name).find(isGiven);
     if (given !== undefined) settings.verdicts.doubt(name, given, "overridden");
   }
   checkUnknown(environment, settings, false);

@@ -33,3 +33,4 @@ export type { Doubt } from "./verdicts.ts";
 
 /** Imports the configuration file reader on demand, since only a member with such a file needs the YAML parser. */
 export const loadFileReader = (): Promise<typeof import("./file.ts")> => import("./file.ts");
+export { PROTECTION_FLAGS } from "./verdicts.ts";

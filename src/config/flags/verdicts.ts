@@ -1,7 +1,7 @@
 /**
  * Keeps what is reported about settings that are not refused:
  * - A doubt is a likely slip. It is logged and shown in `status`. Templates pass such values on purpose, and an upgrade
- *   must not stop a member, so each keeps its meaning.
+ *   must not stop a member, so each keeps its meaning. The exception is a slip that drops a protection.
  * - Any other message is only logged. It must wait, because the log's destination is itself a setting.
  */
 
@@ -27,6 +27,22 @@ export const SECURITY_FLAGS: readonly string[] = FLAGS
 /** The flags that concern access or the backup. */
 export const SENSITIVE_FLAGS: readonly string[] = FLAGS.map(({ name }) => name)
   .filter((name) => SECURITY_FLAGS.includes(name) || /^(?:backup|restore)-/.test(name));
+
+/** A member that lacks one of these is open, or stores data unprotected, so a slip that drops one is an error. */
+export const PROTECTION_FLAGS: readonly string[] = [
+  "secret-file",
+  "client-cert-allowed-cn",
+  "console",
+  "auth-oidc-issuer",
+  "auth-users-file",
+  "auth-guest-role",
+  "audit-log",
+  "audit-strict",
+  "backup-key-file",
+];
+
+/** With these slips a flag has no value at all. */
+const DROPPING: readonly Slip[] = ["empty", "overridden", "joined", "swallowing"];
 
 export class Verdicts {
   readonly #byFlag = new Map<string, Doubt>();
@@ -59,6 +75,16 @@ export class Verdicts {
     const slip = flag.kind === "list" || flag.kind === "set" ? slipInList(entries) : slipIn(text);
     if (slip === undefined || (flag.isSecret && slip !== "empty")) this.#byFlag.delete(flag.name);
     else this.doubt(flag.name, setting, slip);
+  }
+
+  /** Returns the error text if a slip has dropped this flag. */
+  dropped(flagName: string): string | undefined {
+    const doubt = this.#byFlag.get(flagName);
+    if (doubt === undefined || !DROPPING.includes(doubt.slip)) return undefined;
+    const remedy = doubt.slip === "overridden" ? `set ${flagName} in the configuration file` : "correct it";
+    return `${doubt.setting} ${
+      SLIPS[doubt.slip]
+    }, so the member would run without --${flagName}: ${remedy}, or remove it`;
   }
 
   doubts(): Doubt[] {

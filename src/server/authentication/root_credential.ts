@@ -26,9 +26,13 @@ export function readRootPassword(environment: Environment): string | undefined {
  * empty, so they do not count beside ALLOW_NONE_AUTHENTICATION=yes.
  */
 export function emptyRootVariable(environment: Environment): string | undefined {
-  const isMeant = Boolean(environment.ALLOW_NONE_AUTHENTICATION) && !requiresAuthentication(environment);
-  if (isMeant || hasRootPassword(environment)) return undefined;
+  if (allowsOpenAccess(environment) || hasRootPassword(environment)) return undefined;
   return ["ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"].find((name) => environment[name] === "");
+}
+
+/** Whether ALLOW_NONE_AUTHENTICATION says that the cluster is meant to be open. */
+export function allowsOpenAccess(environment: Environment): boolean {
+  return Boolean(environment.ALLOW_NONE_AUTHENTICATION) && !requiresAuthentication(environment);
 }
 
 /** Whether ALLOW_NONE_AUTHENTICATION is set to anything but yes, true or 1. Unset, it requires nothing, as in etcd. */

@@ -1,6 +1,6 @@
 import { type Condition, condition } from "../../base/conditions/condition.ts";
 import { hasCleartextClients } from "../../cluster/membership/mod.ts";
-import type { Environment } from "../../config/mod.ts";
+import type { Config, Environment } from "../../config/mod.ts";
 import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import {
@@ -11,7 +11,13 @@ import {
   type ProvisioningReport,
 } from "../../member/mod.ts";
 import { type ProtectionConfig, protectionOf } from "./protection.ts";
-import { emptyRootVariable, hasRootPassword, readRootPassword, requiresAuthentication } from "./root_credential.ts";
+import {
+  allowsOpenAccess,
+  emptyRootVariable,
+  hasRootPassword,
+  readRootPassword,
+  requiresAuthentication,
+} from "./root_credential.ts";
 import type { UsersFile } from "./users_file.ts";
 import { UsersReview } from "./users_review.ts";
 
@@ -20,13 +26,16 @@ const POLL_MS = 1000;
 const RETRY_MS = 100;
 const WARNING_INTERVAL_MS = 30_000;
 
+const CREDENTIAL_REMEDY =
+  "set ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE, use --secret-file, or set ALLOW_NONE_AUTHENTICATION=yes";
+
 const NOTHING: Declarations = { roles: [], users: [] };
 
 export interface AuthenticationParts {
   readonly tasks: TaskGroup;
   readonly log: Logger;
   readonly environment: Environment;
-  readonly config: ProtectionConfig;
+  readonly config: ProtectionConfig & Partial<Pick<Config, "chosenNetworkUrl" | "clientSecurity">>;
 }
 
 export class AuthenticationSetup {
@@ -59,18 +68,30 @@ export class AuthenticationSetup {
     return new AuthenticationSetup(parts, new UsersFile(path));
   }
 
-  /**
-   * Throws if this member must not found a cluster. An existing cluster starts with an invalid users file: a typing
-   * error must not keep it down after a power failure.
-   */
+  /** Throws if this member must not found a cluster. */
   checkFounding(): void {
+    const { environment, config: { chosenNetworkUrl, clientSecurity } } = this.#parts;
+    this.#checkCredentials();
+    const needsCertificate = chosenNetworkUrl?.startsWith("https:") && Boolean(clientSecurity?.caFile);
+    const isProtected = this.protection !== undefined || this.#hasSecret || needsCertificate;
+    if (chosenNetworkUrl === undefined || isProtected || allowsOpenAccess(environment)) return;
+    throw new Error(
+      `a new cluster at ${chosenNetworkUrl} would give the whole network full access: ${CREDENTIAL_REMEDY}`,
+    );
+  }
+
+  /**
+   * Throws if the credentials of a new cluster are unusable or missing. An existing cluster starts with an invalid users
+   * file: a typing error must not keep it down after a power failure.
+   */
+  #checkCredentials(): void {
     const { environment } = this.#parts;
     this.#lastRead = this.#file?.read();
     readRootPassword(environment);
     if (this.#hasRootCredential || !requiresAuthentication(environment)) return;
     throw new Error(
       `ALLOW_NONE_AUTHENTICATION=${environment.ALLOW_NONE_AUTHENTICATION} forbids a new cluster without authentication: ` +
-        "set ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE, use --secret-file, or set ALLOW_NONE_AUTHENTICATION=yes",
+        CREDENTIAL_REMEDY,
     );
   }
 
@@ -81,7 +102,7 @@ export class AuthenticationSetup {
   async start(member: Member): Promise<void> {
     const { log } = this.#parts;
     const provisioner = new Provisioner(member);
-    if (provisioner.isClusterNew) this.checkFounding();
+    if (provisioner.isClusterNew) this.#checkCredentials();
     if (provisioner.isClusterNew && this.#hasRootCredential) {
       await this.#secure(provisioner);
     } else if (!provisioner.wasEverEnabled && this.#hasAdoptedSecret(member)) {

@@ -32,6 +32,7 @@ import { Backups, restoreBackup } from "./backups.ts";
 import { ClusterSize } from "./cluster_size.ts";
 import { DataKeeper } from "./data_keeper.ts";
 import { DiskState } from "./disk_state.ts";
+import type { DiskRecord } from "./formats.ts";
 import { MemberControls } from "./member_controls.ts";
 import { Narrator } from "./narrator.ts";
 import { type Polled, ReportPoller } from "./report_poller.ts";
@@ -59,6 +60,8 @@ export interface PilotParts {
   readonly log: Logger;
   readonly tls: TlsClient;
   readonly transport: PeerTransport;
+  /** Throws if this member must not found a cluster. */
+  readonly checkFounding: () => void;
 }
 
 /**
@@ -387,10 +390,10 @@ export class Pilot {
     switch (decision.kind) {
       case "propose": {
         const { founders, restores } = decision;
-        return await state.save({ disk, stage: "empty", plan: { token: randomUUID(), founders, restores } });
+        return await this.#vote({ token: randomUUID(), founders, restores });
       }
       case "promise":
-        return await state.save({ disk, stage: "empty", plan: decision.plan });
+        return await this.#vote(decision.plan);
       case "withdraw":
         return await state.withdraw();
       case "found":
@@ -402,6 +405,12 @@ export class Pilot {
       case "set_aside":
         return await state.setAside();
     }
+  }
+
+  /** A refusal must precede the vote: the plan fixes the peer URLs, which a secret that is added later would change. */
+  async #vote(plan: NonNullable<DiskRecord["plan"]>): Promise<void> {
+    if (!plan.restores) this.#parts.checkFounding();
+    await this.#state.save({ disk: this.#state.record.disk, stage: "empty", plan });
   }
 
   #origin(): Promise<ClusterOrigin> {

@@ -189,10 +189,18 @@ test.each([false, true])(
 );
 
 test("run warns of each variable that it ignores, unless its flag is given", async () => {
-  const environment = { KEELSON_BACKUP_KEY_FILE: "key", ETCD_BACKUP_RETENTION: "90d", KEELSON_BACKUP_INTERVAL: "1s" };
+  const environment = { ETCD_BACKUP_RETENTION: "90d", KEELSON_BACKUP_INTERVAL: "1s" };
   // The invalid URL ends the command before it calls a member.
   const args = ["backup", "run", "--to", "nowhere", "--data-dir", directory, "--backup-interval", "1s"];
   const { logged } = await runTool(args, { program: "keelson", environment });
-  expect(logged.map(({ message }) => message))
-    .toEqual(["ETCD_BACKUP_RETENTION", "KEELSON_BACKUP_KEY_FILE"].map((name) => `backup run ignores ${name}`));
+  expect(logged.map(({ message }) => message)).toEqual(["backup run ignores ETCD_BACKUP_RETENTION"]);
+});
+
+test.each([
+  [[], { KEELSON_BACKUP_KEY_FILE: "key" }],
+  [[], { ETCD_BACKUP_KEY_FILE: "" }],
+  [["--backup-key-file="], {}],
+])("run with %j and %j refuses to store the backup unencrypted", async (flags, environment) => {
+  const args = ["backup", "run", "--to", "nowhere", "--data-dir", directory, ...flags];
+  expect((await runTool(args, { program: "keelson", environment })).error).toContain("would not be encrypted");
 });

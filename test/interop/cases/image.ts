@@ -9,13 +9,16 @@ import { IN_SANDBOX, Sandbox } from "../deploy/sandbox.ts";
 const PODMAN = fromConda("podman=5.8.2", "podman");
 const IMAGE = `docker.io/library/keelson:${VERSION}`;
 const ENTRY_POINT = "/usr/local/bin/keelson";
-const OPEN = ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://localhost:2379"];
+/** These differ from the default arguments, which a member cannot tell from the same ones typed out. */
+const OPEN = ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://127.0.0.1:2379"];
 
 interface Invocation {
   readonly image: string;
   /** ctr has no entry point: a command replaces all of the image's. */
   readonly command?: readonly string[];
   readonly variables?: readonly string[];
+  /** The flags with which a client logs in. */
+  readonly login?: readonly string[];
   readonly volume: string;
   /** Where in the volume the member must keep its data. */
   readonly data: string;
@@ -35,7 +38,7 @@ const BY_VARIABLES = {
   endpoint: "127.0.0.2:4001",
 };
 const INVOCATIONS: readonly Invocation[] = [
-  { ...ETCD_STYLE, image: IMAGE, volume: "/data" },
+  { ...ETCD_STYLE, image: IMAGE, volume: "/data", variables: ["ALLOW_NONE_AUTHENTICATION=yes"] },
   { ...ETCD_STYLE, image: IMAGE, volume: "/data", command: [ENTRY_POINT, ...OPEN] },
   { ...ETCD_STYLE, image: IMAGE, command: [ENTRY_POINT, "etcd", ...OPEN] },
   {
@@ -49,7 +52,8 @@ const INVOCATIONS: readonly Invocation[] = [
   {
     ...ETCD_STYLE,
     image: IMAGE,
-    variables: ["ETCD_AUTH_OIDC_ISSUER=https://127.0.0.1:1", "ETCD_AUTH_OIDC_AUDIENCE=a"],
+    variables: ["ETCD_AUTH_OIDC_ISSUER=https://127.0.0.1:1", "ETCD_AUTH_OIDC_AUDIENCE=a", "ETCD_ROOT_PASSWORD=secret"],
+    login: ["--user=root:secret"],
   },
   { ...ETCD_STYLE, image: `${IMAGE}-etcd`, command: ["etcd", ...OPEN] },
   { ...BY_VARIABLES, image: `${IMAGE}-etcd` },
@@ -73,7 +77,8 @@ export const image: Case = {
       await run(...podman, "image", "exists", `keelson:${VERSION}${suffix}`);
     }
 
-    for (const [index, { image, command = [], variables = [], volume, data, endpoint }] of INVOCATIONS.entries()) {
+    for (const [index, invocation] of INVOCATIONS.entries()) {
+      const { image, command = [], variables = [], login = [], volume, data, endpoint } = invocation;
       const [name, folder] = [`member${index}`, join(context.directory, `volume${index}`)];
       mkdirSync(folder);
       if (image === IMAGE) await run("chown", "65534", folder);
@@ -95,8 +100,8 @@ export const image: Case = {
         name,
         ...command,
       );
-      await until(() => run("keelson", "put", "greeting", name, "--endpoints", endpoint), name, IN_SANDBOX);
-      const etcdctl = [ENTRY_POINT, "etcdctl", "get", "greeting", "--endpoints", endpoint];
+      await until(() => run("keelson", "put", "greeting", name, "--endpoints", endpoint, ...login), name, IN_SANDBOX);
+      const etcdctl = [ENTRY_POINT, "etcdctl", "get", "greeting", "--endpoints", endpoint, ...login];
       const printed = await run("ctr", "run", "--rm", "--net-host", image, "client", ...etcdctl);
       if (printed !== `greeting\n${name}\n`) throw new Error(`etcdctl in the image printed ${printed}`);
       // The root file system is read-only, and has only the system libraries that the image adds.

@@ -157,7 +157,8 @@ export class Deployment {
   /** Starts the member's process in the pod that it has. Resolves when it has ended. */
   run(index: number, options: StartOptions = {}): Promise<End> {
     const command = options.command ?? this.#context.settings.subject;
-    return this.pod(index).start([...command, ...this.flagsOf(options)], { environment: options.environment });
+    const environment = { ...this.isPlaintext && { ALLOW_NONE_AUTHENTICATION: "yes" }, ...options.environment };
+    return this.pod(index).start([...command, ...this.flagsOf(options)], { environment });
   }
 
   flagsOf({ flags = [] }: StartOptions): string[] {

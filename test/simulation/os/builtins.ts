@@ -20,7 +20,8 @@ export const PURE_MODULES = ["buffer", "events", "path", "stream", "url", "util"
 const NO_USAGE = { user: 0, system: 0 };
 
 const process = {
-  ...{ env: {}, argv: [], argv0: "keelson", execArgv: [], platform: "linux", arch: real.arch, versions: real.versions },
+  env: { ALLOW_NONE_AUTHENTICATION: "yes" },
+  ...{ argv: [], argv0: "keelson", execArgv: [], platform: "linux", arch: real.arch, versions: real.versions },
   nextTick: real.nextTick,
   binding: undefined,
   cwd: () => "/",

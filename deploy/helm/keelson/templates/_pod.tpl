@@ -58,6 +58,9 @@ spec:
         # A variable, so that commands run by `kubectl exec` use it too.
         - name: KEELSON_SECRET_FILE
           value: /etc/keelson/secret/secret
+        {{- else }}
+        - name: ALLOW_NONE_AUTHENTICATION
+          value: "yes"
         {{- end }}
         {{- if not ((.Values.resources).limits).memory }}
         # Without a limit the member sees the node's memory, but a pod that exceeds its request may be evicted.

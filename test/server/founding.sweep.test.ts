@@ -1,0 +1,47 @@
+/** A member does not found an open cluster on a network address that the operator has not chosen. */
+
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePorts } from "../harness/free_ports.ts";
+import { execute } from "../processes/execute.ts";
+import { Process } from "../processes/process.ts";
+import { builtExecutable } from "../runner/mod.ts";
+
+const KEELSON = builtExecutable();
+let directory: string;
+let args: string[];
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), "keelson-founding-"));
+  const [client, peer] = await freePorts(2);
+  args = [
+    `--listen-client-urls=http://0.0.0.0:${client}`,
+    `--advertise-client-urls=http://localhost:${client}`,
+    `--listen-peer-urls=http://127.0.0.1:${peer}`,
+  ];
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+const asImageDefaults = () => `KEELSON_IMAGE_ARGS=${args.join(" ")}`;
+
+async function serves(...variables: string[]): Promise<void> {
+  const member = new Process(join(mkdtempSync(join(directory, "log-")), "member.log"));
+  member.launch(["env", ...variables, KEELSON, ...args], { directory });
+  await member.logs("now serving peer/client/metrics");
+  await member.stop("SIGTERM", 10_000);
+}
+
+test("the image's default arguments found no open cluster, and the refusal leaves the directory usable", async () => {
+  const { stderr } = await execute("env", [asImageDefaults(), KEELSON, ...args], { directory });
+  expect(stderr).toMatch(/whole network full access.*ALLOW_NONE_AUTHENTICATION=yes/);
+  await serves(asImageDefaults(), "ETCD_ROOT_PASSWORD=secret");
+}, 60_000);
+
+test("an open cluster is founded on request, and then starts without it", async () => {
+  await serves(asImageDefaults(), "ALLOW_NONE_AUTHENTICATION=yes");
+  await serves(asImageDefaults());
+}, 60_000);
+
+test("an address that the operator has given needs no credential", () => serves(), 60_000);
