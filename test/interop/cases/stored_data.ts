@@ -69,6 +69,7 @@ async function openData(context: Context, folder: string): Promise<void> {
     restored,
     "--bump-revision=0",
     "--initial-cluster-token=etcd-cluster",
+    "--initial-cluster-token=etcd-cluster",
     ...IDENTITY,
   ]);
   for (const [name, stateName] of [["killed", "killed"], ["stopped", "stopped"], ["restored", "stopped"]]) {

@@ -23,7 +23,6 @@ export class Program {
   readonly random: Random;
   readonly process: Process;
   readonly etcd: Client;
-  /** Its `fetch` sends a request again when the connection is lost. */
   /** Its only URL is that of the balancer. */
   readonly isBalanced: boolean;
   /** The watchers that a member has created, by their marks. */
