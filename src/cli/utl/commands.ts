@@ -186,12 +186,12 @@ const NEW_HISTORY_FLAGS: readonly Flag[] = [
   {
     name: "initial-cluster-token",
     kind: "string",
-    usage: `token from which the new cluster's ID is derived (default: random for one member, else ${ETCD_TOKEN})`,
+    usage: `token for the cluster ID, new for each restore (default: random for one member, else ${ETCD_TOKEN})`,
   },
   {
     name: "bump-revision",
     kind: "uint64",
-    usage: "amount to raise the revision by; 0: not at all (default: a billion, or by the clock for one member)",
+    usage: "amount to raise the revision by (default: a billion, or by the clock for one member)",
   },
 ];
 
@@ -199,10 +199,8 @@ export const SNAPSHOT_RESTORE: Command = {
   ...ETCDUTL_RESTORE,
   examples: ["snapshot restore backup.db --data-dir restored"],
   description: `${ETCDUTL_RESTORE.description}\n\n` +
-    "By default the revision is raised, the history is compacted and the cluster gets a new ID,\n" +
-    "so that clients notice the restore. To restore several members from the same file a second\n" +
-    "time, pass a new --initial-cluster-token. For etcdutl's result, pass --bump-revision 0 and\n" +
-    `--initial-cluster-token ${ETCD_TOKEN}.`,
+    "By default the revision is raised and compacted, and the cluster ID is new. For etcdutl's\n" +
+    `result, pass --bump-revision 0 --initial-cluster-token ${ETCD_TOKEN}.`,
   flags: ETCDUTL_RESTORE.flags!.map((flag) => NEW_HISTORY_FLAGS.find(({ name }) => name === flag.name) ?? flag),
   run: async (invocation) => (await import("./snapshot_restore.ts")).restoreSnapshot(invocation, "keelson"),
 };
