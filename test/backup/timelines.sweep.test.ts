@@ -233,7 +233,8 @@ test.each([365, -365])("a clock that is %d days off at a start removes no base, 
   expect(world.names("base.json")).toEqual(expect.arrayContaining(bases));
   // The wrongly dated bases do not stop the retention either.
   const all = world.names("base.json");
-  await world.pass(120, 1);
+  // The retention holds 20 intervals, so 20 newer bases must follow. One is stored every 6 s here.
+  await world.pass(21 * 6, 1);
   expect(world.names("base.json").filter((name) => all.includes(name))).toEqual([]);
   await world.archive(true);
   await world.expectNewest();
