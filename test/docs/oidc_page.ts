@@ -52,8 +52,8 @@ export class OidcExample {
   async start(): Promise<void> {
     await this.run(this.#before.join("\n"));
     await this.member.start();
-    await this.member.put("invoices/7", "paid");
     await this.run(this.#after.join("\n"));
+    await this.run("keelson put invoices/7 paid --user root:secret");
   }
 
   /** Returns what the commands print. Throws if one of them fails. */

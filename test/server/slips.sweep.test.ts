@@ -19,7 +19,7 @@ function config(args: string[], environment = {}) {
 
 test("a member starts with empty settings, and names them to its operator only", async () => {
   const member = new Cluster(host).place({ name: "a" });
-  member.spawn("--backup-to", `file://${host.directory}`, "--backup-key-file", "", "--value-cache-bytes", "");
+  member.spawn("--backup-to", `file://${host.directory}`, "--tls-san", "", "--value-cache-bytes", "");
   await member.ready();
   const run = async (...args: string[]) =>
     (await runTool([...args, "--endpoints", member.endpoint], { program: "keelson" })).out;
@@ -27,24 +27,24 @@ test("a member starts with empty settings, and names them to its operator only",
     await run(...args);
   }
   const [status, doctor] = [await run("status", "--user=root:pw"), await run("doctor", "--user=root:pw")];
-  for (const text of [member.log(), status, doctor]) expect(text).toContain("--backup-key-file is empty");
+  for (const text of [member.log(), status, doctor]) expect(text).toContain("--tls-san is empty");
   for (const text of [member.log(), doctor]) expect(text).toContain("--value-cache-bytes is empty");
   expect(status).not.toContain("--value-cache-bytes");
   const page = await member.page("/readyz?format=json");
   expect(page).toContain("SETTING_DOUBTFUL");
-  expect(page).not.toContain("--backup-key-file");
+  expect(page).not.toContain("--tls-san");
 }, 30_000);
 
 test("`config` warns of an empty variable, a short retention, and own flags that a file does not replace", () => {
-  expect(config([], { KEELSON_SECRET_FILE: "" })).toEqual({
+  expect(config([], { KEELSON_BACKUP_TO: "" })).toEqual({
     code: 0,
-    error: expect.stringContaining("KEELSON_SECRET_FILE is empty"),
+    error: expect.stringContaining("KEELSON_BACKUP_TO is empty"),
   });
   expect(config(["--backup-to=s3://bucket", "--backup-retention=1m"]).error).toContain("--backup-retention of only 1m");
   const file = join(host.directory, "member.yaml");
   writeFileSync(file, "backup-to: s3://bucket\n");
-  const { code, error } = config(["--config-file", file, "--backup-key-file=key", "--backup-to=s3://bucket"]);
-  expect([code, error.match(/--\S+ is ignored/g)]).toEqual([0, ["--backup-key-file is ignored"]]);
+  const { code, error } = config(["--config-file", file, "--backup-interval=1s", "--backup-to=s3://bucket"]);
+  expect([code, error.match(/--\S+ is ignored/g)]).toEqual([0, ["--backup-interval is ignored"]]);
 }, 30_000);
 
 test.each([

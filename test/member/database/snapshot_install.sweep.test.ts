@@ -45,15 +45,19 @@ test("a snapshot replaces the state while an entry is half applied and a checkpo
   const replaced = running.keyspace.store;
   await carryOut(cluster, leader, KEYS);
   await untilEqual(cluster);
-  // The follower receives the long transaction and nothing after it, not even its commit index.
-  let isSent = false;
-  cluster.network.filter = ({ from, to, type, entries }) => {
+  // The follower receives a put and the long transaction, but neither their commit index nor anything later. It applies
+  // the put only just before the transaction, so its database file lacks the put, and a checkpoint is needed.
+  let sentCount = 0;
+  cluster.network.filter = (message) => {
+    const { from, to, type, entries } = message;
     if (from === running.id) return type === MessageType.APPEND_RESPONSE;
     if (to !== running.id) return true;
-    if (type !== MessageType.APPEND || entries.length === 0 || isSent) return false;
-    isSent = true;
+    if (type !== MessageType.APPEND || entries.length === 0 || sentCount === 2) return false;
+    sentCount++;
+    Object.assign(message, { commit: 0 });
     return true;
   };
+  await put(cluster, leader, "key", "first");
   await carryOut(cluster, leader, MANY_STEPS);
   for (let i = 0; i < 150; i++) expect(await put(cluster, leader, "key", `${i}`)).toBe("done");
 
