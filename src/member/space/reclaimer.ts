@@ -29,7 +29,8 @@ export interface Need extends Use {
   readonly isAwaited: boolean;
 }
 
-export interface ReclaimerParts extends Pick<Common, "tasks" | "log" | "keyspace" | "isLeader" | "propose" | "runJob"> {
+export interface ReclaimerParts
+  extends Pick<Common, "tasks" | "log" | "keyspace" | "isLeader" | "propose" | "runJob" | "wake"> {
   readonly peers: PeerCapacity;
   /** Returns the current usage of each resource. One is omitted while a running compaction distorts its usage. */
   readonly needs: () => readonly Need[];
@@ -70,7 +71,14 @@ export class Reclaimer {
     const startMs = Math.max(this.#notBeforeMs, this.#dueSinceMs + (isLeader() ? 0 : RECLAIM_PAUSE_MS));
     if (!isDue || (nowMs < startMs && !isHurried)) return;
     this.#isRunning = true;
-    tasks.run(() => this.#run(nowMs).finally(() => this.#isRunning = false));
+    const { revision } = store;
+    tasks.run(() => this.#run(nowMs).finally(() => this.#onEnded(revision)));
+  }
+
+  /** Writes that were applied during a run could not start the next one, and a write that waits may need it. */
+  #onEnded(startRevision: number): void {
+    this.#isRunning = false;
+    if (this.#parts.keyspace.store.revision !== startRevision) this.#parts.wake();
   }
 
   async #run(startMs: number): Promise<void> {
