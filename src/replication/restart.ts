@@ -41,11 +41,12 @@
  * 11. A first start writes one change for each founder, and can leave them without a commit index. All members begin
  *     with the same entries, and none has voted yet, so the start is repeated. etcd would find no configuration in that
  *     WAL, and would wait for a leader. A founder that starts late gets these entries from the leader. Items 1 and 2
- *     treat them as one change, since a commit index among them would break C. Only a write that continues a torn one
- *     can store such an index, and Raft then raises it to the last of them.
- * 12. `--force-new-cluster` writes its removals together, and commits them with a second write. No leader appended
- *     them, so they prove nothing about each other. A start without the flag between the two writes still commits all
- *     but the last, which is a part of what the operator has ordered. The flag has given up A already, as in etcd.
+ *     treat them as one change, since a commit index among them would break C. A torn write can leave a part of them,
+ *     so a follower takes no commit index until its log goes beyond them (`State.followCommit`). The write that
+ *     continues the torn one can store an index among them, and Raft then raises it to the last of them.
+ * 12. `--force-new-cluster` stores its removals and their commit index atomically (`Wal.appendAtomically`). No leader
+ *     appended them, so without that index, item 1 would wrongly take them as proof of each other. etcd's can be torn:
+ *     finish a forced start that etcd or Keelson 0.10.0 began, with the flag.
  */
 import type { OpenedWal, WalSnapshot } from "../storage/wal/mod.ts";
 

@@ -14,14 +14,14 @@ export function onAppend(state: State, message: Message): void {
   appendEntries(state, message);
   const lastIndex = message.index + message.entries.length;
   // After `lastIndex`, this log may have entries that the leader does not have. They must not be committed.
-  state.commitTo(Math.min(message.commit, lastIndex));
+  state.followCommit(Math.min(message.commit, lastIndex));
   acknowledge(state, message.from, lastIndex);
 }
 
 /** Handles HEARTBEAT. The context is opaque to a follower, which echoes it unchanged. */
 export function onHeartbeat(state: State, message: Message): void {
   follow(state, message.from);
-  state.commitTo(message.commit);
+  state.followCommit(message.commit);
   const response = newMessage(MessageType.HEARTBEAT_RESPONSE, message.from);
   response.context = message.context;
   if (message.index > 0 && state.settings.usesReceipts) {

@@ -148,6 +148,16 @@ export class State {
   }
 
   /**
+   * Takes a leader's commit index, which this log must match. A log that has only founders' entries may lack some of
+   * them, and a part of them is not a configuration. It takes none until the first leader's empty entry has arrived.
+   */
+  followCommit(index: number): void {
+    const { log } = this;
+    if (this.commit > 0 || index === 0 || !this.settings.checksConfChanges) return this.commitTo(index);
+    if (log.lastIndex > log.foundingIndex) this.commitTo(Math.max(index, log.foundingIndex));
+  }
+
+  /**
    * Raises the commit index to the second-last membership change in the log. A leader appends a change only after it
    * has applied all earlier ones, so a change proves that those before it are committed. That holds even if a later
    * leader overwrites it, and for the entries that enter and leave a joint configuration.

@@ -308,9 +308,9 @@ async function resume(
     });
     for (const entry of entries) replay.log.append(entry);
     commit += entries.length;
-    // Write the entries first, since a hard state commits only durable ones. After that, the cluster has one member.
-    if (entries.length > 0) await wal.append(undefined, entries, true);
-    await wal.append({ ...hardState, commit }, [], true);
+    // A crash must not leave the removals uncommitted: a start without the flag could carry them into the old cluster.
+    if (entries.length > 0) await wal.appendAtomically({ ...hardState, commit }, entries);
+    else await wal.append({ ...hardState, commit }, [], true);
   }
   const raft = makeRaft(options, memberId, replay.log, { ...hardState, commit }, confStateOf(membership), applied);
   log.info(forcesNewCluster ? "forcing restart member" : "restarting local member", {

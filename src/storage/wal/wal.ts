@@ -318,6 +318,30 @@ export class Wal {
   }
 
   /**
+   * Appends `entries` and a hard state that may commit them, so that a crash leaves all of it or nothing. They begin a
+   * new segment, which is renamed into place, so the disk must have space for one. Otherwise it is like `append`.
+   */
+  async appendAtomically(hardState: HardState, entries: readonly Entry[]): Promise<void> {
+    this.#begin();
+    try {
+      await this.#flush();
+      const next = await this.#next;
+      if (next instanceof DiskError) throw next;
+      await this.#tail.file.truncate(this.#offset);
+      await this.#timed(this.#tail.file.syncData());
+      this.#hardState = hardState;
+      await this.#cut(next, entries);
+      this.#lastIndex = entries.at(-1)?.index ?? this.#lastIndex;
+      this.#recordedCommit = hardState.commit;
+      this.#durableCommit = hardState.commit;
+    } catch (error) {
+      throw this.#fail(error);
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+
+  /**
    * Durably records that the state at `snapshot.index` is saved outside the WAL. Like `append`, it must not overlap
    * other calls, and it fails in the same ways.
    */
@@ -471,13 +495,14 @@ export class Wal {
     return undefined;
   }
 
-  /** Makes the file `next` the WAL's current segment. The previous segment must be complete and durable. */
-  async #cut(next: File): Promise<void> {
+  /** Makes `next` the current segment, with `entries` in it. The previous segment must be complete and durable. */
+  async #cut(next: File, entries: readonly Entry[] = []): Promise<void> {
     const { directory, log } = this.#options;
     const { name } = this.#tail;
     const writer = this.#writer;
     writer.chain();
     writer.metadata(this.#metadata);
+    for (const entry of entries) writer.entry(entry);
     if (this.#hardState.term !== 0) writer.state(this.#hardState);
     await this.#timed(next.writeDurable(writer.bytes.subarray(0, writer.length), 0));
 

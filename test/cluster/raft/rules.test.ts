@@ -543,6 +543,18 @@ describe("a membership change in the log commits the earlier ones", () => {
     },
   );
 
+  test("a follower whose log may lack some founders takes no commit index until the log goes beyond them", () => {
+    const [first, ...rest] = entriesOf("ccc-").map((one) => ({ ...one, index: one.index - FIRST }));
+    const log = new RaftLog();
+    log.append(first);
+    const raft = member([], { log, applied: 0 }, { commit: 0 });
+    raft.step(append(2n, 2, first.term, 1, [], 4));
+    raft.step(message(MessageType.HEARTBEAT, 2n, 2, { commit: 1 }));
+    expect(raft.commitIndex).toBe(0);
+    raft.step(append(2n, 2, first.term, 1, rest, 4));
+    expect(raft.commitIndex).toBe(4);
+  });
+
   test("a member campaigns only once it has applied them", () => {
     const raft = restarted("cc");
     raft.campaign();

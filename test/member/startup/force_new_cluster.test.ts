@@ -5,7 +5,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { ConfChangeSchema } from "../../../src/gen/raftpb/raft_pb.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";
 import { type ClusterMember, SimulatedCluster } from "../../harness/cluster.ts";
-import type { Fault, Operation } from "../../harness/simulated_disk.ts";
+import type { Fault } from "../../harness/simulated_disk.ts";
 import { beginPut, put, read, valueAt } from "../cluster_support.ts";
 
 const FORCED = { forcesNewCluster: true };
@@ -28,6 +28,26 @@ async function expectAlone(cluster: SimulatedCluster, survivor: ClusterMember): 
   expect(membership.removedIds().length).toBe(2);
   expect(isLeader).toBe(true);
   for (let i = 0; i < 5; i++) expect(await read(cluster, survivor, `key${i}`)).toBe(`value${i}`);
+}
+
+/** Yields a lost cluster for each disk operation of a forced start, whose survivor has lost power at that operation. */
+async function* interruptedStarts() {
+  for (let number = 1, isWhole = false; !isWhole; number++) {
+    const { cluster, survivor } = await lostCluster();
+    const crashed = Promise.withResolvers<void>();
+    let count = 0;
+    const fault = (): Fault | undefined => {
+      if (++count < number) return undefined;
+      crashed.resolve();
+      return "crash-after";
+    };
+    survivor.disk = survivor.disk.crash({ seed: number, fault });
+    await cluster.clock.run(Promise.race([cluster.begin(survivor, FORCED), crashed.promise]));
+    isWhole = count < number;
+    cluster.crash(survivor, { seed: number });
+    yield { cluster, survivor };
+    await cluster.stopAll();
+  }
 }
 
 describe("a member that is forced to go on alone", () => {
@@ -72,22 +92,20 @@ describe("a member that is forced to go on alone", () => {
   });
 
   test("is so after a loss of power at any operation of its disk, if it is forced again", async () => {
-    for (let number = 1, isWhole = false; !isWhole; number++) {
-      const { cluster, survivor } = await lostCluster();
-      let count = 0;
-      const fault = (_: Operation): Fault | undefined => {
-        if (++count < number) return undefined;
-        return number % 2 === 0 ? "crash-before" : "crash-after";
-      };
-      survivor.disk = survivor.disk.crash({ seed: number, fault });
-      cluster.begin(survivor, FORCED).catch(() => {});
-      await cluster.clock.advance(1000);
-      isWhole = count < number;
-      cluster.crash(survivor, { seed: number });
+    for await (const { cluster, survivor } of interruptedStarts()) {
       await cluster.clock.run(cluster.begin(survivor, FORCED));
       await expectAlone(cluster, survivor);
-      await cluster.stopAll();
     }
+  });
+
+  test("is either alone or unchanged after such a loss of power, if it is not forced again", async () => {
+    const memberCounts = new Set();
+    for await (const { cluster, survivor } of interruptedStarts()) {
+      await cluster.clock.run(cluster.begin(survivor));
+      await cluster.clock.advance(500);
+      memberCounts.add(survivor.running.membership.list().length);
+    }
+    expect([...memberCounts]).toEqual([3, 1]);
   });
 });
 
