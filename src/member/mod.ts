@@ -83,9 +83,15 @@ export { neededCapacity, needsOf } from "./database/mod.ts";
 export { Level } from "./space/mod.ts";
 export { Member } from "./member.ts";
 export {
+  byId,
   type Declarations,
   type DeclaredPermission,
   type DeclaredRole,
+  droppedGrants,
+  EMPTY_LEDGER,
+  type Item,
+  type Ledger,
+  type LedgerStore,
   Provisioner,
   type ProvisioningReport,
   type UndeclaredGrant,

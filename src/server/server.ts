@@ -94,7 +94,13 @@ export async function startServer(
   const { promise: failure, resolve: onFailure } = Promise.withResolvers<Error>();
   const tasks = new TaskGroup(systemClock);
   const startMs = systemClock.monotonicMs();
-  const authentication = await AuthenticationSetup.open({ tasks, log, config, environment: process.env });
+  const authentication = await AuthenticationSetup.open({
+    tasks,
+    log,
+    disk: systemDisk,
+    config,
+    environment: process.env,
+  });
   const audit = config.audit && await openAuditTrail(config.audit, systemClock, log);
   const onHandshakeRefused = audit && auditHandshake.bind(undefined, audit);
   const security = await openSecurity(config, log, onHandshakeRefused);

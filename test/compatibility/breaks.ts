@@ -51,4 +51,6 @@ export const BREAKS: readonly Break[] = [
   },
   { title: "An empty or overridden protection is an error." },
   { title: "Founding a cluster on a network address that Keelson chose takes a credential." },
+  { title: "What leaves the users file is revoked." },
+  { title: "The users file refuses an empty prefix." },
 ];

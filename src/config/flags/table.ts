@@ -373,7 +373,12 @@ const AUTHENTICATION = group("Authentication", [
   own("auth-oidc-username-prefix", "string", "oidc:", "Prefix added to the user name (- for none)."),
   own("auth-oidc-groups-claim", "string", "", "Claim with groups, used if the token's own user does not exist."),
   own("auth-oidc-groups-prefix", "string", "oidc-group:", "Prefix that turns a group into a user name."),
-  own("auth-users-file", "string", "", "YAML file of users and roles to create; read again when it changes."),
+  own(
+    "auth-users-file",
+    "string",
+    "",
+    "YAML file of users and roles; read again when it changes. What leaves it is revoked.",
+  ),
   own(
     "auth-guest-role",
     "string",

@@ -5,7 +5,13 @@ import { keyText, shellWord } from "../../base/text/key_text.ts";
 import { type AuthStore, type Permission, ROOT } from "../../state/auth/mod.ts";
 import type { Declarations } from "./declarations.ts";
 
+/** A role has a permission, or a user has a role. */
+export type Grant =
+  | Permission & { readonly kind: "permission"; readonly role: string }
+  | { readonly kind: "membership"; readonly user: string; readonly role: string };
+
 export interface UndeclaredGrant {
+  readonly grant: Grant;
   readonly text: string;
   /** The command that revokes the grant, without the program's name. */
   readonly command: string;
@@ -17,14 +23,16 @@ export function undeclaredGrants(auth: AuthStore, { roles, users }: Declarations
     const declared = new Set(permissions.map(rangeId));
     const isDeclared = (held: Permission) =>
       declared.has(rangeId(held)) || permissions.some((one) => covers(one, held));
-    return (auth.permissions(name) ?? []).filter((held) => !isDeclared(held)).map((held) => ({
+    return (auth.permissions(name) ?? []).filter((held) => !isDeclared(held)).map((held): UndeclaredGrant => ({
+      grant: { kind: "permission", role: name, ...held },
       text: `role ${name} has access to ${rangeText(held)}`,
       command: revokeCommand(name, held),
     }));
   });
   const ofUsers = users.flatMap(({ name, roles }) => {
     const declared = new Set(name === ROOT ? [ROOT, ...roles] : roles);
-    return (auth.user(name)?.roles ?? []).filter((role) => !declared.has(role)).map((role) => ({
+    return (auth.user(name)?.roles ?? []).filter((role) => !declared.has(role)).map((role): UndeclaredGrant => ({
+      grant: { kind: "membership", user: name, role },
       text: `user ${name} has role ${role}`,
       command: `user revoke-role ${operands(utf8(name), utf8(role))}`,
     }));

@@ -12,7 +12,7 @@ import { rangeId } from "./grants.ts";
 /** A prefix is compared with at most this many grants inside it, so that thousands of roles do not stall the member. */
 const COMPARED_MAX = 100;
 
-/** Describes each declared prefix that is empty or `/`, has spaces around it, or seems to cover other tenants. */
+/** Describes each declared prefix that is `/`, has spaces around it, or seems to cover other tenants. */
 export function prefixDoubts(auth: AuthStore, { roles }: Declarations): string[] {
   const declared = roles.flatMap(({ name: role, permissions }) =>
     permissions.flatMap(({ prefix, type }) => prefix === undefined ? [] : { role, prefix, type })
@@ -38,7 +38,6 @@ export function prefixDoubts(auth: AuthStore, { roles }: Declarations): string[]
     const { role, prefix, type } = grant;
     const quoted = JSON.stringify(prefix);
     const id = `${type} ${prefix}`;
-    if (prefix === "") return `role ${role} has an empty prefix, which covers all keys`;
     if (prefix === "/") return `role ${role} has the prefix "/", as it would with an unset variable`;
     if (prefix !== prefix.trim()) return `role ${role} has spaces around its prefix ${quoted}`;
     if (!isFine.has(id)) isFine.set(id, doubtOf({ role: "\0", prefix, type }) === undefined);

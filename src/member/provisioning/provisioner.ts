@@ -9,6 +9,7 @@ import {
   AuthUserAddRequestSchema,
   AuthUserChangePasswordRequestSchema,
   AuthUserGrantRoleRequestSchema,
+  AuthUserRevokeRoleRequestSchema,
 } from "../../gen/etcdserverpb/auth_pb.ts";
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
@@ -16,8 +17,11 @@ import { RaftOperation } from "../../transport/wire/mod.ts";
 import type { Caller, Read } from "../common/mod.ts";
 import type { StateFacade } from "../facade/mod.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
-import { rangeId, rangeText, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
+import { type Grant, rangeId, rangeText, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
+import { type Item, itemId, ledgerAfter, ledgerBefore, type LedgerStore, roleItems, userItems } from "./ledger.ts";
+import { missingItems } from "./missing_items.ts";
 import { prefixDoubts } from "./prefix_doubts.ts";
+import { hasOtherAdministrator, type Identification, planRevocations, type Revocations } from "./revocations.ts";
 
 export interface ProvisionedMember {
   readonly keyspace: Keyspace;
@@ -33,12 +37,22 @@ export interface ProvisioningReport {
   readonly problems: string[];
 }
 
+/** One attempt to apply the declarations. */
+interface Pass extends ProvisioningReport {
+  readonly revocations: Revocations;
+  /** The items that could not be applied or revoked. The next pass tries them again. */
+  readonly failed: Item[];
+  isDue(item: Item): boolean;
+}
+
 /** Errors which mean that another member took the same step first. */
-const ALREADY_DONE: readonly string[] = ["user_exists", "role_exists", "permission_not_granted"];
+const ALREADY_DONE: readonly string[] = ["user_exists", "role_exists", "permission_not_granted", "role_not_granted"];
 
 /** Applies declared users and roles. Methods reject if the cluster does not respond, and can be called again. */
 export class Provisioner {
   readonly #member: ProvisionedMember;
+  readonly #store: LedgerStore;
+  readonly #identification: Identification;
   readonly #caller: Caller = { proof: "none", credential: undefined, identify: () => this.#auth.ownRequester };
   /** Caches each user's declared password with a hash known to match it, which saves a bcrypt run. */
   #hashes = new Map<string, { readonly password: string; readonly hashed: string }>();
@@ -46,7 +60,9 @@ export class Provisioner {
   #declared = new Map<string, DeclaredUser>();
   #outdated: AbortSignal | undefined;
 
-  constructor(member: ProvisionedMember) {
+  constructor(member: ProvisionedMember, store: LedgerStore, identification: Identification) {
+    this.#store = store;
+    this.#identification = identification;
     this.#member = member;
   }
 
@@ -68,8 +84,15 @@ export class Provisioner {
     return prefixDoubts(this.#auth, declared);
   }
 
+  /** Returns the undeclared grants that stay. Those in the ledger are about to be revoked. */
   undeclaredGrants(declared: Declarations): UndeclaredGrant[] {
-    return undeclaredGrants(this.#auth, declared);
+    const { applied, unsettled } = this.#store.ledger;
+    return undeclaredGrants(this.#auth, declared)
+      .filter(({ grant }) => !applied.has(itemId(grant)) && !unsettled.has(itemId(grant)));
+  }
+
+  missingItems(declared: Declarations): string[] {
+    return missingItems(this.#auth, this.#store.ledger, declared);
   }
 
   /** Creates root, applies the declarations, and enables authentication last. Does nothing if it was ever enabled. */
@@ -84,7 +107,14 @@ export class Provisioner {
       roles: [...new Set([ROOT, ...declaredRoot?.roles ?? []])],
     };
     const roles = [{ name: ROOT, permissions: [] }, ...declared.roles];
-    await this.#apply({ roles, users: [root, ...declared.users.filter((user) => user !== declaredRoot)] }, report);
+    const users = [root, ...declared.users.filter((user) => user !== declaredRoot)];
+    await this.#store.save(ledgerBefore(this.#store.ledger, declared));
+    await this.#apply({ roles, users }, {
+      ...report,
+      revocations: { early: [], late: [] },
+      failed: [],
+      isDue: () => true,
+    });
     if (!this.wasEverEnabled && await this.#propose(RaftOperation.AUTH_ENABLE, AuthEnableRequestSchema, {})) {
       report.changes.push("enabled authentication");
     }
@@ -92,15 +122,26 @@ export class Provisioner {
   }
 
   /**
-   * Applies the declarations, but proposes nothing more once `outdated` is aborted. The first pass may take minutes, in
-   * which an administrator may remove a user from the declarations and delete it. Calls must not overlap.
+   * Applies what the declarations add to the ledger, and revokes what they drop from it. It proposes nothing more once
+   * `outdated` is aborted: the first pass may take minutes, in which an administrator may remove a user from the
+   * declarations and delete it. Calls must not overlap.
    */
   async apply(declared: Declarations, outdated?: AbortSignal): Promise<ProvisioningReport> {
     const report: ProvisioningReport = { changes: [], problems: [] };
     this.#outdated = outdated;
     try {
       await this.#catchUp();
-      await this.#apply(declared, report);
+      outdated?.throwIfAborted();
+      const ledger = ledgerBefore(this.#store.ledger, declared);
+      await this.#store.save(ledger);
+      const pass: Pass = {
+        ...report,
+        revocations: planRevocations(ledger, declared),
+        failed: [],
+        isDue: (item) => !ledger.applied.has(itemId(item)),
+      };
+      await this.#apply(declared, pass);
+      await this.#store.save(ledgerAfter(declared, pass.failed));
       return report;
     } catch (error) {
       if (error !== outdated?.reason) throw error;
@@ -121,23 +162,75 @@ export class Provisioner {
     if (error !== undefined) throw new Error(String(error));
   }
 
-  async #apply({ roles, users }: Declarations, report: ProvisioningReport): Promise<void> {
+  async #apply({ roles, users }: Declarations, pass: Pass): Promise<void> {
     const before = this.#declared;
     this.#declared = new Map(users.map((user) => [user.name, user]));
     this.#hashes = new Map([...this.#hashes].filter(([name]) => this.#declared.has(name)));
-    for (const role of roles) await this.#applyRole(role, report);
+    for (const grant of pass.revocations.early) await this.#revoke(grant, pass);
+    for (const role of roles) await this.#applyRole(role, pass);
     // Edited users go first, so that they do not wait while a newly started member checks all other passwords.
     const { edited = [], same = [] } = Object.groupBy(
       users,
       (user) => isSame(user, before.get(user.name)) ? "same" : "edited",
     );
-    for (const user of [...edited, ...same]) {
-      await this.#applyAccount(user, report);
-      await this.#applyGrants(user, report);
+    // Revocations do not wait for those checks either.
+    const { gaining = [], others = [] } = Object.groupBy(
+      [...edited, ...same],
+      (user) => this.#gainsRole(user, pass) ? "gaining" : "others",
+    );
+    for (const user of gaining) await this.#applyUser(user, pass);
+    for (const grant of pass.revocations.late) {
+      if (!this.#isLastWayIn(grant)) await this.#revoke(grant, pass);
+    }
+    for (const user of others) await this.#applyUser(user, pass);
+    // The same edit may have given another administrator a password.
+    for (const grant of pass.revocations.late) {
+      if (grant.role === ROOT) await this.#revoke(grant, pass);
     }
   }
 
-  async #applyRole({ name, permissions }: DeclaredRole, { changes }: ProvisioningReport): Promise<void> {
+  #isLastWayIn(grant: Grant): boolean {
+    return grant.kind === "membership" && grant.role === ROOT &&
+      !hasOtherAdministrator(this.#auth, grant.user, this.#identification);
+  }
+
+  #gainsRole({ name: user, roles }: DeclaredUser, { isDue }: Pass): boolean {
+    return roles.some((role) => !this.#auth.hasRole(user, role) && isDue({ kind: "membership", user, role }));
+  }
+
+  async #revoke(grant: Grant, { changes, problems, failed }: Pass): Promise<void> {
+    const { role } = grant;
+    if (grant.kind === "permission") {
+      const isHeld = this.#auth.permissions(role)?.some((held) => rangeId(held) === rangeId(grant));
+      if (isHeld && await this.#revokePermission(role, grant)) {
+        changes.push(`revoked access to ${rangeText(grant)} from role ${role}`);
+      }
+      return;
+    }
+    const { user: name } = grant;
+    if (!this.#auth.hasRole(name, role)) return;
+    if (this.#isLastWayIn(grant)) {
+      problems.push(
+        `user ${name} keeps role root, because no other administrator can log in: ` +
+          "declare root, or another user with that role, with a password-file",
+      );
+      failed.push(grant);
+      return;
+    }
+    if (await this.#propose(RaftOperation.AUTH_USER_REVOKE_ROLE, AuthUserRevokeRoleRequestSchema, { name, role })) {
+      changes.push(`revoked role ${role} from user ${name}`);
+    }
+  }
+
+  #revokePermission(role: string, { key, rangeEnd }: Permission): Promise<boolean> {
+    const revoke = { role, key, rangeEnd };
+    return this.#propose(RaftOperation.AUTH_ROLE_REVOKE_PERMISSION, AuthRoleRevokePermissionRequestSchema, revoke);
+  }
+
+  async #applyRole(role: DeclaredRole, { changes, isDue }: Pass): Promise<void> {
+    const { name } = role;
+    const due = roleItems(role).filter(isDue);
+    if (due.length === 0) return;
     const held = (): readonly Permission[] => this.#auth.permissions(name) ?? [];
     const isMissing = this.#auth.permissions(name) === undefined;
     if (isMissing && await this.#propose(RaftOperation.AUTH_ROLE_ADD, AuthRoleAddRequestSchema, { name })) {
@@ -145,31 +238,37 @@ export class Provisioner {
     }
     if (name === ROOT) return;
     const heldByRange = Map.groupBy(held(), rangeId);
-    for (const permission of permissions) {
+    for (const permission of due.filter((item) => item.kind === "permission")) {
       const { type, key, rangeEnd } = permission;
       const types = heldByRange.get(rangeId(permission))?.map((other) => other.type) ?? [];
       const isCovered = (other: number): boolean => other === type || type === PermissionType.READWRITE;
       if (types.includes(type) && types.every(isCovered)) continue;
       // Revoke first, because etcd may add the grant beside the old one instead of replacing it.
-      if (types.length > 0 && failsToReduce(held(), permission)) {
-        const revoke = { role: name, key, rangeEnd };
-        await this.#propose(RaftOperation.AUTH_ROLE_REVOKE_PERMISSION, AuthRoleRevokePermissionRequestSchema, revoke);
-      }
+      if (types.length > 0 && failsToReduce(held(), permission)) await this.#revokePermission(name, permission);
       const grant = { name, perm: { permType: type, key, rangeEnd } };
       await this.#propose(RaftOperation.AUTH_ROLE_GRANT_PERMISSION, AuthRoleGrantPermissionRequestSchema, grant);
       changes.push(`granted role ${name} access to ${rangeText(permission)}`);
     }
   }
 
+  async #applyUser(user: DeclaredUser, pass: Pass): Promise<void> {
+    const stored = this.#auth.user(user.name);
+    // A user that was deleted stays deleted, unless its declaration has gained something.
+    if (stored === undefined && !userItems(user).some(pass.isDue)) return;
+    if (user.password !== undefined && stored?.options?.noPassword === true) {
+      pass.problems.push(`user ${user.name} was added with --no-password and cannot get one: delete the user first`);
+      pass.failed.push(...userItems(user));
+    } else {
+      await this.#applyAccount(user, pass);
+    }
+    await this.#applyGrants(user, pass);
+  }
+
   /**
    * A user without a password gets an empty hash, which matches no password, rather than etcd's `no_password` option:
    * that option can never be changed, and root cannot be deleted and added again.
    */
-  async #applyAccount({ name, password }: DeclaredUser, { changes, problems }: ProvisioningReport): Promise<void> {
-    if (password !== undefined && this.#auth.user(name)?.options?.noPassword === true) {
-      problems.push(`user ${name} was added with --no-password and cannot get one: delete the user first`);
-      return;
-    }
+  async #applyAccount({ name, password }: DeclaredUser, { changes }: Pass): Promise<void> {
     const storedHash = (): string => this.#storedHash(name);
     const before = storedHash();
     let hashedPassword = password === undefined ? "" : await this.#hash(name, password);
@@ -188,12 +287,14 @@ export class Provisioner {
     changes.push(`changed the password of user ${name}`);
   }
 
-  async #applyGrants({ name, roles }: DeclaredUser, { changes, problems }: ProvisioningReport): Promise<void> {
+  async #applyGrants({ name, roles }: DeclaredUser, { changes, problems, failed, isDue }: Pass): Promise<void> {
     const held = new Set(this.#auth.user(name)?.roles);
     for (const role of roles) {
-      if (held.has(role)) continue;
+      const item: Item = { kind: "membership", user: name, role };
+      if (held.has(role) || !isDue(item)) continue;
       if (role !== ROOT && this.#auth.permissions(role) === undefined) {
-        problems.push(`user ${name} cannot get role ${role}, which is not declared and does not exist`);
+        problems.push(`user ${name} cannot get role ${role}, which does not exist`);
+        failed.push(item);
         continue;
       }
       await this.#propose(RaftOperation.AUTH_USER_GRANT_ROLE, AuthUserGrantRoleRequestSchema, { user: name, role });

@@ -1,15 +1,21 @@
+import { dirname, resolve } from "node:path";
 import { type Condition, condition } from "../../base/conditions/condition.ts";
-import { hasCleartextClients } from "../../cluster/membership/mod.ts";
+import { hasCleartextClients, idText } from "../../cluster/membership/mod.ts";
 import type { Config, Environment } from "../../config/mod.ts";
+import type { Disk } from "../../io/disk.ts";
 import type { TaskGroup } from "../../io/tasks.ts";
 import type { Logger } from "../../io/log.ts";
 import {
   type Declarations,
+  droppedGrants,
+  EMPTY_LEDGER,
+  type LedgerStore,
   type Member,
   type Protection,
   Provisioner,
   type ProvisioningReport,
 } from "../../member/mod.ts";
+import type { LedgerFile } from "./ledger_file.ts";
 import { type ProtectionConfig, protectionOf } from "./protection.ts";
 import {
   allowsOpenAccess,
@@ -18,11 +24,13 @@ import {
   readRootPassword,
   requiresAuthentication,
 } from "./root_credential.ts";
-import type { UsersFile } from "./users_file.ts";
+import type { FileDeclarations, UsersFile } from "./users_file.ts";
 import { UsersReview } from "./users_review.ts";
 
 /** A changed file is applied once two polls in a row have read the same, so that a half-written one is not. */
 const POLL_MS = 1000;
+/** A file that drops a grant must stay the same for this long, because a part of a file is often valid YAML. */
+const REVOCATION_DELAY_MS = 10_000;
 const RETRY_MS = 100;
 const WARNING_INTERVAL_MS = 30_000;
 
@@ -30,22 +38,31 @@ const CREDENTIAL_REMEDY =
   "set ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE, use --secret-file, or set ALLOW_NONE_AUTHENTICATION=yes";
 
 const NOTHING: Declarations = { roles: [], users: [] };
+const NO_LEDGER: LedgerStore = { ledger: EMPTY_LEDGER, save: () => Promise.resolve() };
 
 export interface AuthenticationParts {
   readonly tasks: TaskGroup;
   readonly log: Logger;
+  readonly disk: Disk;
   readonly environment: Environment;
-  readonly config: ProtectionConfig & Partial<Pick<Config, "chosenNetworkUrl" | "clientSecurity">>;
+  readonly config:
+    & ProtectionConfig
+    & Pick<Config, "dataDir">
+    & Partial<Pick<Config, "chosenNetworkUrl" | "clientSecurity">>;
 }
 
 export class AuthenticationSetup {
   readonly protection: Protection | undefined;
   readonly #parts: AuthenticationParts;
   readonly #file: UsersFile | undefined;
+  readonly #openLedgerFile: typeof LedgerFile.open | undefined;
   readonly #review: UsersReview;
   /** This is set once `start` has finished. */
   #provisioner: Provisioner | undefined;
-  #lastRead: Declarations | undefined;
+  #store = NO_LEDGER;
+  #lastRead: FileDeclarations | undefined;
+  /** Since when every poll has read `#lastRead`. Undefined before the first poll, and after one that has failed. */
+  #unchangedSinceMs: number | undefined;
   #applied: Declarations | undefined;
   /** Aborts the current attempt to apply the users file, when the file changes or cannot be read. */
   #pass: AbortController | undefined;
@@ -53,19 +70,21 @@ export class AuthenticationSetup {
   readonly #errors = { read: "", apply: "" };
   #isPartlyApplied = false;
 
-  private constructor(parts: AuthenticationParts, file: UsersFile | undefined) {
+  private constructor(parts: AuthenticationParts, file?: UsersFile, openLedgerFile?: typeof LedgerFile.open) {
+    this.#openLedgerFile = openLedgerFile;
     this.#parts = parts;
     this.#file = file;
     this.protection = protectionOf(parts.config, parts.environment);
     this.#review = new UsersReview(parts.log);
   }
 
-  /** Creates the authentication setup. The YAML parser is loaded only if `--auth-users-file` is set. */
+  /** Creates the authentication setup. The parsers are loaded only if `--auth-users-file` is set. */
   static async open(parts: AuthenticationParts): Promise<AuthenticationSetup> {
     const path = parts.config.authUsersFile;
-    if (path === "") return new AuthenticationSetup(parts, undefined);
+    if (path === "") return new AuthenticationSetup(parts);
     const { UsersFile } = await import("./users_file.ts");
-    return new AuthenticationSetup(parts, new UsersFile(path));
+    const { LedgerFile } = await import("./ledger_file.ts");
+    return new AuthenticationSetup(parts, new UsersFile(path), LedgerFile.open);
   }
 
   /** Throws if this member must not found a cluster. */
@@ -100,8 +119,12 @@ export class AuthenticationSetup {
    * it started.
    */
   async start(member: Member): Promise<void> {
-    const { log } = this.#parts;
-    const provisioner = new Provisioner(member);
+    const { log, config } = this.#parts;
+    this.#store = await this.#openLedger(member);
+    const provisioner = new Provisioner(member, this.#store, {
+      byCertificate: this.#hasSecret || Boolean(config.clientSecurity?.requiresCertificate),
+      byOidc: config.authOidcIssuer !== "",
+    });
     if (provisioner.isClusterNew) this.#checkCredentials();
     if (provisioner.isClusterNew && this.#hasRootCredential) {
       await this.#secure(provisioner);
@@ -177,6 +200,26 @@ export class AuthenticationSetup {
     return "no root credential is set (--secret-file or ETCD_ROOT_PASSWORD)";
   }
 
+  /** A start without a users file removes the ledger, so that a file given later is not taken for the next version. */
+  async #openLedger(member: Member): Promise<LedgerStore> {
+    const { disk, log, config: { dataDir, authUsersFile } } = this.#parts;
+    const path = `${dataDir}/member/users-applied`;
+    if (this.#openLedgerFile !== undefined) {
+      return this.#openLedgerFile({
+        disk,
+        log,
+        path,
+        clusterId: idText(member.clusterId),
+        usersFile: resolve(authUsersFile),
+      });
+    }
+    if (await disk.stat(path) !== undefined) {
+      await disk.remove(path);
+      await disk.syncDirectory(dirname(path));
+    }
+    return NO_LEDGER;
+  }
+
   /** Enables authentication. It retries without limit, because the alternative would be to serve without protection. */
   async #secure(provisioner: Provisioner): Promise<void> {
     const { tasks, log, environment } = this.#parts;
@@ -203,15 +246,35 @@ export class AuthenticationSetup {
     try {
       const previous = this.#lastRead;
       const declared = this.#lastRead = await file.readInSteps(() => tasks.sleep(0));
+      if (declared !== previous || this.#unchangedSinceMs === undefined) this.#unchangedSinceMs = tasks.monotonicMs();
+      const isDue = declared !== this.#applied &&
+        this.#isSavedWhole(declared, tasks.monotonicMs() - this.#unchangedSinceMs);
       this.#errors.read = "";
       if (declared !== previous) this.#pass?.abort();
-      else if (declared !== this.#applied && this.#pass === undefined) void this.#apply(declared, provisioner);
+      else if (isDue && this.#pass === undefined) void this.#apply(declared, provisioner);
     } catch (error) {
+      this.#unchangedSinceMs = undefined;
       this.#pass?.abort();
       this.#fail("read", error as Error);
     }
-    if (this.#lastRead !== undefined) this.#review.update(this.#lastRead, provisioner);
+    if (this.#lastRead !== undefined) this.#review.update(this.#lastRead, this.#store.ledger, provisioner);
     tasks.after(POLL_MS, () => void this.#poll(file, provisioner));
+  }
+
+  /** Whether the file can be trusted to mean its revocations. Throws if it has lost a whole list. */
+  #isSavedWhole(declared: FileDeclarations, unchangedMs: number): boolean {
+    const dropped = droppedGrants(this.#store.ledger, declared);
+    const shortened = new Set(dropped.map(({ kind }) => kind === "permission" ? "roles" : "users"));
+    const lost = declared.absentLists.filter((name) => shortened.has(name));
+    if (lost.length > 0) {
+      throw new Error(
+        `--auth-users-file ${this.#parts.config.authUsersFile} seems half-saved: it no longer lists ${
+          lost.join(" or ")
+        }. ` +
+          `To revoke all that they were granted, write ${lost.map((name) => `"${name}: []"`).join(" and ")}`,
+      );
+    }
+    return dropped.length === 0 || unchangedMs >= REVOCATION_DELAY_MS;
   }
 
   async #apply(declared: Declarations, provisioner: Provisioner): Promise<void> {

@@ -15,6 +15,8 @@ const PARSED_AT_ONCE_SIZE_MAX = 8 << 10;
 /** The number of password files that are read before yielding to the event loop. */
 const PASSWORDS_PER_STEP = 100;
 
+export type FileDeclarations = Declarations & Pick<UsersDocument, "absentLists">;
+
 /** A parsed document, or the parser's error message. */
 type Parsed = UsersDocument | string;
 
@@ -23,7 +25,7 @@ export class UsersFile {
   readonly #path: string;
   readonly #source: string;
   #parsed: { readonly text: string; readonly result: Parsed } | undefined;
-  #last: { readonly document: UsersDocument; readonly declarations: Declarations } | undefined;
+  #last: { readonly document: UsersDocument; readonly declarations: FileDeclarations } | undefined;
 
   constructor(path: string) {
     this.#path = path;
@@ -31,13 +33,13 @@ export class UsersFile {
   }
 
   /** Returns the same object for as long as no file changes. Throws an Error that names the file and the fault. */
-  read(): Declarations {
+  read(): FileDeclarations {
     const document = this.#parse(this.#readText());
     return this.#declare(document, this.#readPasswords(document.users));
   }
 
   /** Like `read`, but never blocks the main thread for long. It awaits `pause` between steps. */
-  async readInSteps(pause: () => Promise<void>): Promise<Declarations> {
+  async readInSteps(pause: () => Promise<void>): Promise<FileDeclarations> {
     const text = this.#readText();
     if (text.length > PARSED_AT_ONCE_SIZE_MAX && this.#parsed?.text !== text) {
       this.#parsed = { text, result: await parseOnThread(text) };
@@ -71,7 +73,7 @@ export class UsersFile {
     });
   }
 
-  #declare(document: UsersDocument, passwords: readonly (string | undefined)[]): Declarations {
+  #declare(document: UsersDocument, passwords: readonly (string | undefined)[]): FileDeclarations {
     const last = this.#last;
     if (last?.document === document && last.declarations.users.every(({ password }, i) => password === passwords[i])) {
       return last.declarations;

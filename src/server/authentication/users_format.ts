@@ -12,14 +12,19 @@ export interface UserEntry {
   readonly roles: readonly string[];
 }
 
+const LIST_NAMES = ["roles", "users"] as const;
+type ListName = typeof LIST_NAMES[number];
+
 export interface UsersDocument {
   readonly roles: readonly DeclaredRole[];
   readonly users: readonly UserEntry[];
+  /** The lists that are absent or have no value, as in a file that was cut short. A list written as `[]` is present. */
+  readonly absentLists: readonly ListName[];
 }
 
 const ACCESS = { read: PermissionType.READ, write: PermissionType.WRITE, readwrite: PermissionType.READWRITE };
-/** As in etcd, a range end of a zero byte means no end. With that as its key too, a range covers every key. */
-const ZERO = Uint8Array.of(0);
+/** An unset variable of a template leaves an empty prefix, which would cover every key. */
+const EMPTY_PREFIX = 'must not be empty; for all keys, write key: "\\0" and range-end: "\\0"';
 
 const Text = v.pipe(v.unknown(), v.string("must be a string"));
 const Name = v.pipe(Text, v.nonEmpty("must not be empty"));
@@ -52,7 +57,7 @@ const PermissionSchema = v.pipe(
       v.toLowerCase(),
       v.picklist(["read", "write", "readwrite"], "must be read, write or readwrite"),
     ),
-    prefix: v.optional(Text),
+    prefix: v.optional(v.pipe(Text, v.nonEmpty(EMPTY_PREFIX))),
     key: v.optional(Name),
     "range-end": v.optional(Name),
   }),
@@ -64,7 +69,6 @@ const PermissionSchema = v.pipe(
   ),
   v.transform(({ access, prefix, key, "range-end": end }): DeclaredPermission => {
     const type = ACCESS[access];
-    if (prefix === "") return { type, key: ZERO, rangeEnd: ZERO, prefix };
     if (prefix !== undefined) return { type, key: utf8(prefix), rangeEnd: prefixEnd(utf8(prefix)), prefix };
     return { type, key: utf8(key!), rangeEnd: end === undefined ? EMPTY_BYTES : utf8(end) };
   }),
@@ -99,11 +103,12 @@ export function parseUsers(text: string): UsersDocument {
   }
   const [document, second] = documents.filter(({ contents }) => !isScalar(contents) || contents.value !== null);
   if (second !== undefined) throw new Error(`${lineAt(second.range[0])}: the file must have only one YAML document`);
-  if (document === undefined) return { roles: [], users: [] };
+  if (document === undefined) return { roles: [], users: [], absentLists: LIST_NAMES };
   keepSpelling(document);
   // Allow any number of YAML aliases, since thousands of users may share one anchor. That is safe: aliases are not
   // copied, and the schema follows them only four levels deep.
-  const result = v.safeParse(FileSchema, document.toJS({ maxAliasCount: -1 }), { abortEarly: true });
+  const input = document.toJS({ maxAliasCount: -1 });
+  const result = v.safeParse(FileSchema, input, { abortEarly: true });
   if (!result.success) {
     const [{ path = [], message }] = result.issues;
     const keys = path.map(({ key }) => key);
@@ -114,6 +119,7 @@ export function parseUsers(text: string): UsersDocument {
   return {
     roles,
     users: users.map(({ name, roles, "password-file": passwordFile }) => ({ name, roles, passwordFile })),
+    absentLists: LIST_NAMES.filter((name) => !Array.isArray(input[name])),
   };
 }
 

@@ -1,11 +1,11 @@
 /**
- * Warns of access that the users file may not mean: doubtful prefixes, and grants that it does not declare. Both follow
- * from the file and the replicated state, so a restart hides neither.
+ * Warns of access that the users file may not mean: doubtful prefixes, grants that it does not declare, and declared
+ * ones that were taken away. All follow from the file, the ledger and the replicated state, so a restart hides none.
  */
 
 import { type Condition, conditionOf } from "../../base/conditions/condition.ts";
 import type { Logger } from "../../io/log.ts";
-import type { Declarations, Provisioner, UndeclaredGrant } from "../../member/mod.ts";
+import type { Declarations, Ledger, Provisioner, UndeclaredGrant } from "../../member/mod.ts";
 
 /** A condition names this many doubts or grants. The server log has all of them. */
 const NAMED_MAX = 5;
@@ -13,7 +13,9 @@ const NAMED_MAX = 5;
 export class UsersReview {
   readonly #log: Logger;
   #declared: Declarations | undefined;
+  #ledger: Ledger | undefined;
   #authRevision = 0;
+  #missing: readonly string[] = [];
   #doubts: readonly string[] = [];
   #grants: readonly UndeclaredGrant[] = [];
 
@@ -33,13 +35,14 @@ export class UsersReview {
         commands: named.map(({ command }) => `\`${command}\``),
         moreCount: moreCount(this.#grants),
       }),
+      this.#missing.length > 0 && conditionOf("GRANTS_MISSING"),
     ].filter((one) => one !== false);
   }
 
   /** Compares the file with the member's users and roles, if either has changed, and logs what it newly finds. */
-  update(declared: Declarations, provisioner: Provisioner): void {
+  update(declared: Declarations, ledger: Ledger, provisioner: Provisioner): void {
     const { authRevision } = provisioner;
-    if (declared === this.#declared && authRevision === this.#authRevision) return;
+    if (declared === this.#declared && ledger === this.#ledger && authRevision === this.#authRevision) return;
     const doubts = provisioner.prefixDoubts(declared);
     const grants = provisioner.undeclaredGrants(declared);
     if (hasNew(doubts, this.#doubts)) {
@@ -52,7 +55,13 @@ export class UsersReview {
         commands,
       });
     }
+    const missing = provisioner.missingItems(declared);
+    if (hasNew(missing, this.#missing)) {
+      this.#log.warn("grants of --auth-users-file were taken away; they are not granted again", { grants: missing });
+    }
     this.#declared = declared;
+    this.#ledger = ledger;
+    this.#missing = missing;
     this.#authRevision = authRevision;
     this.#doubts = doubts;
     this.#grants = grants;

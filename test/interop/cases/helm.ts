@@ -103,6 +103,9 @@ async function expectValuesToApply(release: Release): Promise<void> {
     const flags = [...text.match(/--(quota-auto-compaction|auth-users-file)[^"]*/g)!];
     deepStrictEqual(flags, extraArgs.length > 0 ? extraArgs : own, "a repeated flag would draw a warning");
   }
+  const configMaps = await release.render<{ data?: Record<string, string> }>({ auth: { roles: null, users: null } });
+  const usersFiles = configMaps.flatMap(({ data }) => data?.["users.yaml"]?.trim() ?? []);
+  deepStrictEqual(usersFiles, ["roles: []\nusers: []"], "a file without its lists would count as half-saved");
 
   const digest = `sha256:${"a".repeat(64)}`;
   const global = { imageRegistry: "mirror:5000" };

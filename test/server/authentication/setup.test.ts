@@ -7,6 +7,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import type { Environment } from "../../../src/config/mod.ts";
 import { Auth } from "../../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../../src/gen/etcdserverpb/kv_pb.ts";
+import type { Disk } from "../../../src/io/disk.ts";
 import type { PasswordHasher } from "../../../src/io/passwords.ts";
 import type { Member } from "../../../src/member/mod.ts";
 import { protectionOf } from "../../../src/server/authentication/protection.ts";
@@ -28,6 +29,7 @@ const USERS = `
 roles: [{ name: app, permissions: [{ access: readwrite, key: a, range-end: c }, { access: readwrite, key: a }] }]
 users: [{ name: ann, password-file: ann, roles: [app] }]`;
 const NO_SETTINGS = {
+  dataDir: "data",
   secretFile: "",
   isAdoptingSecret: false,
   authUsersFile: "",
@@ -53,14 +55,14 @@ function declare(text: string = USERS, password: string = "hers"): { authUsersFi
 }
 
 async function begin(
-  server: { member: Member; clock: SimulatedClock },
+  server: { member: Member; clock: SimulatedClock; disk: Disk },
   settings: object,
   environment: Environment = {},
 ) {
   const log = new RecordingLog();
   const config = { ...NO_SETTINGS, ...settings };
   const tasks = new TaskGroup(server.clock);
-  const setup = await AuthenticationSetup.open({ tasks, log, environment, config });
+  const setup = await AuthenticationSetup.open({ tasks, log, disk: server.disk, environment, config });
   return { log, setup, tasks, started: setup.start(server.member) };
 }
 
@@ -103,8 +105,8 @@ test("three members that set up at once each wait until it is enabled", async ()
   const cluster = await SimulatedCluster.start(3, { passwords });
   await cluster.ready();
   const settings = { ...SECRET, ...declare() };
-  await cluster.wait(Promise.all(cluster.machines.map(async ({ running: member }) => {
-    const { tasks, started } = await begin({ member, clock: cluster.clock }, settings);
+  await cluster.wait(Promise.all(cluster.machines.map(async ({ running: member, disk }) => {
+    const { tasks, started } = await begin({ member, clock: cluster.clock, disk }, settings);
     await started;
     tasks.stop();
     const { auth } = member.keyspace;
@@ -151,7 +153,7 @@ test("the file is followed: only differences are written, nothing is deleted, an
   await server.call(Auth.method.userAdd, { name: "bob", password: "his" }, root);
   await server.call(Auth.method.roleGrantPermission, { name: "app", perm: permissionOf("r z") }, root);
   const { revision } = auth;
-  for (const text of [`${USERS} # again`, "users: [", ""]) {
+  for (const text of [`${USERS} # again`, "users: ["]) {
     declare(text);
     await server.clock.advance(2500);
   }
@@ -176,6 +178,7 @@ test("status warns of a file that cannot be applied, whole or in part, until it 
   const setup = await AuthenticationSetup.open({
     tasks: new TaskGroup(server.clock),
     log: new RecordingLog(),
+    disk: server.disk,
     environment: {},
     config: { ...NO_SETTINGS, ...config },
   });
@@ -185,7 +188,7 @@ test("status warns of a file that cannot be applied, whole or in part, until it 
   const shown = [];
   for (const text of ["users: [", USERS, USERS.replace("roles: [app]", "roles: [unknown]"), USERS]) {
     declare(text);
-    await server.clock.advance(2500);
+    await server.clock.advance(12_500);
     const page = await new MetricsPage(systemClock, () => usersFileMetrics(setup.isFileFailing)).read();
     shown.push(Buffer.from(page).includes("\nkeelson_auth_users_file_failing 1\n"));
   }
@@ -263,22 +266,25 @@ const tenantWith = (prefix: string, roles: string) =>
   `roles: [{ name: red, permissions: [{ access: readwrite, prefix: "${prefix}" }] }]
 users: [{ name: root, password-file: ann }, { name: ann, roles: [${roles}] }]`;
 
-test("what one bad rendering of the file has granted is reported until it is revoked, also after a restart", async () => {
+test("a doubtful prefix is reported, and a grant made by hand until it is revoked, also after a restart", async () => {
   const server = await startMember();
   const settings = declare(tenantWith("/red/", "red"));
   const first = await begin(server, settings);
   await server.clock.run(first.started);
   const render = async (text: string, password?: string) => {
     declare(text, password);
-    await server.clock.advance(2500);
+    await server.clock.advance(12_500);
     return codesOf(first.setup);
   };
   expect(await render(tenantWith("/red/", "red"))).toEqual([]);
-  // The correct grant is no longer declared, but revoking it is not the remedy.
-  expect(await render(tenantWith("", "red"))).toEqual(["USERS_FILE_DOUBTFUL"]);
-  expect(await render(tenantWith("", "red, root"))).toEqual(["USERS_FILE_DOUBTFUL"]);
+  expect(await render(tenantWith("/", "red"))).toEqual(["USERS_FILE_DOUBTFUL"]);
+  expect(await render(tenantWith("/", "red, root"))).toEqual(["USERS_FILE_DOUBTFUL"]);
   expect(first.log.with("doubtful prefixes")).toHaveLength(1);
-  expect(await render(tenantWith("/red/", "red"))).toEqual(["GRANTS_UNDECLARED"]);
+  expect(await render(tenantWith("/red/", "red"))).toEqual([]);
+  const root = await logIn(server, "root", "hers");
+  const zero = Uint8Array.of(0);
+  await server.call(Auth.method.roleGrantPermission, { name: "red", perm: { key: zero, rangeEnd: zero } }, root);
+  await server.call(Auth.method.userGrantRole, { user: "ann", role: "root" }, root);
   // Neither a half-saved file nor an empty password file hides the grants.
   expect(await render(tenantWith("/red/", "red").slice(0, 60))).toEqual(["GRANTS_UNDECLARED"]);
   expect(await render(tenantWith("/red/", "red"), "")).toEqual(["GRANTS_UNDECLARED"]);
@@ -292,8 +298,6 @@ test("what one bad rendering of the file has granted is reported until it is rev
     text: expect.stringContaining("role red has access to all keys, user ann has role root"),
     remedy: expect.stringContaining("`role revoke-permission --from-key red ''`, `user revoke-role ann root`"),
   }]);
-  const root = await logIn(server, "root", "hers");
-  const zero = Uint8Array.of(0);
   await server.call(Auth.method.roleRevokePermission, { role: "red", key: zero, rangeEnd: zero }, root);
   await server.call(Auth.method.userRevokeRole, { name: "ann", role: "root" }, root);
   await server.clock.advance(1500);

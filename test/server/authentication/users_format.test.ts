@@ -7,7 +7,6 @@ const withPermissions = (text: string): string => `roles:\n  - name: a\n    perm
 
 test.each([
   ["prefix: app/", "app/", "app0"],
-  ['prefix: ""', "\0", "\0"],
   ['key: "\\0", range-end: "\\0"', "\0", "\0"],
   ['key: m, range-end: "\\0"', "m", "\0"],
   ["key: 007", "007", ""],
@@ -18,7 +17,7 @@ test.each([
 });
 
 test.each(["", "# nothing\n", "---\nusers:\nroles: []\n---\n", "users:\rroles:\r"])("%j declares nothing", (text) => {
-  expect(parseUsers(text)).toEqual({ roles: [], users: [] });
+  expect(parseUsers(text)).toMatchObject({ roles: [], users: [] });
 });
 
 test.each([
@@ -34,6 +33,7 @@ test.each([
   [withPermissions("{access: all, key: a}"), "access: must be read, write or readwrite"],
   [withPermissions("{access: read}"), "needs either prefix or key"],
   // A forgotten value must not grant every key.
+  [withPermissions('{access: read, prefix: ""}'), 'prefix: must not be empty; for all keys, write key: "\\0" and'],
   [withPermissions("{access: read, prefix: }"), "prefix: must be a string"],
   [withPermissions("{access: read, key: b, range-end: a}"), "range-end needs a key that sorts before it"],
   [withPermissions("{access: read, key: a}, {access: write, key: a}"), "permissions[1]: is declared twice"],

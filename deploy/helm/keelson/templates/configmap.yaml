@@ -8,5 +8,6 @@ data:
   cluster-size: {{ int .Values.size | quote }}
   {{- if not .Values.insecure }}
   users.yaml: |
-    {{- pick .Values.auth "roles" "users" | toYaml | nindent 4 }}
+    {{- /* A member takes a file that lacks one of its lists for half-saved. */}}
+    {{- dict "roles" (.Values.auth.roles | default list) "users" (.Values.auth.users | default list) | toYaml | nindent 4 }}
   {{- end }}
