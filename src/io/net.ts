@@ -26,6 +26,8 @@ export interface ByteStream {
   readonly remoteAddress: string;
   /** The result of the TLS handshake, or undefined for a cleartext stream. */
   readonly security?: StreamSecurity;
+  /** Whether the stream has closed in both directions. Only a stream that can use TLS has to provide this. */
+  readonly isClosed?: boolean;
   /**
    * Sets the one listener. Nothing is delivered before, and what arrived meanwhile is delivered after. Called again, it
    * hands the stream over to another listener, also from inside a call to the first.
@@ -158,6 +160,8 @@ export interface TlsServer {
    * it.
    */
   admit(security: StreamSecurity, remoteAddress: string): void | Promise<void>;
+  /** The owner of the listener calls this with each admitted stream, which is destroyed if its certificate is revoked. */
+  opened?(stream: ByteStream): void;
   /** The owner of the listener calls this when a connection has closed. */
   closed?(remoteAddress: string): void;
   /** Called for every connection that ended before its TLS handshake and `admit` had succeeded. */
@@ -173,6 +177,8 @@ export interface TlsClient {
   settings(): TlsSettings;
   /** Decides whether to accept the server's certificate. Throws, or rejects, with the reason to refuse it. */
   admit(security: StreamSecurity): void | Promise<void>;
+  /** The owner of a lasting stream calls this with it. The stream is destroyed if the server's certificate is revoked. */
+  opened?(stream: ByteStream): void;
 }
 
 /** A handshake that failed. `code` is OpenSSL's name for the reason, or "ETIMEDOUT", "ECONNRESET", "REFUSED". */

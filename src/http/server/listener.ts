@@ -249,6 +249,7 @@ export class Listener implements StreamAcceptor {
           version === "http1" && this.#acceptor.refuse ? this.#acceptor.refuse(stream, head) : stream.destroy(),
       }));
     } else {
+      this.#tls?.opened?.(stream);
       this.#limit.onStream?.(stream);
       this.#sniff(stream, () => this.#acceptor);
     }

@@ -10,7 +10,7 @@
  * 4. What is derived from a secret stays in memory, and the CA for clients never vouches for a peer.
  *
  * Read: security; verification (name_constraints, host_names), which checks chains by Go's rules; certificate_policy;
- * pem_files, client_files, expiry, client_certificates, system_cas, cipher_suites. The parsers are certificate,
+ * certified_streams; pem_files, client_files, expiry, client_certificates, system_cas, cipher_suites. The parsers are certificate,
  * chain_certificate and revocation_list. For generated certificates: certificate_writer, self_signed, secret, derived_ca, secret_credentials,
  * public_certificate.
  *

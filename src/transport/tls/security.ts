@@ -17,6 +17,7 @@ import {
 import { refusalText } from "../../io/net_error_text.ts";
 import { checkAddress, checkChain, quoted } from "./certificate_policy.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
+import { CertifiedStreams, type Trust } from "./certified_streams.ts";
 import { ClientCertificates } from "./client_certificates.ts";
 import { bundleExpiry, type Expiry, pairExpiry } from "./expiry.ts";
 import { hostMismatch } from "./host_names.ts";
@@ -102,6 +103,7 @@ export class Security {
   readonly #caBundle: WatchedFiles<CaBundle> | undefined;
   readonly #revoked: WatchedFiles<ReadonlySet<string>> | undefined;
   readonly #derived: SecretCredentials | undefined;
+  readonly #streams: CertifiedStreams;
   #systemCas: string | undefined;
   /** The parsed form of the CA bundle that was used last. */
   #trust: { readonly bundle: string; readonly anchors: TrustAnchors } | undefined;
@@ -139,6 +141,12 @@ export class Security {
     this.#log = log;
     this.#endpoint = endpoint;
     this.#onRefused = onRefused;
+    this.#streams = new CertifiedStreams({
+      log,
+      endpoint,
+      currentTrust: () => ({ bundle: this.#bundle, revoked: this.#revoked?.current ?? NOTHING_REVOKED }),
+      check: (certificates, usage, trust) => this.#checkAgain(certificates, usage, trust),
+    });
     const onBroken = warningOfBroken(log);
     this.#server = watchKeyPair(certificateFile, keyFile, onBroken);
     if ((clientCertificateFile === "") !== (clientKeyFile === "")) {
@@ -196,6 +204,7 @@ export class Security {
         if (own === undefined || !checksAddresses || host === undefined) return;
         return checkAddress(own, host);
       },
+      opened: (stream) => this.#streams.add(stream, "client"),
       closed: (remoteAddress) => {
         // The condition ends an hour after a job's connection, so only the server log keeps the name.
         const use = this.clientCertificates.onClosed(remoteAddress, Date.now());
@@ -223,6 +232,7 @@ export class Security {
       settings: () =>
         this.#settingsOf(this.#derived?.current.pair ?? this.#client?.current, !this.options.isSelfSigned),
       admit: (security) => void this.#check(security),
+      opened: (stream) => this.#streams.add(stream, "server"),
     };
   }
 
@@ -312,6 +322,13 @@ export class Security {
   #check({ certificates }: StreamSecurity): Certificate | undefined {
     const { commonNames, hostNames } = this.options;
     return checkChain(certificates, { commonNames, hostNames, revoked: this.#revoked?.current ?? NOTHING_REVOKED });
+  }
+
+  /** Throws if the chain of an open connection has been revoked. The allowed names change only with a restart. */
+  #checkAgain(certificates: readonly Uint8Array[], usage: ChainRequest["usage"], { bundle, revoked }: Trust): void {
+    if (revoked.size > 0) checkChain(certificates, { commonNames: [], hostNames: [], revoked });
+    const isVerified = usage === "client" || !this.options.isSelfSigned;
+    if (bundle !== undefined && isVerified) this.#anchorsOf(bundle).verifyAgain(certificates, usage);
   }
 
   get #serverPair(): KeyPair | undefined {

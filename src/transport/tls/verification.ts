@@ -37,6 +37,9 @@ const RECENT_SIZE_MAX = 4096;
 
 const UNKNOWN_AUTHORITY = "x509: certificate signed by unknown authority";
 
+/** The wall-clock milliseconds at which every certificate of a chain must be valid. */
+type CheckedTime = number | "any time";
+
 /** Why a chain is invalid, and the TLS alert that Go sends for it. */
 interface Problem {
   readonly text: string;
@@ -60,13 +63,18 @@ export class TrustAnchors {
   }
 
   /** Throws a TlsError with Go's text unless the certificates form a valid chain to an anchor. */
-  verify(request: ChainRequest, nowMs: number): void {
+  verify(request: ChainRequest, nowMs: CheckedTime): void {
     const problem = this.#problemOf(request, nowMs);
     if (problem === undefined) return;
     throw new TlsError("REFUSED", `tls: failed to verify certificate: ${problem.text}`, {
       certificate: request.certificates[0],
       alert: problem.alert,
     });
+  }
+
+  /** Like `verify`, but it ignores the validity periods, since a connection may outlive its certificate and its CA. */
+  verifyAgain(certificates: readonly Uint8Array[], usage: ChainRequest["usage"]): void {
+    this.verify({ certificates, usage, isTrustedByRuntime: true }, "any time");
   }
 
   #read(der: Uint8Array): ChainCertificate {
@@ -79,7 +87,7 @@ export class TrustAnchors {
     return certificate;
   }
 
-  #problemOf(request: ChainRequest, nowMs: number): Problem | undefined {
+  #problemOf(request: ChainRequest, nowMs: CheckedTime): Problem | undefined {
     if (request.certificates.length === 0) return bad("no certificate");
     let shown: ChainCertificate[];
     try {
@@ -102,7 +110,7 @@ class PathSearch {
   readonly #anchors: TrustAnchors;
   readonly #intermediates: readonly ChainCertificate[];
   readonly #request: ChainRequest;
-  readonly #nowMs: number;
+  readonly #nowMs: CheckedTime;
   #candidateCount = 0;
   #intermediateCount = 0;
   /** Why the first complete path was invalid. */
@@ -113,7 +121,12 @@ class PathSearch {
    */
   #hint: { readonly problem: Problem; readonly hasSigned: boolean } | undefined;
 
-  constructor(anchors: TrustAnchors, intermediates: readonly ChainCertificate[], request: ChainRequest, nowMs: number) {
+  constructor(
+    anchors: TrustAnchors,
+    intermediates: readonly ChainCertificate[],
+    request: ChainRequest,
+    nowMs: CheckedTime,
+  ) {
     this.#anchors = anchors;
     this.#intermediates = intermediates;
     this.#request = request;
@@ -167,10 +180,10 @@ function likeliestFirst(parents: readonly ChainCertificate[], { issuerKeyId }: C
 }
 
 /** Checks one certificate's validity period and critical extensions, and returns the problem, if any. */
-function problemOfOwn(certificate: ChainCertificate, nowMs: number): Problem | undefined {
+function problemOfOwn(certificate: ChainCertificate, nowMs: CheckedTime): Problem | undefined {
   if (certificate.hasUnknownCriticalExtension) return bad("x509: unhandled critical extension");
   const { notBeforeMs, notAfterMs } = certificate.holder;
-  if (nowMs >= notBeforeMs && nowMs <= notAfterMs) return undefined;
+  if (nowMs === "any time" || (nowMs >= notBeforeMs && nowMs <= notAfterMs)) return undefined;
   const when = nowMs < notBeforeMs ? `before ${timeText(notBeforeMs)}` : `after ${timeText(notAfterMs)}`;
   return {
     text: `x509: certificate has expired or is not yet valid: current time ${timeText(nowMs)} is ${when}`,
@@ -182,7 +195,7 @@ function problemOfOwn(certificate: ChainCertificate, nowMs: number): Problem | u
 function problemOfIssuer(
   parent: ChainCertificate,
   path: readonly ChainCertificate[],
-  nowMs: number,
+  nowMs: CheckedTime,
 ): Problem | undefined {
   if (!parent.maySign) {
     return rejected(parent, "x509: invalid signature: parent certificate cannot sign this kind of certificate");

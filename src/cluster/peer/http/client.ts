@@ -87,6 +87,7 @@ export class HttpClient {
     try {
       stream = await this.#network.connect(address, patience.connectMs, scheme === "https" ? this.#tls : undefined);
       stream.shortenKeepAlive?.();
+      this.#tls?.opened?.(stream);
     } catch (error) {
       const reason = error as Error & { code?: string };
       call.fail(reason.code ?? "EIO", dialErrorText(address, reason), true, error);

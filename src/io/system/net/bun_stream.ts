@@ -150,6 +150,10 @@ export class BunStream implements ByteStream, SocketOwner {
     if (this.#rest === undefined) this.#socket.shutdown();
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   destroy(): void {
     if (this.#isClosed || this.#lingering !== undefined) return;
     const isComplete = this.#isEnding && this.#rest === undefined;

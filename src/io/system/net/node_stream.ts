@@ -67,6 +67,10 @@ export class SocketStream implements ByteStream {
     this.#socket.end();
   }
 
+  get isClosed(): boolean {
+    return this.#socket.destroyed;
+  }
+
   destroy(): void {
     this.#socket.destroy();
   }
