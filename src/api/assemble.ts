@@ -13,6 +13,7 @@ import {
   withAccessChecks,
   withAudit,
   withClientLimits,
+  withCredentialEnds,
   withMetadataChecks,
   withSlowCallWarning,
   withStreamSpans,
@@ -49,7 +50,7 @@ export function services(member: Member, options: ServiceOptions): Method[] {
   const audited = audit === undefined
     ? limited
     : withAudit(limited, { log: audit, clock, access: member.facade.access });
-  const checked = frequent.offerIn(withMetadataChecks(audited, member, metrics));
+  const checked = frequent.offerIn(withMetadataChecks(withCredentialEnds(audited, member), member, metrics));
   const traced = tracer === undefined ? checked : withStreamSpans(checked, tracer, clock);
   return withSlowCallWarning(traced, { clock, log, warningMs, phases: member.phases, tracer, slowCalls })
     .map((method) => ({ ...method, metrics: new CallMetrics(measuresCalls ? clock : undefined) }));

@@ -79,6 +79,14 @@ export interface Declaration<Request, Response> {
    */
   readonly mayBlock?: true;
   /**
+   * How a lasting call ends with its credential. By default, a stream ends when its credential is revoked, and a unary
+   * call is allowed to finish.
+   * - "queue": the unary call waits for other clients, and a revocation ends it too.
+   * - "observer": the stream sends changes without being asked, so the expiry of an OIDC token ends it too.
+   * - "watch": the handler of etcd's Watch ends the stream, after it has prepared the client's resumption.
+   */
+  readonly lastsAs?: "queue" | "observer" | "watch";
+  /**
    * Over Connect and gRPC-Web, the method bypasses Connect's router, which would triple its cost. Every `encoded`
    * method is direct. A frequently called method that only forwards to an `encoded` one may be direct too.
    */

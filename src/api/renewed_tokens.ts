@@ -1,4 +1,3 @@
-import { PROVIDER_LEEWAY_MS } from "../io/tokens.ts";
 import { tokenOf } from "../member/mod.ts";
 import type { Call } from "../transport/rpc/call/mod.ts";
 
@@ -19,9 +18,10 @@ type Newest = Map<string, Token>;
 export type Renewal = (wallMs: number) => string | undefined;
 
 /**
- * Decides whether a watch stream whose token has expired may be ended, so that its client opens it again with a newer
- * one. Go's client puts all watchers on one stream, and would otherwise get every new one refused. Any other client, and
- * one without a valid token, would lose the watchers that it has.
+ * Decides whether a watch stream may be ended after the JWT that a member has issued for it has expired, so that its
+ * client opens it again with a newer one. Go's client puts all watchers on one stream, and would otherwise get every
+ * new one refused. Any other client, and one without a valid token, would lose the watchers that it has. OIDC tokens
+ * need no such decision, because their streams end with them.
  */
 export class RenewedTokens {
   readonly #ofAll: Newest = new Map();
@@ -50,7 +50,7 @@ export class RenewedTokens {
   }
 
   /**
-   * Call this when a watch stream opens. Returns undefined unless the stream is of Go's client, and has a JWT.
+   * Call this when a watch stream opens. Returns undefined unless the stream is of Go's client, and has a member's JWT.
    *
    * Only a token on the stream's own connection shows that this process has it, and not another of the same user. But
    * nginx gives each call its own connection, so any token of the user counts while the connection has carried no other
@@ -79,14 +79,15 @@ function remember(newest: Newest, token: Token): void {
   if (newest.size > SUBJECTS_MAX) newest.delete(newest.keys().next().value!);
 }
 
-/** Decodes the JWT of a call, without verifying it, since a gRPC proxy has no keys. */
+/** Decodes a call's token if it is a member's JWT, without verifying it, since a gRPC proxy has no keys. */
 function decode(call: Call): Token | undefined {
   const text = tokenOf(call);
   const [, payload, signature] = text.split(".");
   if (signature === undefined) return undefined;
   try {
-    const { iss, sub, username, exp = 0 } = JSON.parse(atob(payload.replaceAll("-", "+").replaceAll("_", "/")));
-    return { text, subject: `${iss} ${sub ?? username}`, untilMs: exp * 1000 + (iss ? PROVIDER_LEEWAY_MS : 0) };
+    const { username, revision, exp = 0 } = JSON.parse(atob(payload.replaceAll("-", "+").replaceAll("_", "/")));
+    const isOfMember = typeof username === "string" && typeof revision === "number";
+    return isOfMember ? { text, subject: username, untilMs: exp * 1000 } : undefined;
   } catch {
     return undefined;
   }

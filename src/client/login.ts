@@ -31,6 +31,7 @@ const TOKEN_ERRORS: readonly string[] = [
   OLD_REVISION,
   "INVALID_AUTH_TOKEN",
   "USER_NAME_IS_EMPTY",
+  "WATCH_TOKEN_ENDED",
 ];
 
 /** Whether the server has refused the token, rather than the request itself. */

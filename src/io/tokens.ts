@@ -11,7 +11,14 @@ export interface SignedTokens {
   verify(token: string): Promise<TokenClaims | undefined>;
 }
 
+/** The key that has verified a token. Tokens that one loaded key has verified share this object. */
+export interface Signer {
+  /** Whether this member no longer accepts the key's tokens. */
+  isWithdrawn(): boolean;
+}
+
 export interface TokenClaims {
+  readonly signer?: Signer;
   readonly username: string;
   /** The auth revision at which the token was signed. */
   readonly authRevision: number;
@@ -36,6 +43,7 @@ export const PROVIDER_LEEWAY_MS = 30_000;
 
 /** The identity of a caller, taken from a verified token of the OIDC identity provider. */
 export interface Person {
+  readonly signer?: Signer;
   /** The user name for the person, followed by those for its groups, which apply only if the first does not exist. */
   readonly usernames: readonly string[];
   /** The token's expiry in wall-clock milliseconds. */

@@ -98,6 +98,8 @@ export {
 } from "./provisioning/mod.ts";
 export { ANONYMOUS, type Caller, clientNameOf, isNameless, ReplaceableCaller, usersOf } from "./common/mod.ts";
 export {
+  type CredentialEnd,
+  type CredentialUse,
   LEASES_PER_STEP,
   type LoginError,
   newestRevisionTime,

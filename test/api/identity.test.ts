@@ -1,5 +1,5 @@
 /** Tests callers that are identified by an OIDC token or a client certificate. */
-import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { afterEach, expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
@@ -12,8 +12,6 @@ import { Inspect } from "../../src/gen/keelson/v1/inspect_pb.ts";
 import { Namespaces } from "../../src/gen/keelson/v1/namespace_pb.ts";
 import type { Person, ProviderTokens } from "../../src/io/tokens.ts";
 import type { MemberOptions } from "../../src/member/mod.ts";
-import { IssuedTokens, readKeySet } from "../../src/transport/tokens/mod.ts";
-import { ISSUER, issueToken, keySetOf, newIssuerKey } from "../harness/issuer.ts";
 import { TestMember } from "../harness/member.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
@@ -35,7 +33,7 @@ async function start(member: Partial<MemberOptions>): Promise<void> {
 const clock = new SimulatedClock();
 
 /** A provider whose tokens are "x.NAME.GROUPS"; each is verified at the first use. */
-function provider(): ProviderTokens {
+function provider(lifeMs = 60_000): ProviderTokens {
   const known = new Map<string, Person>();
   return {
     known: (token) => known.get(token),
@@ -43,7 +41,7 @@ function provider(): ProviderTokens {
       const [head, name, groups] = token.split(".");
       if (head !== "x") return Promise.resolve(undefined);
       const usernames = [`oidc:${name}`, ...groups.split(" ").map((group) => `oidc-group:${group}`)];
-      known.set(token, { usernames, untilMs: clock.wallMs() + 60_000 });
+      known.set(token, { usernames, untilMs: clock.wallMs() + lifeMs });
       return Promise.resolve(known.get(token));
     },
   };
@@ -69,7 +67,7 @@ test("a person of the provider has the rights of the user of that name, else of 
 
 test("whoever is no user here may do nothing, and the log says which user is missing", async () => {
   const log = new RecordingLog();
-  await start({ providerTokens: provider(), log });
+  await start({ providerTokens: provider(2 * WATCH_SUSPENSION_MS), log });
   const eve = withToken("x.eve.others");
   for (let i = 0; i < 3; i++) expect(await server.errorOf(KV.method.range, A, eve)).toBe(DENIED);
   expect(await server.errorOf(Maintenance.method.status, {}, eve)).toBe(DENIED);
@@ -199,7 +197,7 @@ test("callers are one client only if all their groups are the same", async () =>
 });
 
 test("somebody of several groups keeps every watcher that one of them permits, whatever else changes", async () => {
-  server = await TestMember.start({ clock, member: { providerTokens: provider() } });
+  server = await TestMember.start({ clock, member: { providerTokens: provider(2 * WATCH_SUSPENSION_MS) } });
   await enableAccess(server, { "oidc-group:a": ["r a"], "oidc-group:b": ["r b"] });
   const root = await logIn(server, "root");
   const watch = server.stream(Watch.method.watch, undefined, withToken("x.bob.a b"));
@@ -230,19 +228,18 @@ test("a lease belongs to the group whose keys are attached to it", async () => {
   expect(await server.errorOf(Lease.method.leaseRevoke, { ID }, bob)).toBe("no error");
 });
 
-async function watchOf(shown: ReturnType<typeof withToken>, value: typeof A & { startRevision?: bigint } = A) {
+async function watchOf(shown: ReturnType<typeof withToken>, value = A) {
   const watch = server.stream(Watch.method.watch, undefined, shown);
   watch.send({ requestUnion: { case: "createRequest", value } });
   expect(await watch.next()).toMatchObject({ created: true, canceled: false });
   return watch;
 }
 
-test("a watch follows its person when a user of that name is added or deleted, even after the token's expiry", async () => {
-  await start({ providerTokens: provider() });
+test("a watch follows its person when a user of that name is added or deleted", async () => {
+  await start({ providerTokens: provider(2 * WATCH_SUSPENSION_MS) });
   const root = await logIn(server, "root");
   const [eve, bob] = [await watchOf(withToken("x.eve.readers")), await watchOf(withToken("x.bob.readers"))];
   const ann = await watchOf(withToken("x.ann.readers"));
-  await clock.advance(60_000);
   await server.call(Auth.method.userAdd, { name: "oidc:eve", options: { noPassword: true } }, root);
   await server.call(Auth.method.userDelete, { name: "oidc:ann" }, root);
   await server.call(KV.method.put, A, root);
@@ -251,79 +248,13 @@ test("a watch follows its person when a user of that name is added or deleted, e
   expect(await eve.next()).toMatchObject({ canceled: true, events: [] });
 });
 
-describe("a new watcher on a stream whose token has expired", () => {
-  const key = newIssuerKey("key");
-  const create = { requestUnion: { case: "createRequest", value: A } } as const;
-  let providerTokens: IssuedTokens;
-  /** Verifies the token at once, because the simulated clock does not wait for the runtime's cryptography. */
-  async function tokenOf(sub: string): Promise<string> {
-    const token = await issueToken(key, { sub, groups: "readers" }, clock.wallMs());
-    await providerTokens.verify(token);
-    return token;
-  }
-  const fromGo = (token: string) => ({
-    metadata: metadataFromPairs([["token", token], ["client-api-version", "3.7"]]),
-  });
-
-  /** Returns the reason with which a new watcher or its stream ends, once the stream's token has expired. */
-  async function responses(watch: Awaited<ReturnType<typeof watchOf>>, renewer: string): Promise<string> {
-    await clock.advance(90_000);
-    await server.call(KV.method.range, A, withToken(await tokenOf(renewer)));
-    const first = watch.receive();
-    await clock.settle();
-    watch.send(create);
-    return await first.then((response) => response!.cancelReason, ({ message }) => message);
-  }
-
-  beforeEach(() => {
-    const current = readKeySet(keySetOf(key));
-    const keys = { current, hasFailed: false, isNew: () => false, refresh: async () => current };
-    const names = { usernameClaim: "sub", usernamePrefix: "oidc:", groupsClaim: "groups", groupsPrefix: "oidc-group:" };
-    const rules = { issuer: ISSUER, audiences: ["keelson"], ...names };
-    providerTokens = new IssuedTokens(rules, keys, clock, new RecordingLog());
-    return start({ providerTokens });
-  });
-
-  test.each([0n, 2n])("ends it without a progress response (start revision %p)", async (startRevision) => {
-    const watch = await watchOf(fromGo(await tokenOf("ann")), { ...A, startRevision });
-    expect(await responses(watch, "ann")).toMatch(/credentials of this watch are out of date/);
-  });
-
-  test.each([
-    ["only another person has a newer token", fromGo, "bob"],
-    ["its client is not Go's", withToken, "ann"],
-  ])("is refused alone if %s", async (_, show, renewer) => {
-    expect(await responses(await watchOf(show(await tokenOf("ann"))), renewer)).toContain("invalid auth token");
-  });
-
-  test("is refused alone if the stream has no watcher, or a suspended one", async () => {
-    const empty = server.stream(Watch.method.watch, undefined, fromGo(await tokenOf("ann")));
-    const suspended = await watchOf(fromGo(await tokenOf("eve")));
-    expect(await responses(empty, "ann")).toContain("invalid auth token");
-    const user = { name: "oidc:eve", options: { noPassword: true } };
-    await server.call(Auth.method.userAdd, user, await logIn(server, "root"));
-    await server.errorOf(KV.method.range, A, withToken(await tokenOf("eve")));
-    const response = suspended.receive();
-    await clock.settle();
-    suspended.send(create);
-    expect((await response)!.cancelReason).toContain("invalid auth token");
-  });
-});
-
-test("the observer of an election outlives its token, and learns why it loses its permission", async () => {
-  server = await TestMember.start({ clock, member: { providerTokens: provider() } });
+test("the observer of an election learns why it loses its permission", async () => {
+  server = await TestMember.start({ clock, member: { providerTokens: provider(2 * WATCH_SUSPENSION_MS) } });
   await enableAccess(server, { "oidc-group:staff": ["r e/-e0"] });
-  const root = await logIn(server, "root");
-  const name = utf8("e");
-  const observer = server.stream(Election.method.observe, { name }, withToken("x.bob.staff"));
-  for (const value of ["first", "second"].map(utf8)) {
-    const { ID: lease } = await server.call(Lease.method.leaseGrant, { TTL: 600n }, root);
-    await server.call(Election.method.campaign, { name, lease, value }, root);
-    expect(await observer.next()).toMatchObject({ kv: { value } });
-    await clock.advance(60_000);
-    await server.call(Lease.method.leaseRevoke, { ID: lease }, root);
-  }
-  await server.call(Auth.method.userAdd, { name: "oidc:bob", options: { noPassword: true } }, root);
+  const observer = server.stream(Election.method.observe, { name: utf8("e") }, withToken("x.bob.staff"));
+  await clock.settle();
+  const blocked = { name: "oidc:bob", options: { noPassword: true } };
+  await server.call(Auth.method.userAdd, blocked, await logIn(server, "root"));
   await clock.advance(WATCH_SUSPENSION_MS);
   await expect(observer.next()).rejects.toThrow("permission denied");
 });

@@ -53,4 +53,6 @@ export const BREAKS: readonly Break[] = [
   { title: "Founding a cluster on a network address that Keelson chose takes a credential." },
   { title: "What leaves the users file is revoked." },
   { title: "The users file refuses an empty prefix." },
+  { title: "A watch ends with its OIDC token." },
+  { title: "A revoked credential ends its open calls and connections." },
 ];

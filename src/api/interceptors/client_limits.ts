@@ -68,7 +68,7 @@ function shareOf(method: ServiceMethod, call: Call, caller: Caller, tokens: Rene
   budget.noteUserCall();
   const { credential } = caller;
   const isStream = method.kind !== "unary";
-  if (credential !== undefined && credential !== budget.credential) tokens.note(call, credential);
+  if (caller.proof === "jwt" && credential !== budget.credential) tokens.note(call, credential);
   // The calls that renew a key's TTL over `/kv` are never refused, so they are not counted either. Otherwise they could
   // use up the request rate that all clients share.
   if (method.isExemptFromLimits || part?.isRenewal) return undefined;

@@ -47,6 +47,7 @@ export const browserWatchService = implement(Watch, setUp, {
     servesGuests: true,
     effect: "read",
     audit: ({ creates }) => ({ keys: watchedKeys(creates) }),
+    lastsAs: "watch",
     handle({ creates, createCount, streamId, frequentHeartbeats }, context) {
       const { local, member, heartbeats, frequent, changes, call, caller } = context;
       if (createCount === 0) throw ownError("INVALID_REQUEST", { detail: "a watch needs at least one create request" });
@@ -80,6 +81,7 @@ export const browserWatchService = implement(Watch, setUp, {
     needsMember: true,
     needsLeader: true,
     restate: withStandardCode,
+    lastsAs: "watch",
     handle(request, { local, member, heartbeats, call, caller }) {
       assert(member !== undefined, "a proxy does not serve Observe");
       const observation = {

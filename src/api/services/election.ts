@@ -20,6 +20,7 @@ export const electionService = implement(Election, ({ local }: DerivedHost) => (
     effect: "write",
     audit: ({ name }) => ({ keys: [{ use: "elect", key: name }] }),
     mayBlock: true,
+    lastsAs: "queue",
     dropsEtcdCodes: true,
     handle: withLocalClient(async ({ name, lease: givenLease, value }, client) => {
       const lease = await sessionLease(client, givenLease);
@@ -60,6 +61,7 @@ export const electionService = implement(Election, ({ local }: DerivedHost) => (
     access: "request",
     effect: "read",
     audit: ({ name }) => ({ keys: [{ use: "read", key: name }] }),
+    lastsAs: "observer",
     async *handle({ name }, context) {
       const release = reserveWaitingCall(context);
       try {

@@ -49,8 +49,8 @@ export class LocalClient {
   readonly #call: Call;
   #caller: Caller;
   /**
-   * Replaces `#caller` once the first request has succeeded. It stays the same user if the token expires, so that an
-   * observer continues, and a waiting call can still leave the queue of its lock or election.
+   * Replaces `#caller` once the first request has succeeded. It stays the same user if the token expires, so that a
+   * waiting call can still leave the queue of its lock or election. `withCredentialEnds` decides when the call ends.
    */
   readonly #laterCaller: Caller;
   #stream: LocalStreamCall | undefined;

@@ -14,6 +14,7 @@ export const lockService = implement(Lock, ({ local }: DerivedHost) => ({ local 
     effect: "write",
     audit: ({ name }) => ({ keys: [{ use: "lock", key: name }] }),
     mayBlock: true,
+    lastsAs: "queue",
     dropsEtcdCodes: true,
     handle: withLocalClient(async ({ name, lease }, client) => {
       const acquired = await new LeaseQueue(client, name).acquire(await sessionLease(client, lease));

@@ -7,13 +7,16 @@ import { type LastingLimit, Reservation, Use } from "../../transport/admission/m
 import {
   ownError,
   pathOf,
+  PROXY_METADATA,
   type RpcError,
   type StreamCall,
   TOKEN_RENEWED,
+  tokenEnded,
   tryLater,
 } from "../../transport/rpc/call/mod.ts";
 import {
   type Caller,
+  type CredentialUse,
   NamespaceRefusal,
   type StateFacade,
   TenantWatchers,
@@ -34,6 +37,10 @@ import type { Renewal } from "../renewed_tokens.ts";
 const RESPONSE_SIZE_MAX = 256 * 1024;
 const RESPONSE_COST = 512;
 
+/** How long a stream whose token has ended may take to catch up, before it is ended regardless. */
+const ENDING_MS_MAX = 3000;
+
+const WATCH_PATH = pathOf(Watch.method.watch);
 const OBSERVE_PATH = pathOf(BrowserWatch.method.observe);
 /**
  * The size at which Observe splits its events into several messages. Whatever `--max-request-bytes` is, this size stays
@@ -71,6 +78,7 @@ export const watchService = implement(Watch, (host: MemberHost) => ({ host }), {
     servesGuests: true,
     effect: "read",
     audit: (request) => request.kind === "create" ? { keys: [{ use: "watch", ...request.create }] } : {},
+    lastsAs: "watch",
     handle(onRequest, { host, call, caller }) {
       const session = new WatchSession(host, caller, call);
       sendMarks(host, call);
@@ -81,7 +89,7 @@ export const watchService = implement(Watch, (host: MemberHost) => ({ host }), {
 
 /** Sends the cluster's marks if the client has asked for them. keelson.v1.Watch, which runs on this, sends its own. */
 function sendMarks({ member }: MemberHost, call: StreamCall): void {
-  if (call.metadata.get(MARKS_METADATA) !== "true" || call.path !== pathOf(Watch.method.watch)) return;
+  if (call.metadata.get(MARKS_METADATA) !== "true" || call.path !== WATCH_PATH) return;
   const marks = marksText(member.marks);
   if (marks !== "") call.send(toBinary(BrowserResponseSchema, create(BrowserResponseSchema, { marks })));
 }
@@ -95,6 +103,11 @@ class WatchSession implements WatchOwner {
   readonly #stream: WatchStream;
   readonly #tenantWatchers: TenantWatchers;
   readonly #renewal: Renewal | undefined;
+  /** Whether the client is Keelson's proxy or uses keelson.v1.Watch, and so expects progress for the whole stream. */
+  readonly #expectsProgress: boolean;
+  readonly #credentialUse: CredentialUse = { endsAtExpiry: true, requires: "nothing", end: () => this.#endWithToken() };
+  /** When the stream first tried to end because its token had ended. */
+  #endingSinceMs: number | undefined = undefined;
   /** True while the call applies backpressure. */
   #isBlocked = false;
   /** Requests are not read while the outbox is full, since each gets a response. */
@@ -116,9 +129,11 @@ class WatchSession implements WatchOwner {
     this.#resumesUntilMs = host.clock.monotonicMs() + RESUMING_MS;
     this.#watchers = new Reservation(call.budget, Use.LASTING);
     this.#renewal = host.renewedTokens.follow(call);
+    this.#expectsProgress = call.path !== WATCH_PATH || call.metadata.get(PROXY_METADATA) !== undefined;
+    const hasSignedToken = caller.proof === "oidc" || caller.proof === "jwt";
     this.#stream = facade.watch({
       owner: this,
-      tracksResumption: this.#renewal !== undefined,
+      tracksResumption: this.#renewal !== undefined || (hasSignedToken && !this.#expectsProgress),
       isGuest: caller.proof === "guest",
       responseSizeMax: call.path === OBSERVE_PATH
         ? OBSERVED_FRAGMENT_SIZE
@@ -131,6 +146,7 @@ class WatchSession implements WatchOwner {
       reauthenticate: () => call.abort(REAUTHENTICATE),
     });
     this.#tenantWatchers = new TenantWatchers(this.#stream);
+    facade.openCredentials.add(call, caller, this.#credentialUse);
     call.onDrain(() => {
       this.#isBlocked = false;
       this.drain();
@@ -231,6 +247,7 @@ class WatchSession implements WatchOwner {
       case "progress":
         this.#stream.requestProgress();
     }
+    if (this.#call.isClosed) return;
     this.#releaseUnused();
     this.drain();
     if (this.#stream.isFull && !this.#isPaused) {
@@ -243,6 +260,9 @@ class WatchSession implements WatchOwner {
 
   /** A watcher holds memory until its client cancels it, so it must fit into the client's share of the budget. */
   #create(request: WatchCreateRequest, bytes: Uint8Array): void {
+    const { openCredentials } = this.#facade;
+    // The caller of a page's stream is replaced when a Change request brings a newer token.
+    openCredentials.add(this.#call, this.#caller, this.#credentialUse);
     const cost = watcherCost(request.key, request.rangeEnd);
     if (this.#caller.proof === "guest" && !this.#admitGuest(request, bytes, cost)) return;
     const hasRoom = this.#watchers.tryHold(cost);
@@ -253,6 +273,8 @@ class WatchSession implements WatchOwner {
     let denied = this.#facade.checkWatch(this.#caller, this.#stream, request);
     // The token of a stream that began while authentication was disabled has been ignored. etcd finds it invalid.
     if (denied === "user_empty" && !this.#caller.refusal && tokenOf(this.#call) !== "") denied = "invalid_auth_token";
+    // The request gets no response, so the client repeats it on its next stream. It would take a refusal as final.
+    if (this.#endingSinceMs !== undefined || openCredentials.hasTokenEnded(this.#call)) return this.#endWithToken();
     if (denied === "invalid_auth_token") this.#endForNewToken();
     const limit = hasRoom ? undefined : this.#call.budget.lastingLimit?.(cost) ?? "share";
     if (denied === undefined && limit !== undefined && limit !== "client") this.#refuseStream();
@@ -267,18 +289,36 @@ class WatchSession implements WatchOwner {
   }
 
   /**
-   * Ends the stream by throwing, so that its client opens it again with a current token.
+   * Ends the stream because its token has ended, once its client can resume every watcher despite a compaction. A stream
+   * that does not get that far in time ends too. Its client then resumes after the last event that it has received.
+   */
+  #endWithToken(): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    const isOverdue = nowMs - (this.#endingSinceMs ??= nowMs) >= ENDING_MS_MAX;
+    if (!this.#prepareResumption() && this.#stream.watcherCount > 0 && !isOverdue) return;
+    this.#call.abort(tokenEnded(this.#stream.compactRevision));
+  }
+
+  /** Sends the progress that the client needs to resume its watchers. Returns false if it could not all be sent yet. */
+  #prepareResumption(): boolean {
+    // A queued event may spare its watcher the progress notification.
+    this.drain();
+    const stream = this.#stream;
+    if (stream.queuedSize > 0) return false;
+    const isPrepared = this.#expectsProgress ? stream.requestProgress() : stream.prepareResumption();
+    this.drain();
+    return isPrepared && stream.queuedSize === 0;
+  }
+
+  /**
+   * Ends a stream whose JWT has expired by throwing, so that its client opens it again with a current one.
    *
    * A stream stays open if a watcher is suspended or behind, since the client might not be able to resume that. One
    * without watchers stays open too, or a client with a fixed token would retry for ever.
    */
   #endForNewToken(): void {
     if (this.#renewal?.(this.#host.clock.wallMs()) === undefined) return;
-    // A queued event may spare its watcher the progress notification.
-    this.drain();
-    if (!this.#stream.prepareResumption()) return;
-    this.drain();
-    if (this.#stream.queuedSize === 0) throw TOKEN_RENEWED;
+    if (this.#prepareResumption()) throw TOKEN_RENEWED;
   }
 
   /**
@@ -307,7 +347,7 @@ class WatchSession implements WatchOwner {
       const firstMs = known !== undefined && nowMs - known.lastMs < RETRYING_MS ? known.firstMs : nowMs;
       // Retries of keelson.v1.Watch are not tracked: its clients see the error, and many may share a proxy's
       // connection.
-      if (path === pathOf(Watch.method.watch)) retries.set(budget, { firstMs, lastMs: nowMs });
+      if (path === WATCH_PATH) retries.set(budget, { firstMs, lastMs: nowMs });
       if (nowMs - firstMs < RETRYING_MS) throw NOT_RESUMED;
     }
     if (this.#stream.watcherCount === 0) throw NO_ROOM.server;

@@ -363,6 +363,12 @@ export const REASONS = {
     text: "keelson: the credentials of this watch are out of date; authenticate and watch again",
     cause: "The token of a watch has expired, or users or roles were changed.",
   },
+  WATCH_TOKEN_ENDED: {
+    status: "UNAVAILABLE",
+    applied: "no",
+    text: "keelson: the token of this watch is no longer valid; watch again with a current token",
+    cause: "The OIDC token of a watch has expired, or the key that signed its token was withdrawn.",
+  },
   AUTHENTICATION_REQUIRED: {
     status: "FAILED_PRECONDITION",
     applied: "no",

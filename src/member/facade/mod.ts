@@ -5,7 +5,7 @@
  * It knows nothing of transports. The MVCC store, the lessor and the watch hub are not exposed.
  *
  * Read: callers (unidentified, guests, jwt_binding), logins (password_queue, verified_passwords), state_access,
- * watch_rights, response_headers, state_reads, result_sizes, state_leases, state_usage, maintenance_writes, plan_check
+ * open_credentials, watch_rights, response_headers, state_reads, result_sizes, state_leases, state_usage, maintenance_writes, plan_check
  * (capacity_forecast), applied_operations, revision_times (stretches, times_file, possible_times,
  * cluster_times), state_facade; assemble.
  */
@@ -13,6 +13,7 @@
 export { shownToken, tokenOf } from "./callers.ts";
 export { bestRecords } from "./cluster_times.ts";
 export type { LoginError } from "./logins.ts";
+export type { CredentialEnd, CredentialUse } from "./open_credentials.ts";
 export { newestRevisionTime, type RevisionTime } from "./times_file.ts";
 export { StateFacade } from "./state_facade.ts";
 export type { ReadError } from "./state_reads.ts";

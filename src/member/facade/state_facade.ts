@@ -23,6 +23,7 @@ import type { Job } from "../../base/steps.ts";
 import {
   type Begin,
   type Caller,
+  type Common,
   type MemberOptions,
   NO_DEADLINE,
   type Patience,
@@ -35,6 +36,7 @@ import type { HashSettle, KvHashSettle } from "../integrity/mod.ts";
 import { Logins, type LoginsParts } from "./logins.ts";
 import { MaintenanceWrites } from "./maintenance_writes.ts";
 import { type AdmittedWrite, NamespaceAdministration, NamespaceGate } from "../namespaces/mod.ts";
+import { OpenCredentials } from "./open_credentials.ts";
 import { PlanCheck, type PlanCheckParts } from "./plan_check.ts";
 import type { ResponseHeaders } from "./response_headers.ts";
 import { ResultSizes } from "./result_sizes.ts";
@@ -53,6 +55,7 @@ import { type GuardedWatch, WatchRights } from "./watch_rights.ts";
 
 export interface StateFacadeParts extends StateReadsParts, StateLeasesParts, CallersParts, LoginsParts {
   readonly clock: Clock;
+  readonly tasks: Common["tasks"];
   readonly options: PlanCheckParts["options"] & Pick<MemberOptions, "compactionRetention">;
   readonly entropy: Entropy;
   readonly headers: ResponseHeaders;
@@ -90,6 +93,7 @@ export class StateFacade {
   readonly leases: StateLeases;
   readonly access: StateAccess;
   readonly logins: Logins;
+  readonly openCredentials: OpenCredentials;
   readonly inspection: Inspection;
   readonly resultSizes: ResultSizes;
   readonly maintenance: MaintenanceWrites;
@@ -116,6 +120,7 @@ export class StateFacade {
     this.leases = new StateLeases(parts);
     this.access = new StateAccess(parts.replica, parts.requests, parts.access);
     this.logins = new Logins(parts);
+    this.openCredentials = new OpenCredentials(parts);
     this.inspection = new Inspection(parts);
     this.resultSizes = new ResultSizes(this.#keyspace, this.access);
     this.maintenance = new MaintenanceWrites({

@@ -240,7 +240,7 @@ export class WatchRights {
     this.#expiry = { atMs, timer };
   }
 
-  /** Checks one watcher's range. Token expiry is ignored, since the token was valid when the watcher was created. */
+  /** Checks one watcher's range. The end of a token is left to `OpenCredentials`. */
   #accessOf(open: Open, key: Uint8Array, rangeEnd: Uint8Array): "allowed" | "stale" | "denied" {
     const { auth } = this.#parts.replica.keyspace;
     const { creators, usesPassword } = open;

@@ -61,6 +61,10 @@ export class WatchStream {
     return this.#client.watchersCost;
   }
 
+  get compactRevision(): number {
+    return this.#hub.compactRevision;
+  }
+
   /** Watchers that are not synced. */
   get behindCount(): number {
     return this.#client.behindCount;
@@ -193,10 +197,15 @@ export class WatchStream {
     return isSynced ? this.#hub.progressRevision : undefined;
   }
 
-  /** Queues a progress response under watch ID -1, if all watchers are synced and have reached their start revision. */
-  requestProgress(): void {
+  /**
+   * Queues a progress response under watch ID -1, if all watchers are synced and have reached their start revision.
+   * Returns whether it did.
+   */
+  requestProgress(): boolean {
     const revision = this.#syncedRevision;
-    if (revision !== undefined && this.#client.haveAllStarted(revision)) this.#client.outbox.progress(revision);
+    if (revision === undefined || !this.#client.haveAllStarted(revision)) return false;
+    this.#client.outbox.progress(revision);
+    return true;
   }
 
   /**

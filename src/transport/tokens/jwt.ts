@@ -3,6 +3,7 @@ import type { Clock } from "../../io/clock.ts";
 import { type SignedTokens, type TokenClaims, VerifyOnlyError } from "../../io/tokens.ts";
 import type { JwtKeys } from "./keys.ts";
 import { KnownTokens } from "./known_tokens.ts";
+import { Signers } from "./signers.ts";
 import { verifyToken } from "./verify.ts";
 
 /** The interval at which the JWT key files are checked for changes. */
@@ -14,6 +15,7 @@ export class JwtTokens implements SignedTokens {
   readonly #ttlMs: number;
   readonly #clock: Clock;
   readonly #known = new KnownTokens<TokenClaims>();
+  readonly #signers = new Signers(() => this.#currentKeys().verify);
   #keys: JwtKeys;
   #lookedMs: number;
 
@@ -41,12 +43,13 @@ export class JwtTokens implements SignedTokens {
   async verify(token: string): Promise<TokenClaims | undefined> {
     const keys = this.#currentKeys();
     const options = { currentDate: new Date(this.#clock.wallMs()) };
-    const payload = await verifyToken(token, keys.verify, options).catch(() => undefined);
-    if (payload === undefined) return undefined;
-    const { username, revision, exp, keelson: binding } = payload;
+    const verified = await verifyToken(token, keys.verify, options).catch(() => undefined);
+    if (verified === undefined) return undefined;
+    const { username, revision, exp, keelson: binding } = verified.payload;
     if (typeof username !== "string" || typeof revision !== "number" || !(revision >= 0)) return undefined;
     const untilMs = exp === undefined ? Infinity : exp * 1000;
-    const claims = { username, authRevision: Math.floor(revision), untilMs, binding: binding ?? undefined };
+    const signer = this.#signers.of(verified.key);
+    const claims = { username, authRevision: Math.floor(revision), untilMs, binding: binding ?? undefined, signer };
     this.#known.add(token, keys, claims);
     return claims;
   }

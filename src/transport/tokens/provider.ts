@@ -6,7 +6,8 @@ import { type Person, PROVIDER_LEEWAY_MS, type ProviderTokens, ProviderUnavailab
 import type { VerificationKey } from "./keys.ts";
 import { KnownTokens } from "./known_tokens.ts";
 import type { ProviderKeys } from "./provider_keys.ts";
-import { verifyToken } from "./verify.ts";
+import { Signers } from "./signers.ts";
+import { type Verified, verifyToken } from "./verify.ts";
 
 /** Characters of an identity provider's token; longer ones are refused. */
 export const PROVIDER_TOKEN_SIZE_MAX = 16 * 1024;
@@ -34,6 +35,7 @@ export class IssuedTokens implements ProviderTokens {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #known = new KnownTokens<Person>();
+  readonly #signers = new Signers(() => this.#keys.current);
 
   constructor(
     rules: ProviderRules,
@@ -61,18 +63,19 @@ export class IssuedTokens implements ProviderTokens {
         throw new Error(`unexpected issuer ${JSON.stringify(iss).slice(0, ISSUER_SHOWN_MAX)}`);
       }
       const before = this.#keys.current;
-      let payload = await this.#read(token, before);
+      let verified = await this.#read(token, before);
       // The provider may have begun to sign with a new key. No key would make an expired token valid.
       const { kid } = decodeProtectedHeader(token);
       const isExpired = exp * 1000 + PROVIDER_LEEWAY_MS <= this.#clock.wallMs();
       const hasNewKey = kid !== undefined && !isExpired && this.#keys.isNew(kid);
-      const keys = payload === undefined ? await this.#keys.refresh(hasNewKey ? token : undefined) : before;
-      if (keys !== before) payload = await this.#read(token, keys);
-      if (payload === undefined && this.#keys.hasFailed) throw new ProviderUnavailableError();
-      if (payload === undefined) throw new Error("the signature matches no key of the provider");
+      const keys = verified === undefined ? await this.#keys.refresh(hasNewKey ? token : undefined) : before;
+      if (keys !== before) verified = await this.#read(token, keys);
+      if (verified === undefined && this.#keys.hasFailed) throw new ProviderUnavailableError();
+      if (verified === undefined) throw new Error("the signature matches no key of the provider");
       const person = {
-        usernames: usernamesOf(payload, this.#rules),
-        untilMs: payload.exp! * 1000 + PROVIDER_LEEWAY_MS,
+        usernames: usernamesOf(verified.payload, this.#rules),
+        untilMs: verified.payload.exp! * 1000 + PROVIDER_LEEWAY_MS,
+        signer: this.#signers.of(verified.key),
       };
       this.#known.add(token, keys, person);
       return person;
@@ -83,7 +86,7 @@ export class IssuedTokens implements ProviderTokens {
     }
   }
 
-  #read(token: string, keys: readonly VerificationKey[]): Promise<JWTPayload | undefined> {
+  #read(token: string, keys: readonly VerificationKey[]): Promise<Verified | undefined> {
     const { issuer, audiences } = this.#rules;
     return verifyToken(token, keys, {
       issuer,

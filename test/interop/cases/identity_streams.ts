@@ -35,9 +35,9 @@ export const identityStreamsCompacted: Case = {
     const { runGo, routes } = await startSite(context);
     // The client compacts only if its watches resume. `identity_streams` is the ceiling: no other compaction cancels them.
     return await expectFailure(
-      "Renewed tokens in Go's client",
+      "Watches that resume with a new token",
       /renewing .*required revision has been compacted/s,
-      () => runGo("direct", routes.direct, "app/go/", 2 * LIFE_MS, "root:root"),
+      () => runGo(routes.direct, "app/go/", 2 * LIFE_MS, "root:root"),
     );
   },
 };
@@ -45,21 +45,12 @@ export const identityStreamsCompacted: Case = {
 export const identityStreamsWithdrawn: Case = {
   ...identityStreams,
   name: "identity_streams_withdrawn",
-  about: "a key is withdrawn while its tokens are in use: watches end, but only behind the gRPC proxy",
+  about: "a key is withdrawn while its tokens are in use: Go's client resumes its watches with the next token",
   async run(context) {
     const { runGo, routes, provider, root } = await startSite(context);
-    let attempt = 0;
-    const withdraw = async (): Promise<void> => {
-      const run = (route: keyof typeof routes) => runGo(route, routes[route], `app/${route}-${attempt}/`, RUN_MS);
-      attempt++;
-      const rotation = provider.keepReplacingKey();
-      const proxied = run("proxy");
-      // This is the ceiling: the clients of the members must not fail, whatever happens behind the proxy.
-      await Promise.all([run("direct"), run("fronted"), rotation, compactOften(root), proxied.catch(() => {})]);
-      await proxied;
-    };
-    const symptom = /renewing .* proxy exited with .*(invalid auth token|required revision has been compacted)/s;
-    return await expectFailure("OIDC", symptom, withdraw, { attemptsMax: 5 }).finally(() => root.close());
+    const runs = Object.entries(routes).map(([name, url]) => runGo(url, `app/${name}/`, RUN_MS));
+    await Promise.all([provider.keepReplacingKey(), compactOften(root).then(() => root.close()), ...runs]);
+    return Object.keys(routes).join(", ");
   },
 };
 
@@ -87,16 +78,8 @@ async function startSite(context: Context) {
   ]).listensAt(port);
   const routes = { direct, fronted, proxy: `https://127.0.0.1:${port}` };
   const root = connect(direct, { user: "root", password: "root", tls: { ca } });
-  const runGo = (route: string, url: string, prefix: string, ms: number, ...compactor: string[]) =>
-    executeOrThrow(programPath("renewing"), [
-      url,
-      file("ca.crt"),
-      file("token"),
-      prefix,
-      `${ms}ms`,
-      route,
-      ...compactor,
-    ]);
+  const runGo = (url: string, prefix: string, ms: number, ...compactor: string[]) =>
+    executeOrThrow(programPath("renewing"), [url, file("ca.crt"), file("token"), prefix, `${ms}ms`, ...compactor]);
   return { file, ca, provider, routes, root, runGo };
 }
 
@@ -105,7 +88,7 @@ async function renew(context: Context): Promise<string> {
   const token = () => readFileSync(file("token"), "utf8");
   const overTls = (url: string | URL, init?: RequestInit) => fetch(url, { ...init, tls: { ca } });
   const runs = Object.entries(routes).flatMap(([name, url]) => [
-    runGo(name, url, `app/go-${name}/`, RUN_MS),
+    runGo(url, `app/go-${name}/`, RUN_MS),
     useClient(connect(url, { token, tls: { ca } }), `app/grpc-${name}/`),
     name === "proxy" ? undefined : useClient(connectOverHttp(url, { token, fetch: overTls }), `app/http-${name}/`),
     useCommands(context, connect(url, { token, tls: { ca } }), `app/cli-${name}/`, [
@@ -221,15 +204,15 @@ async function useClient(etcd: Client, prefix: string): Promise<void> {
   await etcd.close();
 }
 
-/** A command cannot renew its token. `watch` continues, and those that need the token again end and say why. */
+/** A command cannot renew its token. Each ends with it, or when it needs it again, and says why. */
 async function useCommands(context: Context, etcd: Client, prefix: string, given: (string | Promise<string>)[]) {
   const flags = await Promise.all(given);
   const lease = await etcd.lease(6);
   const election = `${prefix}election`;
   const launch = (name: string, ...words: string[]) =>
     context.launch(`${prefix.replaceAll("/", "-")}${name}`, [...context.subject, ...words, ...flags]);
-  const watch = launch("watch", "watch", election, "--prefix");
   const ending = [
+    launch("watch", "watch", election, "--prefix"),
     launch("listen", "elect", election, "--listen"),
     launch("keep-alive", "lease", "keep-alive", lease.id.toString(16)),
     launch("lock", "lock", `${prefix}lock`, "--ttl", "5"),
@@ -237,7 +220,6 @@ async function useCommands(context: Context, etcd: Client, prefix: string, given
   ];
   await delay(RUN_MS);
   await etcd.election(election).campaign("a leader");
-  await watch.logs("a leader");
   for (const command of ending) {
     // The lease of `elect` has etcdctl's TTL of a minute.
     await until(() => !command.isRunning, `${command} ends`, { timeoutMs: 90_000 });

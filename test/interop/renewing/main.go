@@ -1,9 +1,9 @@
 // Renewing uses every long-lived call of etcd's Go client with a token that it reads from a file for each call, as a pod
 // does. It exits with 1 at the first call that fails, and otherwise prints what it has done after DURATION.
-// If ROUTE is "proxy", the calls of the lock and election services may instead end with the error of their expired token.
+// Only the calls of the lock and election services may end with their token, and are then repeated.
 // With USER:PASSWORD, that user compacts the whole history just before the client resumes its watches on a new stream.
 //
-//	renewing URL CA_FILE TOKEN_FILE PREFIX DURATION ROUTE [USER:PASSWORD]
+//	renewing URL CA_FILE TOKEN_FILE PREFIX DURATION [USER:PASSWORD]
 package main
 
 import (
@@ -34,13 +34,12 @@ func (tokenFile) RequireTransportSecurity() bool { return true }
 
 func main() {
 	url, ca, token, prefix, duration := os.Args[1], os.Args[2], os.Args[3], os.Args[4], must(time.ParseDuration(os.Args[5]))
-	isProxied := os.Args[6] == "proxy"
 	ctx, cancel := context.WithTimeout(context.Background(), duration+time.Minute)
 	defer cancel()
 	config := clientv3.Config{Endpoints: []string{url}, TLS: must(transport.TLSInfo{TrustedCAFile: ca}.ClientConfig())}
 	options := []grpc.DialOption{grpc.WithPerRPCCredentials(tokenFile(token))}
-	if len(os.Args) > 7 {
-		options = append(options, compactBeforeResuming(config, os.Args[7], prefix+"compactor"))
+	if len(os.Args) > 6 {
+		options = append(options, compactBeforeResuming(config, os.Args[6], prefix+"compactor"))
 	}
 	config.DialOptions = options
 	client := must(clientv3.New(config))
@@ -50,16 +49,21 @@ func main() {
 	check(created.Err())
 	quiet := client.Watch(ctx, prefix+"quiet")
 	leaders := concurrency.NewElection(first, prefix+"election").Observe(ctx)
-	servedLeaders := must(v3electionpb.NewElectionClient(client.ActiveConnection()).Observe(ctx, &v3electionpb.LeaderRequest{Name: []byte(prefix + "election")}))
+	observe := func() v3electionpb.Election_ObserveClient {
+		return must(v3electionpb.NewElectionClient(client.ActiveConnection()).Observe(ctx, &v3electionpb.LeaderRequest{Name: []byte(prefix + "election")}))
+	}
+	servedLeaders := observe()
 
 	// One call of the lock service waits for the whole run.
 	locks := v3lockpb.NewLockClient(client.ActiveConnection())
 	held := must(locks.Lock(ctx, &v3lockpb.LockRequest{Name: []byte(prefix + "lock"), Lease: int64(first.Lease())}))
 	waited := inBackground(func() {
-		_, err := locks.Lock(ctx, &v3lockpb.LockRequest{Name: []byte(prefix + "lock"), Lease: int64(second.Lease())})
-		if !isProxied || !isExpired(err) {
-			check(err)
+		request := &v3lockpb.LockRequest{Name: []byte(prefix + "lock"), Lease: int64(second.Lease())}
+		_, err := locks.Lock(ctx, request)
+		for hasTokenEnded(err) {
+			_, err = locks.Lock(ctx, request)
 		}
+		check(err)
 	})
 
 	rounds := 0
@@ -81,12 +85,16 @@ func main() {
 		check(election.Campaign(ctx, value))
 		leader, isOpen := <-leaders
 		if !isOpen {
-			log.Fatal("the election's observer has ended")
+			// The observer hides why its watch has ended. The quiet watch shares the stream, and may tell.
+			log.Fatal("the election's observer has ended; the quiet watch has the error ", errorOf(quiet))
 		}
 		expect("the election's observer", value, leader.Kvs[0].Value)
-		if served, err := servedLeaders.Recv(); !isProxied || !isExpired(err) {
-			expect("the election service's observer", value, must(served, err).Kv.Value)
+		served, err := servedLeaders.Recv()
+		if hasTokenEnded(err) {
+			servedLeaders = observe()
+			served, err = servedLeaders.Recv()
 		}
+		expect("the election service's observer", value, must(served, err).Kv.Value)
 		check(election.Resign(ctx))
 	}
 	must(client.Put(ctx, prefix+"quiet", "end"))
@@ -112,8 +120,17 @@ func compactBeforeResuming(config clientv3.Config, credentials, key string) grpc
 	})
 }
 
-func isExpired(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "invalid auth token")
+func hasTokenEnded(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), "invalid auth token") || strings.Contains(err.Error(), "with a current token"))
+}
+
+func errorOf(watch clientv3.WatchChan) error {
+	for response := range watch {
+		if response.Err() != nil {
+			return response.Err()
+		}
+	}
+	return nil
 }
 
 func nextValue(watch clientv3.WatchChan) []byte {

@@ -204,6 +204,8 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   }
 
   #canResume({ reason, status }: EtcdError): boolean {
+    // Only the clients can get a current token.
+    if (reason === "WATCH_TOKEN_ENDED") return false;
     const needsLeader = this.#options.headers.some(([name]) => name === "hasleader") &&
       !this.#listener.leavesNoLeaderToOther?.();
     if (needsLeader && (reason === "NO_LEADER" || this.#options.upstream.isCutOff)) return false;

@@ -167,7 +167,7 @@ class WatchSession implements ProgressListener {
   }
 
   /**
-   * As a member does, ends the stream so that its client resumes with a current token, and first sends progress to the
+   * As a member does, ends the stream so that its client resumes with a current JWT, and first sends progress to the
    * watchers that would otherwise resume at a compacted revision. If the cluster does not respond in time, only the new
    * watcher is refused.
    */
@@ -232,7 +232,7 @@ class WatchSession implements ProgressListener {
     if (!message.isCreated) return this.send(new SharedResponse(message.body), watcher.idField);
     // The proxy has recreated the watcher with the original call's token. If that is refused, end the stream, because
     // only the client can get a new token.
-    if (isTokenError(cancellationOf(message.cancelReason))) return this.fail(REAUTHENTICATE);
+    if (isTokenError(cancellationOf(message.cancelReason))) return this.#endForRefusedToken();
     this.respond({ watch_id: watcher.id, canceled: true, cancel_reason: message.cancelReason });
   }
 
@@ -329,7 +329,30 @@ class WatchSession implements ProgressListener {
   }
 
   fail(error: EtcdError): void {
+    if (error.reason === "WATCH_TOKEN_ENDED") this.#prepareResumption(Number(error.metadata.compactRevision));
     this.call.abort(asRpcError(error));
+  }
+
+  /**
+   * Sends progress to the watchers that would otherwise resume at a compacted revision. The member has advanced their
+   * feeds just before it ended the upstream stream.
+   */
+  #prepareResumption(compactRevision: number): void {
+    const { header } = WatchResponse.decode(withHeader(this.#group.header, EMPTY_BYTES));
+    for (const watcher of this.#watchers.values()) {
+      const next = this.#group.nextOf(watcher);
+      if (watcher.resumeRevision >= Math.min(compactRevision, next)) continue;
+      this.call.send(WatchResponse.encode({ header: { ...header, revision: BigInt(next - 1) }, watch_id: watcher.id }));
+    }
+  }
+
+  /**
+   * Ends the stream because the cluster has refused its token for a watcher that the proxy has recreated. If that token
+   * may not be outlived, the member is about to end the other watchers' stream, and sends their progress first.
+   */
+  #endForRefusedToken(): void {
+    if (this.#watchers.size === 0 || this.#renewal !== undefined) return this.fail(REAUTHENTICATE);
+    this.#upstream.clock.after(PROGRESS_WAIT_MS, () => this.fail(REAUTHENTICATE));
   }
 
   #leave(): void {

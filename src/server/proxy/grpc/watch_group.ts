@@ -164,6 +164,11 @@ export class WatchGroup {
     return feed !== undefined && feed.isCreated && feed.next === revision + 1 && watcher.next <= revision + 1;
   }
 
+  /** The first revision whose events the watcher has not been sent, or 0 if the cluster has not created it yet. */
+  nextOf(watcher: ProxyWatcher): number {
+    return Math.max(watcher.next, this.#feedOf.get(watcher)?.next ?? 0);
+  }
+
   awaitProgress(listener: ProgressListener): void {
     this.#waiting.add(listener);
     // Request progress on these streams together, since a listener needs all its feeds at the same revision.

@@ -40,15 +40,29 @@ export function ownError(reason: OwnReason, { detail = "", metadata, waitMs }: O
   return errorWithDetails(Code[status], text.replace("#", () => String(detail)), details);
 }
 
-/** Ends a healthy watch stream, so that its client opens it again with a renewed token. */
-export const TOKEN_RENEWED: RpcError = ownError("WATCH_CREDENTIALS_EXPIRED");
+/** The details of the errors that end a healthy stream, so that its client opens it again with a current token. */
+const RENEWALS = new WeakSet<Uint8Array>();
+
+function asRenewal(error: RpcError): RpcError {
+  RENEWALS.add(error.details!);
+  return error;
+}
+
+/** Ends a watch stream whose client has replaced a member's JWT. */
+export const TOKEN_RENEWED: RpcError = asRenewal(ownError("WATCH_CREDENTIALS_EXPIRED"));
+
+/** Ends a stream that may not outlive its token. A gRPC proxy learns from `compactRevision` who needs progress. */
+export function tokenEnded(compactRevision?: number): RpcError {
+  const metadata = compactRevision === undefined ? undefined : { compactRevision: String(compactRevision) };
+  return asRenewal(ownError("WATCH_TOKEN_ENDED", { metadata }));
+}
 
 /**
- * Returns the code under which the metrics count a gRPC call that ends with this status. TOKEN_RENEWED counts as OK: no
- * request has failed, and it is UNAVAILABLE only because Go's client resumes its watchers after that code.
+ * Returns the code under which the metrics count a gRPC call that ends with this status. An end for a new token counts
+ * as OK: no request has failed, and it is UNAVAILABLE only because clients resume their watchers after that code.
  */
 export function countedCode(code: Code, details: Uint8Array | undefined): Code {
-  return details === TOKEN_RENEWED.details ? Code.OK : code;
+  return details !== undefined && RENEWALS.has(details) ? Code.OK : code;
 }
 
 /** One of etcd's errors, with `hint` at the end of its message and in its `ErrorInfo`. */

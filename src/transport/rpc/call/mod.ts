@@ -32,6 +32,7 @@ export {
   retryAfterHeader,
   retryAfterMs,
   TOKEN_RENEWED,
+  tokenEnded,
   tryLater,
   withHint,
 } from "./errors.ts";
