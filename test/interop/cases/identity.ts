@@ -78,7 +78,6 @@ export const identity: Case = {
 
 /** ann has a user of her own; bob is in a group that has one. */
 const SETUP = [
-  "put b b",
   "role add writer",
   "role grant-permission writer readwrite a",
   "role add reader",
@@ -92,4 +91,5 @@ const SETUP = [
   "user add root:root",
   "user grant-role root root",
   "auth enable",
+  "put b b --user root:root",
 ];
