@@ -1,6 +1,6 @@
 import { partitionPoint } from "../../base/binary_search.ts";
 import type { Clock } from "../../io/clock.ts";
-import { type Disk, DiskError, WriteGivenUp } from "../../io/disk.ts";
+import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { TaskGroup } from "../../io/tasks.ts";
 import { possibleTimes, revisionsAt } from "./possible_times.ts";
@@ -19,7 +19,7 @@ export interface RevisionTimesParts {
   readonly log: Logger;
   /** Returns the store's current revision. */
   readonly revision: () => number;
-  /** Resolves once the WAL has the entries of all revisions so far. Rejects with WriteGivenUp. */
+  /** Resolves once the WAL has the entries of all revisions so far. Rejects if it will not get them. */
   readonly whenDurable: () => Promise<unknown>;
   readonly disk: Disk;
   readonly path: string;
@@ -187,8 +187,8 @@ export class RevisionTimes {
     try {
       // `recover` takes the last note for the age of this member's data, so the file must not be ahead of the WAL.
       await whenDurable();
-    } catch (error) {
-      if (!(error instanceof WriteGivenUp)) throw error;
+    } catch {
+      // The write was given up, or the WAL has failed, which ends the member.
       this.#savedCount = Math.min(this.#savedCount, from);
       return;
     }
