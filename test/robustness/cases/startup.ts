@@ -258,7 +258,8 @@ const LOG_TESTS: StartTest[] = [
       const log = await writeLog(context);
       const { server, segment, whole, offsets, end } = log;
       const name = segment.slice(dirname(segment).length + 1);
-      const middle = offsets[Math.floor(offsets.length / 2)]!;
+      // Hard states lie between the entries, and are too short for these damages.
+      const middle = offsets.find((offset, i) => i >= offsets.length / 2 && offsets[i + 1]! - offset > VALUE_SIZE)!;
       const damages: [what: string, position: number, data: Uint8Array, reported: number][] = [
         ["a bit of a value", middle + 200, Uint8Array.of(whole[middle + 200]! ^ 1), middle],
         ["the type of a record", middle + 9, Uint8Array.of(9), middle],
