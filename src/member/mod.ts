@@ -131,6 +131,7 @@ export { mayCreateKeys, OldRequestError } from "../state/apply/mod.ts";
 export { LEASE_COST } from "../state/keyspace/mod.ts";
 export type { LeaseListing, LeaseStatus } from "../state/lease/mod.ts";
 export {
+  LentMessage,
   type WatchBody,
   type WatchCreateRequest,
   watcherCost,

@@ -29,7 +29,7 @@ export function withClientLimits(
       const wait = caller.refusal === undefined
         ? share.admitRequest(clock, charge?.client)
         : guests.admit(method, call, caller, share, charge?.client);
-      if (wait !== undefined) throw tryLater(LIMIT_REASONS[wait.limit], { waitMs: wait.waitMs });
+      if (wait !== undefined) throw tryLater(LIMIT_REASONS[wait.limit], { detail: wait.flag, waitMs: wait.waitMs });
     };
     const handleCharged = (call: EitherCall, request: Uint8Array, caller: Caller, share: BudgetShare) => {
       const charge = new Charge(share, caller, clock);

@@ -5,6 +5,7 @@ import { WATCH_FRAGMENT_OVERHEAD } from "../../base/limits.ts";
 import { MARKS_METADATA, marksText } from "../../base/marks.ts";
 import { type LastingLimit, Reservation, Use } from "../../transport/admission/mod.ts";
 import {
+  type MessageBody,
   ownError,
   pathOf,
   PROXY_METADATA,
@@ -17,6 +18,7 @@ import {
 import {
   type Caller,
   type CredentialUse,
+  LentMessage,
   NamespaceRefusal,
   type StateFacade,
   TenantWatchers,
@@ -32,10 +34,6 @@ import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
 import type { Renewal } from "../renewed_tokens.ts";
-
-/** Under memory pressure, a response reserves its size up to this limit, plus RESPONSE_COST for its objects. */
-const RESPONSE_SIZE_MAX = 256 * 1024;
-const RESPONSE_COST = 512;
 
 /** How long a stream whose token has ended may take to catch up, before it is ended regardless. */
 const ENDING_MS_MAX = 3000;
@@ -115,9 +113,6 @@ class WatchSession implements WatchOwner {
   /** The memory that the watchers hold in the call's budget. */
   readonly #watchers: Reservation;
   #counted = 0;
-  /** The memory reservation for the next response, from when it is requested until it is used. */
-  #room: Reservation | undefined = undefined;
-  #isWaiting = false;
   #resumesUntilMs: number;
 
   constructor(host: MemberHost, caller: Caller, call: StreamCall) {
@@ -158,7 +153,6 @@ class WatchSession implements WatchOwner {
       facade.endWatch(this.#stream);
       this.#tenantWatchers.close();
       this.#watchers.end();
-      this.#room?.end();
     });
   }
 
@@ -184,14 +178,10 @@ class WatchSession implements WatchOwner {
   /** Sends queued responses until the call applies backpressure. Returns the number of events sent. */
   #send(): number {
     const before = this.#stream.sentEventCount;
-    while (!this.#isBlocked && !this.#isWaiting) {
+    while (!this.#isBlocked) {
       this.#isBlocked = this.#call.deferIfCrowded?.() ?? false;
       if (this.#isBlocked) break;
-      if (this.#room !== undefined || this.#call.budget.isTight) {
-        if (this.#sendWithRoom()) continue;
-        break;
-      }
-      const message = this.#stream.next();
+      const message = this.#call.budget.isTight ? this.#borrow() : this.#stream.next();
       if (message === undefined) break;
       const hasRoom = message instanceof Uint8Array ? this.#call.send(message) : this.#call.sendBody(message);
       if (!hasRoom) this.#isBlocked = true;
@@ -200,37 +190,18 @@ class WatchSession implements WatchOwner {
   }
 
   /**
-   * Sends one response for a client that is near its memory limit. The response waits for a reservation, and holds it
-   * until it is sent. Events that overflow the outbox meanwhile are read from the history later. Returns whether a
-   * response was sent.
+   * Takes a response for a client that is near its memory limit. It stays in the memory of the outbox until it is sent,
+   * so a watcher neither waits for the budget nor holds any of it while its client pauses.
    */
-  #sendWithRoom(): boolean {
-    if (this.#stream.queuedSize === 0) return false;
-    const size = RESPONSE_COST + Math.min(this.#stream.queuedSize, RESPONSE_SIZE_MAX);
-    const room = this.#room ??= new Reservation(this.#call.budget, Use.RESULT);
-    const wait = room.expect(size);
-    this.#isWaiting = wait !== undefined;
-    void wait?.then(() => this.#onRoom());
-    if (this.#isWaiting) return false;
-    this.#room = undefined;
-    room.tryHold(size);
-    const message = this.#stream.next();
-    // A large response refers to records in the MVCC store without copying them, so it needs no memory reservation.
-    if (!(message instanceof Uint8Array)) room.end();
-    else room.give(Math.max(0, size - RESPONSE_COST - message.length));
-    if (message === undefined) return false;
-    const body = message instanceof Uint8Array ? new Parts([message.slice()], room) : message;
-    this.#isBlocked = !this.#call.sendBody(body);
-    return true;
+  #borrow(): MessageBody | undefined {
+    const response = this.#stream.lend(() => this.#onReturned());
+    return response instanceof LentMessage ? new Parts([response.bytes], response) : response;
   }
 
-  #onRoom(): void {
-    this.#isWaiting = false;
-    if (!this.#call.isClosed) this.drain();
-    if (this.#isWaiting) return;
-    // Release a reservation that was not used, since other calls may be waiting for the memory.
-    this.#room?.end();
-    this.#room = undefined;
+  /** The transport calls this while it writes, so no response may be sent from here. */
+  #onReturned(): void {
+    this.#facade.serveWatchers();
+    if (this.#isPaused && !this.#stream.isFull) this.#host.clock.defer(() => this.#call.isClosed || this.drain());
   }
 
   take(request: WatchRequest, bytes: Uint8Array): void {

@@ -17,7 +17,7 @@ const WATCH_LARGE_BATCH_SIZE = 16 << 20;
 
 /**
  * The encoded events of one response, shared by all watchers that get the same events. Once `copy` is complete, the
- * bytes do not change while the block is queued.
+ * bytes do not change while the block is queued or lent.
  */
 export class Block {
   /** The revision to report in the response header. */
@@ -26,13 +26,23 @@ export class Block {
   readonly eventCount: number;
   /** The first revision that the block covers. A watcher that is not sent the block must resume from it. */
   readonly firstRevision: number;
+  /** After this block, a watcher has every event up to this revision. */
+  readonly lastRevision: number;
   /** This is set if some values had to be read from the disk. The block is sent once the copy is complete. */
   readonly copy: DeferredCopy | undefined;
 
-  constructor(revision: number, events: Uint8Array, eventCount: number, firstRevision: number, copy?: DeferredCopy) {
+  constructor(
+    revision: number,
+    events: Uint8Array,
+    eventCount: number,
+    firstRevision: number,
+    lastRevision: number,
+    copy?: DeferredCopy,
+  ) {
     this.copy = copy;
     this.revision = revision;
     this.firstRevision = firstRevision;
+    this.lastRevision = lastRevision;
     this.events = events;
     this.eventCount = eventCount;
   }
@@ -271,7 +281,8 @@ export class Batch extends EventSums {
     const events = copy === undefined && cache !== undefined && this.putCount + this.deleteCount === 1
       ? cache.get(history, this.#rows[0], selection)
       : this.#encode(history, selection, copy?.bytes ?? uninitializedBytes(size), copy ?? history);
-    block = new Block(revision, events, this.eventCount(selection, undefined), this.firstMain, copy?.start("scan"));
+    const eventCount = this.eventCount(selection, undefined);
+    block = new Block(revision, events, eventCount, this.firstMain, this.lastMain, copy?.start("scan"));
     if (selection === 0) this.#block = block;
     else {
       this.#otherBlocks ??= new Array(SELECTION_COUNT).fill(undefined);
@@ -308,13 +319,14 @@ export class Batch extends EventSums {
     const { events, copy } = this.block(history, selection, undefined, revision, undefined);
     const size = this.size(selection, mark);
     const start = events.length - size;
+    const eventCount = this.eventCount(selection, mark);
     if (start <= size * 3 || copy?.isComplete === false) {
-      return new Block(revision, events.subarray(start), this.eventCount(selection, mark), mark.main, copy);
+      return new Block(revision, events.subarray(start), eventCount, mark.main, this.lastMain, copy);
     }
     // Count the copy at four times its size: copying into newly allocated memory takes about four times as long as
     // encoding the same bytes.
     this.encodedSize += size * 4;
-    return new Block(revision, events.slice(start), this.eventCount(selection, mark), mark.main);
+    return new Block(revision, events.slice(start), eventCount, mark.main, this.lastMain);
   }
 
   #encode(history: WatchedStore, selection: number, events: Uint8Array, copier: Copier): Uint8Array {

@@ -26,11 +26,12 @@
  * This folder does not limit the number of watchers. Each takes about 250 bytes, and so does each distinct key or
  * range; `api/services/watch` counts that against its client's share of the buffered bytes.
  *
- * Read: limits, watched_store, selection, event, row_runs, batch, response, large_response, outbox, watcher_ids,
- * watcher, interest_index, registry, publication, sweep, catch_up, hub, stream.
+ * Read: limits, watched_store, selection, event, row_runs, batch, response, large_response, lent_response, outbox,
+ * watcher_ids, watcher, interest_index, registry, publication, sweep, catch_up, hub, stream.
  */
 export { WatchHub } from "./hub.ts";
 export type { WatchBody } from "./large_response.ts";
+export { LentMessage } from "./lent_response.ts";
 export { type WatchOwner } from "./outbox.ts";
 export { type Verdict, type WatchCreateRequest, WatchStream } from "./stream.ts";
 export { watcherCost } from "./watcher.ts";

@@ -2,6 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { RingBuffer } from "../../base/ring_buffer.ts";
 import { Block } from "./batch.ts";
 import { LargeResponse, type Recipient, type WatchBody } from "./large_response.ts";
+import { LENT_OVERHEAD, LentBlock, LentMessage } from "./lent_response.ts";
 import {
   type ControlFields,
   controlResponse,
@@ -191,7 +192,9 @@ export class Outbox<R extends Recipient> {
   /** The queued responses, and in parallel the watcher of each. A Uint8Array is a fully encoded message. */
   readonly #items = new RingBuffer<Block | LargeResponse | Uint8Array>();
   readonly #recipients = new RingBuffer<R | undefined>();
+  /** The bytes of the queued responses and the lent ones, and the part of that which is lent. */
   #size = 0;
+  #lentSize = 0;
   #eventCount = 0;
   #isClosed = false;
   /** The oldest response waits for values from the disk. */
@@ -215,7 +218,7 @@ export class Outbox<R extends Recipient> {
 
   /** The approximate number of queued bytes. */
   get size(): number {
-    return this.#size;
+    return this.#size - this.#lentSize;
   }
 
   get isFull(): boolean {
@@ -284,22 +287,49 @@ export class Outbox<R extends Recipient> {
 
   /** Takes the oldest response: a message, valid until the next call on any outbox, or the body of a large one. */
   next(): Uint8Array | WatchBody | undefined {
+    return this.#next(undefined);
+  }
+
+  /**
+   * Like `next`, but nothing has to be copied. The response counts as queued until the transport has finished with it,
+   * so a client that does not read falls behind as usual. `onReturned` is then called.
+   */
+  lend(onReturned: () => void): LentMessage | WatchBody | undefined {
+    const message = this.#next(onReturned);
+    return message instanceof Uint8Array ? new LentMessage(message, this.#loan(message.length, onReturned)) : message;
+  }
+
+  #next(onReturned: (() => void) | undefined): Uint8Array | WatchBody | undefined {
     for (;;) {
       const item = this.#items.peek();
       if (item === undefined) return undefined;
       if (item instanceof Block && item.copy?.isComplete === false) return this.#await(item.copy.wait);
-      const message = this.#give(item, this.#recipients.peek());
+      const message = this.#give(item, this.#recipients.peek(), onReturned);
       if (message !== undefined) return message;
     }
   }
 
-  /** The client is gone. The outbox drops its messages and takes no more. */
+  /** Counts a lent response of `size` bytes until the returned function is called for the first time. */
+  #loan(size: number, onReturned: () => void): () => void {
+    let lentSize = size + LENT_OVERHEAD;
+    this.#lentSize += lentSize;
+    this.#count(lentSize, 0);
+    return () => {
+      this.#lentSize -= lentSize;
+      this.#count(-lentSize, 0);
+      lentSize = 0;
+      this.#offerRoom();
+      onReturned();
+    };
+  }
+
+  /** The client is gone. The outbox drops its messages and takes no more. Lent ones may still be read. */
   close(): void {
     this.#isClosed = true;
     this.isWaitedFor = false;
     this.#items.clear();
     this.#recipients.clear();
-    this.#count(-this.#size, -this.#eventCount);
+    this.#count(-this.size, -this.#eventCount);
   }
 
   /**
@@ -315,13 +345,17 @@ export class Outbox<R extends Recipient> {
   }
 
   /** Returns the message for the oldest item, or undefined if the item was discarded. */
-  #give(item: Block | LargeResponse | Uint8Array, recipient: R | undefined): Uint8Array | WatchBody | undefined {
+  #give(
+    item: Block | LargeResponse | Uint8Array,
+    recipient: R | undefined,
+    onReturned: (() => void) | undefined,
+  ): Uint8Array | WatchBody | undefined {
     if (recipient?.isAborted === true) return this.#drop();
     // A client cannot discard the fragments that it has, so a response that has begun is completed.
     if (recipient?.isSuspended === true && !(item instanceof LargeResponse && item.hasBegun)) {
       return this.#withhold(item, recipient);
     }
-    if (item instanceof Block) return this.#giveBlock(item, recipient!);
+    if (item instanceof Block) return this.#giveBlock(item, recipient!, onReturned);
     if (item instanceof LargeResponse) return this.#giveLarge(item, recipient!);
     return this.#giveEncoded(item);
   }
@@ -332,11 +366,15 @@ export class Outbox<R extends Recipient> {
     return isUntrue ? undefined : message;
   }
 
-  #giveBlock({ events, eventCount, revision, firstRevision }: Block, recipient: R): Uint8Array {
+  #giveBlock(block: Block, recipient: R, onReturned: (() => void) | undefined): Uint8Array | WatchBody {
+    const { events, eventCount, revision, firstRevision } = block;
+    const endLoan = onReturned && this.#loan(events.length, onReturned);
     this.#remove(events.length + ITEM_OVERHEAD, eventCount);
     this.#output.sentEventCount += eventCount;
     this.resumeRevisions?.set(recipient, firstRevision + 1);
-    return this.#output.assemble(this.#options.header(revision), recipient.id, events);
+    const header = this.#options.header(revision);
+    if (endLoan !== undefined) return new LentBlock(header, recipient.id, block, endLoan);
+    return this.#output.assemble(header, recipient.id, events);
   }
 
   #withhold(item: Block | LargeResponse | Uint8Array, recipient: R): undefined {
@@ -386,6 +424,10 @@ export class Outbox<R extends Recipient> {
     this.#count(-size, -eventCount);
     assert(this.#size >= 0, "an outbox counts each response once");
     this.#output.takenSize += size;
+    this.#offerRoom();
+  }
+
+  #offerRoom(): void {
     if (!this.isWaitedFor || this.#size > this.#sizeMax / 2) return;
     this.isWaitedFor = false;
     this.#isWide = true;

@@ -4,6 +4,7 @@ import type { WatchCancelRequest, WatchCreateRequest } from "../../gen/fields/et
 import { WATCH_CHORE_WATCHERS } from "./limits.ts";
 import type { WatchHub } from "./hub.ts";
 import type { WatchBody } from "./large_response.ts";
+import type { LentMessage } from "./lent_response.ts";
 import type { OutboxOptions } from "./outbox.ts";
 import { NO_WATCH_ID } from "./response.ts";
 import { SELECT_NO_DELETES, SELECT_NO_PUTS, SELECT_PREVIOUS } from "./selection.ts";
@@ -233,6 +234,11 @@ export class WatchStream {
    */
   next(): Uint8Array | WatchBody | undefined {
     return this.#client.outbox.next();
+  }
+
+  /** Like `next`, for a transport that has no memory for copies. See `Outbox.lend`. */
+  lend(onReturned: () => void): LentMessage | WatchBody | undefined {
+    return this.#client.outbox.lend(onReturned);
   }
 
   /** Closes the stream after its client has gone. Nothing more is queued or sent. */

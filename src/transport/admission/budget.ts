@@ -74,7 +74,10 @@ export interface MemoryBudget {
    * many concurrent copies cannot take the memory that watchers need.
    */
   readonly isCrowded?: boolean;
-  /** True while this client holds so much memory that each response must wait for a reservation before it is built. */
+  /**
+   * True while this client, or the queues of all clients, hold so much memory that no response may be copied without a
+   * reservation.
+   */
   readonly isTight?: boolean;
   /** Returns the limit that `size` more bytes of lasting memory (as for watchers) would exceed, if any. */
   lastingLimit?(size: number): LastingLimit | undefined;
@@ -96,8 +99,12 @@ export interface MemoryBudget {
 /** The limit at which a call was refused, and how long the client should wait before it retries. */
 export interface Wait {
   readonly limit: Exclude<ClientLimit, "bytes">;
+  /** The setting that the operator has to raise. */
+  readonly flag: LimitFlag;
   readonly waitMs: number;
 }
+
+type LimitFlag = `--max-${"" | "client-"}${"connections" | "calls" | "requests-per-second"}`;
 
 export class Budget extends Pools {
   /** Creates the `BudgetShare` that counts the memory and calls of a new connection from `remoteAddress`. */
@@ -228,6 +235,7 @@ export class BudgetShare implements MemoryBudget {
   get isTight(): boolean {
     const { sharedPool, unreservedSizeMax } = this.#budget;
     if (sharedPool.used < unreservedSizeMax) return false;
+    if (this.#budget.hasLongQueues) return true;
     // Use the client's total, not the connection's: with front threads, the queues are counted on another thread.
     const queued = this.#ofClient(callsOf);
     const available = Math.min(sharedPool.limit - sharedPool.used + queued, this.#clientBytesMax);
@@ -507,12 +515,14 @@ export class BudgetShare implements MemoryBudget {
     // A connection counts once for each of its users. A login or a guest's call is not subject to a user's limit.
     const counted = this.#connection === undefined || this.#connection.#isShared ? this : this.#connection;
     if (client === counted.#client && !counted.#isUsed && !counted.#isClosed) {
-      if (client.usedConnectionCount >= clientConnectionsMax) return this.#wait("connections", CLIENT_WAIT_MS);
+      if (client.usedConnectionCount >= clientConnectionsMax) {
+        return this.#wait("connections", "--max-client-connections");
+      }
       client.usedConnectionCount++;
       counted.#isUsed = true;
     }
-    const isFull = callCount > clientCallsMax || !hasRoom(budget.calls, 0, callCount, 0);
-    return isFull ? this.#wait("calls", CLIENT_WAIT_MS) : undefined;
+    if (callCount > clientCallsMax) return this.#wait("calls", "--max-client-calls");
+    return hasRoom(budget.calls, 0, callCount, 0) ? undefined : this.#wait("calls", "--max-calls");
   }
 
   /** Like `#admitCall`, but also applies the rate limit, and counts an admitted request against it. */
@@ -528,7 +538,8 @@ export class BudgetShare implements MemoryBudget {
     const fairMax = Math.min(clientRequestsMax, 2 * (requestsMax - budget.requests.level(nowMs) + own) / 3);
     if (own <= fairMax) return void this.countRequests(client, 1, nowMs);
     const waitMs = fairMax > 0 ? Math.ceil(msUntil(own, fairMax)) : CLIENT_WAIT_MS;
-    return this.#wait("requests", Math.max(CLIENT_WAIT_MS_MIN, waitMs));
+    const flag = fairMax === clientRequestsMax ? "--max-client-requests-per-second" : "--max-requests-per-second";
+    return this.#wait("requests", flag, Math.max(CLIENT_WAIT_MS_MIN, waitMs));
   }
 
   /** Counts the extra work of a call as `count` additional requests against the rate limits. */
@@ -596,7 +607,9 @@ export class BudgetShare implements MemoryBudget {
     if (budget.requests.level(nowMs) + budget.guests.requests.level(nowMs) > GUEST_FRACTION * requestsMax) {
       return this.#refuseGuest("requests", "--max-requests-per-second", nowMs);
     }
-    if (client.requests.level(nowMs) > clientRequestsMax) return this.#wait("requests", CLIENT_WAIT_MS);
+    if (client.requests.level(nowMs) > clientRequestsMax) {
+      return this.#wait("requests", "--max-client-requests-per-second");
+    }
     this.countRequests(client, 1, nowMs);
     return undefined;
   }
@@ -703,9 +716,9 @@ export class BudgetShare implements MemoryBudget {
     if (this.#tenant !== undefined) this.#budget.forgetTenantIfUnused(this.#tenant);
   }
 
-  #wait(limit: Wait["limit"], waitMs: number): Wait {
+  #wait(limit: Wait["limit"], flag: LimitFlag, waitMs: number = CLIENT_WAIT_MS): Wait {
     this.#budget.noteRefusal(limit);
-    return { limit, waitMs };
+    return { limit, flag, waitMs };
   }
 
   /** Removes the connection and all that it holds from the account of its current client. */

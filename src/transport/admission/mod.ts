@@ -25,9 +25,9 @@
  * - The pool for unsent output fills up with several hundred watchers that are paused in different responses near 256
  *   KiB, with about 2,500 that are paused in larger, unshared responses, or with about 8,000 blocked HTTP/2
  *   connections. Slow readers may then be ended too.
- * - A paused gRPC watcher's output is charged to its client's memory for open calls. With front threads, so is that of
- *   an HTTP/2 watcher that pauses in an unshared response above 256 KiB, and thousands of those can make the member
- *   refuse requests.
+ * - A paused gRPC watcher's output is charged to its client's memory for open calls, until memory is tight. Further
+ *   output stays in its outbox (state/watch). With front threads, the output of an HTTP/2 watcher that pauses in an
+ *   unshared response above 256 KiB is charged too, and thousands of those can make the member refuse requests.
  * - Any paused watcher may keep about 512 KiB of values beyond the budget, which `keelson_value_loaded_bytes` shows.
  *
  * pools.ts lists the pools of the `Budget`. A write waits for the memory of its estimated result before it is proposed.

@@ -45,6 +45,11 @@ export const TRANSIT_FRACTION = 1 / 2;
 /** The server is crowded while calls hold more than this fraction of the shared pool's space not used by watchers. */
 const CROWDED_FRACTION = 1 / 8;
 /**
+ * While open calls and their queues hold more than this fraction of that space, every client's memory is tight. The rest
+ * stays free for calls, and for the responses that are on their way to front threads.
+ */
+const QUEUES_FRACTION = 1 / 3;
+/**
  * Lasting memory is granted only up to this fraction of the shared pool. The rest stays available for events and calls,
  * however many watches are admitted.
  */
@@ -193,6 +198,13 @@ export class Pools {
   get isCrowded(): boolean {
     const lastingSize = this.lasting.used;
     return this.pooledSize - lastingSize > CROWDED_FRACTION * (this.sharedPool.limit - lastingSize);
+  }
+
+  /** Whether many clients together have queued much output. See `MemoryBudget.isTight`. */
+  get hasLongQueues(): boolean {
+    const { limit, used } = this.sharedPool;
+    const lastingSize = this.lasting.used;
+    return used - lastingSize - this.transitPool.used > QUEUES_FRACTION * (limit - lastingSize);
   }
 
   /**

@@ -4,7 +4,6 @@
  */
 import type { Handles } from "../../base/handles.ts";
 import { RangeResponseTag, ResponseHeaderField, ResponseHeaderTag } from "../../gen/fields/etcdserverpb.ts";
-import type { Reservation } from "../admission/mod.ts";
 import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { WireReader, WireWriter } from "../../base/varint.ts";
@@ -47,9 +46,9 @@ export class Parts implements PartSource {
   #next = 0;
   /** Bytes already read of a Uint8Array part, or of a source. */
   #consumed = 0;
-  readonly #reservation: Reservation;
+  readonly #reservation: { end(): void };
 
-  constructor(parts: readonly Part[], reservation: Reservation) {
+  constructor(parts: readonly Part[], reservation: { end(): void }) {
     this.#parts = parts;
     this.#reservation = reservation;
     let size = 0;

@@ -197,7 +197,11 @@ test("a refusal has the standard status and one line in the audit log, with or w
 test("a caller without a token is told to log in even when the limits for such callers are reached", async () => {
   await start();
   await enableAccess(server, {});
-  using limit = spyOn(BudgetShare.prototype, "admitGuestRequest").mockReturnValue({ limit: "requests", waitMs: 1000 });
+  using limit = spyOn(BudgetShare.prototype, "admitGuestRequest").mockReturnValue({
+    limit: "requests",
+    flag: "--max-requests-per-second",
+    waitMs: 1000,
+  });
   expect(await endOf(observe())).toBe("UNAUTHENTICATED USER_NAME_IS_EMPTY");
   expect(limit).toHaveBeenCalledTimes(1);
 });

@@ -86,7 +86,7 @@ describe("open calls", () => {
     // The refused call ends, and so does another.
     end();
     end();
-    expect(begin(greedy)).toEqual({ limit: "calls", waitMs: 1000 });
+    expect(begin(greedy)).toEqual({ limit: "calls", flag: "--max-calls", waitMs: 1000 });
     end();
     end();
     expect(begin(greedy)).toBeUndefined();

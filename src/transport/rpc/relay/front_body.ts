@@ -39,7 +39,7 @@ export class FrontBody implements MessageBody {
 
   read(target: Uint8Array): number {
     if (this.#failure !== undefined) throw this.#failure;
-    if (this.#pieces.length < 2 && !this.#isFetching && this.#unfetchedSize > 0) this.#fetch();
+    if (!this.#isFetching && this.#unfetchedSize > 0) this.#fetch(target.length);
     const [piece] = this.#pieces;
     if (piece === undefined) return 0;
     const part = piece.subarray(this.#position, this.#position + target.length);
@@ -86,13 +86,17 @@ export class FrontBody implements MessageBody {
   }
 
   /**
-   * Requests the next piece. A response that has begun is never refused: if the client's share of the memory budget is
-   * full, the piece is tiny.
+   * Requests the next piece if one is due. While memory is tight, nothing is fetched ahead, and no more than the
+   * `wantedSize` bytes that the transport can send now, since its client may pause. A response that has begun is never
+   * refused: if the client's share of the memory budget is full, the piece is tiny.
    */
-  #fetch(): void {
+  #fetch(wantedSize: number): void {
     const { share } = this.#lane;
+    const { isTight } = share;
+    if (this.#pieces.length > (isTight ? 0 : 1)) return;
     const fairSize = Math.max(RELAY_PIECE_SIZE_MIN, Math.floor(RELAY_PIECES_SIZE / this.#open.size));
     let size = Math.min(this.#unfetchedSize, fairSize, this.pieceSizeMax);
+    if (isTight) size = Math.min(size, Math.max(wantedSize, RELAY_PIECE_SIZE_MIN));
     if (!share.hasRoomFor(size)) size = Math.min(size, RELAY_PIECE_SIZE_MIN);
     share.reserve(size);
     this.#heldSize += size;

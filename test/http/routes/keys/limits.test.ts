@@ -38,7 +38,11 @@ test.each<[name: string, line: string, header: string, expected: string, leaseCh
   await limit(name, { requestsPerSecond: 1n });
   const before = await leaseCount();
   const connection = new RawConnection(server.port);
-  const admitRequest = spyOn(BudgetShare.prototype, "admitRequest").mockReturnValue({ limit: "requests", waitMs: 1 });
+  const admitRequest = spyOn(BudgetShare.prototype, "admitRequest").mockReturnValue({
+    limit: "requests",
+    flag: "--max-requests-per-second",
+    waitMs: 1,
+  });
   try {
     admitRequest.mockReturnValueOnce(undefined);
     connection.send(`${line.replace("NAME", name)} HTTP/1.0\r\n${header.replace("ETAG", String(etag))}\r\n\r\n`);

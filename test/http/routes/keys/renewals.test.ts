@@ -66,7 +66,7 @@ test("rate limits neither refuse nor count a renewal, and still refuse everythin
   await grpc.call(Namespaces.method.create, { name: bytes("team"), prefix: bytes("team/"), limits });
   using admitRequest = spyOn(BudgetShare.prototype, "admitRequest");
   using add = spyOn(budget.requests, "add");
-  admitRequest.mockReturnValue({ limit: "requests", waitMs: 1 });
+  admitRequest.mockReturnValue({ limit: "requests", flag: "--max-requests-per-second", waitMs: 1 });
   for (let i = 0; i < 10; i++) expect((await renew("team/lock", etag)).status).toBe(204);
   expect(add).not.toBeCalled();
   expect((await ask(server.url, "/kv/team/lock")).status).toBe(429);
