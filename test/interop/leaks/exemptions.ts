@@ -16,6 +16,7 @@ const NOISE = [
   ...["now_ms", "start_ms", "sync_p99_ms", "calls_per_second"].map((name) => `MemberState.${name}`),
   "NamespaceUsage.requests_per_second",
   "ObserveResponse.position",
+  "WatchResponse.marks",
   "SeriesResponse.start_ms",
   "RevisionAtResponse",
   "SlowCall",
