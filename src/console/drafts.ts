@@ -7,7 +7,7 @@
 import { computed, signal } from "@preact/signals";
 import { attempt } from "../base/errors/attempt.ts";
 import { who } from "./session.ts";
-import { type Format, isSecretKey } from "./parts/decode_value.ts";
+import { type Format, isSecretKey } from "../client/inspect/mod.ts";
 
 export interface Draft {
   /** The key that is being edited, in its text form (`keyText`). */

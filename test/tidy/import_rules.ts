@@ -174,11 +174,16 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   // The console is a web page and an ordinary client, so it imports nothing of the server.
   console: {
-    imports: ["base", "client", "client/messages", "client/kubernetes", "client/rollback"],
+    imports: ["base", "client", "client/messages", "client/kubernetes", "client/rollback", "client/inspect"],
     packages: "any",
     isAtEdge: "browser",
   },
   "client/rollback": { imports: ["base", "client", "client/messages"], isAtEdge: "browser" },
+  "client/inspect": {
+    imports: ["base", "client", "client/messages", "client/kubernetes"],
+    packages: ["diff"],
+    isAtEdge: "browser",
+  },
   "client/kubernetes": { imports: ["base"], isAtEdge: "browser" },
   client: { imports: ["base", "client/messages", "client/messages/gen/paths"], isAtEdge: "browser" },
   "client/messages": { imports: ["base"] },
@@ -325,6 +330,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
       ],
       ...["backup", "api", "http", ...CLIENT, "server/proxy/tcp", "server/proxy/grpc", ...TERMINAL, ...OBSERVABILITY],
       ...["config", "config/discovery", "connection", "server/backup", "server", "package/local", "client/rollback"],
+      ...["client/inspect", "client/kubernetes"],
     ],
     packages: "any",
     isAtEdge: true,

@@ -12,7 +12,7 @@ import { MergeView } from "@codemirror/merge";
 import { EditorState, type Extension } from "@codemirror/state";
 import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
-import type { Format } from "./decode_value.ts";
+import type { Format } from "../../client/inspect/mod.ts";
 import { type Syntax, syntaxOf, syntaxProblem } from "./syntax.ts";
 
 const COLOURS = HighlightStyle.define([

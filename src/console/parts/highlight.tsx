@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import type { Format } from "./decode_value.ts";
+import type { Format } from "../../client/inspect/mod.ts";
 
 /** Longer texts are not highlighted, because each coloured token costs a DOM element. */
 const LENGTH_MAX = 60_000;

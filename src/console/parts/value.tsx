@@ -1,7 +1,7 @@
 import { useMemo, useState } from "preact/hooks";
 import { CopyButton } from "./command.tsx";
 import { Cover } from "./cover.tsx";
-import { type Format, formatsOf, HEX_SIZE_MAX, isSecret, shownAs, shownPart } from "./decode_value.ts";
+import { type Format, formatsOf, HEX_SIZE_MAX, isSecret, shownAs, shownPart } from "../../client/inspect/mod.ts";
 import { size } from "./format.ts";
 import { highlighted } from "./highlight.tsx";
 import { Choice } from "./screen.tsx";

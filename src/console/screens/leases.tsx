@@ -1,7 +1,8 @@
 import { leaseIdOf } from "../../base/text/scalars.ts";
-import { Inspect, KV, Lease, type ListedLease, type ListLeasesResponse } from "../../client/messages/mod.ts";
-import { EtcdError, prefixRange } from "../../client/mod.ts";
-import { compareBytes, utf8Text } from "../../base/bytes.ts";
+import { Inspect, Lease, type ListedLease, type ListLeasesResponse } from "../../client/messages/mod.ts";
+import { keysText, lockNamesOf, type QueueEntry, type Reader, readLease, readQueue } from "../../client/inspect/mod.ts";
+import { prefixRange } from "../../client/mod.ts";
+import { utf8Text } from "../../base/bytes.ts";
 import { singleSpan } from "../../base/key_spans.ts";
 import { ask } from "../parts/ask.tsx";
 import { restoreKeys } from "../parts/changes.ts";
@@ -15,31 +16,12 @@ import { readSignal, writer } from "../parts/writer.ts";
 import { go, href, route } from "../route.ts";
 import { etcd, mayChange, permitted, who } from "../session.ts";
 
-/** The most leases on a page, and the most keys that are shown of one lease or lock. */
+/** The most leases on a page, and the most keys that are shown of one lease. */
 const PAGE_LENGTH = 1000;
 const REFRESH_MS = 5000;
-/** Enum values of etcdserverpb.RangeRequest. */
-const ASCEND = 1;
-const SORT_BY_CREATE = 2;
 
-/** Summarizes a lease's keys, as in "workers/1 and 2 more". */
-function keysText([first]: readonly Uint8Array[], keyCount: number): string {
-  return first === undefined ? "no keys" : keyText(first) + (keyCount > 1 ? ` and ${count(keyCount - 1)} more` : "");
-}
-
-interface Queue {
-  readonly name: string;
-  readonly length: number;
-}
-
-/** Groups the keys of locks and elections, which etcd clients name "<name>/<lease ID in hexadecimal>". */
-function queuesOf(leases: readonly ListedLease[]): Queue[] {
-  const lengths = new Map<string, number>();
-  for (const key of leases.flatMap(({ keys }) => keys.map(keyText))) {
-    const name = key.slice(0, key.lastIndexOf("/"));
-    lengths.set(name, (lengths.get(name) ?? 0) + 1);
-  }
-  return [...lengths].sort().map(([name, length]) => ({ name, length }));
+function readerOf(signal: AbortSignal): Reader {
+  return (method, request) => etcd.call(method, request, { signal });
 }
 
 const VIEWS = ["Leases", "Locks and elections"] as const;
@@ -154,33 +136,14 @@ function LeaseList({ page, chosen, after }: ListProps) {
   );
 }
 
-/**
- * Reads a lease. TimeToLive needs permission for all its keys. If that is denied, the list of leases supplies the first
- * key that the user may read, and `permittedCount` is the number of such keys.
- */
-async function readLease(ID: bigint, signal: AbortSignal) {
-  try {
-    return { ...await etcd.call(Lease.timeToLive, { ID, keys: true }, { signal }), permittedCount: undefined };
-  } catch (error) {
-    if (!(error instanceof EtcdError) || error.reason !== "PERMISSION_DENIED") throw error;
-    const request = { after: BigInt.asIntN(64, ID - 1n), limit: 1n };
-    const [lease] = (await etcd.call(Inspect.listLeases, request, { signal })).leases;
-    if (lease?.id !== ID) throw error;
-    return { TTL: lease.ttl, grantedTTL: lease.granted_ttl, keys: lease.keys, permittedCount: Number(lease.key_count) };
-  }
-}
-
 function LeaseView({ name }: { readonly name: string }) {
   const ID = leaseIdOf(name) ?? 0n;
-  const { value: lease, problem } = useLoaded((signal) => readLease(ID, signal), [], REFRESH_MS);
+  const { value: lease, problem } = useLoaded((signal) => readLease(readerOf(signal), ID), [], REFRESH_MS);
   if (lease === undefined) return <Problem text={problem} />;
-  if (lease.TTL < 0n) return <Empty title="This lease does not exist. It may have expired or been revoked." />;
-  const isShared = lease.permittedCount !== undefined;
-  const keyCount = lease.permittedCount ?? lease.keys.length;
-  const ttl = Number(lease.TTL);
-  const grantedTtl = Number(lease.grantedTTL);
+  if (lease.ttl < 0) return <Empty title="This lease does not exist. It may have expired or been revoked." />;
+  const { isShared, keyCount, ttl, grantedTtl } = lease;
   const keys = counted(keyCount, "key");
-  const shown = lease.keys.toSorted(compareBytes).slice(0, PAGE_LENGTH);
+  const shown = lease.keys.slice(0, PAGE_LENGTH);
   const revoke = () =>
     ask({
       title: "Revoke this lease?",
@@ -189,7 +152,7 @@ function LeaseView({ name }: { readonly name: string }) {
         : `${keys} will be deleted with it, and its holder will see it expire. The keys can be restored, but without a lease.`,
       action: lease.keys.length === 0 ? "Revoke" : `Revoke, and delete ${keys}`,
       run: async () => {
-        const { keys } = await readLease(ID, readSignal());
+        const { keys } = await readLease(readerOf(readSignal()), ID);
         const of = keysText(keys, keys.length);
         const known = new Set(lease.keys.map(keyText));
         if (keys.some((key) => !known.has(keyText(key)))) {
@@ -233,7 +196,7 @@ function LeaseView({ name }: { readonly name: string }) {
 }
 
 function QueueList({ page, chosen, after }: ListProps) {
-  const queues = queuesOf(page.leases);
+  const queues = lockNamesOf(page.leases);
   const isCut = page.leases.some(({ keys, key_count }) => keys.length < key_count);
   if (page.lease_count === 0n) {
     return (
@@ -254,18 +217,18 @@ function QueueList({ page, chosen, after }: ListProps) {
         head={
           <>
             <span>Name</span>
-            <span class="push">State</span>
+            <span class="push">Holding or waiting</span>
           </>
         }
         rows={queues}
         chosen={queues.findIndex(({ name }) => name === chosen)}
         nameOf={({ name }) => name}
         onChoose={({ name }) => go("leases", { lock: name, after })}
-        draw={({ name, length }) => (
+        draw={({ name, keyCount }) => (
           <>
             <span class="mono cut">{name}</span>
             <span class="quiet push">
-              {length === 1 || isCut || !isWhole(page) ? "held" : `held, ${count(length - 1)} waiting`}
+              {isCut || !isWhole(page) ? "in use" : counted(keyCount, "client")}
             </span>
           </>
         )}
@@ -275,14 +238,8 @@ function QueueList({ page, chosen, after }: ListProps) {
 }
 
 function QueueView({ name, leases }: { readonly name: string; readonly leases: readonly ListedLease[] }) {
-  // The holder's key is the oldest one.
-  const order = { sort_target: SORT_BY_CREATE, sort_order: ASCEND, limit: BigInt(PAGE_LENGTH) };
-  const { value: range, problem } = useLoaded(
-    (signal) => etcd.call(KV.range, { ...prefixRange(keyBytes(`${name}/`)), ...order }, { signal }),
-    [],
-    REFRESH_MS,
-  );
-  const queue = range?.kvs.filter((kv) => kv.lease !== 0n) ?? [];
+  const { value: queue, problem } = useLoaded((signal) => readQueue(readerOf(signal), keyBytes(name)), [], REFRESH_MS);
+  const { entries = [], keyCount = 0 } = queue ?? {};
   const ttls = new Map(leases.map((lease) => [lease.id, Number(lease.ttl)]));
   return (
     <>
@@ -290,39 +247,61 @@ function QueueView({ name, leases }: { readonly name: string; readonly leases: r
         <h2 class="mono wrap">{name}</h2>
       </div>
       <Problem text={problem} />
-      {range?.more && <p>Only the oldest {count(PAGE_LENGTH)} of {counted(range.count, "key")} were read.</p>}
-      {range?.more === false && queue.length === 0 && <p>This lock is not held.</p>}
-      {queue.length > 0 && (
+      {keyCount > entries.length && (
+        <p>Only the oldest {count(entries.length)} of {counted(keyCount, "key")} were read.</p>
+      )}
+      {queue !== undefined && entries[0]?.role !== "holder" && <p>This lock is not held.</p>}
+      {entries.length > 0 && (
         <Table label="Queue" titles={["Position", "Lease", "Value"]} heads={<th class="number">TTL</th>}>
-          {queue.map((kv, index) => (
-            <tr key={kv.lease}>
-              <td>
-                {index === 0 ? <span class="tag good">Holder</span> : index === 1 ? "Next" : `No. ${index + 1} in line`}
-              </td>
-              <td>
-                <a class="mono" href={href("leases", { lease: id(kv.lease) })}>{id(kv.lease)}</a>
-              </td>
+          {entries.map(({ kv, role }, index) => (
+            <tr key={keyText(kv.key)}>
               <td class="wrap">
-                {kv.value.length === 0 ? <span class="quiet">none</span> : utf8Text(kv.value.subarray(0, 200))}
-                {kv.value.length > 200 && "…"}
+                <Position kv={kv} role={role} index={index} />
               </td>
+              <td>
+                {kv.lease === 0n
+                  ? <span class="quiet">none</span>
+                  : <a class="mono" href={href("leases", { lease: id(kv.lease) })}>{id(kv.lease)}</a>}
+              </td>
+              <td class="wrap">{role === "blocker" ? "" : valueText(kv.value)}</td>
               <td class="number">{ttls.has(kv.lease) ? duration(ttls.get(kv.lease)!) : "–"}</td>
             </tr>
           ))}
         </Table>
       )}
-      <p class="quiet">To release the lock, revoke the holder's lease.</p>
+      {entries[0]?.role === "holder" && <p class="quiet">To release the lock, revoke the holder's lease.</p>}
+      {entries.some(({ role }) => role === "blocker") && (
+        <p class="quiet">Clients wait for every older key under the lock's name. Give the lock a name of its own.</p>
+      )}
     </>
   );
+}
+
+function Position({ kv, role, index }: QueueEntry & { readonly index: number }) {
+  if (role === "holder") return <span class="tag good">Holder</span>;
+  if (role === "waiter") return <>{index === 1 ? "Next" : `No. ${index + 1} in line`}</>;
+  return (
+    <>
+      Other key: <a class="mono" href={href("keys", { key: keyText(kv.key) })}>{keyText(kv.key)}</a>
+    </>
+  );
+}
+
+function valueText(value: Uint8Array) {
+  if (value.length === 0) return <span class="quiet">none</span>;
+  return utf8Text(value.subarray(0, 200)) + (value.length > 200 ? "…" : "");
 }
 
 function commandsOf(lease: string, lock: string): Commands {
   if (lock !== "") {
     const { key, range_end } = prefixRange(keyBytes(`${lock}/`));
     return {
-      keelson: `${keelson()} get ${word(`${lock}/`)} --prefix --sort-by CREATE`,
+      keelson: `${keelson()} locks ${word(lock)}`,
       curl: gateway("kv/range", { key: base64(key), range_end: base64(range_end), sort_target: "CREATE" }),
-      typescript: typescript(`await using lock = await etcd.lock(${JSON.stringify(lock)});`),
+      typescript: typescript(
+        `const entries = await etcd.list(${JSON.stringify(`${lock}/`)});\n` +
+          "console.table(entries.toSorted((a, b) => a.createRevision - b.createRevision));",
+      ),
     };
   }
   if (lease !== "") {

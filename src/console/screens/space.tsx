@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { Inspect, KV, Maintenance, type SpaceResponse, type Use } from "../../client/messages/mod.ts";
 import { overview } from "../cluster.ts";
 import { ask } from "../parts/ask.tsx";
-import { base64, type Commands, curlCall, keelson, typescript } from "../parts/command.tsx";
+import { base64, type Commands, curlCall, keelson, typescript, word } from "../parts/command.tsx";
 import { count, size, time } from "../parts/format.ts";
 import { Icon } from "../parts/icons.tsx";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";
@@ -224,7 +224,7 @@ function UseRow({ use, prefix, whole }: { readonly use: Use; readonly prefix: st
 
 function commandsOf(prefix: string): Commands {
   return {
-    keelson: `${keelson()} endpoint status --cluster -w table\n${keelson()} alarm list`,
+    keelson: `${keelson()} space${prefix === "" ? "" : ` ${word(prefix)}`}`,
     curl: curlCall(Inspect.space, prefix === "" ? {} : { prefix: base64(keyBytes(prefix)) }, true),
     typescript: typescript(
       `const prefix = new TextEncoder().encode(${

@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { clip, contains, prefixSpan } from "../../base/key_spans.ts";
 import { prefixRange, type WatchEvent } from "../../client/mod.ts";
 import { base64, type Commands, gateway, keelson, plainHttp, typescript, word } from "../parts/command.tsx";
-import { excerptOf } from "../parts/decode_value.ts";
+import { excerptOf } from "../../client/inspect/mod.ts";
 import { Diff } from "../parts/diff.tsx";
 import { count, counted, shortTime, time } from "../parts/format.ts";
 import { keyBytes, keyText } from "../../base/text/key_text.ts";

@@ -62,7 +62,7 @@ export async function truth(trial: Trial): Promise<void> {
     await page.getByRole("link", { name: "Next page" }).click();
     await sees(page, "100 of 1,100 leases");
     await open("leases?view=locks");
-    await page.getByRole("option", { name: "lock held" }).waitFor();
+    await page.getByRole("option", { name: "lock in use" }).waitFor();
   });
 
   await trial.run("a member that lacks the list of leases is named as the cause", async () => {

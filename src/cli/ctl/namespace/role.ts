@@ -7,7 +7,7 @@ import { Auth, KV } from "../../../client/messages/mod.ts";
 import { EtcdError, prefixRange } from "../../../client/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import { badArguments, CommandError, failed } from "../../../terminal/command_line/mod.ts";
-import { prefixChanges } from "../prefix_changes.ts";
+import { prefixChanges } from "../inspect/prefix_changes.ts";
 
 /** Permission.Type of authpb. */
 const READ_WRITE = 2;

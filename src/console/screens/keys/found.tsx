@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { Inspect, type Match } from "../../../client/messages/mod.ts";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
-import { isSecretKey } from "../../parts/decode_value.ts";
+import { isSecretKey } from "../../../client/inspect/mod.ts";
 import { count, counted, size, time } from "../../parts/format.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import { Rows } from "../../parts/rows.tsx";

@@ -5,7 +5,7 @@ import { Inspect, type KeyValue, KV } from "../../../client/messages/mod.ts";
 import { SKIP } from "../../../client/mod.ts";
 import { ask } from "../../parts/ask.tsx";
 import { savedAs, saveValue } from "../../parts/changes.ts";
-import { type Format, formatsOf, SHOWN_SIZE_MAX, shownAs } from "../../parts/decode_value.ts";
+import { type Format, formatsOf, SHOWN_SIZE_MAX, shownAs } from "../../../client/inspect/mod.ts";
 import { type Draft, dropDraft, findDraft, keepDraft } from "../../drafts.ts";
 import { isMinifiedJson, textToEdit, textToSave } from "../../parts/editable_text.ts";
 import type { Editor, EditorOptions } from "../../parts/editor.ts";

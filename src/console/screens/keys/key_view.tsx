@@ -4,7 +4,7 @@ import { type Change, Inspect, type KeyValue } from "../../../client/messages/mo
 import { ask } from "../../parts/ask.tsx";
 import { restoreKeys, savedAs, saveOrFail, transfer } from "../../parts/changes.ts";
 import { CopyButton } from "../../parts/command.tsx";
-import { SHOWN_SIZE_MAX } from "../../parts/decode_value.ts";
+import { SHOWN_SIZE_MAX } from "../../../client/inspect/mod.ts";
 import { findDraft } from "../../drafts.ts";
 import { ago, count, id, size, time } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";

@@ -1,10 +1,10 @@
 /** The past changes of all keys below a prefix. A watch delivers them, since a listing would miss the deleted keys. */
 
-import { timerDelay } from "../../base/time/timers.ts";
-import { type Change, type HistoryResponse, Inspect, KV } from "../../client/messages/mod.ts";
-import { EtcdError, prefixRange, watchResponses } from "../../client/mod.ts";
-import type { Session } from "../../connection/mod.ts";
-import { failed } from "../../terminal/command_line/mod.ts";
+import { timerDelay } from "../../../base/time/timers.ts";
+import { type Change, type HistoryResponse, Inspect, KV } from "../../../client/messages/mod.ts";
+import { EtcdError, prefixRange, watchResponses } from "../../../client/mod.ts";
+import type { Session } from "../../../connection/mod.ts";
+import { failed } from "../../../terminal/command_line/mod.ts";
 
 /**
  * The number of recent revisions that are searched first, and the factor by which that window grows. This avoids

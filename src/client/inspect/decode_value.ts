@@ -4,7 +4,7 @@ import { utf8Text } from "../../base/bytes.ts";
 import { strictText } from "../../base/text/strict_utf8.ts";
 import { hexRows } from "../../base/text/hex_dump.ts";
 import { indentedJson } from "../../base/text/json_text.ts";
-import { kubernetesText } from "../../client/kubernetes/mod.ts";
+import { kubernetesText } from "../kubernetes/mod.ts";
 
 export type Format = "Kubernetes" | "JSON" | "YAML" | "Text" | "Hex";
 

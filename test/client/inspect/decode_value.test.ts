@@ -7,7 +7,7 @@ import {
   SHOWN_SIZE_MAX,
   shownAs,
   shownPart,
-} from "../../../src/console/parts/decode_value.ts";
+} from "../../../src/client/inspect/decode_value.ts";
 
 test("a value is shown in the best form that it has", () => {
   const cases: [value: string | number[], formats: string][] = [

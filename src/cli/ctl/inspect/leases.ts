@@ -1,0 +1,81 @@
+/** Implements the `leases` command. */
+
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { formatDuration } from "../../../base/text/duration.ts";
+import { keyText } from "../../../base/text/key_text.ts";
+import { keysText, type Reader, readLease } from "../../../client/inspect/mod.ts";
+import { Inspect, type ListedLease } from "../../../client/messages/mod.ts";
+import { badArguments, failed, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { leaseIdText } from "../../../terminal/output/mod.ts";
+import { parseLeaseId } from "../numbers.ts";
+import { limitOf, openInspection, openListing, PAGE_MAX, readerOf, showTitled } from "./listing.ts";
+
+export async function leases(invocation: Invocation): Promise<void> {
+  const { arguments: args } = invocation;
+  if (args.length > 1) throw badArguments("leases takes one lease ID");
+  await (args.length === 0 ? showAll(invocation) : showOne(invocation, parseLeaseId(args[0])));
+}
+
+/** Reads pages until it has `limit` leases. `count` is the number of all. */
+export async function listLeases(
+  read: Reader,
+  kind: "all" | "of locks",
+  limit: number,
+): Promise<{ readonly listed: ListedLease[]; readonly count: number }> {
+  const listed: ListedLease[] = [];
+  for (;;) {
+    const page = await read(Inspect.listLeases, {
+      after: listed.at(-1)?.id,
+      limit: BigInt(Math.min(Number(PAGE_MAX), limit - listed.length)),
+      only_locks: kind === "of locks",
+    });
+    listed.push(...page.leases);
+    if (!page.more) return { listed, count: listed.length };
+    if (listed.length >= limit) return { listed, count: Number(page.lease_count) };
+  }
+}
+
+export function ttlText(seconds: number | null): string {
+  return seconds === null ? "-" : formatDuration(Math.max(0, seconds) * 1000);
+}
+
+async function showAll(invocation: Invocation): Promise<void> {
+  const { console } = invocation;
+  const session = await openInspection(invocation, EMPTY_BYTES, "`lease list` lists the leases");
+  const { listed, count } = await session.checked(listLeases(readerOf(session), "all", limitOf(invocation)));
+  const json = listed.map(({ id, ttl, granted_ttl, key_count, keys }) => ({
+    id: leaseIdText(id),
+    ttl: Number(ttl),
+    grantedTtl: Number(granted_ttl),
+    keyCount: Number(key_count),
+    keys: keys.map(keyText),
+  }));
+  const rows = json.map(({ id, ttl, grantedTtl, keyCount }, i) => [
+    id,
+    ttlText(ttl),
+    ttlText(grantedTtl),
+    keysText(listed[i].keys, keyCount),
+  ]);
+  showTitled(session, console, json, ["lease", "ttl", "granted", "keys"], rows);
+  if (count > listed.length) console.error(`There are ${count} leases; --limit 0 shows all.\n`);
+  else if (count === 0 && console.isOutputTerminal) console.error("There is no lease that you may see.\n");
+}
+
+async function showOne(invocation: Invocation, leaseId: bigint): Promise<void> {
+  const { console } = invocation;
+  const session = await openListing(invocation);
+  const lease = await session.checked(readLease(readerOf(session), leaseId));
+  const { ttl, grantedTtl, keyCount, isShared } = lease;
+  const id = leaseIdText(leaseId);
+  if (ttl < 0) throw failed(`lease ${id} does not exist; it may have expired or been revoked`);
+  const keys = lease.keys.slice(0, limitOf(invocation)).map(keyText);
+  if (session.display.format === "json") {
+    console.out(`${JSON.stringify({ id, ttl, grantedTtl, keyCount, keys, hasOtherKeys: isShared })}\n`);
+  } else {
+    const count = `${keyCount} ${keyCount === 1 ? "key" : "keys"}`;
+    console.out(`lease ${id}: ${ttlText(ttl)} left of ${ttlText(grantedTtl)}, ${count}\n`);
+    console.out(keys.map((key) => `${key}\n`).join(""));
+  }
+  if (isShared) console.error("The lease also has keys that you may not read, so only your first key is listed.\n");
+  else if (keyCount > keys.length) console.error("There are more keys; --limit 0 shows all.\n");
+}

@@ -1,0 +1,80 @@
+/** Connects the commands that inspect keys to a member, and prints their tables. */
+
+import { timeoutSignal } from "../../../io/system/clock/mod.ts";
+import type { Reader } from "../../../client/inspect/mod.ts";
+import { Inspect, KV } from "../../../client/messages/mod.ts";
+import { EtcdError } from "../../../client/mod.ts";
+import { openSession, type Session } from "../../../connection/mod.ts";
+import { badFeature, type Console, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { alignLeft, alignRight, columnWidth, tableText } from "../../../terminal/output/mod.ts";
+
+/** The largest page that a member returns. */
+export const PAGE_MAX = 1000n;
+/** In the simple format, these columns are aligned to the left, and the others to the right. */
+const TEXT_COLUMNS = ["key", "lock", "state", "lease", "holder"];
+
+export async function openListing(invocation: Invocation): Promise<Session> {
+  const session = await openSession(invocation);
+  const { format } = session.display;
+  if (["simple", "table", "json"].includes(format)) return session;
+  throw badFeature(`${format} not supported as output format`);
+}
+
+/**
+ * Opens a session with a Keelson member. If there is none, the error suggests `instead`, a command that works with
+ * etcd. The Inspect service reads local state, so a linearizable read first makes the member apply all earlier writes.
+ */
+export async function openInspection(invocation: Invocation, key: Uint8Array, instead: string): Promise<Session> {
+  const first = await openListing(invocation);
+  const { endpoints } = first.settings;
+  const request = { key: key.length > 0 ? key : Uint8Array.of(0), count_only: true };
+  const catchUp = (session: Session) =>
+    session.checked(
+      session.caller.call(KV.range, request, session.deadline()).catch((error: EtcdError) => {
+        // Ignore a denial, since a user who may not read this key may still read some keys that begin with it.
+        if (error.status !== "PERMISSION_DENIED") throw error;
+      }),
+    );
+  const ask = ({ caller, settings }: Session) =>
+    caller.call(Inspect.whoAmI, {}, { signal: timeoutSignal(settings.commandTimeoutMs) });
+  await catchUp(first);
+  if (await ask(first).then(() => true, (error: EtcdError) => error.status !== "UNIMPLEMENTED")) return first;
+  const others = endpoints.map((endpoint) => first.at(endpoint));
+  const session = await Promise.any(others.map((other) => ask(other).then(() => other))).catch(() => {
+    throw badFeature(
+      `this command needs Keelson, and ${first.caller.transport.endpoint} is etcd or a proxy\n` +
+        `Pass a Keelson member in --endpoints. With etcd, ${instead}.`,
+    );
+  });
+  await catchUp(session);
+  return session;
+}
+
+export function show({ display }: Session, console: Console, json: object, header: string[], rows: string[][]): void {
+  if (display.format === "json") return console.out(`${JSON.stringify(json)}\n`);
+  if (display.format === "table") return console.out(tableText(header, rows));
+  const widths = header.slice(0, -1).map((_, i) => columnWidth(rows.map((row) => row[i])));
+  const padded = (cell: string, i: number) =>
+    TEXT_COLUMNS.includes(header[i]) ? alignLeft(cell, widths[i] ?? 0) : alignRight(cell, widths[i] ?? 0);
+  console.out(rows.map((row) => `${row.map(padded).join("  ")}\n`).join(""));
+}
+
+/** Like `show`, but the simple format has the header too, unless there are no rows. */
+export function showTitled(session: Session, console: Console, json: object, header: string[], rows: string[][]): void {
+  const hasTitles = session.display.format === "simple" && rows.length > 0;
+  show(session, console, json, header, hasTitles ? [header.map((title) => title.toUpperCase()), ...rows] : rows);
+}
+
+/** With `--recursive`, returns a random delimiter. No key contains it, so the member groups no keys into folders. */
+export function delimiterOf({ flags }: Invocation): Uint8Array | undefined {
+  return flags.boolean("recursive") ? crypto.getRandomValues(new Uint8Array(16)) : undefined;
+}
+
+/** Returns `--limit`, for which 0 means none. */
+export function limitOf({ flags }: Invocation): number {
+  return Number(flags.integer("limit")) || Infinity;
+}
+
+export function readerOf(session: Session): Reader {
+  return (method, request) => session.caller.call(method, request, session.deadline());
+}

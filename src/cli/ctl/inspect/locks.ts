@@ -1,0 +1,105 @@
+/** Implements the `locks` command. */
+
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { keyBytes, keyText } from "../../../base/text/key_text.ts";
+import { rawBytes } from "../../../base/text/raw_text.ts";
+import { lockNamesOf, type QueueEntry, type Reader, readQueue } from "../../../client/inspect/mod.ts";
+import { Lease } from "../../../client/messages/mod.ts";
+import { EtcdError } from "../../../client/mod.ts";
+import { badArguments, type Invocation } from "../../../terminal/command_line/mod.ts";
+import { leaseIdText } from "../../../terminal/output/mod.ts";
+import { listLeases, ttlText } from "./leases.ts";
+import { limitOf, openInspection, openListing, readerOf, showTitled } from "./listing.ts";
+import { excerptOf } from "./value_text.ts";
+
+const STATES = { holder: "holds", waiter: "waits", blocker: "blocks" } as const;
+const BLOCKED_NOTE = "Clients wait for every older key under the lock's name. Give the lock a name of its own.\n";
+
+export async function locks(invocation: Invocation): Promise<void> {
+  const { arguments: args } = invocation;
+  if (args.length > 1) throw badArguments("locks takes one name");
+  if (args[0] === "") throw badArguments("the name of the lock is empty");
+  await (args.length === 0 ? showAll(invocation) : showQueue(invocation, rawBytes(args[0])));
+}
+
+async function showAll(invocation: Invocation): Promise<void> {
+  const { console } = invocation;
+  const session = await openInspection(invocation, EMPTY_BYTES, "`locks NAME` shows one lock");
+  const read = readerOf(session);
+  const { listed } = await session.checked(listLeases(read, "of locks", Infinity));
+  const ttls = new Map(listed.map(({ id, ttl }) => [id, Number(ttl)]));
+  const names = lockNamesOf(listed);
+  const shown = names.slice(0, limitOf(invocation));
+  const json = [];
+  for (const { name, keyCount } of shown) {
+    const first = await session.checked(oldestOf(read, name));
+    const holder = first?.role === "holder" ? first.kv : undefined;
+    json.push({
+      name,
+      holder: holder === undefined ? null : leaseIdText(holder.lease),
+      ttl: (holder && ttls.get(holder.lease)) ?? null,
+      value: holder === undefined ? null : excerptOf(holder, false),
+      waiters: holder === undefined ? keyCount : keyCount - 1,
+      blockedBy: first?.role === "blocker" ? keyText(first.kv.key) : null,
+    });
+  }
+  const rows = json.map(({ name, holder, ttl, value, waiters, blockedBy }) => [
+    name,
+    holder ?? "-",
+    ttlText(ttl),
+    String(waiters),
+    blockedBy === null ? value ?? "" : `(not held: blocked by the key ${blockedBy})`,
+  ]);
+  showTitled(session, console, json, ["lock", "holder", "ttl", "waiters", "value"], rows);
+  if (listed.some(({ keys, key_count }) => keys.length < key_count)) {
+    console.error("A lease has more locks than are listed here; `leases ID` shows its keys.\n");
+  }
+  if (names.length > shown.length) console.error(`There are ${names.length} locks; --limit 0 shows all.\n`);
+  else if (names.length === 0 && console.isOutputTerminal) console.error("No lock that you may read is held.\n");
+}
+
+/** Returns undefined if the lock was released meanwhile, or if the user may read only some keys under its name. */
+async function oldestOf(read: Reader, name: string): Promise<QueueEntry | undefined> {
+  return (await unlessDenied(readQueue(read, keyBytes(name), 1)))?.entries[0];
+}
+
+async function showQueue(invocation: Invocation, name: Uint8Array): Promise<void> {
+  const { console } = invocation;
+  const session = await openListing(invocation);
+  const read = readerOf(session);
+  const { entries, keyCount } = await session.checked(readQueue(read, name, Number(invocation.flags.integer("limit"))));
+  const json = [];
+  for (const { kv, role } of entries) {
+    const lease = kv.lease === 0n
+      ? undefined
+      : await session.checked(unlessDenied(read(Lease.timeToLive, { ID: kv.lease })));
+    json.push({
+      role,
+      key: keyText(kv.key),
+      lease: kv.lease === 0n ? null : leaseIdText(kv.lease),
+      ttl: lease === undefined ? null : Number(lease.TTL),
+      createRevision: Number(kv.create_revision),
+      value: role === "blocker" ? null : excerptOf(kv, false),
+    });
+  }
+  const rows = json.map(({ role, key, lease, ttl, value }) => [
+    STATES[role],
+    lease ?? "-",
+    ttlText(ttl),
+    key,
+    value ?? "",
+  ]);
+  showTitled(session, console, json, ["state", "lease", "ttl", "key", "value"], rows);
+  if (keyCount > entries.length) console.error(`There are ${keyCount} keys; --limit 0 shows all.\n`);
+  if (entries.some(({ role }) => role === "blocker")) console.error(BLOCKED_NOTE);
+  if (entries.length === 0 && console.isOutputTerminal) console.error("This lock is not held.\n");
+}
+
+async function unlessDenied<T>(call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call;
+  } catch (error) {
+    if (error instanceof EtcdError && error.reason === "PERMISSION_DENIED") return undefined;
+    throw error;
+  }
+}

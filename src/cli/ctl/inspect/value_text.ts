@@ -1,0 +1,29 @@
+/** Shows a value on one line of a listing. */
+
+import { utf8 } from "../../../base/bytes.ts";
+import { keyText } from "../../../base/text/key_text.ts";
+import { formatSize } from "../../../base/text/size.ts";
+import { isSecret } from "../../../client/inspect/mod.ts";
+import { kubernetesText } from "../../../client/kubernetes/mod.ts";
+import type { KeyValue } from "../../../client/messages/mod.ts";
+
+/** Bytes of a value that a line shows. */
+const EXCERPT_SIZE = 200;
+export const COVERED_TEXT = "(a Secret, which --reveal shows)";
+
+export function isCovered({ key, value }: Pick<KeyValue, "key" | "value">, revealsSecrets: boolean): boolean {
+  return !revealsSecrets && value.length > 0 && isSecret(keyText(key), value);
+}
+
+export function excerptOf(kv: KeyValue, revealsSecrets: boolean): string {
+  if (isCovered(kv, revealsSecrets)) return COVERED_TEXT;
+  const decoded = kubernetesText(kv.value);
+  const shown = decoded === undefined ? kv.value : utf8(decoded.trimEnd().replace(/\n */g, " "));
+  const text = keyText(shown.subarray(0, EXCERPT_SIZE));
+  return shown.length > EXCERPT_SIZE ? `${text}... (${formatSize(kv.value.length)})` : text;
+}
+
+/** Returns the JSON field with the YAML of a Kubernetes object, or no field for any other value. */
+export function decodedField(kv: KeyValue, revealsSecrets: boolean): { readonly decoded?: string } {
+  return { decoded: isCovered(kv, revealsSecrets) ? undefined : kubernetesText(kv.value) };
+}

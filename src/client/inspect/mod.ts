@@ -1,0 +1,23 @@
+/**
+ * What the console and the command line both tell an operator about keys: a value's readable form, the difference of two
+ * values, the queue of a lock and the keys of a lease.
+ *
+ * It knows nothing of screens or terminals, and changes nothing in a cluster.
+ *
+ * Read in this order: decode_value, value_difference, leases, lock_queue.
+ */
+
+export {
+  excerptOf,
+  type Format,
+  formatsOf,
+  HEX_SIZE_MAX,
+  isSecret,
+  isSecretKey,
+  SHOWN_SIZE_MAX,
+  shownAs,
+  shownPart,
+} from "./decode_value.ts";
+export { keysText, type Reader, readLease } from "./leases.ts";
+export { lockNamesOf, type QueueEntry, readQueue } from "./lock_queue.ts";
+export { differenceOf, type Line, withContext } from "./value_difference.ts";

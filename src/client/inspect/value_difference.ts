@@ -1,0 +1,60 @@
+import { diffLines } from "diff";
+import { equalBytes } from "../../base/bytes.ts";
+import { hexRows } from "../../base/text/hex_dump.ts";
+import { type Format, formatsOf, shownAs } from "./decode_value.ts";
+
+/** The number of unchanged lines shown around a change. */
+const CONTEXT = 3;
+/** Milliseconds that may be spent on looking for the shortest difference. */
+const TIMEOUT_MS = 300;
+
+export interface Line {
+  readonly sign: " " | "+" | "-";
+  readonly text: string;
+}
+
+/**
+ * Compares two values line by line, in the best format that suits both. Returns no lines if they are equal, and
+ * undefined if they differ so much that the comparison times out.
+ */
+export function differenceOf(before: Uint8Array, after: Uint8Array): Line[] | undefined {
+  if (equalBytes(before, after)) return [];
+  const formats = formatsOf(before.length === 0 ? after : before);
+  const others = formatsOf(after.length === 0 ? before : after);
+  // A format may hide a difference, as indented JSON hides white space. The next one then shows it.
+  for (const format of formats.filter((each) => others.includes(each))) {
+    const lines = linesOf(textOf(before, format), textOf(after, format));
+    if (lines?.some(isChange) !== false) return lines;
+  }
+  return [];
+}
+
+/** Replaces each run of unchanged lines that is far from a change by its length. */
+export function withContext(lines: readonly Line[]): (Line | number)[] {
+  const shown: (Line | number)[] = [];
+  for (const [index, line] of lines.entries()) {
+    const last = shown.at(-1);
+    if (lines.slice(Math.max(0, index - CONTEXT), index + CONTEXT + 1).some(isChange)) shown.push(line);
+    else if (typeof last === "number") shown[shown.length - 1] = last + 1;
+    else shown.push(1);
+  }
+  return shown;
+}
+
+function textOf(value: Uint8Array, format: Format): string {
+  if (value.length === 0) return "";
+  return `${format === "Hex" ? hexRows(value).join("\n") : shownAs(value, format)}\n`;
+}
+
+function linesOf(before: string, after: string): Line[] | undefined {
+  const parts = diffLines(before, after, { timeout: TIMEOUT_MS });
+  return parts?.flatMap(({ added, removed, value }) => {
+    const texts = value.split("\n");
+    if (texts.at(-1) === "") texts.pop();
+    return texts.map((text): Line => ({ sign: added ? "+" : removed ? "-" : " ", text }));
+  });
+}
+
+function isChange({ sign }: Line): boolean {
+  return sign !== " ";
+}

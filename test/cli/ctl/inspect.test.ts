@@ -1,0 +1,105 @@
+/** The commands that answer an operator's questions about space, locks, leases and changes. */
+
+import { afterAll, expect, test } from "bun:test";
+import { concatBytes, utf8 } from "../../../src/base/bytes.ts";
+import { KV, Lease } from "../../../src/client/messages/mod.ts";
+import { connect } from "../../../src/client/mod.ts";
+import { startServer } from "../../http/support.ts";
+import { runTool } from "../tool.ts";
+
+const server = await startServer();
+const etcd = connect(server.url);
+afterAll(async () => {
+  etcd.close();
+  await server.stop();
+});
+
+const environment = { ETCDCTL_ENDPOINTS: server.url, ETCDCTL_COMMAND_TIMEOUT: "2m" };
+const ctl = (...args: string[]) => runTool(args, { program: "keelson", environment });
+const json = async (...args: string[]) => JSON.parse((await ctl(...args, "-w", "json")).out);
+const withoutTimes = (text: string) => text.replace(/^\d+ {2}\S+Z? .*?(PUT|DELETE)/gm, "$1");
+
+function field(number: number, ...parts: (string | Uint8Array)[]): Uint8Array {
+  const bytes = concatBytes(parts.map((part) => typeof part === "string" ? utf8(part) : part));
+  return concatBytes([Uint8Array.of(number << 3 | 2, bytes.length), bytes]);
+}
+
+function kubernetes(kind: string, color: string): Uint8Array {
+  const object = [field(1, field(1, "web")), field(2, field(1, "color"), field(2, color))];
+  return concatBytes([utf8("k8s\0"), field(1, field(1, "v1"), field(2, kind)), field(2, ...object)]);
+}
+
+async function enqueue(name: string, ID: bigint, value = ""): Promise<void> {
+  await etcd.call(Lease.grant, { ID, TTL: 600n });
+  await etcd.put(`${name}/${ID.toString(16)}`, value, { lease: ID });
+}
+
+test("space puts the history of one key before larger current values", async () => {
+  await etcd.put("fill/large/a", "x".repeat(5000));
+  for (let i = 0; i < 20; i++) await etcd.put("fill/hot/counter", "x".repeat(1000));
+  const { items, total, otherBytes } = await json("space", "fill/");
+  expect(items).toMatchObject([{ name: "fill/hot/", keys: 1, oldRevisions: 19 }, { name: "fill/large/" }]);
+  expect([items[0].historyBytes > 19_000, items[1].historyBytes, total.keys, otherBytes]).toEqual([true, 0, 2, 0]);
+  const { out, error } = await ctl("space", "fill/", "-r", "--limit=1");
+  expect(out).toMatch(/^ *SIZE +CURRENT +HISTORY +KEYS +OLD REVISIONS +NAME\n.* fill\/hot\/counter\n.*\(total\)\n$/);
+  expect(error).toMatch(/Another 5(\.\d)? kB is not listed/);
+  expect(await ctl("space", "--limit=0")).toMatchObject({ out: "", error: expect.stringContaining("1 and 1000") });
+});
+
+test("locks names the holder and the waiters, and no holder behind an older key", async () => {
+  await enqueue("deploy", 0x22n, "first");
+  await enqueue("deploy", 0x11n);
+  await enqueue("outer/inner", 0x33n);
+  await enqueue("outer", 0x44n);
+  await etcd.put("app/setting", "private");
+  await enqueue("app", 0x55n);
+  expect(await json("locks")).toMatchObject([
+    { name: "app", holder: null, waiters: 1, blockedBy: "app/setting" },
+    { name: "deploy", holder: "0000000000000022", value: "first", waiters: 1, blockedBy: null },
+    { name: "outer", holder: null, waiters: 1, blockedBy: "outer/inner/33" },
+    { name: "outer/inner", holder: "0000000000000033", waiters: 0 },
+  ]);
+  expect((await ctl("locks", "deploy")).out).toMatch(/\nholds +0+22 +\d+m\d+s +deploy\/22 +first\nwaits +0+11 /);
+  expect(await json("locks", "app")).toMatchObject([{ role: "blocker", lease: null, value: null }, { role: "waiter" }]);
+  expect(await json("locks", "free")).toEqual([]);
+  expect((await ctl("locks", "--limit=1")).error).toContain("There are 4 locks");
+});
+
+test("leases shows the TTL and the keys", async () => {
+  await etcd.call(Lease.grant, { ID: 0x7fn, TTL: 600n });
+  for (const key of ["job/b", "job/a\x1b"]) await etcd.put(key, "", { lease: 0x7fn });
+  expect((await ctl("leases")).out).toMatch(/^0+7f +\S+ +10m0s {2}job\/a\\x1b and 1 more$/m);
+  expect(await json("leases", "7f")).toMatchObject({ grantedTtl: 600, keyCount: 2, keys: ["job/a\\x1b", "job/b"] });
+  expect(await ctl("leases", "7e")).toMatchObject({ code: 1, error: expect.stringContaining("does not exist") });
+});
+
+test("history decodes the objects of Kubernetes, and covers a Secret until it is asked for", async () => {
+  for (const color of ["red", "blue"]) {
+    await etcd.put("/registry/configmaps/web", kubernetes("ConfigMap", color));
+    await etcd.put("/registry/secrets/web", kubernetes("Secret", color));
+  }
+  expect((await ctl("history", "/registry/configmaps/web")).out).toMatch(/kind: ConfigMap .*color: blue\n/);
+  expect((await ctl("history", "/registry/configmaps/web", "--diff")).out).toContain(
+    "-   color: red\n+   color: blue\n",
+  );
+  for (const flags of [[], ["--diff"]]) {
+    const args = ["history", "/registry/secrets/", "--prefix", ...flags];
+    expect((await ctl(...args)).out).not.toContain("color");
+    expect((await ctl(...args, "--reveal")).out).toContain("color");
+  }
+});
+
+test("history --diff shows what each change did, as far as the history has it", async () => {
+  const first = await etcd.put("conf", '{"a":1,"b":2}');
+  await etcd.put("conf", '{"a":1,"b":3}');
+  await etcd.put("conf", '{"a":1,"b":3}');
+  await etcd.put("conf", "\x1b[2J");
+  await etcd.delete("conf");
+  const [deleted, , same, changed, created] = withoutTimes((await ctl("history", "conf", "--diff")).out).split("\n\n");
+  expect(deleted).toBe("DELETE  conf\n- \\x1b[2J");
+  expect(same).toBe("PUT  conf\n  (the value is the same)");
+  expect(changed).toBe('PUT  conf\n  {\n    "a": 1,\n-   "b": 2\n+   "b": 3\n  }');
+  expect(created).toStartWith("PUT  conf\n+ {");
+  await etcd.call(KV.compact, { revision: BigInt(first + 1), physical: true });
+  expect((await json("history", "conf", "--diff")).at(-1)).toMatchObject({ diff: null, omitted: "compacted" });
+});
