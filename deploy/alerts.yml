@@ -304,7 +304,7 @@ groups:
             or rate(grpc_server_handled_total{job=~".*(etcd|keelson).*", grpc_code=~"FailedPrecondition|ResourceExhausted"}[5m])
               and on (cluster, namespace, service, job, instance) etcd_server_go_version{job=~".*(etcd|keelson).*"}
           ) / sum without (grpc_type, grpc_code) (rate(grpc_server_handled_total{job=~".*(etcd|keelson).*"}[5m])) > 0.05
-            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertstate="firing", severity="critical", alertname!~"etcd.*GRPC.*|KeelsonBackup.*", code!~"LOGINS_DISABLED|OIDC_UNENFORCED"}
+            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertstate="firing", severity="critical", alertname!~"etcd.*GRPC.*|KeelsonBackup.*", code!="LOGINS_DISABLED"}
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -315,7 +315,7 @@ groups:
       - alert: etcdGRPCRequestsSlow
         expr: |
           histogram_quantile(0.99, sum without (grpc_type) (rate(grpc_server_handling_seconds_bucket{job=~".*(etcd|keelson).*", grpc_type="unary", grpc_method!="Defragment"}[5m]))) > 0.15
-            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertstate="firing", severity="critical", alertname!~"etcd.*GRPC.*|KeelsonBackup.*", code!~"LOGINS_DISABLED|OIDC_UNENFORCED"}
+            unless on (cluster, namespace, service, job) ALERTS{job=~".*(etcd|keelson).*", alertstate="firing", severity="critical", alertname!~"etcd.*GRPC.*|KeelsonBackup.*", code!="LOGINS_DISABLED"}
         for: 10m
         labels: { severity: critical }
         annotations:

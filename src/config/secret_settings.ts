@@ -1,6 +1,7 @@
 /** Applies `--secret-file` to the other settings: it changes the default URLs, and excludes some TLS flags. */
 
 import { isIP } from "node:net";
+import { isLoopbackEndpoint } from "../base/addresses.ts";
 import { isSecureScheme } from "../io/net.ts";
 import { type MemberUrl, parseUrls } from "../cluster/membership/mod.ts";
 import { secretPathProblem } from "../transport/tls/mod.ts";
@@ -35,11 +36,16 @@ export function publicNames(settings: Settings): string[] {
 
 /**
  * Whether the member has a cluster secret, but still serves clients that do not use it: over an http:// URL, or with
- * certificates that `--trusted-ca-file` verifies.
+ * certificates that `--trusted-ca-file` verifies. A loopback listener that is not advertised does not count, because
+ * it is commonly kept for probes and local tools.
  */
 export function isAdoptingSecret(settings: Settings): boolean {
   if (settings.string("secret-file") === "") return false;
-  const urls = LISTENERS.client.flatMap((name) => urlsOf(settings, name));
+  const listeners = LISTENERS.client.flatMap((name) => urlsOf(settings, name));
+  const urls = [
+    ...listeners.filter(({ text }) => !isLoopbackEndpoint(text)),
+    ...urlsOf(settings, "advertise-client-urls"),
+  ];
   return settings.string("trusted-ca-file") !== "" || urls.some(({ scheme }) => scheme === "http");
 }
 

@@ -19,10 +19,14 @@ const LOCAL = { peer: "127.0.0.1:4000" };
 let server: TestMember;
 afterEach(() => server.stop());
 
-async function start(protection: Partial<Protection> = {}): Promise<void> {
+async function start(protection: Partial<Protection> = {}, scheme = "http"): Promise<void> {
   const settings = ["--auth-users-file"];
   server = await TestMember.start({
-    member: { certificateUser: latin1, protection: { settings, trustsLoopback: true, ...protection } },
+    member: {
+      clientUrls: [`${scheme}://localhost:2379`],
+      certificateUser: latin1,
+      protection: { settings, trustsLoopback: true, ...protection },
+    },
   });
 }
 
@@ -59,11 +63,25 @@ test("with a secret, loopback gives nothing", async () => {
   expect(await server.errorOf(Auth.method.roleAdd, { name: "app" }, LOCAL)).toBe(NO_USER);
 });
 
-test("a member stays open while its cluster adopts a secret, and still has clients over http", async () => {
-  await start({ mayAdoptSecret: true });
+test.each([
+  ["http", false],
+  ["https", true],
+])("adopting a secret (%s, %j) opens a member only until authentication is first enabled", async (scheme, serves) => {
+  await start({ settings: ["--secret-file"], adoption: { servesEarlierClients: serves } }, scheme);
   expect(await server.errorOf(KV.method.put, KEY)).toBe("no error");
+  expect(server.member.conditions).toMatchObject([{ code: "SECRET_UNENFORCED", severity: "warning" }]);
   await enableAccess(server, {});
-  expect(await server.errorOf(Auth.method.authDisable, {}, ROOT)).toBe("no error");
+  expect(server.member.conditions).toEqual([]);
+  expect(await server.errorOf(Auth.method.authDisable, {}, ROOT)).toEndWith("restarted without --secret-file");
+  await disableElsewhere(server);
+  expect(await server.errorOf(KV.method.put, KEY)).toBe(NO_USER);
+  expect(await server.errorOf(KV.method.put, KEY, ROOT)).toBe("no error");
+  expect(server.member.conditions).toMatchObject([{ code: "LOGINS_DISABLED" }]);
+});
+
+test("a member with a secret is closed if no client from before the secret is served", async () => {
+  await start({ adoption: { servesEarlierClients: false } }, "https");
+  expect(await server.errorOf(KV.method.put, KEY)).toBe(NO_USER);
 });
 
 test("`auth disable` is refused, and tells only an administrator why", async () => {

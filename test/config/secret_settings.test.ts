@@ -53,3 +53,15 @@ test("a member that still serves its earlier clients is adopting the secret", ()
   expect(configOf([`--listen-client-urls=${both}`, `--advertise-client-urls=${both}`]).isAdoptingSecret).toBe(true);
   expect(configOf(["--trusted-ca-file=ca.crt"]).isAdoptingSecret).toBe(true);
 });
+
+test.each([
+  ["127.0.0.1", false],
+  ["localhost", false],
+  ["[::1]", false],
+  ["0.0.0.0", true],
+  ["10.0.0.1", true],
+])("an http listener on %s that is not advertised counts as adopting the secret: %j", (host, isAdopting) => {
+  const secure = "https://10.0.0.1:1";
+  const flags = [`--listen-client-urls=${secure},http://${host}:2`, `--advertise-client-urls=${secure}`];
+  expect(configOf(flags).isAdoptingSecret).toBe(isAdopting);
+});

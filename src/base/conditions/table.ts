@@ -247,10 +247,10 @@ export const MEMBER_ROWS = {
   ],
   OIDC_KEYS_MISSING: ["problem", "cannot load the OIDC signing keys, so it refuses every OIDC token", OIDC_REMEDY],
   OIDC_KEYS_STALE: ["warning", "cannot reload the OIDC signing keys, so it refuses tokens of newer keys", OIDC_REMEDY],
-  OIDC_UNENFORCED: [
-    "problem",
-    "has --auth-oidc-issuer, but authentication is disabled, so no token is checked while the cluster adopts its secret",
-    "add the user root with the role root, and run `auth enable`; or remove the --auth-oidc-* flags",
+  SECRET_UNENFORCED: [
+    "warning",
+    "gives every client that can connect full access, since the cluster is still adopting its secret",
+    "give each client a credential, add the user root with the role root, and run `auth enable`",
   ],
   AUDIT_FAILING: [
     "problem",

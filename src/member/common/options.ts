@@ -81,8 +81,11 @@ export interface AccessOptions {
 export interface Protection {
   /** The flags and variables, for messages. */
   readonly settings: readonly string[];
-  /** The protection begins only once no member serves clients over http. Default: at once. */
-  readonly mayAdoptSecret?: boolean;
+  /**
+   * Set if a secret is the only setting. If authentication was never enabled, callers then keep full access while this
+   * member serves clients from before the secret, or any member advertises http. Default: they are guests at once.
+   */
+  readonly adoption?: { readonly servesEarlierClients: boolean } | undefined;
   /** Callers on this machine may manage users and enable authentication. Default: false. */
   readonly trustsLoopback?: boolean;
 }

@@ -65,7 +65,7 @@ export class Callers {
   /** While authentication is disabled a token proves nothing, and is ignored as in etcd. */
   #whileDisabled(call: Credentials, use: GuestUse): Caller {
     const { access, replica } = this.#parts;
-    if (!confinesCallers(access, replica.membership)) return ANONYMOUS;
+    if (!confinesCallers(access, replica.keyspace.auth, replica.membership)) return ANONYMOUS;
     if (use === "setup" && access.protection!.trustsLoopback && isFromThisMachine(call)) return ANONYMOUS;
     const certified = this.#certified(call);
     return certified?.credential === ROOT || certified?.refusal !== undefined ? certified : this.#guests[use];

@@ -11,11 +11,12 @@ const RANGES_NAMED_MAX = 20;
 
 /** Returns the status conditions that report what unauthenticated callers can access, and warn of likely mistakes. */
 export function guestConditions(auth: AuthStore, membership: Membership, options: AccessOptions): Condition[] {
-  const { guestRole, protection, providerTokens } = options;
+  const { guestRole, protection } = options;
   const keys = guestRole === undefined ? [] : publicKeys(auth, guestRole);
   if (auth.isEnabled) return keys;
-  if (!confinesCallers(options, membership)) return providerTokens ? [condition("OIDC_UNENFORCED", {})] : [];
-  const { settings, trustsLoopback } = protection!;
+  if (protection === undefined) return [];
+  if (!confinesCallers(options, auth, membership)) return [condition("SECRET_UNENFORCED", {})];
+  const { settings, trustsLoopback } = protection;
   const access = trustsLoopback ? "on this member's machine, through 127.0.0.1" : "with --secret-file";
   return [condition("LOGINS_DISABLED", { settings, access }), ...keys];
 }

@@ -34,12 +34,13 @@ export class StateAccess {
 
   /** Whether a caller without a credential may do everything. Pages that need no login then have nothing to hide. */
   get isOpen(): boolean {
-    return !this.isEnabled && !confinesCallers(this.#options, this.#replica.membership);
+    const { keyspace, membership } = this.#replica;
+    return !this.isEnabled && !confinesCallers(this.#options, keyspace.auth, membership);
   }
 
   /** The settings because of which authentication must stay enabled. */
   get protectingSettings(): readonly string[] {
-    return confinesCallers(this.#options, this.#replica.membership) ? this.#options.protection!.settings : [];
+    return this.#options.protection?.settings ?? [];
   }
 
   /** Whether permissions apply to the caller. */

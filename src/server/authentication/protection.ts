@@ -11,13 +11,11 @@ export type ProtectionConfig = Pick<
  * Returns the settings that say who may do what, or undefined if there are none. They are enforced even while
  * authentication is disabled.
  *
- * A running cluster adopts a secret while its clients have no credentials yet, so it stays open until then. A guest
- * role ends that exemption, because it says that strangers reach the port.
+ * A running cluster adopts a secret while its clients have no credentials yet, so it stays open until then. That
+ * exemption is only for the secret: every other setting is enforced at once.
  */
 export function protectionOf(config: ProtectionConfig, environment: Environment): Protection | undefined {
   const hasSecret = config.secretFile !== "";
-  const mayAdoptSecret = hasSecret && config.authGuestRole === "";
-  if (mayAdoptSecret && config.isAdoptingSecret) return undefined;
   const settings = Object.entries({
     "--secret-file": hasSecret,
     "--auth-oidc-issuer": config.authOidcIssuer,
@@ -27,6 +25,8 @@ export function protectionOf(config: ProtectionConfig, environment: Environment)
     "ETCD_ROOT_PASSWORD_FILE": environment.ETCD_ROOT_PASSWORD_FILE,
     "ALLOW_NONE_AUTHENTICATION": requiresAuthentication(environment),
   }).flatMap(([name, value]) => value ? name : []);
+  if (settings.length === 0) return undefined;
+  const adoption = hasSecret && settings.length === 1 ? { servesEarlierClients: config.isAdoptingSecret } : undefined;
   // With a secret, root has a certificate. Loopback then needs no trust, which a proxy on this machine would pass on.
-  return settings.length === 0 ? undefined : { settings, mayAdoptSecret, trustsLoopback: !hasSecret };
+  return { settings, adoption, trustsLoopback: !hasSecret };
 }

@@ -92,7 +92,7 @@ export class AuthenticationSetup {
     const { environment, config: { chosenNetworkUrl, clientSecurity } } = this.#parts;
     this.#checkCredentials();
     const needsCertificate = chosenNetworkUrl?.startsWith("https:") && Boolean(clientSecurity?.caFile);
-    const isProtected = this.protection !== undefined || this.#hasSecret || needsCertificate;
+    const isProtected = this.protection !== undefined || needsCertificate;
     if (chosenNetworkUrl === undefined || isProtected || allowsOpenAccess(environment)) return;
     throw new Error(
       `a new cluster at ${chosenNetworkUrl} would give the whole network full access: ${CREDENTIAL_REMEDY}`,
@@ -152,8 +152,8 @@ export class AuthenticationSetup {
   /** The warnings about access that the settings may not mean. */
   get conditions(): Condition[] {
     const provisioner = this.#provisioner;
-    // A member with a protection is not open, and a cluster that adopts a secret is open on purpose.
-    const isOpenByMistake = this.#isExpected && this.protection === undefined && !this.#hasSecret;
+    // A member with a protection reports its own conditions.
+    const isOpenByMistake = this.#isExpected && this.protection === undefined;
     const isMissing = isOpenByMistake && provisioner?.wasEverEnabled === false;
     return [
       ...isMissing ? [condition("AUTHENTICATION_MISSING", { reason: this.#whyDisabled(provisioner) })] : [],
@@ -174,7 +174,7 @@ export class AuthenticationSetup {
   /** Whether a setting suggests that the operator expects authentication to be enabled. */
   get #isExpected(): boolean {
     const { environment } = this.#parts;
-    return this.protection !== undefined || this.#hasSecret || emptyRootVariable(environment) !== undefined;
+    return this.protection !== undefined || emptyRootVariable(environment) !== undefined;
   }
 
   get #hasRootCredential(): boolean {

@@ -341,7 +341,7 @@ test("a root password that comes after the first key enables nothing, and protec
   const { setup, log, started } = await begin(server, {}, { ETCD_ROOT_PASSWORD: "late" });
   await server.clock.run(started);
   expect(log.with("authentication is disabled")[0].fields.reason).toContain("only on a new cluster");
-  expect(setup.protection).toEqual({ settings: ["ETCD_ROOT_PASSWORD"], mayAdoptSecret: false, trustsLoopback: true });
+  expect(setup.protection).toEqual({ settings: ["ETCD_ROOT_PASSWORD"], trustsLoopback: true });
 });
 
 test.each([
@@ -351,8 +351,19 @@ test.each([
   [{ authOidcIssuer: "https://login" }, {}, ["--auth-oidc-issuer"]],
   [{ authUsersFile: "users.yaml", authGuestRole: "guest" }, {}, ["--auth-users-file", "--auth-guest-role"]],
   [SECRET, {}, ["--secret-file"]],
-  [{ ...SECRET, isAdoptingSecret: true, authUsersFile: "users.yaml" }, {}, undefined],
+  [{ ...SECRET, isAdoptingSecret: true }, {}, ["--secret-file"]],
   [{ ...SECRET, isAdoptingSecret: true, authGuestRole: "guest" }, {}, ["--secret-file", "--auth-guest-role"]],
 ])("the settings %j with %j protect a member by %j", (settings, environment, names) => {
   expect(protectionOf({ ...NO_SETTINGS, ...settings }, environment)?.settings).toEqual(names);
+});
+
+test.each([
+  [{}, {}, { servesEarlierClients: true }],
+  [{ authUsersFile: "users.yaml" }, {}, undefined],
+  [{ authOidcIssuer: "https://login" }, {}, undefined],
+  [{ authGuestRole: "guest" }, {}, undefined],
+  [{}, { ETCD_ROOT_PASSWORD: "root" }, undefined],
+])("adopting a secret beside %j and %j gives the exemption %j", (settings, environment, adoption) => {
+  const config = { ...NO_SETTINGS, ...SECRET, isAdoptingSecret: true, ...settings };
+  expect(protectionOf(config, environment)!.adoption).toEqual(adoption);
 });
