@@ -13,7 +13,7 @@ export interface DeclaredRole {
 
 export interface DeclaredUser {
   readonly name: string;
-  /** If undefined, a new user gets no password, and an existing user keeps the current one. */
+  /** If undefined, a new user gets no password, and an existing user keeps one that was not declared. */
   readonly password: string | undefined;
   readonly roles: readonly string[];
 }

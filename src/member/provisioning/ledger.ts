@@ -7,9 +7,16 @@
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
 import { type Grant, rangeId } from "./grants.ts";
 
-/** One declared fact. Passwords are not recorded. */
+/** A user has a declared password. Its value is not recorded. */
+export interface PasswordItem {
+  readonly kind: "password";
+  readonly user: string;
+}
+
+/** One declared fact. */
 export type Item =
   | Grant
+  | PasswordItem
   | { readonly kind: "role"; readonly role: string }
   | { readonly kind: "user"; readonly user: string };
 
@@ -34,7 +41,7 @@ export const EMPTY_LEDGER: Ledger = { applied: new Map(), unsettled: new Map() }
 export function itemId(item: Item): string {
   const user = "user" in item ? item.user : "";
   const role = "role" in item ? item.role : "";
-  return JSON.stringify(item.kind === "permission" ? [user, role, item.type, rangeId(item)] : [user, role]);
+  return JSON.stringify([user, role, item.kind, ...item.kind === "permission" ? [item.type, rangeId(item)] : []]);
 }
 
 export function byId(items: readonly Item[]): Items {
@@ -52,8 +59,9 @@ export function roleItems({ name: role, permissions }: DeclaredRole): Item[] {
   return [{ kind: "role", role }, ...granted];
 }
 
-export function userItems({ name: user, roles }: DeclaredUser): Item[] {
-  return [{ kind: "user", user }, ...roles.map((role): Item => ({ kind: "membership", user, role }))];
+export function userItems({ name: user, password, roles }: DeclaredUser): Item[] {
+  const passwords: Item[] = password === undefined ? [] : [{ kind: "password", user }];
+  return [{ kind: "user", user }, ...passwords, ...roles.map((role): Item => ({ kind: "membership", user, role }))];
 }
 
 /** The items are compared after each change of a user or role, so they are listed only once. */

@@ -17,6 +17,8 @@ export function missingItems(auth: AuthStore, { applied }: Ledger, declared: Dec
         return auth.permissions(item.role) === undefined && `role ${item.role} does not exist`;
       case "user":
         return auth.user(item.user) === undefined && `user ${item.user} does not exist`;
+      case "password":
+        return auth.user(item.user)?.password.length === 0 && `user ${item.user} has no password`;
       case "membership":
         return !auth.hasRole(item.user, item.role) && `user ${item.user} lacks role ${item.role}`;
       case "permission": {

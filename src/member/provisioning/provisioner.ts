@@ -18,10 +18,26 @@ import type { Caller, Read } from "../common/mod.ts";
 import type { StateFacade } from "../facade/mod.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
 import { type Grant, rangeId, rangeText, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
-import { type Item, itemId, ledgerAfter, ledgerBefore, type LedgerStore, roleItems, userItems } from "./ledger.ts";
+import {
+  type Item,
+  itemId,
+  ledgerAfter,
+  ledgerBefore,
+  type LedgerStore,
+  type PasswordItem,
+  roleItems,
+  userItems,
+} from "./ledger.ts";
 import { missingItems } from "./missing_items.ts";
 import { prefixDoubts } from "./prefix_doubts.ts";
-import { hasOtherAdministrator, type Identification, planRevocations, type Revocations } from "./revocations.ts";
+import {
+  dormantPasswords,
+  hasOtherAdministrator,
+  hasPassword,
+  type Identification,
+  planRevocations,
+  type Revocations,
+} from "./revocations.ts";
 
 export interface ProvisionedMember {
   readonly keyspace: Keyspace;
@@ -47,6 +63,9 @@ interface Pass extends ProvisioningReport {
 
 /** Errors which mean that another member took the same step first. */
 const ALREADY_DONE: readonly string[] = ["user_exists", "role_exists", "permission_not_granted", "role_not_granted"];
+
+const LAST_ADMINISTRATOR =
+  "because no other administrator can log in: declare root, or another user with the role root, with a password-file";
 
 /** Applies declared users and roles. Methods reject if the cluster does not respond, and can be called again. */
 export class Provisioner {
@@ -111,7 +130,7 @@ export class Provisioner {
     await this.#store.save(ledgerBefore(this.#store.ledger, declared));
     await this.#apply({ roles, users }, {
       ...report,
-      revocations: { early: [], late: [] },
+      revocations: { passwords: [], early: [], late: [] },
       failed: [],
       isDue: () => true,
     });
@@ -137,7 +156,7 @@ export class Provisioner {
       const pass: Pass = {
         ...report,
         revocations: planRevocations(ledger, declared),
-        failed: [],
+        failed: dormantPasswords(this.#auth, ledger, declared),
         isDue: (item) => !ledger.applied.has(itemId(item)),
       };
       await this.#apply(declared, pass);
@@ -166,6 +185,9 @@ export class Provisioner {
     const before = this.#declared;
     this.#declared = new Map(users.map((user) => [user.name, user]));
     this.#hashes = new Map([...this.#hashes].filter(([name]) => this.#declared.has(name)));
+    for (const item of pass.revocations.passwords) {
+      if (!this.#isLastPassword(item)) await this.#revokePassword(item, pass);
+    }
     for (const grant of pass.revocations.early) await this.#revoke(grant, pass);
     for (const role of roles) await this.#applyRole(role, pass);
     // Edited users go first, so that they do not wait while a newly started member checks all other passwords.
@@ -187,6 +209,26 @@ export class Provisioner {
     for (const grant of pass.revocations.late) {
       if (grant.role === ROOT) await this.#revoke(grant, pass);
     }
+    for (const item of pass.revocations.passwords) await this.#revokePassword(item, pass);
+  }
+
+  /** Whether no administrator could log in without this password. With OIDC, its own user still can. */
+  #isLastPassword({ user }: PasswordItem): boolean {
+    return !this.#identification.byOidc && this.#auth.hasRole(user, ROOT) &&
+      !hasOtherAdministrator(this.#auth, user, this.#identification);
+  }
+
+  /** Sets an empty hash, which matches no password. That also ends the user's tokens. */
+  async #revokePassword(item: PasswordItem, { changes, problems, failed }: Pass): Promise<void> {
+    const { user: name } = item;
+    if (!hasPassword(this.#auth, name)) return;
+    if (this.#isLastPassword(item)) {
+      problems.push(`user ${name} keeps its password, ${LAST_ADMINISTRATOR}`);
+      failed.push(item);
+      return;
+    }
+    await this.#propose(RaftOperation.AUTH_USER_CHANGE_PASSWORD, AuthUserChangePasswordRequestSchema, { name });
+    changes.push(`revoked the password of user ${name}`);
   }
 
   #isLastWayIn(grant: Grant): boolean {
@@ -210,10 +252,7 @@ export class Provisioner {
     const { user: name } = grant;
     if (!this.#auth.hasRole(name, role)) return;
     if (this.#isLastWayIn(grant)) {
-      problems.push(
-        `user ${name} keeps role root, because no other administrator can log in: ` +
-          "declare root, or another user with that role, with a password-file",
-      );
+      problems.push(`user ${name} keeps role root, ${LAST_ADMINISTRATOR}`);
       failed.push(grant);
       return;
     }
@@ -268,9 +307,12 @@ export class Provisioner {
    * A user without a password gets an empty hash, which matches no password, rather than etcd's `no_password` option:
    * that option can never be changed, and root cannot be deleted and added again.
    */
-  async #applyAccount({ name, password }: DeclaredUser, { changes }: Pass): Promise<void> {
+  async #applyAccount({ name, password }: DeclaredUser, { changes, isDue }: Pass): Promise<void> {
     const storedHash = (): string => this.#storedHash(name);
     const before = storedHash();
+    // A password that a member with newer declarations has revoked stays revoked. Root's is never revoked.
+    const isRevoked = name !== ROOT && this.#auth.user(name)?.password.length === 0;
+    if (isRevoked && !isDue({ kind: "password", user: name })) return;
     let hashedPassword = password === undefined ? "" : await this.#hash(name, password);
     if (this.#auth.user(name) === undefined) {
       if (await this.#propose(RaftOperation.AUTH_USER_ADD, AuthUserAddRequestSchema, { name, hashedPassword })) {

@@ -19,6 +19,7 @@ const Bytes = v.pipe(v.string(), v.regex(/^(?:[0-9a-f]{2})*$/), v.transform((tex
 const ItemList = v.array(v.variant("kind", [
   v.object({ kind: v.literal("role"), role: v.string() }),
   v.object({ kind: v.literal("user"), user: v.string() }),
+  v.object({ kind: v.literal("password"), user: v.string() }),
   v.object({ kind: v.literal("membership"), user: v.string(), role: v.string() }),
   v.object({
     kind: v.literal("permission"),

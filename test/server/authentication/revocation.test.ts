@@ -207,6 +207,62 @@ test("the last administrator who can log in keeps the role root, until there is 
   expect([auth.holdersOf("root"), copy.setup.isFileFailing]).toEqual([["root"], false]);
 });
 
+const ANN = { name: "ann", "password-file": "password", roles: [] };
+const WITH_PASSWORD = fileOf({}, {}, [ROOT, ANN]);
+const WITHOUT_PASSWORD = fileOf({}, { ann: [] });
+
+async function canLogIn(server: TestMember, name: string): Promise<boolean> {
+  return await server.errorOf(Auth.method.authenticate, { name, password: "secret" }) === "no error";
+}
+
+test("a password that leaves the file is revoked with its tokens, and comes back with its line", async () => {
+  const [server, copy] = await startWith(WITH_PASSWORD);
+  const ann = await logIn(server, "ann", "secret");
+  await copy.edit(WITHOUT_PASSWORD, 5000);
+  expect(await canLogIn(server, "ann")).toBe(true);
+  await copy.restart();
+  expect([await canLogIn(server, "ann"), copy.codes]).toEqual([false, []]);
+  expect(await server.errorOf(Auth.method.userGet, { name: "ann" }, ann)).toContain("invalid auth token");
+  expect(await server.errorOf(Auth.method.authenticate, { name: "ann", password: "" })).toContain("failed");
+  await copy.edit(WITH_PASSWORD);
+  expect(await canLogIn(server, "ann")).toBe(true);
+});
+
+test("root's password, and one that was never declared, stay", async () => {
+  const [server, copy] = await startWith(WITHOUT_PASSWORD);
+  const root = await logIn(server, "root", "secret");
+  await server.call(Auth.method.userChangePassword, { name: "ann", password: "secret" }, root);
+  await copy.edit(fileOf({}, { root: ["root"], ann: [] }, []));
+  expect([await canLogIn(server, "root"), await canLogIn(server, "ann")]).toEqual([true, true]);
+});
+
+test("a removed user who is declared again without a password loses it", async () => {
+  const [server, copy] = await startWith(WITH_PASSWORD);
+  await copy.edit(fileOf({}, {}));
+  await copy.restart();
+  expect([await canLogIn(server, "ann"), copy.setup.isFileFailing]).toEqual([true, false]);
+  await copy.edit(WITHOUT_PASSWORD);
+  expect(await canLogIn(server, "ann")).toBe(false);
+});
+
+test("a member with an older copy does not set a revoked password again", async () => {
+  const [server, copy] = await startWith(WITH_PASSWORD);
+  const older = await Copy.start(server, "older", WITH_PASSWORD);
+  await copy.edit(WITHOUT_PASSWORD);
+  await older.restart();
+  expect([await canLogIn(server, "ann"), older.codes]).toEqual([false, ["GRANTS_MISSING"]]);
+});
+
+test("the last administrator who can log in keeps a dropped password, until there is another", async () => {
+  const [server, copy] = await startWith(fileOf({}, { root: ["root"] }, [{ ...ROOT, name: "admin" }]));
+  await server.call(Auth.method.authEnable, {});
+  await copy.edit(fileOf({}, { admin: ["root"] }, []));
+  await copy.restart();
+  expect([await canLogIn(server, "admin"), copy.setup.isFileFailing]).toEqual([true, true]);
+  await copy.edit(fileOf({}, { admin: ["root"] }));
+  expect([await canLogIn(server, "admin"), copy.setup.isFileFailing]).toEqual([false, false]);
+});
+
 test("with a secret, root's certificate is a way in", async () => {
   const [server, copy] = await startWith(fileOf({}, {}, [{ ...ROOT, name: "admin" }]), { secretFile: "secret" });
   await copy.edit(fileOf({}, {}, []));
