@@ -103,10 +103,14 @@ export {
   LEASES_PER_STEP,
   type LoginError,
   newestRevisionTime,
+  offsetsOf,
+  possibleTimes,
   type ReadError,
+  revisionsAt,
   type RevisionTime,
   shownToken,
   type StateFacade,
+  type TimedStretch,
   tokenOf,
 } from "./facade/mod.ts";
 export { InspectionError, type KeyHead, type SpaceUse } from "./inspection/mod.ts";

@@ -21,3 +21,5 @@ export type { StateUsage } from "./state_usage.ts";
 export { LEASES_PER_STEP } from "./state_leases.ts";
 export { assembleFacade, type FacadeSubsystem } from "./assemble.ts";
 export { guestConditions } from "./guests.ts";
+export type { TimedStretch } from "./overlaps.ts";
+export { offsetsOf, possibleTimes, revisionsAt } from "./possible_times.ts";

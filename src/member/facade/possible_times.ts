@@ -1,7 +1,10 @@
 /** Finds the revision at a time, given that a jump of the clock leaves two possible times for the notes before it. */
 
-import { hasSeen, JUMP_MS_MIN, type Stretch } from "./stretches.ts";
+import { type Doubt, doubtsOf, type TimedStretch } from "./overlaps.ts";
+import { hasSeen, JUMP_MS_MIN } from "./stretches.ts";
 import { type RevisionTime, UNKNOWN } from "./times_file.ts";
+
+const TRUSTED_CLOCK = { correctionMs: 0, doubt: { aheadMs: 0, behindMs: 0 } };
 
 /** A revision, and the earlier and the later of its possible times. Both are UNKNOWN if it has none. */
 export interface DatedRevision {
@@ -10,35 +13,55 @@ export interface DatedRevision {
   readonly latestMs: number;
 }
 
+/** Returns, for each stretch, what may have to be added to its recorded times. */
+export function offsetsOf(stretches: readonly TimedStretch[], nowMs: number): number[][] {
+  return doubtsOf(stretches, nowMs).map((doubt, i) => {
+    const { correctionMs } = stretches[i];
+    return [0, correctionMs, ...doubtfulTimes(0, correctionMs, doubt)];
+  });
+}
+
+/** Returns the earliest and the latest time that an overlap of stretches (overlaps.ts) makes possible. */
+function doubtfulTimes(ms: number, correctionMs: number, { aheadMs, behindMs }: Doubt): number[] {
+  return [
+    ...aheadMs > 0 ? [ms + Math.min(0, correctionMs) - aheadMs] : [],
+    ...behindMs > 0 ? [ms + Math.max(0, correctionMs) + behindMs] : [],
+  ];
+}
+
 /**
- * Dates the notes, and the revision at which each of the `anchors` began. The possible times are the recorded one and
- * the one that later jumps correct it to. A time after `nowMs` is not possible, and nor is a recorded time that lies
- * before the preceding note if the corrected one does not.
+ * Dates the notes, and the revision at which each of the `anchors` began. The possible times are the recorded one, the
+ * one that later jumps correct it to, and those that an overlap with another process suggests. A time after `nowMs` is
+ * not possible, and nor is a recorded time that lies before the preceding note if the corrected one does not.
  */
 export function possibleTimes(
   notes: readonly RevisionTime[],
-  stretches: readonly Stretch[],
-  anchors: readonly Stretch[],
+  stretches: readonly TimedStretch[],
+  anchors: readonly TimedStretch[],
   nowMs: number,
 ): DatedRevision[] {
+  const doubts = doubtsOf(stretches, nowMs);
+  const clocks = stretches.map(({ correctionMs }, i) => ({ correctionMs, doubt: doubts[i] }));
   let at = 0;
   const noted = notes.map((note) => {
     while (at + 1 < stretches.length && stretches[at].lastRevision < note.revision) at++;
-    return { ...note, correctionMs: hasSeen(stretches[at], note.revision) ? stretches[at].correctionMs : 0 };
+    return { ...note, ...hasSeen(stretches[at], note.revision) ? clocks[at] : TRUSTED_CLOCK };
   });
-  const begun = anchors.map(({ afterRevision, startMs, correctionMs }) => ({
-    revision: afterRevision,
-    ms: startMs,
-    correctionMs,
+  const begun = anchors.map((one) => ({
+    revision: one.afterRevision,
+    ms: one.startMs,
+    ...clocks[stretches.indexOf(one)],
   }));
+  const isPast = (ms: number): boolean => ms <= nowMs + JUMP_MS_MIN;
   let floorMs = 0;
-  return [...noted, ...begun].sort((a, b) => a.revision - b.revision).map(({ revision, ms, correctionMs }) => {
+  return [...noted, ...begun].sort((a, b) => a.revision - b.revision).map(({ revision, ms, correctionMs, doubt }) => {
     const correctedMs = ms + correctionMs;
     const candidates = ms < floorMs && correctedMs >= floorMs ? [correctedMs] : [ms, correctedMs];
-    const times = ms === UNKNOWN ? [] : candidates.filter((one) => one <= nowMs + JUMP_MS_MIN);
-    if (times.length === 0) return { revision, earliestMs: UNKNOWN, latestMs: UNKNOWN };
-    floorMs = Math.min(...times);
-    return { revision, earliestMs: floorMs, latestMs: Math.max(...times) };
+    const known = ms === UNKNOWN ? [] : candidates.filter(isPast);
+    if (known.length === 0) return { revision, earliestMs: UNKNOWN, latestMs: UNKNOWN };
+    floorMs = Math.min(...known);
+    const times = [...known, ...doubtfulTimes(ms, correctionMs, doubt).filter(isPast)];
+    return { revision, earliestMs: Math.min(...times), latestMs: Math.max(...times) };
   });
 }
 

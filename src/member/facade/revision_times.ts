@@ -3,7 +3,7 @@ import type { Clock } from "../../io/clock.ts";
 import { type Disk, DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { TaskGroup } from "../../io/tasks.ts";
-import { possibleTimes, revisionsAt } from "./possible_times.ts";
+import { offsetsOf, possibleTimes, revisionsAt } from "./possible_times.ts";
 import { hasSeen, type Stretch, Stretches } from "./stretches.ts";
 import { encodeTimes, NOTE_SIZE, readTimes, type RevisionTime, UNKNOWN } from "./times_file.ts";
 
@@ -144,11 +144,7 @@ export class RevisionTimes {
   #note(): void {
     const current = this.#parts.revision();
     const ms = this.#stretches!.advance(current);
-    for (const dropped of this.#stretches!.thin().filter(({ correctionMs }) => correctionMs !== 0)) {
-      // Without their stretch, these notes would seem to have only one possible time.
-      this.#notes = this.#notes.map((note) => hasSeen(dropped, note.revision) ? { ...note, ms: UNKNOWN } : note);
-      this.#savedCount = 0;
-    }
+    this.#thinStretches();
     const last = this.#notes.at(-1)?.revision ?? 0;
     if (current === last) return;
     // The revision has gone back, because a snapshot of an older state was installed. Drop the notes from there on.
@@ -163,6 +159,21 @@ export class RevisionTimes {
     // Thinning frees too little after very many restarts or clock jumps. Then the older half is dropped.
     if (this.#notes.length > countMax * 7 / 8) this.#notes = this.#notes.slice(countMax / 2);
     this.#savedCount = 0;
+  }
+
+  /** Notes become unknown if they would seem to have only one possible time without the stretches that are dropped. */
+  #thinStretches(): void {
+    const before = this.#stretches!.all;
+    if (!this.#stretches!.thin()) return;
+    const doubtfulIn = (stretches: readonly Stretch[]): Stretch[] => {
+      const offsets = offsetsOf(stretches, this.#parts.clock.wallMs());
+      return stretches.filter((_, i) => offsets[i].some((offsetMs) => offsetMs !== 0));
+    };
+    const kept = doubtfulIn(this.#stretches!.all);
+    for (const lost of doubtfulIn(before).filter((stretch) => !kept.includes(stretch))) {
+      this.#notes = this.#notes.map((note) => hasSeen(lost, note.revision) ? { ...note, ms: UNKNOWN } : note);
+      this.#savedCount = 0;
+    }
   }
 
   /** An idle member saves its running time only whenever that has doubled, so a crash loses at most half of it. */

@@ -3,7 +3,8 @@
  * by which its history ages, and the second possible time of each revision that was written before a jump.
  *
  * A jump does not show which clock was right. If the machine slept, the earlier times stand. If the clock was corrected,
- * they are off by the jump. The time between two processes may be anything, so it neither counts as age nor as a jump.
+ * they are off by the jump. The time between two processes may be anything, so it does not count as age, and shows a
+ * jump only if it is negative (overlaps.ts).
  */
 
 import type { Clock } from "../../io/clock.ts";
@@ -97,12 +98,12 @@ export class Stretches {
     return stretch && { stretch, ms: stretch.startMs + runningMs - stretch.runningMs };
   }
 
-  /** Bounds the number of stretches, and returns those that it has dropped. Their revisions then age from the next. */
-  thin(): Stretch[] {
-    if (this.#all.length <= STRETCHES_MAX) return [];
+  /** Bounds the number of stretches, and returns whether it has dropped any. Their revisions then age from the next. */
+  thin(): boolean {
+    if (this.#all.length <= STRETCHES_MAX) return false;
     const dropped = this.#all.filter((_, i) => i % 2 === 1 && i < STRETCHES_MAX / 2);
     this.#all = this.#all.filter((stretch) => !dropped.includes(stretch));
-    return dropped;
+    return true;
   }
 
   #begin(revision: number, jumpMs: number): void {
@@ -122,6 +123,9 @@ export class Stretches {
   }
 }
 
-export function hasSeen({ afterRevision, lastRevision }: Stretch, revision: number): boolean {
+export function hasSeen(
+  { afterRevision, lastRevision }: Pick<Stretch, "afterRevision" | "lastRevision">,
+  revision: number,
+): boolean {
   return afterRevision < revision && revision <= lastRevision;
 }

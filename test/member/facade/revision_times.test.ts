@@ -235,3 +235,31 @@ test("a time before a start with a late clock still gives the revision of that t
   await live(here, 1, YEAR_MS, () => here.clock.wallOffsetMs = 0);
   expect((await startTimes(here)).around(ms).before?.revision).toBe(revision);
 });
+
+test.each([1, 2])("%d runs whose clock was behind throughout make their possible times uncertain", async (count) => {
+  const here = world();
+  await live(here, 1, YEAR_MS);
+  const earlierMs = here.clock.wallMs() - 30_000;
+  await here.clock.advance(10 * MINUTE_MS);
+  const downMs = here.clock.wallMs() - MINUTE_MS;
+  here.clock.wallOffsetMs = -60 * MINUTE_MS;
+  for (let start = 0; start < count; start++) await live(here, 1, YEAR_MS);
+  here.clock.wallOffsetMs = 0;
+  await live(here, 1, YEAR_MS);
+  const times = await startTimes(here);
+  expect([earlierMs, downMs, here.clock.wallMs() - 30_000].map((ms) => revisionAt(times, ms)))
+    .toEqual(["refused", "refused", here.revision]);
+});
+
+test("a run whose clock was ahead throughout does not hide its writes from their true time", async () => {
+  const here = world();
+  await live(here, 1, YEAR_MS);
+  here.clock.wallOffsetMs = 60 * MINUTE_MS;
+  await live(here, 3, YEAR_MS);
+  here.clock.wallOffsetMs = 0;
+  const ms = here.clock.wallMs() - 90_000;
+  await here.clock.advance(10 * MINUTE_MS);
+  await live(here, 1, YEAR_MS);
+  await here.clock.advance(120 * MINUTE_MS);
+  expect(revisionAt(await startTimes(here), ms)).toBe("refused");
+});
