@@ -45,8 +45,20 @@ const Digest = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/));
 const NoteSchema = v.pipe(v.strictTuple([Count, Count, Count]), v.readonly());
 export type Note = v.InferOutput<typeof NoteSchema>;
 
+/**
+ * A jump of the clock that one archiver has seen, and the first entry that its clock had dated. Releases up to 0.10.0
+ * neither write nor read it.
+ */
+const JumpSchema = v.object({ ms: v.pipe(v.number(), v.safeInteger()), firstIndex: Count });
+export type Jump = Readonly<v.InferOutput<typeof JumpSchema>>;
+
 /** A period between two notes whose times cannot be restored: the cluster changed unobserved, or the clock jumped. */
-const BreakSchema = v.object({ kind: v.picklist(["pause", "clock"]), from: NoteSchema, to: NoteSchema });
+const BreakSchema = v.object({
+  kind: v.picklist(["pause", "clock"]),
+  from: NoteSchema,
+  to: NoteSchema,
+  jump: v.optional(JumpSchema),
+});
 export type Break = Readonly<v.InferOutput<typeof BreakSchema>>;
 
 /** Fields against which members check their own data. Release 0.2.0 neither writes nor reads them. */

@@ -20,8 +20,8 @@
  * it saw. Objects are linked by a digest of the last client request, whose ID is unique. The archiver continues a
  * timeline only if the WAL has the same link; any other case starts a new one with a base.
  *
- * Reading: walk, recording, ending, keyless, succession, summary, target, choice, database_file, replay, verify, log_cursor,
- * survivor. Writing: `archiver/`, beginning with archiver.ts.
+ * Reading: walk, recording, ending, keyless, succession, summary, target, choice, jumps, database_file, replay, verify,
+ * log_cursor, survivor. Writing: `archiver/`, beginning with archiver.ts.
  */
 export { Archive } from "./archive.ts";
 export { Archiver, type ArchiverOptions } from "./archiver/archiver.ts";

@@ -6,7 +6,7 @@
 import type { TermRange } from "../cluster/membership/mod.ts";
 import { type Archive, lostText, type LostTimeline } from "./archive.ts";
 import { BackupError, MissingObjectError, unlessDamaged } from "./error.ts";
-import { type Break, type ChunkHead, endOf, type Manifest, type Note } from "./format.ts";
+import { type Break, type ChunkHead, endOf, type Jump, type Manifest, type Note } from "./format.ts";
 import { separateRecordings } from "./format1.ts";
 import type { ChainPosition } from "./link.ts";
 import { type ChunkName, type HeartbeatName, pathFrom } from "./names.ts";
@@ -22,6 +22,8 @@ export interface Span {
    * restored.
    */
   readonly after: "start" | "gap" | Break["kind"];
+  /** The jump that began this span, if a single archiver saw both of its sides. */
+  readonly jump?: Jump | undefined;
   readonly from: Note;
   readonly to: Note;
   /** False if the log does not reach `from` yet: then only revisions can be restored. */
@@ -148,17 +150,22 @@ interface Run {
 function splitRun({ bases, path, to, end, breaks }: Run, start: Span["after"]): Span[] {
   type Bounds = Omit<Span, "bases" | "size">;
   const bounds: Bounds[] = [];
-  let open = { after: start, from: bases[0].current, firstRevision: bases[0].revision };
+  let open: Pick<Span, "after" | "jump" | "from" | "firstRevision"> = {
+    after: start,
+    from: bases[0].current,
+    firstRevision: bases[0].revision,
+  };
   const close = (last: Note, lastRevision: number) => {
     const isTimed = open.from[0] <= Math.min(last[0], end.index) && open.from[2] <= last[2];
     bounds.push({ ...open, to: last, lastRevision: Math.max(open.firstRevision, lastRevision), isTimed });
   };
-  for (const { kind, from, to: resumed } of breaks.toSorted((a, b) => a.to[0] - b.to[0])) {
+  for (const one of breaks.toSorted((a, b) => a.to[0] - b.to[0])) {
+    const { kind, from, to: resumed } = one;
     const [index, , ms] = open.from;
     const isBefore = resumed[0] < index || (resumed[0] === index && (from[0] < index || from[2] < ms));
     if (isBefore || resumed[0] > end.index) continue;
     close(from, from[1]);
-    open = { after: kind, from: resumed, firstRevision: resumed[1] };
+    open = { after: kind, jump: jumpOf(one), from: resumed, firstRevision: resumed[1] };
   }
   close(to, end.revision);
   // Add each object's size to the last span that begins at or before that object.
@@ -174,4 +181,9 @@ function splitRun({ bases, path, to, end, breaks }: Run, start: Span["after"]): 
     spans[at].size += size;
   }
   return spans;
+}
+
+/** Earlier releases record no size. Only a single archiver can have seen a jump forward, so that is estimated. */
+function jumpOf({ kind, from, to, jump }: Break): Jump | undefined {
+  return jump ?? (kind === "clock" && to[2] > from[2] ? { ms: to[2] - from[2], firstIndex: 0 } : undefined);
 }

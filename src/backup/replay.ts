@@ -16,6 +16,7 @@ import { type Ending, endingAt, lostRivalText, READABLE_ADVICE, shortfallText } 
 import { BackupError, unlessDamaged } from "./error.ts";
 import type { Manifest, Note } from "./format.ts";
 import { RevisionCheck } from "./format1.ts";
+import { requireCertainTime } from "./jumps.ts";
 import type { Recording, Span } from "./recording.ts";
 import { TIME_PRECISION_MS } from "./archiver/notes.ts";
 import { isLastReadable, type Target } from "./target.ts";
@@ -60,6 +61,7 @@ export async function stateAt(
 ): Promise<Replayed> {
   const { recording, span } = chooseRecording(recordings, target);
   const goal: Goal = target.kind === "time" ? { ...target, span: span! } : target;
+  if (goal.kind === "time") await requireCertainTime(recording, goal.span, goal.ms);
   let replayed: Replayed;
   try {
     replayed = await replay(recording, goal, parts, onProgress);

@@ -92,7 +92,7 @@ test.each([
   [-6000, 0, "ambiguous, because the clock was set back"],
   [-6000, 1, "ambiguous, because the clock was set back"],
 ])(
-  "a jump of the clock by %d ms, with %d writes a second, makes only its own times unusable",
+  "a jump of the clock by %d ms, with %d writes a second, makes only the times unusable that depend on it",
   async (byMs, writes, text) => {
     const world = await BackupWorld.start(4, { baseIntervalMs: 5000, retentionMs: 600_000 });
     await world.pass(3, 1);
@@ -103,11 +103,60 @@ test.each([
     await world.pass(12, writes);
     await world.archive(true);
     await expect(at(world, jumpMs + byMs / 2)).rejects.toThrow(text);
-    expect((await at(world, early.ms)).text).toBe(early.text);
+    // By the later clock, the early time is before the backup began, or among the writes that followed it.
+    if (byMs < 0 && writes === 0) expect((await at(world, early.ms)).text).toBe(early.text);
+    else await expect(at(world, early.ms)).rejects.toThrow("is uncertain, because the clock jumped");
     expect((await at(world, world.wallMs)).text).toBe(world.moments.at(-1)!.text);
     await world.server.stop();
   },
 );
+
+/** Writes until the revision has changed, and returns the time and the state `seconds` later. */
+async function change(world: BackupWorld, seconds: number) {
+  await world.writeMany(5);
+  await world.pass(seconds);
+  return { ms: world.wallMs - 1000, text: world.moments.at(-1)!.text };
+}
+
+async function restart(world: BackupWorld, jumpMs: number): Promise<void> {
+  await world.archive(true);
+  await world.stopMember();
+  await world.server.clock.advance(10_000);
+  world.jumpClock(jumpMs);
+  await world.startMember();
+  world.startArchiver();
+  await world.pass(2);
+}
+
+test("a corrected clock makes a time uncertain only near a change, and only in its own run", async () => {
+  const world = await BackupWorld.start(5);
+  await world.pass(2);
+  const earlier = await change(world, 3);
+  await restart(world, 0);
+  const quiet = await change(world, 30);
+  const near = await change(world, 5);
+  await change(world, 5);
+  world.jumpClock(20_000);
+  await change(world, 5);
+  await world.archive(true);
+  for (const { ms, text } of [earlier, quiet]) expect((await at(world, ms)).text).toBe(text);
+  await expect(at(world, near.ms)).rejects.toThrow("is uncertain, because the clock jumped");
+  await world.server.stop();
+});
+
+test("a run whose clock was behind throughout is not taken for the state of its recorded times", async () => {
+  const world = await BackupWorld.start(6);
+  await change(world, 5);
+  await restart(world, -60_000);
+  await change(world, 100);
+  const { ms } = await change(world, 5);
+  await restart(world, 60_000);
+  const later = await change(world, 5);
+  await world.archive(true);
+  await expect(at(world, ms)).rejects.toThrow("is uncertain, because the clock jumped");
+  expect((await at(world, later.ms)).text).toBe(later.text);
+  await world.server.stop();
+});
 
 const NOW_MS = Date.parse("2026-12-25T14:00:00Z");
 

@@ -26,6 +26,8 @@ interface Observation {
   readonly isCurrent: boolean;
   /** How many jumps of the wall clock preceded this observation. */
   readonly epoch: number;
+  /** The sum of those jumps. */
+  readonly jumpedMs: number;
   /** When this log index was first observed, on the monotonic clock. */
   readonly sinceMs: number;
 }
@@ -35,6 +37,8 @@ export interface Vouched {
   readonly note: Note;
   /** The count of clock jumps at the observation; undefined if another process made it. */
   readonly epoch: number | undefined;
+  /** The sum of those jumps; undefined if another process made the observation. */
+  readonly jumpedMs?: number | undefined;
   /**
    * The note of the last archived entry, if that entry is later than `note`. A restore uses the times in the archive,
    * which may be far later than those that this process has observed. So `account` ignores this process's observations
@@ -48,6 +52,8 @@ export class Notes {
   readonly #clock: Clock;
   #notes: Observation[] = [];
   #epoch = 0;
+  #jumpedMs = 0;
+  #firstIndex: number | undefined;
   #offsetMs: number | undefined;
 
   constructor(clock: Clock) {
@@ -58,9 +64,15 @@ export class Notes {
   add(index: number, revision: number, isCurrent: boolean): Vouched {
     const wallMs = Math.floor(this.#clock.wallMs());
     const sinceMs = this.#clock.monotonicMs();
-    if (Math.abs(wallMs - sinceMs - (this.#offsetMs ?? wallMs - sinceMs)) > JUMP_MS) this.#epoch++;
+    const jumpMs = wallMs - sinceMs - (this.#offsetMs ?? wallMs - sinceMs);
+    if (Math.abs(jumpMs) > JUMP_MS) {
+      this.#epoch++;
+      this.#jumpedMs += Math.round(jumpMs);
+    }
+    this.#firstIndex ??= index;
     this.#offsetMs = wallMs - sinceMs;
     const epoch = this.#epoch;
+    const jumpedMs = this.#jumpedMs;
     const notes = this.#notes;
     const last = notes.at(-1);
     const ms = last?.epoch === epoch ? Math.max(wallMs, last.untilMs) : wallMs;
@@ -69,10 +81,10 @@ export class Notes {
     else if (isRepeated || index > (last?.index ?? -1)) {
       // Replace the last note, so that a clock that keeps jumping in an idle cluster causes only one break.
       if (notes.at(-3)?.index === index) notes.pop();
-      notes.push({ index, revision, ms, untilMs: ms, isCurrent, epoch, sinceMs });
+      notes.push({ index, revision, ms, untilMs: ms, isCurrent, epoch, jumpedMs, sinceMs });
       if (notes.length > KEPT_MAX) notes.splice(1, KEPT_MAX / 10);
     }
-    return { note: [index, revision, ms], epoch };
+    return { note: [index, revision, ms], epoch, jumpedMs };
   }
 
   /** Records that the entries up to `index` are committed, for use when the member's status cannot be polled. */
@@ -112,7 +124,7 @@ export class Notes {
   /** Advances `start` through the observations up to entry `last`, and lists the pauses and clock jumps on the way. */
   account(start: Vouched, last: number): { vouched: Vouched; breaks: Break[] } {
     const breaks: Break[] = [];
-    let { note: from, epoch, stored } = start;
+    let { note: from, epoch, jumpedMs, stored } = start;
     for (const seen of this.#notes) {
       if (seen.index > last) break;
       if (!seen.isCurrent || seen.index < (stored ?? from)[0] || seen.epoch < (epoch ?? 0)) continue;
@@ -123,15 +135,17 @@ export class Notes {
         ? (isSame ? seen.untilMs : seen.ms) < from[2] - TIME_PRECISION_MS
         : seen.epoch !== epoch;
       const to: Note = [seen.index, seen.revision, seen.ms];
-      if (hasJumped) breaks.push({ kind: "clock", from, to });
+      const jump = jumpedMs === undefined ? undefined : { ms: seen.jumpedMs - jumpedMs, firstIndex: this.#firstIndex! };
+      if (hasJumped) breaks.push({ kind: "clock", from, to, ...jump && { jump } });
       else if (!isSame && Math.max(seen.ms, stored?.[2] ?? 0) - from[2] > TIME_PRECISION_MS) {
         breaks.push({ kind: "pause", from, to });
       }
       from = [seen.index, seen.revision, hasJumped ? seen.untilMs : Math.max(seen.untilMs, from[2])];
       epoch = seen.epoch;
+      jumpedMs = seen.jumpedMs;
       stored = undefined;
     }
-    return { vouched: { note: from, epoch, stored }, breaks };
+    return { vouched: { note: from, epoch, jumpedMs, stored }, breaks };
   }
 
   /** Drops the notes of stored entries up to `index`, except the last, whose time may still be extended. */
