@@ -40,6 +40,26 @@ test("a time within a restart can be restored if no key changed meanwhile", asyn
   await world.server.stop();
 });
 
+test("a write before the archiver's first poll does not make the preceding downtime unusable", async () => {
+  const world = await BackupWorld.start(1);
+  await world.pass(4, 2);
+  await world.archive(true);
+  await world.stopMember();
+  await world.server.clock.advance(60_000);
+  await world.startMember();
+  const { index, revision, text, ms } = world.moments.at(-1)!;
+  const source = world.source();
+  const status = async (waitMs: number) => ({
+    ...await source.status(waitMs),
+    start: { index, revision, ageMs: world.wallMs - ms },
+  });
+  world.archiver = world.makeArchiver({ source: { ...source, status } });
+  await world.pass(2, 5);
+  await world.archive(true);
+  expect((await at(world, ms - 30_000)).text).toBe(text);
+  await world.server.stop();
+});
+
 test("an outage of the store, a pause without writes, and a failover lose no time", async () => {
   const world = await BackupWorld.start(2);
   const { clock } = world.server;

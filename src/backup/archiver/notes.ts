@@ -60,16 +60,16 @@ export class Notes {
     this.#clock = clock;
   }
 
-  /** Records an observation at the current time, and returns it as a note. */
-  add(index: number, revision: number, isCurrent: boolean): Vouched {
-    const wallMs = Math.floor(this.#clock.wallMs());
-    const sinceMs = this.#clock.monotonicMs();
+  /** Records an observation that was made `ageMs` ago, and returns it as a note. */
+  add(index: number, revision: number, isCurrent: boolean, ageMs = 0): Vouched {
+    const wallMs = Math.floor(this.#clock.wallMs() - ageMs);
+    const sinceMs = this.#clock.monotonicMs() - ageMs;
     const jumpMs = wallMs - sinceMs - (this.#offsetMs ?? wallMs - sinceMs);
     if (Math.abs(jumpMs) > JUMP_MS) {
       this.#epoch++;
       this.#jumpedMs += Math.round(jumpMs);
     }
-    this.#firstIndex ??= index;
+    if (isCurrent) this.#firstIndex ??= index;
     this.#offsetMs = wallMs - sinceMs;
     const epoch = this.#epoch;
     const jumpedMs = this.#jumpedMs;

@@ -96,6 +96,11 @@ export class Observer {
       const status = await source.status(waitMs);
       const run = this.#runOf(status);
       run.members = status.members ?? run.members;
+      const { start } = status;
+      // A client may write before the first poll. Without this note, the preceding downtime would seem to hide that write.
+      if (start !== undefined && (run !== this.#last?.run || this.#last.status.start === undefined)) {
+        run.notes.add(start.index, start.revision, true, start.ageMs);
+      }
       const isCurrent = status.isCurrent && clock.monotonicMs() - askedMs <= RESPONSE_MS_MAX;
       return this.#last = { status, run, moment: run.notes.add(status.appliedIndex, status.revision, isCurrent) };
     } finally {

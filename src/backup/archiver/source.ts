@@ -18,6 +18,8 @@ export interface MemberStatus {
   readonly members?: { readonly peerUrls: readonly string[]; readonly memberIds: readonly string[] } | undefined;
   /** Bytes of the database file. */
   readonly databaseSize: number;
+  /** The state that a quorum confirmed when the member began to serve, and how long ago. Only Keelson's child gets it. */
+  readonly start?: { readonly index: number; readonly revision: number; readonly ageMs: number } | undefined;
 }
 
 export interface BackupSource {

@@ -62,9 +62,13 @@ export class BackupSupervisor {
   /** The failure counts of earlier archiver processes, and of the current one. */
   #failuresBefore = 0;
   #failures = 0;
+  /** The member's state when it began to serve, and the monotonic time of that. */
+  #first: { readonly index: number; readonly revision: number; readonly ms: number } | undefined;
 
   constructor(parts: SupervisorParts) {
     this.#parts = parts;
+    // The server reports a start that fails.
+    parts.member.whenReady.then(() => this.#noteFirstState(), () => {});
     this.#start();
   }
 
@@ -154,12 +158,18 @@ export class BackupSupervisor {
     }
   }
 
+  async #noteFirstState(): Promise<void> {
+    const { isCurrent, appliedIndex: index, revision } = await this.#status(BACKUP_POLL_MS);
+    if (isCurrent) this.#first = { index, revision, ms: systemClock.monotonicMs() };
+  }
+
   async #status(waitMs: number): Promise<MemberResponse> {
     const { member } = this.#parts;
     // The read is skipped without a leader. Otherwise it would wait, and be logged as slow, every second.
     const read = () => new Promise((resolve) => member.linearizableRead((error) => resolve(error === undefined)));
     const isCurrent = member.raftStatus.leader !== 0n && await within(systemClock, waitMs, read()) === true;
     const { leader, term, appliedIndex } = member.raftStatus;
+    const first = this.#first;
     return {
       clusterId: String(member.clusterId),
       memberId: String(member.id),
@@ -173,6 +183,7 @@ export class BackupSupervisor {
         memberIds: member.members.map(({ id }) => id.toString(16)),
       },
       databaseSize: member.databaseSizes.total,
+      start: first && { index: first.index, revision: first.revision, ageMs: systemClock.monotonicMs() - first.ms },
     };
   }
 
