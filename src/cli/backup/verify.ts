@@ -68,11 +68,17 @@ export async function verifyBackup(invocation: Invocation): Promise<number> {
   }
 }
 
-/** Returns a finding if the backup ends too long ago. Only each cluster's last timeline counts, whatever the dates. */
+/** Returns a finding if the backup ends too far from now. Only each cluster's last timeline counts, whatever the dates. */
 function stalenessOf(selected: readonly Recording[], nowMs: number, ageMaxMs: number): string | undefined {
   const ends = new Map(selected.flatMap(({ timeline, end }) => end ? [[timeline.name.cluster, end.ms] as const] : []));
   const endMs = Math.max(...ends.values());
-  if (ends.size === 0 || nowMs - endMs <= ageMaxMs) return undefined;
+  if (ends.size === 0 || Math.abs(nowMs - endMs) <= ageMaxMs) return undefined;
+  if (endMs > nowMs) {
+    return `the backup ends at ${timeText(endMs)}, more than ${
+      formatDuration(ageMaxMs)
+    } in the future, so its age is ` +
+      "unknown. Check the clocks of its archiver and of this machine. To accept that, use --max-age 0.";
+  }
   return `the backup ends at ${timeText(endMs)}, more than ${formatDuration(ageMaxMs)} ago, so a restore would lose ` +
     "all later writes. Check its archiver. To accept an old backup, use --max-age 0.";
 }

@@ -102,11 +102,18 @@ test("an unrelated timeline with keys replaces no older one, and `verify` demand
   expect(await backup("restore", "--dry-run", "--timeline=1")).toMatchObject({ code: 0 });
   try {
     for (
-      const [minutes, flags, code] of [[14, [], 0], [16, [], 1], [16, ["--max-age=1h"], 0], [
-        1e6,
-        ["--max-age=0"],
-        0,
-      ]] as const
+      const [minutes, flags, code] of [
+        [-16, [], 1],
+        [-14, [], 0],
+        [14, [], 0],
+        [16, [], 1],
+        [16, ["--max-age=1h"], 0],
+        [
+          1e6,
+          ["--max-age=0"],
+          0,
+        ],
+      ] as const
     ) {
       setSystemTime(world.wallMs + minutes * 60_000);
       expect(await backup("verify", "--timeline=2", ...flags)).toMatchObject({ code });
