@@ -28,6 +28,7 @@ import {
   systemNetwork,
 } from "../io/system/mod.ts";
 import { type AccessOptions, type ClusterOrigin, Member, type ProcessStatistics } from "../member/mod.ts";
+import { Wal } from "../storage/wal/mod.ts";
 import { idText } from "../cluster/membership/mod.ts";
 import { type Transport, urlAsker } from "../cluster/peer/mod.ts";
 import { accessOptions } from "./access.ts";
@@ -342,10 +343,22 @@ interface MemberStart {
   readonly checkFounding: () => void;
 }
 
-function startMember(start: MemberStart): Promise<Member> {
+/** Whether the member consults its backup before it founds a cluster, and has never used its data directory. */
+async function mayFoundOverBackup({ config, piloted }: MemberStart): Promise<boolean> {
+  if (config.backup === undefined || piloted !== undefined) return false;
+  if (config.join !== undefined || config.initialClusterState !== "new") return false;
+  // Opening the data directory explains a path that cannot be used.
+  const isMissing = (path: string) => systemDisk.stat(path).then((stat) => stat === undefined, () => false);
+  const lacksWal = !config.isWalDirDedicated || !await Wal.exists(systemDisk, config.walDir).catch(() => true);
+  return lacksWal && await isMissing(`${config.dataDir}/member`);
+}
+
+async function startMember(start: MemberStart): Promise<Member> {
   const { config, live, log, transport, statistics, onFatal, piloted, access } = start;
   const valueCacheSize = chooseValueCacheSize(config, memoryLimit(), log);
-  return Member.start({
+  // Opening the directory creates the database file, and a restore that the refusal advises needs an empty directory.
+  const early = await mayFoundOverBackup(start) ? await originOf(start) : undefined;
+  return await Member.start({
     disk: config.unsafeNoFsync ? withoutSync(systemDisk) : systemDisk,
     unsafeNoFsync: config.unsafeNoFsync,
     clock: systemClock,
@@ -361,7 +374,7 @@ function startMember(start: MemberStart): Promise<Member> {
     clusterToken: piloted?.clusterToken ?? config.initialClusterToken,
     transport,
     origin: async () => {
-      const origin = await (piloted?.origin() ?? originOf(start));
+      const origin = early ?? await (piloted?.origin() ?? originOf(start));
       if ("initial" in origin) start.checkFounding();
       return origin;
     },

@@ -63,7 +63,7 @@ function refusalOf({ config, backup }: FoundingParts): ConfigError {
   ].join(" ");
   return new ConfigError(
     `${dataDir} is empty, but the backup in ${backup.address} holds data, so this member does not found an empty ` +
-      "cluster. Check that its volume is mounted. If the data is lost, move the directory away and restore it with " +
+      "cluster. Check that its volume is mounted. If the data is lost, restore it with " +
       `\`${restore}\`; further members then use --join. To begin afresh, choose another --backup-to`,
   );
 }

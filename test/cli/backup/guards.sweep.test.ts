@@ -64,6 +64,10 @@ test("a member with etcd's flags founds no cluster over a backup with data, but 
   ];
   const { status, stderr } = spawnSync(KEELSON, [...command.slice(1), url], { encoding: "utf8", timeout: 50_000 });
   expect([status, stderr]).toEqual([1, expect.stringMatching(/keelson backup restore --from.*another --backup-to/)]);
+  // The restore that it advises must find the directory empty.
+  const restore = /`keelson (backup restore[^`]*)`/.exec(stderr)![1].split(" ");
+  expect(await runTool([...restore, "--timeline=1"], { program: "keelson" })).toMatchObject({ code: 0 });
+  rmSync(join(place, "data"), { recursive: true });
   const store = join(place, "store");
   /** Runs the member while its store is missing, until it has logged `text`, and then calls `proceed`. */
   const run = async (text: string, proceed: () => void) => {
