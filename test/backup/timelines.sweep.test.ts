@@ -158,7 +158,7 @@ test.each([true, false])(
     await world.expectNewest();
     expect((await world.restore({ kind: "time", ms: before.ms })).text).toBe(before.text);
     await expect(world.restore({ kind: "revision", revision: 500 })).rejects.toThrow(
-      /revision 500 is between two timelines: .* first one after it is revision 1000/,
+      /revision 500 is between two timelines: .* first one after it is revision \d{13}/,
     );
     await world.pass(30);
     expect(new Set((await world.recordings()).map(({ timeline }) => timeline.name.cluster)).size).toBe(isKnown ? 1 : 2);

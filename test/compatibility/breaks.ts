@@ -44,7 +44,7 @@ export const BREAKS: readonly Break[] = [
   { title: "`keelson lock` passes signals on, and its command does not outlive it." },
   { title: "`status` exits with 1 while the WALs of a quorum are stalled." },
   { title: "`keelson snapshot restore` raises the revision, compacts, and gives the cluster a new ID." },
-  { title: "`recover` and `backup restore` raise the revision by a billion." },
+  { title: "`recover` and `backup restore` raise the revision by the clock." },
   {
     title: "Access settings are enforced while authentication is disabled.",
     removed: ["condition GUESTS_UNRESTRICTED"],

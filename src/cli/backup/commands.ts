@@ -1,6 +1,5 @@
 /** Declares the commands of `keelson backup` and their flags. Each implementation is imported when it runs. */
 
-import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
 import type { Command, Flag } from "../../terminal/command_line/mod.ts";
 import { SNAPSHOT_RESTORE } from "../utl/mod.ts";
 
@@ -178,8 +177,7 @@ const RESTORE: Command = {
     {
       name: "bump-revision",
       kind: "uint64",
-      defaultValue: BigInt(RECOVERY_REVISION_BUMP),
-      usage: "how far to raise the revision above the newest in the backup; 0: not at all",
+      usage: "how far to raise the revision above the newest in the backup; 0: not at all (default: by the clock)",
     },
     ...SNAPSHOT_RESTORE.flags!.filter(({ name }) => RESTORED_FLAGS.includes(name)),
     {

@@ -7,7 +7,7 @@ import { badArguments, type FlagValues, type Invocation } from "../../terminal/c
 import { LiveLine } from "../../terminal/output/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { readTarget } from "../moment.ts";
-import { stateWriters } from "../utl/mod.ts";
+import { bumpAbove, stateWriters } from "../utl/mod.ts";
 import { backupEnds, loadParts, selectedRecordings, selectedState } from "./clusters.ts";
 import { recordRestoredFrom } from "./lineage.ts";
 
@@ -34,14 +34,16 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
       line.clear();
       return found.state.buckets();
     };
-    // The new cluster must not reuse a revision that clients have seen in the old cluster.
+    // The new cluster must not reuse a revision that clients have seen in the old cluster, or after an earlier restore.
+    const nowMs = Date.now();
     const bump = () => {
       const { state: { revision, index }, recording } = found!;
       // Each entry that cannot be read may have created a revision.
       const ending = endingAt(recording, Math.max(index, recording.end!.index));
       const unknownCount = ends.unknownCount + (ending.kind === "whole" ? 0 : ending.missingCount);
-      const more = flags.integer("bump-revision");
-      return more === 0n ? 0n : BigInt(Math.max(ends.revision, revision) - revision + unknownCount) + more;
+      const newest = Math.max(ends.revision, revision) + unknownCount;
+      const more = bumpAbove(newest, flags, nowMs);
+      return more === 0n ? 0n : BigInt(newest - revision) + more;
     };
     const parent = () => {
       const { recording: { timeline, end }, base } = found!;

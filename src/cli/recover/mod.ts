@@ -13,7 +13,6 @@
  * cluster.
  */
 
-import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
 import type { Command } from "../../terminal/command_line/mod.ts";
 import { LAST_READABLE } from "../backup/mod.ts";
 
@@ -68,8 +67,8 @@ export const RECOVER: Command = {
     {
       name: "bump-revision",
       kind: "uint64",
-      defaultValue: BigInt(RECOVERY_REVISION_BUMP),
-      usage: "how far to raise the revision; must exceed the number of writes that may be lost (0: no bump)",
+      usage:
+        "how far to raise the revision; must exceed the number of writes that may be lost; 0: not at all (default: by the clock)",
     },
     { name: "yes", kind: "bool", usage: "do not ask for confirmation" },
   ],

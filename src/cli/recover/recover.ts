@@ -14,7 +14,7 @@ import {
   readConfirmation,
 } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
-import { stateWriters } from "../utl/mod.ts";
+import { bumpAbove, stateWriters } from "../utl/mod.ts";
 import { archiveOf, WITHOUT_ADVICE } from "./archive.ts";
 import { warnOfOmitted } from "./omitted.ts";
 import { reachableOf } from "./others.ts";
@@ -168,7 +168,8 @@ async function recoverFrom(
     );
   }
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
-  const bump = newest - state.revision + ends.unknownCount + Number(flags.integer("bump-revision"));
+  const highest = newest + ends.unknownCount;
+  const bump = highest - state.revision + Number(bumpAbove(highest, flags, Date.now()));
   // An interrupted run may have moved autopilot.json aside already.
   const hasAutopilot = earlier?.hasAutopilot ||
     await systemDisk.stat(join(dataDirectory, AUTOPILOT_RECORD_NAME)) !== undefined;

@@ -29,6 +29,7 @@ export {
   SNAPSHOT_RESTORE,
   SNAPSHOT_STATUS,
 } from "./commands.ts";
+export { bumpAbove } from "./new_history.ts";
 
 /** Other commands write and load states with these modules, which are imported on demand. */
 export const stateWriters = () => import("./from_state.ts");

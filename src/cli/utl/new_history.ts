@@ -4,6 +4,7 @@
  */
 
 import { RECOVERY_REVISION_BUMP } from "../../cluster/membership/mod.ts";
+import type { FlagValues } from "../../terminal/command_line/mod.ts";
 
 /** etcd's default for --initial-cluster-token. */
 export const ETCD_TOKEN = "etcd-cluster";
@@ -22,6 +23,11 @@ const REVISIONS_PER_MS = 100;
 export function defaultBump(latest: bigint, memberCount: number, nowMs: number): bigint {
   const byClock = BigInt(Math.floor(nowMs - CLOCK_START_MS) * REVISIONS_PER_MS);
   return memberCount === 1 && byClock > latest ? byClock - latest : BigInt(RECOVERY_REVISION_BUMP);
+}
+
+/** Returns how far a restore that runs once raises the revision above `newest`, the highest that clients may have seen. */
+export function bumpAbove(newest: number, flags: FlagValues, nowMs: number): bigint {
+  return flags.isSet("bump-revision") ? flags.integer("bump-revision") : defaultBump(BigInt(newest), 1, nowMs);
 }
 
 /**

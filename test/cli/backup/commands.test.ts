@@ -1,5 +1,5 @@
 /** `backup list|restore|verify` on an archive that a simulated member has left in a directory. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -46,11 +46,10 @@ test("a restore goes into a directory or a file, above every revision that clien
   const dry = await backup("restore", ...from, "--to-revision", wanted, "--dry-run");
   expect(dry.out).toContain(`It would be revision ${wanted} of `);
   const file = join(directory, "state.db");
-  expect((await backup("restore", ...from, "--to-revision", wanted, "--output", file)).out).toContain(
-    `The cluster continues at revision ${revision + 1_000_000_000}.`,
-  );
+  const { out } = await backup("restore", ...from, "--to-revision", wanted, "--output", file, "--bump-revision=1000");
+  expect(out).toContain(`The cluster continues at revision ${revision + 1000}.`);
   const status = await runTool(["snapshot", "status", file, "-w", "json"]);
-  expect(JSON.parse(status.out).revision).toBe(revision + 1_000_000_000);
+  expect(JSON.parse(status.out).revision).toBe(revision + 1000);
   const data = join(directory, "new.etcd");
   expect((await backup("restore", ...from, "--data-dir", data)).code).toBe(0);
   expect(readdirSync(join(data, "member")).sort()).toEqual(["history", "snap", "wal"]);
@@ -58,6 +57,20 @@ test("a restore goes into a directory or a file, above every revision that clien
   expect((await backup("restore", ...from, "--data-dir", data)).error).toContain("not empty");
   expect((await backup("restore", ...from, "--output", file)).error).toContain("exists");
   expect(readdirSync(directory).sort()).toEqual(["new.etcd", "state.db", "store"]);
+});
+
+test.each(["--data-dir", "--output"])("a second restore with %s starts above the writes of the first", async (flag) => {
+  const restoreAt = async (time: string) => {
+    setSystemTime(new Date(time));
+    const { out } = await backup("restore", ...from, flag, join(mkdtempSync(join(directory, "again-")), "state"));
+    return Number(/continues at revision (\d+)/.exec(out)![1]);
+  };
+  try {
+    const first = await restoreAt("2027-01-01T00:00:00Z");
+    expect(await restoreAt("2027-01-01T00:01:00Z")).toBe(first + 6_000_000);
+  } finally {
+    setSystemTime();
+  }
 });
 
 test("the times and the timeline that list prints are accepted", async () => {

@@ -24,6 +24,7 @@ import { Wal } from "../../../src/storage/wal/mod.ts";
 import { addLearner, addVoter, promote } from "../../harness/membership_entries.ts";
 import { BackupWorld } from "../../backup/support.ts";
 import { freePorts } from "../../harness/free_ports.ts";
+import { defaultBump } from "../../../src/cli/utl/new_history.ts";
 import { runTool, type ToolOptions } from "../tool.ts";
 import { MissingRequirement, type Requirement } from "../../runner/requirement.ts";
 import { testWith } from "../../runner/test_with.ts";
@@ -116,20 +117,24 @@ test("it says what may be lost, asks, and keeps the old directory", async () => 
   expect((await recover([])).out).toEndWith("Nothing was changed. To proceed, run the command with --yes.\n");
   expect(lost()).toEqual([]);
 
+  const floor = Number(defaultBump(0n, 1, Date.now()));
   const done = await recover([], { isInputTerminal: true, input: "y\n" });
+  // By the clock, a second recovery from a copy of this directory starts higher.
+  const raised = Number(/single-member cluster at revision (\d+)/.exec(done.out)![1]);
+  expect(raised).toBeGreaterThanOrEqual(floor);
   expect(done.out).toContain(
-    `b is now a single-member cluster at revision ${revision + 1_000_000_000}. The old data is kept`,
+    `b is now a single-member cluster at revision ${raised}. The old data is kept`,
   );
   expect(done.code).toBe(0);
   const [kept] = lost();
   expect([await hashOf(join(directory, kept)), readdirSync(data)]).toEqual([hash, ["member"]]);
   const status = await keelson("snapshot", "status", join(data, "member/snap/db"), "-w", "json");
-  expect(JSON.parse(status.out).revision).toBe(revision + 1_000_000_000);
+  expect(JSON.parse(status.out).revision).toBe(raised);
 });
 
 test("a second run says that the first was done, also with an archive that lacks the new cluster", async () => {
   await makeMember();
-  expect((await recover(["--yes"])).code).toBe(0);
+  expect((await recover(["--yes", "--bump-revision=1000000000"])).code).toBe(0);
   for (const flags of [[], ["--archive", `file://${join(directory, "store")}`]]) {
     const { code, error } = await recover(["--yes", ...flags]);
     expect(error).toContain(`${ALREADY_RECOVERED} at revision ${revision + 1_000_000_000}\n`);
@@ -245,7 +250,9 @@ test("it says if the backup has later data that it does not recover, and reuses 
   const path = join(data, "member/history");
   writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), supersededBy: "b is held" }));
   expect((await recover(["--archive", archive])).out).toContain(`also has other data, up to revision ${revision}:`);
-  expect((await recover(["--archive", archive, "--yes"])).out).toContain(`at revision ${revision + 1_000_000_000}.`);
+  expect((await recover(["--archive", archive, "--yes", "--bump-revision=1000000000"])).out).toContain(
+    `at revision ${revision + 1_000_000_000}.`,
+  );
 });
 
 test.each([0, 1_000_000_000])("--bump-revision %d raises the revision by that much", async (bump) => {
