@@ -39,6 +39,7 @@ export const BREAKS: readonly Break[] = [
   { title: "An empty member reads its backup before it founds a cluster." },
   { title: "An unrelated timeline neither replaces nor expires an older one." },
   { title: "`recover` uses the member's own backup." },
+  { title: "`backup run` refuses a data directory in which it cannot record the backup." },
   { title: "`backup verify` fails if the backup ends more than 15 minutes ago." },
   { title: "A backup or a WAL that lacks its end is refused." },
   { title: "`keelson lock` passes signals on, and its command does not outlive it." },

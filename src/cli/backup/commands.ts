@@ -88,6 +88,11 @@ const RUN: Command = {
     },
     KEY_FILE,
     {
+      name: "skip-record",
+      kind: "bool",
+      usage: "run even if the backup's URL cannot be recorded in --data-dir; 'recover' then needs --archive",
+    },
+    {
       name: "for-parent",
       kind: "bool",
       usage: "query the parent process instead of an endpoint",

@@ -9,7 +9,7 @@ import { chown, mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import process from "node:process";
 import * as v from "valibot";
-import { utf8, utf8Text } from "../../base/bytes.ts";
+import { equalBytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { reading } from "../../base/errors/reading.ts";
 import type { Incarnation, TermRange } from "../../cluster/membership/mod.ts";
 import { readSmallFile, writeAtomically } from "../../io/atomic_file.ts";
@@ -70,12 +70,15 @@ function locationPathOf(dataDirectory: string): string {
   return join(dataDirectory, BACKUP_DIRECTORY_NAME, "location.json");
 }
 
-/** Records where the member is backed up. Rejects with DiskError. */
+/** Records where the member is backed up, unless that is recorded already. Rejects with DiskError. */
 export async function rememberBackup(dataDirectory: string, { address, keyFile }: BackupLocation): Promise<void> {
   const path = locationPathOf(dataDirectory);
   const text = JSON.stringify({ address, keyFile: keyFile && resolve(keyFile) });
+  const bytes = utf8(`${text}\n`);
+  const recorded = await readSmallFile(systemDisk, path);
+  if (recorded !== undefined && equalBytes(recorded, bytes)) return;
   await systemDisk.makeDirectory(dirname(path));
-  await writeAtomically(systemDisk, path, `${path}.tmp`, utf8(`${text}\n`));
+  await writeAtomically(systemDisk, path, `${path}.tmp`, bytes);
 }
 
 /** Returns where the member was last backed up, if it ever was. Rejects if the record cannot be read. */

@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { Archiver, type BackupSource } from "../../backup/mod.ts";
 import { attempt } from "../../base/errors/attempt.ts";
 import { SHORT_RETENTION_GRACE_MS } from "../../base/thresholds.ts";
+import { DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
 import { backupUrl, variableNames } from "../../config/mod.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { BACKUP_DIRECTORY_NAME } from "../../storage/data_directory.ts";
-import { badArguments, ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
+import { badArguments, ExitCode, failed, type Invocation } from "../../terminal/command_line/mod.ts";
 import { openSession } from "../../connection/mod.ts";
 import { DirectoryId } from "./directory_id.ts";
 import { keepBackup } from "./keeper.ts";
@@ -72,17 +73,12 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   });
   const address = backupUrl(flags.string("to"), badArguments);
   const directoryId = parent && address.startsWith("file:") ? new DirectoryId(address) : undefined;
-  const remember = () =>
-    rememberBackup(dataDirectory, { address, keyFile: flags.string("backup-key-file") }).catch((error) =>
-      log.warn("cannot record the backup in the data directory, so `recover` needs --archive", { error: error.message })
-    );
-  // A mistyped --data-dir must not be created.
-  if (await systemDisk.stat(dataDirectory).catch(() => undefined)) await remember();
   // Only the member on the same machine is sensitive to latency. Not every system has process priorities.
   attempt(() => setPriority(constants.priority.PRIORITY_BELOW_NORMAL));
   const release = console.onInterrupt(() => stop.abort());
-  log.info("backing up", { "data-dir": dataDirectory, "archive": flags.string("to") });
   try {
+    await recordLocation(invocation, address, log);
+    log.info("backing up", { "data-dir": dataDirectory, "archive": flags.string("to") });
     const problem = await keepBackup({
       archiver,
       log,
@@ -97,6 +93,26 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   } finally {
     release();
     session?.caller.close();
+  }
+}
+
+/** Records the backup for `recover`, which would otherwise drop writes that the backup holds. Throws if it cannot. */
+async function recordLocation({ flags }: Invocation, address: string, log: Logger): Promise<void> {
+  const dataDirectory = flags.string("data-dir");
+  // A mistyped --data-dir must not be created.
+  if (!await systemDisk.stat(dataDirectory).catch(() => undefined)) return;
+  try {
+    await rememberBackup(dataDirectory, { address, keyFile: flags.string("backup-key-file") });
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+    const problem = "cannot record the backup in the data directory, so `recover` needs --archive";
+    // A member's own archiver can write there unless the disk fails, and then the backup matters most.
+    if (flags.boolean("skip-record") || flags.boolean("for-parent")) return log.warn(problem, { error: error.message });
+    throw failed(
+      `${problem}: ${error.message}\n` +
+        `Make ${join(dataDirectory, BACKUP_DIRECTORY_NAME)} writable. Or pass --skip-record, and always run ` +
+        "`keelson recover` with --archive, since it would drop the writes that only the backup holds.",
+    );
   }
 }
 

@@ -127,3 +127,21 @@ test("an unrelated timeline with keys replaces no older one, and `verify` demand
   }
   expect((await backup("verify", "--max-age=-1s")).error).toContain("must not be negative");
 });
+
+test("`backup run` needs a flag to run where it cannot record the backup for `recover`", async () => {
+  const place = mkdtempSync(join(directory, "unwritable-"));
+  // A file in the folder's place stops root too.
+  writeFileSync(join(place, "backup"), "");
+  const [port] = await freePorts(1);
+  const args = ["backup", "run", "--to", url, "--data-dir", place, "--endpoints", `127.0.0.1:${port}`];
+  const { status, stderr } = spawnSync(KEELSON, args, { encoding: "utf8", timeout: 50_000 });
+  expect([status, stderr]).toEqual([1, expect.stringMatching(/cannot record the backup.*--skip-record/s)]);
+  const log = join(place, "log");
+  const archiver = Bun.spawn([KEELSON, ...args, "--skip-record"], { stderr: Bun.file(log) });
+  try {
+    await until(() => readFileSync(log, "utf8").includes("backing up"), "the archiver runs");
+  } finally {
+    archiver.kill("SIGKILL");
+    await archiver.exited;
+  }
+}, 120_000);
