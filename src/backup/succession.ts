@@ -3,11 +3,10 @@
  * expire. The cluster ID does not show that, since a member that starts on an empty disk gets its old ID again.
  *
  * A timeline succeeds another if it backs up the same Raft log after a gap, if both have the same mark of a member, or
- * if its cluster was restored from the other's. etcd records neither marks nor restores, so a cluster that etcd's own
- * tools have restored counts as unrelated.
+ * if its cluster was restored from the other's. A saved snapshot names no cluster, and etcd records neither marks nor
+ * restores. So a cluster that was restored from such a snapshot, or by etcd's own tools, counts as unrelated.
  */
 
-import { mayDescend } from "../cluster/autopilot/mod.ts";
 import { hasDataOf, type Incarnation, isSameIncarnation, type KnownIncarnation } from "../cluster/membership/mod.ts";
 import type { Manifest } from "./format.ts";
 import type { Timeline } from "./timeline.ts";
@@ -81,6 +80,6 @@ function succeeds(later: Lineage, earlier: Lineage): boolean {
   const { history } = later;
   const hasSameMark = Object.keys(history.marks).some((id) => id in earlier.history.marks);
   if (isSameIncarnation(history, earlier.history) && (hasSameMark || later.logId === earlier.logId)) return true;
-  return hasDataOf(later, earlier) || mayDescend(later, { ...earlier, endMs: Infinity }) ||
+  return hasDataOf(history, earlier.history) ||
     later.sourceCluster === earlier.history.clusterId;
 }

@@ -142,6 +142,19 @@ test("a re-created cluster never lets the old timeline expire, nor do its own su
   await world.server.stop();
 });
 
+test("another cluster's snapshot with the same member ID never lets a timeline expire", async () => {
+  const other = await BackupWorld.start(9);
+  await other.writeMany(5);
+  const saved = await save(other);
+  await other.server.stop();
+  const world = await BackupWorld.start(6, { baseIntervalMs: 5000, retentionMs: 20_000 });
+  await world.pass(8, 3);
+  await restoreSnapshot(world, saved);
+  await world.pass(40, 1);
+  expect(await reasonsOf(world)).toEqual(["first", "diverged"]);
+  await world.server.stop();
+});
+
 test.each([true, false])(
   "another cluster's timelines expire only if this one replaced it (known: %p)",
   async (isKnown) => {

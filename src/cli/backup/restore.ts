@@ -57,7 +57,7 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
     let place = output;
     if (isDry) await readState(new FileProgress(console));
     else if (output === "") place = await writeStateDirectory(readState, { flags, console, bump, parent });
-    else await writeStateFile(output, readState, { console, bump });
+    else await writeStateFile(output, readState, { console, bump, parent });
 
     const { state, ms, recording } = found!;
     if (!isDry && output === "") await recordRestoredFrom(place, recording.timeline.name.cluster);

@@ -9,7 +9,9 @@ import { type Console, failed, type FlagValues } from "../../terminal/command_li
 import type { FileProgress } from "../file_progress.ts";
 import { randomSuffix } from "./data_directory.ts";
 import { digestOf } from "./digest.ts";
+import { recordAncestors } from "./file_ancestors.ts";
 import {
+  ancestorsOf,
   asRestoreError,
   bumpRevision,
   identify,
@@ -73,7 +75,7 @@ export async function writeLoneMember(
 export async function writeStateFile(
   path: string,
   readState: ReadState,
-  { console, bump }: Omit<StateTarget, "flags" | "parent">,
+  { console, bump, parent }: Omit<StateTarget, "flags">,
 ): Promise<void> {
   const part = `${path}.part-${randomSuffix()}`;
   using interruption = new RestoreInterruption(console);
@@ -81,6 +83,7 @@ export async function writeStateFile(
     if (await systemDisk.stat(path) !== undefined) throw failed(`${path} exists`);
     if (await systemDisk.stat(dirname(path)) === undefined) throw failed(`there is no directory ${dirname(path)}`);
     const buckets = Buckets.ofState(await interruption.race(readState(interruption.progress)));
+    recordAncestors(buckets, await ancestorsOf(buckets, parent()));
     if (bump() > 0n) await bumpRevision(buckets, bump(), await console.log());
     interruption.check();
     await buckets.write(part, interruption.progress);

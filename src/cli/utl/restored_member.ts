@@ -48,6 +48,7 @@ import {
 } from "../../terminal/command_line/mod.ts";
 import { FileProgress } from "../file_progress.ts";
 import { randomSuffix } from "./data_directory.ts";
+import { recordedAncestors } from "./file_ancestors.ts";
 import { readInitialCluster } from "./initial_cluster.ts";
 import { hasSameFounders, KEPT_ID_WARNING } from "./kept_id.ts";
 import { defaultBump, ETCD_TOKEN, raisedToken } from "./new_history.ts";
@@ -167,7 +168,7 @@ export async function writeMember(
 ): Promise<void> {
   const plan = given.bump === "default" ? await withDefaultBump(given, buckets) : { ...given, bump: given.bump };
   if (given.bump === "default") bumpAuthRevision(buckets);
-  const ancestors = await ancestorsOf(buckets, plan);
+  const ancestors = await ancestorsOf(buckets, plan.parent);
   if (keepsClusterId(buckets, plan)) {
     (await console.log()).warn(KEPT_ID_WARNING, { "cluster-id": idText(plan.clusterId) });
   }
@@ -256,14 +257,15 @@ function keepsClusterId(buckets: Buckets, { parent, clusterId, members, token }:
  * Returns the clusters from which the restored one descends. Call it before `changeBuckets`, which overwrites the old
  * cluster's members, term and index.
  */
-async function ancestorsOf(buckets: Buckets, { parent = UNKNOWN_PARENT }: MemberPlan): Promise<Ancestor[]> {
-  return ancestorsAfter(parent, {
+export async function ancestorsOf(buckets: Buckets, parent: Parent | undefined): Promise<readonly Ancestor[]> {
+  const ancestors = ancestorsAfter(parent ?? UNKNOWN_PARENT, {
     memberIds: buckets.rows(Bucket.MEMBERS).map(({ key }) => utf8Text(key)),
     term: numberIn(buckets, Bucket.META, MetaKey.TERM),
     index: numberIn(buckets, Bucket.META, MetaKey.CONSISTENT_INDEX),
     revision: Number(await latestRevision(buckets) || 1n),
     ms: systemClock.wallMs(),
   });
+  return parent === undefined ? recordedAncestors(buckets, ancestors[0]) ?? ancestors : ancestors;
 }
 
 /** Replaces the old cluster's membership and Raft position with the new cluster's, and bumps the revision. */

@@ -5,8 +5,9 @@
  *
  * Several clusters may write to one backup, and one rule orders them: cluster B `follows` cluster A only if A had ended
  * before B began. A member's disk is held (it keeps its data, but neither takes part in Raft nor serves clients) if a
- * descendant of its cluster follows that cluster. Empty members restore the only cluster that no relative follows, so
- * they never restore one that would be held. A cluster that has never held a key does not compete with one that has,
+ * descendant of its cluster follows that cluster. Empty members restore the only cluster that no proven relative
+ * follows, so they never restore one that would be held, and a guess that suffices for a hold replaces nothing.
+ * A cluster that has never held a key does not compete with one that has,
  * unless both ran at the same time. Addresses do not select a cluster: some containers get new ones at every start, and
  * a copy may have the same addresses as its original.
  *
@@ -26,7 +27,7 @@
  * - `etcdutl` records no source, so its restore counts as made from every cluster that had ended before it.
  */
 
-import { areRelated, descentOf, isSameIncarnation, type KnownIncarnation, type Witness } from "../membership/mod.ts";
+import { descentOf, hasDataOf, isSameIncarnation, type KnownIncarnation, type Witness } from "../membership/mod.ts";
 import type { ArchivedTimeline, View } from "./decision.ts";
 import { addressesOf, type DataDisk, isFreshRestore, overlap, sidesOf } from "./sides.ts";
 
@@ -74,7 +75,7 @@ export function chooseTimeline(
   const newest = new Map(archived.map((timeline) => [idOf(timeline), timeline]));
   const unreplaced = [...newest.values()].filter((one) =>
     !archived.some((other) =>
-      idOf(other) !== idOf(one) && (areRelated(other, one) || mayDescend(other, one)) && follows(other, one, archived)
+      idOf(other) !== idOf(one) && hasDataOf(other.history, one.history) && follows(other, one, archived)
     )
   );
   // If no candidate has ever held a key, the newest one is kept, because it may have users and roles.
@@ -102,7 +103,7 @@ export function isAt({ peerUrls }: ArchivedTimeline, addresses: readonly string[
  * So a restored snapshot may also come from `source` if the IDs cannot be compared: either etcdutl has dropped them
  * (the ancestor's index is then 0), or `source` has recorded none.
  */
-export function mayDescend(timeline: KnownIncarnation, source: Source): boolean {
+function mayDescend(timeline: KnownIncarnation, source: Source): boolean {
   const snapshots = timeline.history.ancestors.filter(({ clusterId }) => clusterId === "");
   const isUntied = snapshots.some(({ index }) => index === 0 || source.memberIds?.length === 0);
   return descentOf(timeline, source) !== undefined || (isUntied && source.endMs > 0);

@@ -32,7 +32,7 @@
  * resizing, listings and ordinals).
  */
 
-export { chooseTimeline, mayDescend, witnessesOf } from "./archived.ts";
+export { chooseTimeline, witnessesOf } from "./archived.ts";
 export {
   type ArchivedTimeline,
   combine,

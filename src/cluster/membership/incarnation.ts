@@ -76,15 +76,20 @@ export function descentOf(descendant: KnownIncarnation, ancestor: KnownIncarnati
   return ancestorIn(ancestor, descendant) === undefined ? ancestorIn(descendant, ancestor) : undefined;
 }
 
-/** Whether two incarnations have the same cluster ID, one was made from the other, or both were made from a third. */
+/** Whether two incarnations have the same cluster ID, or one may be made from the other, or both from a third. */
 export function areRelated(a: KnownIncarnation, b: KnownIncarnation): boolean {
-  return a.history.clusterId === b.history.clusterId || hasDataOf(a, b) || hasDataOf(b, a);
+  return a.history.clusterId === b.history.clusterId || ancestorIn(a, b) !== undefined ||
+    ancestorIn(b, a) !== undefined ||
+    a.history.ancestors.some((one) => b.history.ancestors.some((other) => isSameSource(one, other)));
 }
 
-/** Whether incarnation `a` was made from `b`, or both were made from a third. */
-export function hasDataOf(a: KnownIncarnation, b: KnownIncarnation): boolean {
-  return ancestorIn(a, b) !== undefined ||
-    a.history.ancestors.some((one) => b.history.ancestors.some((other) => isSameSource(one, other)));
+/**
+ * Whether `a` is known to be made from `b`, or both from a third. A snapshot that names no cluster proves nothing, since
+ * unrelated clusters with the same flags have the same member IDs.
+ */
+export function hasDataOf(a: Incarnation, b: Incarnation): boolean {
+  const named = a.ancestors.filter(({ clusterId }) => clusterId !== "");
+  return named.some((one) => [b, ...b.ancestors].some((other) => isSameIncarnation(one, other)));
 }
 
 /** The ancestors of an incarnation that is made from `parent` at `position`. */

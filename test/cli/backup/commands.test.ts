@@ -92,6 +92,14 @@ test("a restored cluster has an ID of its own unless a token is given, and knows
   expect(await restore("c", "--initial-cluster-token", "t")).toBe(await restore("d", "--initial-cluster-token", "t"));
 });
 
+test("a member that is restored from a file of --output knows the backup's cluster", async () => {
+  const place = mkdtempSync(join(directory, "marked-"));
+  const { out } = await backup("restore", ...from, "--output", join(place, "state.db"));
+  await runTool(["snapshot", "restore", join(place, "state.db"), "--data-dir", join(place, "data")]);
+  const { history } = JSON.parse(readFileSync(join(place, "data/member/history"), "utf8"));
+  expect(history.ancestors).toMatchObject([{ clusterId: /cluster (\w+),/.exec(out)![1], revision }]);
+});
+
 test("a read waits out an outage of a store that has responded before, and resumes", async () => {
   const store = new FaultyObjects(new SimulatedRandom(1));
   store.contents.set("a", new Uint8Array([1]));

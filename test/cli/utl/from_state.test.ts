@@ -13,7 +13,7 @@ test("an interrupt ends a restore whose source does not respond", async () => {
     return () => {};
   };
   const readState = () => new Promise<never>(() => interrupt(130));
-  const target = { console: { onInterrupt } as Console, bump: () => 0n };
+  const target = { console: { onInterrupt } as Console, bump: () => 0n, parent: () => expect.unreachable() };
   try {
     await expect(writeStateFile(join(directory, "state.db"), readState, target)).rejects.toThrow("interrupted");
     expect(readdirSync(directory)).toEqual([]);
