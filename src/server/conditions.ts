@@ -49,7 +49,10 @@ export interface ProcessState extends QuorumWatchParts {
   /** The limit that recently caused unauthenticated clients (guests) to be refused, if any. */
   readonly guestLimit?: GuestLimit;
   readonly frontStall?: Condition;
-  readonly backup?: Pick<BackupSupervisor["statistics"], "lagMs" | "sharedWith" | "spaceWarning" | "retentionWarning">;
+  readonly backup?: Pick<
+    BackupSupervisor["statistics"],
+    "lagMs" | "sharedWith" | "unrelatedFolders" | "spaceWarning" | "retentionWarning"
+  >;
 }
 
 export function processConditions(state: ProcessState): Condition[] {
@@ -62,6 +65,7 @@ export function processConditions(state: ProcessState): Condition[] {
     condition("BACKUP_LATE", { lagMs: Math.round(backup.lagMs / 1000) * 1000 }),
     !!backup?.sharedWith.length &&
     condition("BACKUP_SHARED", { clusterIds: backup.sharedWith }),
+    !!backup?.unrelatedFolders?.length && condition("BACKUP_UNRELATED", { folders: backup.unrelatedFolders }),
     backup?.spaceWarning,
     backup?.retentionWarning,
     ...certificateConditions(state.expiries, clock.wallMs()),

@@ -138,7 +138,8 @@ test("a re-created cluster never lets the old timeline expire, nor do its own su
   await forceNewCluster(world);
   await world.pass(40, 1);
   expect(await reasonsOf(world)).toEqual(["first", "forced"]);
-  expect(world.archiver.statistics.sharedWith).toHaveLength(1);
+  const [first] = await world.recordings();
+  expect(world.archiver.statistics).toMatchObject({ sharedWith: [], unrelatedFolders: [first.timeline.name.folder] });
   await world.server.stop();
 });
 

@@ -103,6 +103,9 @@ test("a late backup and each failing background task are conditions of the membe
       .map(({ code }) => code);
   expect(codesAt(299_000, { AUDIT_FAILING: false, LOG_FAILING: undefined })).toEqual([]);
   expect(codesAt(300_000, { AUDIT_FAILING: true })).toEqual(["BACKUP_LATE", "AUDIT_FAILING"]);
+  const unrelated = { lagMs: 0, sharedWith: [], unrelatedFolders: ["aa-000001-abcdef"] };
+  expect(processConditions({ ...parts, isReady: true, expiries: [], backup: unrelated }))
+    .toMatchObject([{ code: "BACKUP_UNRELATED", severity: "problem" }]);
   const spaceWarning = condition("BACKUP_LACKS_SPACE", { neededBytes: 2, freeBytes: 1 });
   const backup = { lagMs: 0, sharedWith: [], spaceWarning };
   expect(processConditions({ ...parts, isReady: true, expiries: [], backup })).toEqual([spaceWarning]);

@@ -19,7 +19,7 @@ import type { Origin } from "../format.ts";
 import { parseManifestName, timelineName } from "../names.ts";
 import { type BaseParts, completeBase, completeLaterBase, copyPathOf, type NewBase, uploadBase } from "./new_base.ts";
 import { Lateness } from "./lateness.ts";
-import { DECISION_MS, Observer, type ObserverParts, type Poll } from "./observer.ts";
+import { DECISION_MS, type MemberRun, Observer, type ObserverParts, type Poll } from "./observer.ts";
 import { appliedOf, findEnd, openCursor, resume } from "./resume.ts";
 import { removeExpired } from "./retention.ts";
 import { RetentionGrace, type RetentionGraceParts } from "./retention_grace.ts";
@@ -122,6 +122,7 @@ export class Archiver {
       baseMs: end?.base.ms ?? 0,
       verifiedMs: end === undefined ? 0 : this.#survey.verifiedMs,
       sharedWith: this.#isOnDuty ? this.#rivals.clusterIds : [],
+      unrelatedFolders: this.#isOnDuty ? this.#rivals.unrelatedFolders : [],
       isUpkeepFailing: this.#isOnDuty && this.#upkeep.isFailing,
       spaceWarning: this.#isOnDuty ? this.#upkeep.spaceWarning : undefined,
       retentionWarning: this.#grace.warning,
@@ -390,6 +391,7 @@ export class Archiver {
       "timeline": timeline.name.id,
       "reason": message,
     });
+    await this.#lookForRivals(timeline, run);
     this.#removeExpired(timeline);
     return new Writer(run, await openCursor(this.#options, poll, base.index), {
       timeline,
@@ -418,8 +420,12 @@ export class Archiver {
     await this.#scrubber.check(position.index);
     await writer.storeHeartbeat();
     this.#checkedMs = nowMs;
-    // A failure is ignored: this serves only a warning, and the credentials may not cover other clusters' objects.
-    await this.#rivals.look(timeline, writer.run.members?.peerUrls ?? []).catch(() => {});
+    await this.#lookForRivals(timeline, writer.run);
+  }
+
+  /** A failure is ignored: this serves only a condition, and the credentials may not cover other clusters' objects. */
+  async #lookForRivals(timeline: Timeline, { members }: MemberRun): Promise<void> {
+    await this.#rivals.look(timeline, members?.peerUrls ?? []).catch(() => {});
   }
 
   /** Starts or completes a new base when one is due. The upload runs in the background, and does not delay the log. */

@@ -20,6 +20,8 @@ export interface ArchiverMetrics {
   readonly verifiedMs: number;
   /** The IDs of clusters in the same archive that would prevent an automatic restore of this timeline. */
   readonly sharedWith: readonly string[];
+  /** The folders of unrelated timelines, because of which a restore of the newest state is refused. */
+  readonly unrelatedFolders?: readonly string[];
   /** The random ID of the directory of a `file://` backup. The process adds it, since the archiver knows no stores. */
   readonly directoryId?: string | undefined;
   /** Whether the last upload of a base, or the last removal of expired objects, has failed. */

@@ -201,6 +201,11 @@ export const MEMBER_ROWS = {
     "shares its backup with {clusterIds}, so --restore-if-empty would wait, or restore other data",
     "compare them with `keelson backup list`, and delete the folders of clusters that you have given up, and then any pointer that `keelson backup verify` names. Give each live cluster its own --backup-to, and make copies with --restore-from",
   ],
+  BACKUP_UNRELATED: [
+    "problem",
+    "does not continue the data in {folders} of its backup, so a restore of the newest state is refused",
+    "compare the timelines with `keelson backup list`. If this cluster has the right data, give it another --backup-to, or delete those folders and then any pointer that `keelson backup verify` names. Otherwise restore with --timeline",
+  ],
   BACKUP_RETENTION_SHORT: [
     "warning",
     "has a --backup-retention of only {retentionMs}[, down from {earlierMs}], and deletes older backups once it has run with that for {graceMs}",
