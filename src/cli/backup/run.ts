@@ -39,8 +39,18 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   const parent = flags.boolean("for-parent") ? new ParentMember(() => stop.abort()) : undefined;
   // The archiver reads the disk of one member, so it cannot move to another if that one is exhausted.
   const session = parent ? undefined : await openSession(invocation, { logsIn: false, isDiagnosing: true });
-  const source: BackupSource = parent ?? memberSource(session!);
+  const member: BackupSource = parent ?? memberSource(session!);
   const log = parent?.log ?? await console.log();
+  let isLocationSettled = false;
+  const source: BackupSource = {
+    saveDatabase: (file) => member.saveDatabase(file),
+    async status(waitMs) {
+      const status = await member.status(waitMs);
+      // The member may have created its data directory after this process started.
+      isLocationSettled ||= await recordLocation(invocation, log);
+      return status;
+    },
+  };
   const dataDirectory = flags.string("data-dir");
   if (parent === undefined) warnOfVariables(invocation, log);
   const archiver = new Archiver({
@@ -77,7 +87,7 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   attempt(() => setPriority(constants.priority.PRIORITY_BELOW_NORMAL));
   const release = console.onInterrupt(() => stop.abort());
   try {
-    await recordLocation(invocation, address, log);
+    isLocationSettled = await recordLocation(invocation, log);
     log.info("backing up", { "data-dir": dataDirectory, "archive": flags.string("to") });
     const problem = await keepBackup({
       archiver,
@@ -96,24 +106,31 @@ export async function runBackup(invocation: Invocation): Promise<number> {
   }
 }
 
-/** Records the backup for `recover`, which would otherwise drop writes that the backup holds. Throws if it cannot. */
-async function recordLocation({ flags }: Invocation, address: string, log: Logger): Promise<void> {
+/**
+ * Records the backup for `recover`, which would otherwise drop writes that the backup holds. Returns false if the data
+ * directory does not exist yet. Throws a CommandError if it cannot be written.
+ */
+async function recordLocation({ flags }: Invocation, log: Logger): Promise<boolean> {
+  const address = backupUrl(flags.string("to"), badArguments);
   const dataDirectory = flags.string("data-dir");
   // A mistyped --data-dir must not be created.
-  if (!await systemDisk.stat(dataDirectory).catch(() => undefined)) return;
+  if (!await systemDisk.stat(dataDirectory).catch(() => undefined)) return false;
   try {
     await rememberBackup(dataDirectory, { address, keyFile: flags.string("backup-key-file") });
   } catch (error) {
     if (!(error instanceof DiskError)) throw error;
     const problem = "cannot record the backup in the data directory, so `recover` needs --archive";
     // A member's own archiver can write there unless the disk fails, and then the backup matters most.
-    if (flags.boolean("skip-record") || flags.boolean("for-parent")) return log.warn(problem, { error: error.message });
-    throw failed(
-      `${problem}: ${error.message}\n` +
-        `Make ${join(dataDirectory, BACKUP_DIRECTORY_NAME)} writable. Or pass --skip-record, and always run ` +
-        "`keelson recover` with --archive, since it would drop the writes that only the backup holds.",
-    );
+    if (!flags.boolean("skip-record") && !flags.boolean("for-parent")) {
+      throw failed(
+        `${problem}: ${error.message}\n` +
+          `Make ${join(dataDirectory, BACKUP_DIRECTORY_NAME)} writable. Or pass --skip-record, and always run ` +
+          "`keelson recover` with --archive, since it would drop the writes that only the backup holds.",
+      );
+    }
+    log.warn(problem, { error: error.message });
   }
+  return true;
 }
 
 /** A backup that was begun without its key cannot be encrypted later. */
