@@ -41,9 +41,9 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
       // Each entry that cannot be read may have created a revision.
       const ending = endingAt(recording, Math.max(index, recording.end!.index));
       const unknownCount = ends.unknownCount + (ending.kind === "whole" ? 0 : ending.missingCount);
-      const newest = Math.max(ends.revision, revision) + unknownCount;
+      const newest = Math.max(ends.revision, revision);
       const more = bumpAbove(newest, flags, nowMs);
-      return more === 0n ? 0n : BigInt(newest - revision) + more;
+      return more === 0n ? 0n : BigInt(newest - revision + unknownCount) + more;
     };
     const parent = () => {
       const { recording: { timeline, end }, base } = found!;

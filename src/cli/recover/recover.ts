@@ -168,8 +168,7 @@ async function recoverFrom(
     );
   }
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
-  const highest = newest + ends.unknownCount;
-  const bump = highest - state.revision + Number(bumpAbove(highest, flags, Date.now()));
+  const bump = newest - state.revision + ends.unknownCount + Number(bumpAbove(newest, flags, Date.now()));
   // An interrupted run may have moved autopilot.json aside already.
   const hasAutopilot = earlier?.hasAutopilot ||
     await systemDisk.stat(join(dataDirectory, AUTOPILOT_RECORD_NAME)) !== undefined;
