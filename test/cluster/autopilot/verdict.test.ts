@@ -291,7 +291,7 @@ test.each<[string, ArchivedTimeline[], string, string]>([
   ["ten restores at changing addresses", CHAIN, "ABCDEFGHIJ", "KA? K K"],
 
   ["a failover, or a copy that began while production was down", [A, B_AT_Y], "A", "BA? B B"],
-  ["a failover and a snapshot restore", [A, B_AT_Y, ran("C", "y", 50, 60, snapshotOf("B"))], "AB", "CA? C C"],
+  ["a failover and a snapshot restore", [A, B_AT_Y, ran("C", "y", 50, 60, snapshotOf("B"))], "AB", "BC? BC? BC?"],
   ["a failback", [A, B_AT_Y, ran("C", "x", 50, 60, backupOf(B_AT_Y))], "AB", "C CB? C"],
   ["a failover with an overlap", [until(A, 31), B_AT_Y], "", "AB? AB? AB?"],
   ["a copy that production has outlived", [until(A, 50), B_AT_Y], "", "AB? AB? AB?"],
@@ -303,15 +303,16 @@ test.each<[string, ArchivedTimeline[], string, string]>([
   ["a copy whose clock is behind", [A, ran("B", "x", 1, 5, backupOf(A, 19))], "", "AB? AB? AB?"],
   ["a snapshot restore whose clock is behind", [A, ran("B", "x", 1, 5, snapshotOf("A"))], "", "AB? AB? AB?"],
 
-  ["a snapshot restore", [A, B_BY_SNAPSHOT], "A", "B B B"],
-  ["two with one command line", [A, B_BY_SNAPSHOT, ran("B", "x", 50, 60, snapshotOf("B"))], "AB", "B B B"],
-  ["a restore by etcdutl", [A, B_BY_ETCDUTL], "A", "B B B"],
-  ["one at other addresses", [A, ran("B", "y", 30, 40, byEtcdutl("B"))], "A", "BA? B B"],
+  // A snapshot may be another cluster's. That suffices to hold a disk, but not to replace its backup.
+  ["a snapshot restore", [A, B_BY_SNAPSHOT], "A", "AB? AB? AB?"],
+  ["two with one command line", [A, B_BY_SNAPSHOT, ran("B", "x", 50, 60, snapshotOf("B"))], "AB", "AB? AB? AB?"],
+  ["a restore by etcdutl", [A, B_BY_ETCDUTL], "A", "AB? AB? AB?"],
+  ["one at other addresses", [A, ran("B", "y", 30, 40, byEtcdutl("B"))], "A", "AB? AB? AB?"],
   ["one beside its source", [until(A, 35), B_BY_ETCDUTL], "", "AB? AB? AB?"],
   ["two by etcdutl with one command line", [B_BY_ETCDUTL, ran("B", "x", 50, 60, byEtcdutl("B"))], "B", "B B B"],
-  ["the expiry of what etcdutl restored", [A, ran("C", "x", 50, 60, backupOf(B_BY_ETCDUTL))], "A", "C C C"],
-  ["a snapshot restore of a cluster that etcd founded", [A_OF_ETCD, B_BY_SNAPSHOT], "A", "B B B"],
-  ["the same, where release 0.3.0 recorded no member IDs", [A_OF_0_3, B_BY_SNAPSHOT], "A", "B B B"],
+  ["the expiry of what etcdutl restored", [A, ran("C", "x", 50, 60, backupOf(B_BY_ETCDUTL))], "A", "AC? AC? AC?"],
+  ["a snapshot restore of a cluster that etcd founded", [A_OF_ETCD, B_BY_SNAPSHOT], "A", "AB? AB? AB?"],
+  ["the same, where release 0.3.0 recorded no member IDs", [A_OF_0_3, B_BY_SNAPSHOT], "A", "AB? AB? AB?"],
   ["the same, side by side", [until(A_OF_0_3, 35), B_BY_SNAPSHOT], "", "AB? AB? AB?"],
   ["a restore of release 0.2.0", [A, B].map((one) => ({ ...one, peerUrls: undefined })), "A", "B B B"],
 

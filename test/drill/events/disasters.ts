@@ -2,6 +2,7 @@
  * Events in which the cluster is lost, and a command creates a new one. The new cluster must have the state that the
  * command has reported (invariants 1 and 4).
  */
+import { readdirSync, rmSync } from "node:fs";
 import { delay } from "../../harness/until.ts";
 import type { Random } from "../../robustness/context.ts";
 import { BACKUP_URL } from "../../robustness/pods/deployment.ts";
@@ -124,6 +125,9 @@ const snapshotRestore: Event = {
       await delay(random.below(AGE_MS_MAX));
       return await replaceCluster(life, async (first) => {
         await emptyDisk(life, first);
+        // The manual gives a cluster from a saved snapshot a new backup.
+        const { backup } = site.deployment;
+        for (const name of readdirSync(backup)) rmSync(`${backup}/${name}`, { recursive: true });
         const token = `--initial-cluster-token=restore-${marks.length}-${random.below(1_000_000)}`;
         const bump = [`--bump-revision=${BUMP}`, "--mark-compacted"];
         await complete(life, random, first, [

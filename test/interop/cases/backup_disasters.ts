@@ -1,5 +1,5 @@
 /** What the simulated lives of test/backup cannot show: real signals, connections and processes. */
-import { mkdirSync, renameSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../harness/until.ts";
 import type { Execution } from "../../processes/execute.ts";
@@ -49,6 +49,9 @@ async function outliveMember(context: Context): Promise<void> {
   await context.attempt(["snapshot", "restore", snapshot, "--data-dir", server.dataDirectory, ...identity, ...plain]);
   await server.start();
   await listed("restored, re-created or rolled back");
+  // A snapshot does not prove its origin, so the operator has to give up the old timeline.
+  const store = join(context.directory, "store");
+  rmSync(join(store, readdirSync(store).find((name) => name.includes("-000001-"))!), { recursive: true });
   await expectStored(context, url, await put(server.url));
 
   await gateway(server.url, "cluster/member/add", { peerURLs: ["http://127.0.0.1:1"], isLearner: true });

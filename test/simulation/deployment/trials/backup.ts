@@ -290,6 +290,10 @@ class Disturbances {
     const jumpMs = random.pick([JUMP_MS, -JUMP_MS]);
     await site.sleep(Math.max(0, -jumpMs) + POLL_MS);
     site.tell(() => `the clock jumps by ${jumpMs} ms`);
+    // Earlier writes now have two possible times. A restore may refuse because of that, but must not return another state.
+    for (const [i, moment] of this.#moments.entries()) {
+      if (moment.outcome === "restored") this.#moments[i] = { ...moment, outcome: "either" };
+    }
     this.#moments.push({ what: "a time in a jump", wallMs: time.wallMs() + jumpMs / 2, count: 0, outcome: "refused" });
     time.wallOffsetMs += jumpMs;
     await this.#archive.write();
