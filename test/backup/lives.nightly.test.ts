@@ -1,6 +1,6 @@
 /** Random lives of a cluster. Every restore equals a state that the cluster had at that moment, or is refused. */
 import { expect, test } from "bun:test";
-import { BackupError, type Target } from "../../src/backup/mod.ts";
+import { BackupError, chooseRecording, type Target } from "../../src/backup/mod.ts";
 import { TIME_PRECISION_MS } from "../../src/backup/archiver/notes.ts";
 import { seeds } from "../harness/seeds.ts";
 import {
@@ -16,18 +16,23 @@ import { BackupWorld, type Restored } from "./support.ts";
 
 const EVENTS = 30;
 
-/** Undefined if it is refused. */
-async function tryRestore(world: BackupWorld, target: Target, timeline?: number): Promise<Restored | undefined> {
-  const { objects } = world;
+async function withoutFaults<T>({ objects }: BackupWorld, work: () => Promise<T>): Promise<T> {
   const { fault, failureRate } = objects;
   Object.assign(objects, { fault: undefined, failureRate: 0 });
   try {
-    return await world.restore(target, timeline);
+    return await work();
+  } finally {
+    Object.assign(objects, { fault, failureRate });
+  }
+}
+
+/** Undefined if it is refused. */
+async function tryRestore(world: BackupWorld, target: Target, timeline?: number): Promise<Restored | undefined> {
+  try {
+    return await withoutFaults(world, () => world.restore(target, timeline));
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     return undefined;
-  } finally {
-    Object.assign(objects, { fault, failureRate });
   }
 }
 
@@ -84,7 +89,16 @@ function eventsOf(world: BackupWorld, saved: Saved[]): (() => unknown)[] {
       if (newest === undefined) return;
       const [moment] = momentsOf(world, newest);
       expect(moment).toBeDefined();
-      await restoreBackup(world, moment, ...random.chance(0.5) ? ["--initial-cluster-token", "etcd-cluster"] : []);
+      // The command does not choose among unrelated timelines by itself.
+      const { id, timeline } =
+        chooseRecording(await withoutFaults(world, () => world.recordings()), { kind: "newest" }).recording;
+      const choice = ["--cluster", timeline.name.cluster, "--timeline", id];
+      await restoreBackup(
+        world,
+        moment,
+        ...choice,
+        ...random.chance(0.5) ? ["--initial-cluster-token", "etcd-cluster"] : [],
+      );
     },
     async () => {
       await world.stopMember();

@@ -1,6 +1,6 @@
 /** Every way to restore, on a backup that ends early and on one with a hole. */
 
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, setSystemTime, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -159,7 +159,9 @@ test("without a restored cluster's timeline, the older state needs the flag, and
     for (const name of removed) contents.delete(name);
     const args = ["backup", "restore", "--from", writeStore(other, fresh()), "--data-dir", join(fresh(), "data")];
     expect(await keelson(...args)).toMatchObject({ code: 1, error: expect.stringContaining("--to-last-readable") });
-    const { code, out } = await keelson(...args, "--to-last-readable");
+    // The raise goes by the real clock, which the 8 simulated seconds of the restored cluster have not advanced.
+    setSystemTime(Date.now() + 8000);
+    const { code, out } = await keelson(...args, "--to-last-readable").finally(() => setSystemTime());
     expect(code).toBe(0);
     expect(Number(/continues at revision (\d+)/.exec(out)![1])).toBeGreaterThan(other.moments.at(-1)!.revision + 1e5);
   }
