@@ -38,8 +38,8 @@ export async function showStatus(invocation: Invocation): Promise<number> {
     );
   }
   console.out(isForPrograms ? reportJson(seen) : screenOf(seen, style));
-  const { isServing, hasConflict, failsPuts } = summaryOf(seen);
-  return isServing && !hasConflict && !failsPuts ? ExitCode.SUCCESS : ExitCode.ERROR;
+  const { isServing, hasConflict, failsPuts, failsRestore } = summaryOf(seen);
+  return isServing && !hasConflict && !failsPuts && !failsRestore ? ExitCode.SUCCESS : ExitCode.ERROR;
 }
 
 export async function statusOf(settings: ClientSettings): Promise<Survey> {

@@ -94,6 +94,8 @@ export interface Summary {
    * CORRUPT alarm is raised, or no quorum can write its WAL.
    */
   readonly failsPuts: boolean;
+  /** Whether a restore of the backup's newest state is refused until an operator chooses a timeline. */
+  readonly failsRestore: boolean;
 }
 
 type Verdict = readonly [state: Summary["state"], detail: string];
@@ -134,7 +136,9 @@ export function summaryOf(cluster: ClusterHealth): Summary {
     detail = [detail, ...flaws].join("; ");
   }
   const failsPuts = all.some(({ effect }) => effect === "refusal") || stalledQuorumOf(members).length > 0;
-  return { state, text: `${STATES[state]}: ${detail}`, isServing, hasConflict: conflict !== undefined, failsPuts };
+  const failsRestore = find(all, "BACKUP_UNRELATED") !== undefined;
+  const hasConflict = conflict !== undefined;
+  return { state, text: `${STATES[state]}: ${detail}`, isServing, hasConflict, failsPuts, failsRestore };
 }
 
 /**

@@ -120,3 +120,13 @@ test.each([
   const summary = summaryOf({ members });
   expect([summary.failsPuts, summary.text.startsWith("Unhealthy: puts fail")]).toEqual([failsPuts, failsPuts]);
 });
+
+test("unrelated timelines in the backup fail the summary, although the cluster serves", () => {
+  const members = membersOf("a", "");
+  const conditions = [conditionOf("BACKUP_UNRELATED", { folders: ["aa-000001-abcdef"] })];
+  expect(summaryOf({ members }).failsRestore).toBe(false);
+  expect(summaryOf({ members: [{ ...members[0], conditions }] })).toMatchObject({
+    isServing: true,
+    failsRestore: true,
+  });
+});
