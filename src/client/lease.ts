@@ -88,6 +88,7 @@ export class Lease implements AsyncDisposable {
   #untilMs = 0;
   /** Why the last renewal has failed, unless one has succeeded since. */
   #failure: unknown;
+  readonly #listeners = new Set<() => void>();
   readonly #candidates = new Lines();
   readonly #keyUsers = new Lines();
 
@@ -123,11 +124,23 @@ export class Lease implements AsyncDisposable {
     return !this.lost.aborted && performance.now() < this.#untilMs;
   }
 
+  /** @internal The `performance.now()` time until which the lease is known to be valid. */
+  get untilMs(): number {
+    return this.#untilMs;
+  }
+
+  /** @internal Calls `listener` after each renewal, and when the lease ends. Returns a function that removes it. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
   #end(reason: EtcdError): void {
     clearTimeout(this.#timer);
     unlisten(this.#caller.closed, this.#onClosed);
     if (!this.lost.aborted) leasesOf(this.#caller).set(this.id, "lost");
     this.#ended.abort(reason);
+    for (const listener of this.#listeners) listener();
   }
 
   /**
@@ -139,6 +152,7 @@ export class Lease implements AsyncDisposable {
     this.#failure = undefined;
     this.#untilMs = askedMs + ttl * 1000;
     this.#awaitExpiry();
+    for (const listener of this.#listeners) listener();
   }
 
   /** A timer waits for at most 24 days, so a longer TTL takes several. */

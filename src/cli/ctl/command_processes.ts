@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import { execFileSync, spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
+import { constants } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { attempt } from "../../base/errors/attempt.ts";
 
@@ -17,6 +18,8 @@ const FREEZE_ROUNDS_MAX = 100;
  */
 export class CommandProcesses {
   #pids: readonly number[];
+  /** The processes that were in the process group of this process at the last `update`. */
+  #inGroup: ReadonlySet<number> = new Set();
   readonly #variable: Buffer;
 
   /** `key` is the value of ETCD_LOCK_KEY. It contains the lease's ID, so no other command has it. */
@@ -28,20 +31,34 @@ export class CommandProcesses {
   /** Finds the processes that run now, and remembers them for the time when their parents have ended. */
   update(): readonly number[] {
     const running = attempt(() => processTable().filter(({ state }) => !state.startsWith("Z")));
-    if (running === undefined) return this.#pids;
+    if (running === undefined) return this.#pids = this.#pids.filter((pid) => attempt(() => process.kill(pid, 0)));
     const known = running.filter(({ pid }) => this.#pids.includes(pid) || this.#hasVariable(pid));
     const tree = new Set(known.map(({ pid }) => pid));
     for (const member of tree) for (const { pid, parent } of running) if (parent === member) tree.add(pid);
     this.#pids = [...tree];
+    const ownGroup = running.find(({ pid }) => pid === process.pid)?.group;
+    this.#inGroup = new Set(running.filter(({ group }) => group === ownGroup).map(({ pid }) => pid));
     return this.#pids;
+  }
+
+  /** Whether a signal to this process's group reaches `pid`. Programs such as `timeout` leave the group. */
+  sharesGroup(pid: number): boolean {
+    return this.#inGroup.has(pid);
+  }
+
+  /** Waits until no process runs, or until the `performance.now()` time `untilMs`. */
+  async untilEnded(untilMs = Infinity): Promise<void> {
+    while (this.update().length > 0 && performance.now() < untilMs) {
+      await delay(Math.max(0, Math.min(POLL_MS, untilMs - performance.now())));
+    }
   }
 
   /** Sends SIGTERM to all processes, and kills those that still run after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     if (process.platform !== "win32") {
-      signalAll(this.update(), "SIGTERM");
       const untilMs = performance.now() + graceMs;
-      while (this.update().length > 0 && performance.now() < untilMs) await delay(POLL_MS);
+      signalAll(this.update(), "SIGTERM");
+      await this.untilEnded(untilMs);
     }
     this.kill();
   }
@@ -67,7 +84,13 @@ export class CommandProcesses {
   }
 }
 
-function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
+/** Whether the process ignores `signal`. Only Linux tells, so this is true elsewhere. */
+export function mayIgnore(pid: number, signal: NodeJS.Signals): boolean {
+  const mask = /^SigIgn:\s*(\w+)/m.exec(attempt(() => readFileSync(`/proc/${pid}/status`, "latin1")) ?? "")?.[1];
+  return mask === undefined || (BigInt(`0x${mask}`) >> BigInt(constants.signals[signal] - 1) & 1n) === 1n;
+}
+
+export function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
   // A process may have exited, or belong to another user.
   for (const pid of pids) attempt(() => process.kill(pid, signal));
 }
@@ -76,16 +99,22 @@ interface ProcessRow {
   readonly pid: number;
   readonly state: string;
   readonly parent: number;
+  readonly group: number;
 }
 
 function processTable(): ProcessRow[] {
-  const rowOf = ([pid, state, parent]: string[]): ProcessRow => ({ pid: Number(pid), state, parent: Number(parent) });
+  const rowOf = ([pid, state, parent, group]: string[]): ProcessRow => ({
+    pid: Number(pid),
+    state,
+    parent: Number(parent),
+    group: Number(group),
+  });
   if (process.platform !== "linux") {
-    const lines = execFileSync("ps", ["-A", "-o", "pid=,state=,ppid="], { encoding: "utf8" }).trim().split("\n");
+    const lines = execFileSync("ps", ["-A", "-o", "pid=,state=,ppid=,pgid="], { encoding: "utf8" }).trim().split("\n");
     return lines.map((line) => rowOf(line.trim().split(/\s+/)));
   }
   return readdirSync("/proc").filter((name) => /^\d+$/.test(name)).flatMap((pid) => {
     const stat = attempt(() => readFileSync(`/proc/${pid}/stat`, "latin1"));
-    return stat === undefined ? [] : rowOf([pid, ...stat.replace(/^.*\) /s, "").split(" ", 2)]);
+    return stat === undefined ? [] : rowOf([pid, ...stat.replace(/^.*\) /s, "").split(" ", 3)]);
   });
 }

@@ -1,72 +1,63 @@
 /** Runs the command of `lock`, so that none of its processes works on after the lock. */
 
-import { readFileSync } from "node:fs";
-import { attempt } from "../../base/errors/attempt.ts";
-import type { Console } from "../../terminal/command_line/mod.ts";
 import { CommandProcesses } from "./command_processes.ts";
-import { LockGuard } from "./lock_guard.ts";
+import { Alarm, type LockDeadline } from "./lock_deadline.ts";
+import type { LockGuard } from "./lock_guard.ts";
+import { PassedSignals } from "./passed_signals.ts";
 import { type Environment, type Problem, runCommand } from "./run_command.ts";
-
-/** Milliseconds between SIGTERM and SIGKILL. Short, since the next holder of a lock may already be at work. */
-const STOP_GRACE_MS = 2000;
-
-/** These signals ask a command to end. The other two that are passed on have no fixed meaning. */
-const ENDING: readonly NodeJS.Signals[] = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM"];
-const OTHERS: readonly NodeJS.Signals[] = ["SIGUSR1", "SIGUSR2"];
-/** A terminal sends these to the command too. Many programs take a second one as the order to end at once. */
-const FROM_KEYBOARD: readonly NodeJS.Signals[] = ["SIGINT", "SIGQUIT"];
 
 export interface HeldLock {
   readonly key: Uint8Array;
   /** Aborted when the lease may have expired, or the key is deleted. */
   readonly lost: AbortSignal;
+  readonly deadline: LockDeadline;
+}
+
+export interface Outcome {
+  readonly problem: Problem | undefined;
+  /** Whether the command was stopped because the lock was lost, or was about to be. */
+  readonly wasStopped: boolean;
 }
 
 /**
- * Passes this process's signals on to the command, and stops all of its processes if the lock is lost.
+ * Passes this process's signals on to the command. Stops all of its processes if the lock is lost, and before the lease
+ * can expire.
  *
- * A shell that ends at a signal leaves its children running. So they are stopped too before this resolves, and the lock
- * is released. A command that ends by itself may leave processes behind, such as a daemon that it has started.
+ * A shell that ends at a signal leaves its children running. So they are asked to end too, and this resolves only once
+ * they have. A command that ends by itself may leave processes behind, such as a daemon that it has started.
  */
 export async function runLocked(
   command: readonly string[],
   environment: Environment,
-  { key, lost }: HeldLock,
-  console: Console,
-): Promise<Problem | undefined> {
-  using guard = await LockGuard.start(key);
-  using listeners = new DisposableStack();
-  if (lost.aborted) return undefined;
-  let processes: CommandProcesses | undefined;
+  { key, lost, deadline }: HeldLock,
+  guard: LockGuard,
+): Promise<Outcome> {
+  using resources = new DisposableStack();
+  let running: { processes: CommandProcesses; signals: PassedSignals } | undefined;
   let stopped: Promise<void> | undefined;
-  let wasAskedToEnd = false;
-  const stop = (): Promise<void> | undefined => stopped ??= processes?.stop(STOP_GRACE_MS);
-  const hasTerminal = console.isInputTerminal || console.isOutputTerminal || console.isTerminal;
+  const stop = (): void => {
+    stopped ??= running?.processes.stop(deadline.graceLeftMs);
+  };
+  const alarm = resources.use(new Alarm(stop));
+  guard.watch(key);
+  resources.use(deadline.follow(() => {
+    alarm.set(deadline.stopMs);
+    guard.killAt(deadline.killMs);
+  }));
+  lost.addEventListener("abort", stop);
+  resources.defer(() => lost.removeEventListener("abort", stop));
 
   const problem = await runCommand(command, environment, (pid) => {
     guard.onStarted(pid);
-    processes = new CommandProcesses(key, [pid]);
-    lost.addEventListener("abort", stop);
-    listeners.defer(() => lost.removeEventListener("abort", stop));
-    for (const signal of passedSignals()) {
-      const pass = (): void => {
-        wasAskedToEnd ||= ENDING.includes(signal);
-        processes!.update();
-        if (!hasTerminal || !FROM_KEYBOARD.includes(signal)) attempt(() => process.kill(pid, signal));
-      };
-      process.on(signal, pass);
-      listeners.defer(() => process.off(signal, pass));
-    }
+    const processes = new CommandProcesses(key, [pid]);
+    running = { processes, signals: resources.use(new PassedSignals(processes, pid)) };
   });
-  await (wasAskedToEnd || problem?.isSignal ? stop() : stopped);
-  return problem;
-}
-
-/** Under `nohup`, SIGHUP is ignored, and must not reach the command. Windows has no signals to pass on. */
-function passedSignals(): readonly NodeJS.Signals[] {
-  if (process.platform === "win32") return [];
-  const ignoredMask = /^SigIgn:\s*(\w+)/m.exec(attempt(() => readFileSync("/proc/self/status", "latin1")) ?? "")?.[1];
-  // The lowest bit stands for SIGHUP. Where the mask is unknown, `nohup` is assumed.
-  const passesHangup = ignoredMask !== undefined && (BigInt(`0x${ignoredMask}`) & 1n) === 0n;
-  return [...ENDING, ...OTHERS].filter((signal) => signal !== "SIGHUP" || passesHangup);
+  if (running === undefined) return { problem, wasStopped: false };
+  const wasAskedToEnd = await running.signals.onFirstEnded();
+  if (stopped === undefined && (wasAskedToEnd || problem?.isSignal)) {
+    running.signals.askRestToEnd();
+    await running.processes.untilEnded();
+  }
+  await stopped;
+  return { problem, wasStopped: stopped !== undefined };
 }

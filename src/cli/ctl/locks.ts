@@ -14,6 +14,8 @@ import {
   Interruption,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
+import { LockDeadline } from "./lock_deadline.ts";
+import { LockGuard } from "./lock_guard.ts";
 import { type HeldLock, runLocked } from "./locked_command.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 
@@ -26,21 +28,32 @@ export async function lock(invocation: Invocation): Promise<number> {
   const timeoutMs = flags.duration("timeout");
   if (timeoutMs < 0) throw badArguments("--timeout must not be negative");
   const session = await openSession(invocation);
-  const hold = async ({ key, revision, fencingToken, lost, isHeld }: Held): Promise<number> => {
+  const wanted = { name, value: "", ttl: Number(flags.integer("ttl")), timeoutMs };
+  if (command.length === 0) return await holding(session, console, wanted, undefined);
+  using guard = await LockGuard.start();
+  return await holding(session, console, wanted, async (held) => {
+    const { key, revision, fencingToken, lost, deadline, isHeld } = held;
     const variables = {
       ETCD_LOCK_KEY: rawText(key),
       ETCD_LOCK_REV: String(revision),
       KEELSON_FENCING_TOKEN: String(fencingToken),
     };
+    await deadline.untilDecided();
     if (lost.aborted) throw lockLost("before the command was started", lost);
-    const problem = await runLocked(command, { ...console.environment, ...variables }, { key, lost }, console);
-    if (lost.aborted) throw lockLost("while the command ran, so the command was stopped", lost);
+    const { problem, wasStopped } = await runLocked(command, { ...console.environment, ...variables }, held, guard);
+    // Processes that the command has left behind on purpose must not be killed from now on.
+    guard[Symbol.dispose]();
+    if (wasStopped) {
+      await deadline.untilDecided();
+      if (lost.aborted) throw lockLost("while the command ran, so the command was stopped", lost);
+      throw failed(
+        "the lock was about to expire, so the command was stopped\nA longer --ttl outlasts a longer outage.",
+      );
+    }
     if (!await isHeld()) throw lockLost("before the command had ended", lost);
     if (problem === undefined) return ExitCode.SUCCESS;
     throw new CommandError(problem.exitCode, problem.message);
-  };
-  const ttl = Number(flags.integer("ttl"));
-  return await holding(session, console, { name, value: "", ttl, timeoutMs }, command.length > 0 ? hold : undefined);
+  });
 }
 
 function lockLost(when: string, lost: AbortSignal): CommandError {
@@ -111,7 +124,8 @@ async function holding(
       const revision = await candidacy.win(rawBytes(value), { signal }).catch(explainTimeout);
       const { key, createRevision: fencingToken, lost } = candidacy;
       const isHeld = async () => lease.isHeld && await candidacy.isQueued(session.deadline()).catch(() => true);
-      if (work !== undefined) return await work({ key, revision, fencingToken, lost, isHeld });
+      const deadline = new LockDeadline(lease);
+      if (work !== undefined) return await work({ key, revision, fencingToken, lost, deadline, isHeld });
       session.show("get", { response: await session.caller.call(KV.range, { key }) });
       await new Promise<void>((resolve, reject) => {
         if (interrupted.aborted) resolve();

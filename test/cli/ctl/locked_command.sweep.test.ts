@@ -1,7 +1,8 @@
 /** The command of `lock` does not outlive the lock, whatever ends `lock`. */
 
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { type AddressInfo, createConnection, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { attempt } from "../../../src/base/errors/attempt.ts";
@@ -23,12 +24,18 @@ afterAll(async () => {
 /** The workers are a child, one without the environment, and one that has left its parent and its session. */
 const WORKERS = "sleep 600 & echo $! >> pids; env -i sleep 600 & echo $! >> pids; (setsid sleep 600 & echo $! >> pids)";
 
+const LOOP = "while :; do sleep 0.1; done";
+
 /** Starts `lock` in a process group of its own, and waits until the script has run. `last` then keeps it running. */
-async function lock(name: string, script: string, { last = "wait", wrapper = [] as string[] } = {}) {
+async function lock(
+  name: string,
+  script: string,
+  { last = "wait", wrapper = [] as string[], ttl = "10m", url = server.url, program = KEELSON } = {},
+) {
   const cwd = mkdtempSync(join(root, "job-"));
-  const env = { ETCDCTL_ENDPOINTS: server.url, ETCDCTL_COMMAND_TIMEOUT: "2m", PATH: process.env.PATH! };
-  const command = ["lock", "--ttl=10m", name, "--", "sh", "-c", `${script}; echo > ready; ${last}`];
-  const child = Bun.spawn([...wrapper, KEELSON, ...command], {
+  const env = { ETCDCTL_ENDPOINTS: url, ETCDCTL_COMMAND_TIMEOUT: "2m", PATH: process.env.PATH! };
+  const command = ["lock", `--ttl=${ttl}`, name, "--", "sh", "-c", `${script}; echo > ready; ${last}`];
+  const child = Bun.spawn([...wrapper, program, ...command], {
     cwd,
     env,
     detached: true,
@@ -97,4 +104,80 @@ test("a command's fencing token lies between those of the library's holders befo
   const after = await queued;
   expect(Number(read("token"))).toBeWithin(first + 1, last);
   await after.release();
+});
+
+test("a command that is cut off gets SIGTERM, and is killed before the next holder starts", async () => {
+  let isCut = false;
+  const relay = createServer((client) => {
+    const member = createConnection(server.port, "127.0.0.1").on("error", () => {});
+    client.on("error", () => {}).on("close", () => member.destroy());
+    client.on("data", (bytes) => isCut || member.write(bytes));
+    member.pipe(client);
+  });
+  await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
+  const url = `http://127.0.0.1:${(relay.address() as AddressInfo).port}`;
+  const script = "trap 'echo term > seen' TERM; echo $$ > pids";
+  const { child, ready, read, running } = await lock("cut", script, { last: LOOP, ttl: "6", url });
+  await ready;
+  isCut = true;
+  await using _next = await etcd.lock("cut");
+  expect([running(), read("seen"), await child.exited]).toEqual([[], "term", 1]);
+  relay.close();
+}, 60_000);
+
+test("the command of a suspended lock outlasts renewals, but is killed before the next holder starts", async () => {
+  const { child, ready, running } = await lock("suspended", WORKERS, { ttl: "4" });
+  await ready;
+  await Bun.sleep(4500);
+  expect(running()).toHaveLength(3);
+  child.kill("SIGSTOP");
+  await using _next = await etcd.lock("suspended");
+  const survivors = running();
+  child.kill("SIGCONT");
+  expect([survivors, await child.exited]).toEqual([[], 1]);
+}, 60_000);
+
+test("a waiting lock runs its command although its executable has been removed", async () => {
+  const program = join(root, "keelson");
+  copyFileSync(KEELSON, program);
+  const before = await etcd.lock("upgraded");
+  const { child } = await lock("upgraded", "true", { last: "exit 7", program });
+  await until(async () => await etcd.count("upgraded/") === 2);
+  rmSync(program);
+  await before.release();
+  expect(await child.exited).toBe(7);
+}, 60_000);
+
+test.each(
+  [
+    ["SIGTERM", "group"],
+    ["SIGINT", "group"],
+    ["SIGINT", "process"],
+  ] as const,
+)("%s for the %s of lock reaches the command once", async (signal, what) => {
+  const traps = "trap 'echo once >> seen' INT TERM; trap 'exit 7' USR1";
+  const { child, ready, read } = await lock(`once-${signal}-${what}`, traps, { last: "while :; do :; done" });
+  await ready;
+  process.kill(what === "group" ? -child.pid : child.pid, signal);
+  await until(() => read("seen") !== "");
+  await Bun.sleep(300);
+  child.kill("SIGUSR1");
+  expect([await child.exited, read("seen")]).toEqual([7, "once"]);
+});
+
+test.each(["process", "group"])("after SIGTERM for the %s, the lock is held while a child cleans up", async (what) => {
+  const worker = `(trap 'sleep 3; echo done > cleaned; exit' TERM; echo > trapped; ${LOOP}) & true`;
+  const script = `${worker}; until [ -e trapped ]; do sleep 0.1; done`;
+  const { child, ready, read } = await lock(`clean-${what}`, script);
+  await ready;
+  process.kill(what === "group" ? -child.pid : child.pid, "SIGTERM");
+  await using _next = await etcd.lock(`clean-${what}`);
+  expect(read("cleaned")).toBe("done");
+}, 60_000);
+
+test("Ctrl-C also ends a shell's background jobs, which ignore it", async () => {
+  const { child, ready, running } = await lock("keyboard", WORKERS);
+  await ready;
+  process.kill(-child.pid, "SIGINT");
+  expect([await child.exited, running()]).toEqual([1, []]);
 });

@@ -129,10 +129,10 @@ export const KEY_COMMANDS: readonly Command[] = [{
   bytesFrom: 0,
   summary: "Acquires a lock, optionally to run a command",
   examples: ["lock nightly -- ./backup.sh", "lock --timeout 30s deploy -- ./deploy.sh"],
-  description: "Acquires a lock, and holds it until it is interrupted or the command ends. If the lock is lost,\n" +
-    "the command and its child processes get SIGTERM, then SIGKILL, and `lock` fails. If `lock` dies,\n" +
-    "they are killed at once. Signals are passed on to the command, which finds its fencing token in\n" +
-    "KEELSON_FENCING_TOKEN.",
+  description: "Acquires a lock, and holds it until it is interrupted or the command ends. If the lock is lost or\n" +
+    "about to expire, the command and its child processes get SIGTERM, then SIGKILL, and `lock` fails.\n" +
+    "If `lock` dies, they are killed at once. Signals are passed on to the command, which finds its\n" +
+    "fencing token in KEELSON_FENCING_TOKEN. Background jobs that outlive the command run without the lock.",
   flags: [{
     name: "ttl",
     kind: "int",

@@ -1,0 +1,38 @@
+/**
+ * Tells a signal to the process group, as from Ctrl-C, from one to `lock` alone. The command has got the first kind
+ * too, and many programs take a second signal as the order to end at once. The runtime does not report a signal's
+ * sender, so an idle process in the same group shows it by dying.
+ */
+
+import { type ChildProcess, spawn } from "node:child_process";
+
+interface Witness {
+  readonly child: ChildProcess;
+  /** Resolves to the signal that has ended the process, if one has. */
+  readonly ended: Promise<NodeJS.Signals | null>;
+}
+
+export class GroupWitness {
+  #witness = startWitness();
+
+  /** Whether the group has got `signal` since the last call. A pending signal ends a process before it reads again. */
+  async hasSeen(signal: NodeJS.Signals): Promise<boolean> {
+    const { child, ended } = this.#witness;
+    this.#witness = startWitness();
+    child.stdin?.destroy();
+    return await ended === signal;
+  }
+
+  [Symbol.dispose](): void {
+    this.#witness.child.stdin?.destroy();
+  }
+}
+
+function startWitness(): Witness {
+  const child = spawn("/bin/sh", ["-c", "ulimit -c 0; exec cat"], { stdio: ["pipe", "ignore", "ignore"] });
+  const ended = new Promise<NodeJS.Signals | null>((resolve) => {
+    child.once("exit", (_, signal) => resolve(signal));
+    child.once("error", () => resolve(null));
+  });
+  return { child, ended };
+}
