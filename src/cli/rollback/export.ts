@@ -16,6 +16,7 @@ import { asCommandError } from "./failure.ts";
 import { clusterDoubt, currentIdentity } from "./identity.ts";
 import type { Origin } from "./offline_origin.ts";
 import { historyOrigin, offlineOrigin, openCluster, originKind } from "./origin.ts";
+import { textFormatOf } from "./text_export.ts";
 
 export async function exportPrefix(invocation: Invocation): Promise<number> {
   const { flags, console, arguments: [path] } = invocation;
@@ -57,8 +58,13 @@ function replacementDoubt(
     return `${path} is of revision ${earlier.revision}, but this cluster is only at ${head.revision}: ` +
       "it is another cluster, or has lost data. Use another name to keep the file.";
   }
-  if (earlier.prefix === undefined || equalBytes(earlier.prefix, head.prefix)) return undefined;
-  return `${path} is the export of ${prefixName(earlier.prefix)}. Use another name to keep it.`;
+  if (earlier.prefix === undefined) return undefined;
+  if (!equalBytes(earlier.prefix, head.prefix)) {
+    return `${path} is the export of ${prefixName(earlier.prefix)}. Use another name to keep it.`;
+  }
+  if (earlier.identity !== undefined || textFormatOf(path) !== "JSON") return undefined;
+  return `${path} may be another cluster's export: JSON does not record the cluster, as YAML and binary exports do. ` +
+    "Use another name to keep it.";
 }
 
 /** Returns what is known of the export that `path` would replace. Throws a CommandError for any other file. */

@@ -176,7 +176,7 @@ export async function openExport(file: File): Promise<OpenExport> {
   const foreign = parseForeign(reader);
   if (foreign !== undefined) return { prefix: new Uint8Array(0), foreign, pages: () => [foreign.keys] };
   const { prefix, keys } = parseText(reader);
-  return { prefix, isCutShort: isCutShort(text), pages: () => [keys] };
+  return { prefix, isCutShort: isCutShort(text, reader), pages: () => [keys] };
 }
 
 /** Reads what a binary export records of its source. Rejects with a CommandError or DiskError. */

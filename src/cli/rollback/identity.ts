@@ -50,6 +50,11 @@ async function firstPosition(caller: Caller, key: Uint8Array): Promise<string | 
   return undefined;
 }
 
+/** Whether a common mark proves that both are the same cluster. */
+export function sharesMark(a: IncarnationId, b: IncarnationId): boolean {
+  return Object.entries(a.marks).some(([id, mark]) => b.marks[id] === mark);
+}
+
 /** Returns a doubt if `file` comes from another cluster than the command's. An unknown identity causes none. */
 export function clusterDoubt(
   file: string,

@@ -4,8 +4,8 @@ import { exactTimeText, type Target } from "../../backup/mod.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { Cluster } from "../../client/messages/mod.ts";
 import {
+  compareWithPast,
   currentRevision,
-  divergentKey,
   historySource,
   type Moment,
   momentAt,
@@ -15,7 +15,7 @@ import { isSameIncarnation } from "../../cluster/membership/mod.ts";
 import { openCaller, openSession, Session } from "../../connection/mod.ts";
 import { badArguments, type FlagValues, type Invocation } from "../../terminal/command_line/mod.ts";
 import { ARCHIVE_FLAGS, LAST_READABLE } from "../backup/mod.ts";
-import { clusterDoubt, currentIdentity } from "./identity.ts";
+import { clusterDoubt, currentIdentity, sharesMark } from "./identity.ts";
 import { backupOrigin, type Origin, snapshotOrigin } from "./offline_origin.ts";
 
 /** The client's default limit on responses. A larger response is requested again in smaller pages. */
@@ -69,21 +69,31 @@ export async function historyOrigin(session: Session, prefix: Uint8Array, target
   };
 }
 
-/** Returns a doubt if the backup or snapshot `name` does not come from the session's cluster. */
+/** Returns a doubt if the backup or snapshot `name` is not known to come from the session's cluster. */
 export async function originDoubt(
   session: Session,
   prefix: Uint8Array,
   name: string,
   origin: Origin,
 ): Promise<string | undefined> {
-  const { identity, descendants = [], memberIds = [] } = origin;
+  const { identity, descendants = [], memberIds = [], source, revision } = origin;
   const own = await currentIdentity(session.caller, prefix);
   // A restored cluster may rightly lack writes that its source has, so their histories are not compared.
   if (descendants.some((descendant) => isSameIncarnation(descendant, own))) return undefined;
   const doubt = clusterDoubt(name, identity, own);
   if (doubt !== undefined) return doubt;
-  const evidence = await membersEvidence(session, memberIds) ?? await historyEvidence(session, prefix, origin);
-  return evidence && `${name} ${evidence}: it is from another cluster, or from before a restore. Check --endpoints.`;
+  const foreign = (evidence: string): string =>
+    `${name} ${evidence}: it is from another cluster, or from before a restore. Check --endpoints.`;
+  const evidence = await membersEvidence(session, memberIds) ?? await revisionEvidence(session, prefix, revision);
+  if (evidence !== undefined) return foreign(evidence);
+  // Snapshots and etcd's backups have no marks, so only their keys tell them from a cluster with the same IDs.
+  const comparison = await compareWithPast(session.caller, prefix, source, revision);
+  if (comparison.kind === "differs") {
+    return foreign(`differs in ${keyText(comparison.key)} from this cluster's revision ${revision}`);
+  }
+  if (comparison.kind === "agrees" || (identity !== undefined && sharesMark(identity, own))) return undefined;
+  return `Nothing confirms that ${name} is from this cluster, which has no key of its revision ${revision} left to ` +
+    "compare. Check --endpoints.";
 }
 
 async function membersEvidence(session: Session, memberIds: readonly bigint[]): Promise<string | undefined> {
@@ -92,16 +102,13 @@ async function membersEvidence(session: Session, memberIds: readonly bigint[]): 
   return members.some(({ ID }) => memberIds.includes(ID)) ? undefined : "has none of this cluster's members";
 }
 
-/** Snapshots and etcd's backups have no marks, so only their keys tell them from a cluster with the same IDs. */
-async function historyEvidence(
+async function revisionEvidence(
   { caller }: Session,
   prefix: Uint8Array,
-  { source, revision }: Origin,
+  revision: number,
 ): Promise<string | undefined> {
   const current = await currentRevision(caller, prefix);
-  if (revision > current) return `is of revision ${revision}, but this cluster is only at ${current}`;
-  const key = await divergentKey(caller, prefix, source, revision);
-  return key && `differs in ${keyText(key)} from this cluster's revision ${revision}`;
+  return revision > current ? `is of revision ${revision}, but this cluster is only at ${current}` : undefined;
 }
 
 /**

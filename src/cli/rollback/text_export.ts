@@ -39,6 +39,7 @@ const TOO_LARGE = `JSON and YAML exports are limited to ${formatSize(TEXT_SIZE_M
 
 export const END_LINE = "# End of export";
 const OPENING = `# Keelson export, complete only with the line "${END_LINE}".`;
+const END_LINES = new RegExp(`^[ \\t]*${END_LINE}[ \\t]*$`, "gm");
 const CLUSTER_LABEL = " Cluster: ";
 
 /** Characters that editors drop or change. A value with one is written in base64. */
@@ -81,10 +82,13 @@ export async function writeText(
   await write(isJson ? "\n  }\n}\n" : `${count === 0 ? "keys: {}\n" : ""}${END_LINE}\n`);
 }
 
-/** Whether `text` announces an end line and lacks it. Users may add lines before the first and after the last. */
-export function isCutShort(text: string): boolean {
-  const lines = text.split("\n");
-  return lines.some((line) => line.startsWith(OPENING)) && !lines.some((line) => line.trimEnd() === END_LINE);
+/**
+ * Whether `text`, which `reader` has parsed, announces an end line and lacks it. Users may add lines before the first
+ * and after the last, and a formatter may indent the last. The same line inside a value does not count.
+ */
+export function isCutShort(text: string, reader: TextReader): boolean {
+  if (!text.split("\n").some((line) => line.startsWith(OPENING))) return false;
+  return text.matchAll(END_LINES).every(({ index }) => reader.isInScalar(index));
 }
 
 /** Returns the cluster that `head`, the beginning of a text export, names. */

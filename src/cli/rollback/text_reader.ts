@@ -3,7 +3,7 @@
  * formats, because it gives line numbers for errors and keeps duplicate keys, so that they can be reported.
  */
 
-import { isAlias, isMap, isScalar, LineCounter, type Node, parseDocument, type YAMLMap } from "yaml";
+import { isAlias, isMap, isScalar, LineCounter, type Node, parseDocument, visit, type YAMLMap } from "yaml";
 import { compareBytes, latin1, utf8 } from "../../base/bytes.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { foreignSyntaxIn } from "../../base/text/pasted.ts";
@@ -126,6 +126,18 @@ export class TextReader {
       seen.add(latin1(key));
     }
     return entries.map(([, stored]) => stored).sort((a, b) => compareBytes(a.key, b.key));
+  }
+
+  /** Whether the character at `offset` is part of a key or a value. */
+  isInScalar(offset: number): boolean {
+    let isInside = false;
+    visit(this.#document, {
+      Scalar(_, { range }) {
+        isInside = range![0] <= offset && offset < range![1];
+        return isInside ? visit.BREAK : undefined;
+      },
+    });
+    return isInside;
   }
 
   error(node: Node | null, problem: string): CommandError {

@@ -58,7 +58,7 @@ export async function checkPlan(
   for await (const page of plan.spool.read()) {
     for (const change of page) {
       totals.add(change);
-      prefixCheck.add(change.key, { isDeleted: change.after === undefined });
+      prefixCheck.add(change.key, { isDeleted: change.after === undefined, isCreated: change.before === undefined });
     }
   }
   // An import may compute the prefix from its keys. The user has then not typed it, so the only check is whether it

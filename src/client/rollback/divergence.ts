@@ -6,24 +6,34 @@ import { RollbackError } from "./error.ts";
 import type { Cluster } from "./requests.ts";
 import { currentRevision, historySource, type Source } from "./source.ts";
 
+export type Comparison =
+  /** `key` proves that the cluster did not have the source's keys. */
+  | { readonly kind: "differs"; readonly key: Uint8Array }
+  /** No key differs, and the cluster has at least one of the source's keys with the same create revision. */
+  | { readonly kind: "agrees" }
+  /** The cluster has no key left that could be compared. */
+  | { readonly kind: "unknown" };
+
 /**
- * Returns a key which proves that the cluster did not have the keys of `source` at `revision`, if it finds one. The
- * cluster must have reached that revision. Rejects with RollbackError, EtcdError, and what the source throws.
+ * Compares the keys of `source` with those that the cluster had at `revision`, which it must have reached. Rejects with
+ * RollbackError, EtcdError, and what the source throws.
  */
-export async function divergentKey(
+export async function compareWithPast(
   cluster: Cluster,
   prefix: Uint8Array,
   source: Source<KeyValue>,
   revision: number,
-): Promise<Uint8Array | undefined> {
-  const compareAt = async (ownRevision: number): Promise<Uint8Array | undefined> => {
+): Promise<Comparison> {
+  const compareAt = async (ownRevision: number): Promise<Comparison> => {
+    let hasCommonKey = false;
     for await (const page of pairs(historySource(cluster, prefix, ownRevision)(), source())) {
       const found = page.find(({ before: own, after: theirs }) =>
         own === undefined ? ownRevision === revision : contradicts(own, theirs, revision)
       );
-      if (found !== undefined) return found.key;
+      if (found !== undefined) return { kind: "differs", key: found.key };
+      hasCommonKey ||= page.some(({ before: own }) => own !== undefined && own.create_revision <= revision);
     }
-    return undefined;
+    return { kind: hasCommonKey ? "agrees" : "unknown" };
   };
   try {
     return await compareAt(revision);

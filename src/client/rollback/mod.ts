@@ -28,7 +28,7 @@
 
 export { type ApplyOptions, applyPlan } from "./apply.ts";
 export { type Change, copyOf, isManaged, type Kind, kindOf } from "./difference.ts";
-export { divergentKey } from "./divergence.ts";
+export { compareWithPast } from "./divergence.ts";
 export { RollbackError, type RollbackErrorKind } from "./error.ts";
 export { type LeasePolicy, SKIP_LEASED } from "../mod.ts";
 export type { Skipped } from "./leases.ts";

@@ -34,6 +34,8 @@ export class PrefixCheck {
   #nested: string | undefined;
   /** The Latin-1 prefixes of the folders directly below the prefix in which a key is to be deleted. */
   readonly #pruned = new Set<string>();
+  /** The first key that is to be created and has an empty segment. */
+  #misnamed: string | undefined;
 
   /** Creates a check that knows no tenants. `PrefixCheck.in` also loads them from a cluster. */
   constructor(prefix: Uint8Array) {
@@ -58,10 +60,11 @@ export class PrefixCheck {
   }
 
   /** Records a key that the command changes or exports. */
-  add(key: Uint8Array, { isDeleted = false } = {}): void {
+  add(key: Uint8Array, { isDeleted = false, isCreated = false } = {}): void {
     const tenant = this.#layout?.tenantOf(key);
     const folder = this.#folderOf(key);
     if (tenant !== undefined) this.#covered.add(tenant);
+    if (isCreated && EMPTY_SEGMENT.test(latin1(key))) this.#misnamed ??= keyText(key);
     if (folder === "") return;
     this.#nested ??= keyText(key);
     if (isDeleted) this.#pruned.add(folder);
@@ -117,9 +120,14 @@ export class PrefixCheck {
   /**
    * Returns a warning if pruning to the keys of `source` seems to delete other tenants. `/t/$UNSET` looks like any
    * other prefix, so only the plan shows that it names the parent of the intended one: renamed keys then match no
-   * existing key. If the file has that prefix itself, or a few keys match, several whole folders are deleted.
+   * existing key. If the file has that prefix itself, or a few keys match, several whole folders are deleted. If its
+   * keys were written with the same variable, they have an empty segment.
    */
   async pruneDoubt(source: Source, summary: Readonly<Summary>, isRenamed: boolean): Promise<string | undefined> {
+    if (this.#misnamed !== undefined && summary.delete > 0) {
+      return `The new key ${this.#misnamed} has an empty segment, as with an unset shell variable, and other keys ` +
+        "would be deleted.";
+    }
     const matchCount = summary.update + summary.unchanged;
     if (this.#isTenant || summary.delete <= matchCount) return undefined;
     const doubt = `The prefix ${keyText(this.#prefix)} may lack its last segment, as with an unset shell variable.`;

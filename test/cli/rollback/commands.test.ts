@@ -57,7 +57,8 @@ test.each(["same.export", "same.json", "same.yaml"])("replacing %s by another pr
     for (const key of ["/same/a", "/same/b"]) await etcd.put(key, key.endsWith("a") ? "1" : value);
     for (const line of ["export --prefix /other/", "export --all"]) {
       expect(await run("export --prefix /same/ --force", path)).toMatchObject(silent);
-      expect(await run("export --prefix /same/", path)).toMatchObject(silent);
+      const unnamed = { code: 1, error: expect.stringMatching(/JSON does not record the cluster[^]*--force/) };
+      expect(await run("export --prefix /same/", path)).toMatchObject(name.endsWith(".json") ? unnamed : silent);
       const refusal = expect.stringMatching(/is the export of \/same\/[^]*--force/);
       expect(await run(line, path)).toMatchObject({ code: 1, error: refusal });
       expect(readFileSync(path, "latin1")).not.toContain("/other/a");
@@ -130,6 +131,34 @@ test.each([
   } finally {
     await Promise.all([source.stop(), twin.stop()]);
   }
+});
+
+test("a snapshot that nothing confirms as the cluster's own deletes keys only with --force", async () => {
+  const snapshot = join(directory, "unconfirmed.db");
+  const [source, twin] = [await startServer(), await startServer()];
+  try {
+    for (const line of ["put /t/a 1", `snapshot save ${snapshot}`]) await runAt(source, line);
+    for (const line of ["put other 1", "put /t/own 1", "compaction 3"]) await runAt(twin, line);
+    const line = `rollback --prefix /t/ --yes --from ${snapshot}`;
+    expect(await runAt(twin, line)).toMatchObject({
+      code: 1,
+      error: expect.stringMatching(/Nothing confirms[^]*--force/),
+    });
+    expect((await runAt(twin, `${line} --force`)).out).toContain("1 deleted");
+  } finally {
+    await Promise.all([source.stop(), twin.stop()]);
+  }
+});
+
+test("a prune that creates a key with an empty segment needs --force", async () => {
+  await etcd.put("/single/a/x", "1");
+  const path = join(directory, "template.yaml");
+  writeFileSync(path, "prefix: /single/\nkeys:\n  /single//x: new\n");
+  const refusal = expect.stringMatching(/\/single\/\/x has an empty segment[^]*--force/);
+  expect(await run("import --prune --yes", path)).toMatchObject({ code: 1, error: refusal });
+  expect((await run("import --prune --yes --force", path)).out).toContain("1 deleted");
+  await etcd.put("/single/b", "1");
+  expect((await run("import --prune --yes", path)).out).toContain("1 deleted");
 });
 
 test("a YAML export that was cut short is imported only with --force, also if nothing would change", async () => {
@@ -206,9 +235,9 @@ test("JSON and YAML are chosen by name, and a binary export is imported whatever
   // Of a long export, only the beginning is read.
   await etcd.put("/t/text", "line\n".repeat(20_000));
   for (const name of ["t.json", "t.YML"]) {
-    await run("export --prefix /t/", path(name));
+    await run("export --prefix /t/ --force", path(name));
     writeFileSync(path(name), `${readFileSync(path(name), "utf8")}]`);
-    expect((await run("export --prefix /t/", path(name))).code).toBe(0);
+    expect((await run(`export --prefix /t/${name === "t.json" ? " --force" : ""}`, path(name))).code).toBe(0);
   }
 });
 

@@ -193,3 +193,9 @@ test.each([
 ])("another tool's file is refused if it is ambiguous or damaged (%#)", async (path, contents, message) => {
   await expect(read(path, contents)).rejects.toThrow(message);
 });
+
+test.each(["plain", "two\nlines\n"])("the end line may be indented after the value %j", async (value) => {
+  const saved = await save("a.yaml", utf8("k"), [{ key: utf8("k"), value: utf8(value), lease: 0n }]);
+  const text = utf8Text(saved.contents().get("a.yaml")!);
+  expect(await isAccepted("a.yaml", text.replace("\n# End", "\n  # End"))).toBe(true);
+});
