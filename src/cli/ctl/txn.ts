@@ -5,7 +5,6 @@ import { type Compare, type Init, KV, type RequestOp } from "../../client/messag
 import {
   type Command,
   CommandError,
-  type Console,
   ExitCode,
   findCommand,
   flagsOf,
@@ -56,21 +55,22 @@ export async function txn(invocation: Invocation): Promise<void> {
     }
   };
   const compare = await read("compares:", parseCompare);
-  const success = await read("success requests (get, put, del):", (line) => parseRequest(line, console));
-  const failure = await read("failure requests (get, put, del):", (line) => parseRequest(line, console));
+  const success = await read("success requests (get, put, del):", (line) => parseRequest(line, invocation));
+  const failure = await read("failure requests (get, put, del):", (line) => parseRequest(line, invocation));
   session.show("txn", {
     response: await session.call(KV.txn, { compare, success, failure }, { isPatient: isInputTerminal }),
   });
 }
 
-async function parseRequest(line: string, console: Console): Promise<Init<RequestOp>> {
+async function parseRequest(line: string, { console, flags: txnFlags }: Invocation): Promise<Init<RequestOp>> {
   const words = wordsOf(line);
   if (words.length < 2) throw invalidInput(`invalid txn compare request: ${line}`);
   const { path, args } = findCommand(REQUESTS, words);
   const flags = flagsOf(path);
+  const inherited = path.at(-1)?.name === "put" && txnFlags.boolean("force") ? ["--force"] : [];
   let plain: string[];
   try {
-    plain = parseFlags(args, flags);
+    plain = parseFlags([...inherited, ...args], flags);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     throw invalidInput(`invalid txn request: ${line}`);

@@ -46,6 +46,7 @@ test("put refuses an argument after the value, unless it is forced or linked as 
   };
   expect(await stored(["put", "motd", "one", "more", "--force"])).toBe("one");
   expect(await stored(["txn"], { input: "\nput motd two more --force\n\n\n" })).toBe("two");
+  expect(await stored(["txn", "--force"], { input: "\nput motd all more\nget motd\n\n\n" })).toBe("all");
   expect(await stored(["put", "motd", "three", "more"], { program: "etcdctl" })).toBe("three");
   await etcd.delete("motd");
 });

@@ -50,7 +50,12 @@ export const KEY_COMMANDS: readonly Command[] = [{
   completes: [],
   summary: "Runs a conditional, atomic transaction",
   examples: ["txn --interactive"],
-  flags: [{ name: "interactive", shorthand: "i", kind: "bool", usage: "prompt for each part" }],
+  flags: [{ name: "interactive", shorthand: "i", kind: "bool", usage: "prompt for each part" }, {
+    name: "force",
+    kind: "bool",
+    usage: "ignore arguments after the value of a put, as etcdctl does",
+    isOwn: true,
+  }],
   description: "Reads three lists from standard input, each ended by an empty line: conditions,\n" +
     "what to do if all are true, and what to do otherwise:\n\n" +
     '  mod("greeting") > "0"\n\n  put greeting "hello again"\n\n  put greeting hello\n\n' +
