@@ -14,9 +14,7 @@ import {
   Interruption,
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
-import { LockDeadline } from "./lock_deadline.ts";
-import { LockGuard } from "./lock_guard.ts";
-import { type HeldLock, runLocked } from "./locked_command.ts";
+import { type HeldLock, LockDeadline, LockGuard, runLocked } from "./child/mod.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 
 /** Seconds after which a leadership ends if its holder is gone (etcdctl's value). */

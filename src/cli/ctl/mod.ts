@@ -7,8 +7,8 @@
  * 1. A command's code is imported only when it runs, so that `get` is as fast as etcdctl's.
  * 2. A snapshot file gets its final name only when it is complete, verified against its digest, and durable.
  *
- * Read in this order: key_flags, commands/; numbers, input, words; keys, browse, prefix_changes, batch_file,
- * run_command, txn, watch, leases, locks (locked_command, lock_guard, command_processes), member_names, members,
+ * Read in this order: key_flags, commands/; numbers, input, words; keys, browse, prefix_changes, child/,
+ * txn, watch, leases, locks, member_names, members,
  * endpoints, maintenance, access, defrag, snapshot_save, mirror; latencies, load, check, bench; namespace/.
  *
  * Output: password prompts go to standard error, an invalid `ETCDCTL_*` value draws a warning, and an unknown flag

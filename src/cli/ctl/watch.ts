@@ -17,7 +17,7 @@ import {
 } from "../../terminal/command_line/mod.ts";
 import { readLines } from "./input.ts";
 import { WATCH_FLAGS } from "./key_flags.ts";
-import { runCommand } from "./run_command.ts";
+import { runCommand } from "./child/mod.ts";
 import { wordsOf } from "./words.ts";
 import { openSession, type Session } from "../../connection/mod.ts";
 

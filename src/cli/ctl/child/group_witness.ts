@@ -8,12 +8,18 @@ import { type ChildProcess, spawn } from "node:child_process";
 
 interface Witness {
   readonly child: ChildProcess;
+  /** Resolves once a signal would end the process. A shell that is about to `exec` can lose one. */
+  readonly ready: Promise<unknown>;
   /** Resolves to the signal that has ended the process, if one has. */
   readonly ended: Promise<NodeJS.Signals | null>;
 }
 
 export class GroupWitness {
   #witness = startWitness();
+
+  get ready(): Promise<unknown> {
+    return this.#witness.ready;
+  }
 
   /** Whether the group has got `signal` since the last call. A pending signal ends a process before it reads again. */
   async hasSeen(signal: NodeJS.Signals): Promise<boolean> {
@@ -29,10 +35,12 @@ export class GroupWitness {
 }
 
 function startWitness(): Witness {
-  const child = spawn("/bin/sh", ["-c", "ulimit -c 0; exec cat"], { stdio: ["pipe", "ignore", "ignore"] });
+  const child = spawn("/bin/sh", ["-c", "ulimit -c 0; exec cat"], { stdio: ["pipe", "pipe", "ignore"] });
   const ended = new Promise<NodeJS.Signals | null>((resolve) => {
     child.once("exit", (_, signal) => resolve(signal));
     child.once("error", () => resolve(null));
   });
-  return { child, ended };
+  child.stdin?.on("error", () => {}).write("\n");
+  const echoed = new Promise((resolve) => child.stdout?.on("data", resolve));
+  return { child, ready: Promise.race([echoed, ended]), ended };
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { batchLine } from "../../../src/cli/ctl/batch_file.ts";
-import { runCommand } from "../../../src/cli/ctl/run_command.ts";
+import { batchLine } from "../../../../src/cli/ctl/child/batch_file.ts";
+import { runCommand } from "../../../../src/cli/ctl/child/run_command.ts";
 
 test.each([
   ["an empty name", "", "value"],

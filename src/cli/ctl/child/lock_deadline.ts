@@ -1,7 +1,7 @@
 /** When the command of `lock` must end, counted back from the time at which its lease may expire. */
 
-import { TIMER_MS_MAX, timerDelay } from "../../base/time/timers.ts";
-import type { Lease } from "../../client/mod.ts";
+import { TIMER_MS_MAX, timerDelay } from "../../../base/time/timers.ts";
+import type { Lease } from "../../../client/mod.ts";
 
 /**
  * The time between SIGTERM and SIGKILL, and between SIGKILL and the expiry, as shares of the TTL. A lease is renewed

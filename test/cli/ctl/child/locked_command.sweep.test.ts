@@ -5,11 +5,11 @@ import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from "nod
 import { type AddressInfo, createConnection, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { attempt } from "../../../src/base/errors/attempt.ts";
-import { connect } from "../../../src/client/mod.ts";
-import { until } from "../../harness/until.ts";
-import { startServer } from "../../http/support.ts";
-import { builtExecutable } from "../../runner/mod.ts";
+import { attempt } from "../../../../src/base/errors/attempt.ts";
+import { connect } from "../../../../src/client/mod.ts";
+import { until } from "../../../harness/until.ts";
+import { startServer } from "../../../http/support.ts";
+import { builtExecutable } from "../../../runner/mod.ts";
 
 const KEELSON = builtExecutable();
 const server = await startServer();
@@ -176,7 +176,7 @@ test.each(["process", "group"])("after SIGTERM for the %s, the lock is held whil
 }, 60_000);
 
 test("Ctrl-C also ends a shell's background jobs, which ignore it", async () => {
-  const { child, ready, running } = await lock("keyboard", WORKERS);
+  const { child, ready, running } = await lock("keyboard", "sleep 600 & echo $! >> pids");
   await ready;
   process.kill(-child.pid, "SIGINT");
   expect([await child.exited, running()]).toEqual([1, []]);

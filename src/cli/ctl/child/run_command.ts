@@ -1,7 +1,7 @@
 /** Runs the command of `lock` or `watch`. */
 
 import type { ChildProcess } from "node:child_process";
-import { hasRawBytes } from "../../base/text/raw_text.ts";
+import { hasRawBytes } from "../../../base/text/raw_text.ts";
 import { spawnProgram } from "./batch_file.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;

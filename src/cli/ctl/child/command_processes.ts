@@ -5,7 +5,8 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { attempt } from "../../base/errors/attempt.ts";
+import { attempt } from "../../../base/errors/attempt.ts";
+import { timerDelay } from "../../../base/time/timers.ts";
 
 const POLL_MS = 50;
 /** Limits the search for processes that were started during the previous search. */
@@ -49,7 +50,7 @@ export class CommandProcesses {
   /** Waits until no process runs, or until the `performance.now()` time `untilMs`. */
   async untilEnded(untilMs = Infinity): Promise<void> {
     while (this.update().length > 0 && performance.now() < untilMs) {
-      await delay(Math.max(0, Math.min(POLL_MS, untilMs - performance.now())));
+      await delay(timerDelay(Math.min(POLL_MS, untilMs - performance.now())));
     }
   }
 

@@ -11,9 +11,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { attempt } from "../../base/errors/attempt.ts";
-import { ownCommand } from "../../io/system/mod.ts";
-import { failed } from "../../terminal/command_line/mod.ts";
+import { attempt } from "../../../base/errors/attempt.ts";
+import { ownCommand } from "../../../io/system/mod.ts";
+import { failed } from "../../../terminal/command_line/mod.ts";
 import { CommandProcesses } from "./command_processes.ts";
 import { Alarm } from "./lock_deadline.ts";
 
@@ -54,9 +54,9 @@ export class LockGuard {
     return new LockGuard(child);
   }
 
-  /** Call it before the command starts. */
-  watch(key: Uint8Array): void {
-    this.#send({ key: key.toHex() });
+  /** Await it before the command starts. The guard then finds the command, however soon this process dies. */
+  watch(key: Uint8Array): Promise<unknown> {
+    return new Promise((resolve) => this.#send({ key: key.toHex() }, resolve));
   }
 
   onStarted(pid: number): void {
@@ -68,8 +68,8 @@ export class LockGuard {
     this.#send({ killMs: Date.now() + atMs - performance.now() });
   }
 
-  #send(order: Order): void {
-    this.#process.stdin!.write(`${JSON.stringify(order)}\n`);
+  #send(order: Order, onWritten?: (error: unknown) => void): void {
+    this.#process.stdin!.write(`${JSON.stringify(order)}\n`, onWritten);
   }
 
   /** Ends the guard without letting it act. */

@@ -1,6 +1,7 @@
 /** Runs the command of `lock`, so that none of its processes works on after the lock. */
 
 import { CommandProcesses } from "./command_processes.ts";
+import { GroupWitness } from "./group_witness.ts";
 import { Alarm, type LockDeadline } from "./lock_deadline.ts";
 import type { LockGuard } from "./lock_guard.ts";
 import { PassedSignals } from "./passed_signals.ts";
@@ -33,13 +34,15 @@ export async function runLocked(
   guard: LockGuard,
 ): Promise<Outcome> {
   using resources = new DisposableStack();
+  const witness = process.platform === "win32" ? undefined : resources.use(new GroupWitness());
+  await Promise.all([guard.watch(key), witness?.ready]);
+  if (lost.aborted) return { problem: undefined, wasStopped: true };
   let running: { processes: CommandProcesses; signals: PassedSignals } | undefined;
   let stopped: Promise<void> | undefined;
   const stop = (): void => {
     stopped ??= running?.processes.stop(deadline.graceLeftMs);
   };
   const alarm = resources.use(new Alarm(stop));
-  guard.watch(key);
   resources.use(deadline.follow(() => {
     alarm.set(deadline.stopMs);
     guard.killAt(deadline.killMs);
@@ -50,7 +53,7 @@ export async function runLocked(
   const problem = await runCommand(command, environment, (pid) => {
     guard.onStarted(pid);
     const processes = new CommandProcesses(key, [pid]);
-    running = { processes, signals: resources.use(new PassedSignals(processes, pid)) };
+    running = { processes, signals: resources.use(new PassedSignals(processes, pid, witness)) };
   });
   if (running === undefined) return { problem, wasStopped: false };
   const wasAskedToEnd = await running.signals.onFirstEnded();

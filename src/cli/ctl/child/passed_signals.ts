@@ -1,7 +1,7 @@
 /** Passes the signals of `lock` on to its command, so that no process gets one twice. */
 
 import { type CommandProcesses, mayIgnore, signalAll } from "./command_processes.ts";
-import { GroupWitness } from "./group_witness.ts";
+import type { GroupWitness } from "./group_witness.ts";
 
 /** These signals ask a command to end. The other two that are passed on have no fixed meaning. */
 const ENDING: readonly NodeJS.Signals[] = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM"];
@@ -17,12 +17,11 @@ export class PassedSignals {
   /** The last signal that has asked the whole process group to end. */
   #groupEnding: NodeJS.Signals | undefined;
 
-  constructor(processes: CommandProcesses, first: number) {
+  /** Without a `witness`, as on Windows, there are no signals to pass on. */
+  constructor(processes: CommandProcesses, first: number, witness: GroupWitness | undefined) {
     this.#processes = processes;
     this.#first = first;
-    // Windows has no signals to pass on.
-    if (process.platform === "win32") return;
-    const witness = this.#resources.use(new GroupWitness());
+    if (witness === undefined) return;
     // Under `nohup`, SIGHUP is ignored, and must not reach the command.
     const signals = [...ENDING, ...OTHERS].filter((one) => one !== "SIGHUP" || !mayIgnore(process.pid, one));
     for (const signal of signals) {

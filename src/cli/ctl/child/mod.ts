@@ -1,0 +1,15 @@
+/**
+ * The child command that `lock` or `watch` runs.
+ *
+ * Invariants
+ * 1. The processes of `lock`'s command are killed before its lease can expire, also if `lock` dies or is suspended.
+ * 2. A signal for `lock` reaches its command once.
+ *
+ * Read: batch_file, run_command; command_processes, group_witness, passed_signals, lock_deadline, lock_guard,
+ * locked_command.
+ */
+
+export { LockDeadline } from "./lock_deadline.ts";
+export { guardLock, LockGuard } from "./lock_guard.ts";
+export { type HeldLock, runLocked } from "./locked_command.ts";
+export { runCommand } from "./run_command.ts";
