@@ -163,9 +163,12 @@ async function recoverFrom(
   );
   if (completed.shortfall !== undefined) console.error(`Warning: ${completed.shortfall}\n`);
   if (ends.unknownCount > 0 || selected.at(-1)?.bases.length === 0) {
-    console.error(
-      "Warning: the backup's newest timeline is missing or has no base, so its writes are not recovered.\n",
-    );
+    const loss = "the backup's newest timeline is missing or has no base, so its writes cannot be recovered";
+    if (!flags.boolean("to-last-readable")) {
+      if (state !== stopped.state) await state.close();
+      throw failed(`${loss}\nName a complete copy with --archive, or accept the loss with --to-last-readable.`);
+    }
+    console.error(`Warning: ${loss}.\n`);
   }
   if (!await isWanted(self, flags.boolean("yes"), console)) return ExitCode.ERROR;
   const bump = newest - state.revision + ends.unknownCount + Number(bumpAbove(newest, flags, Date.now()));

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, beforeEach, expect, setSystemTime, spyOn, test } from "bun:test";
 import {
   copyFileSync,
+  cpSync,
   linkSync,
   mkdirSync,
   mkdtempSync,
@@ -16,6 +17,7 @@ import { spawnSync } from "node:child_process";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { timelinePointerName } from "../../../src/backup/names.ts";
 import { DiskError } from "../../../src/io/disk.ts";
 import { silentLogger } from "../../../src/io/log.ts";
 import { exchangeNames, systemClock, systemDisk } from "../../../src/io/system/mod.ts";
@@ -187,6 +189,24 @@ test("a member that has led since its recovery is warned if the archive has more
   const { error } = await recover(["--archive", `file://${join(directory, "store")}`]);
   expect(error).toStartWith("Warning: the backup has entries that an earlier recovery did not take");
   expect(error).toMatch(new RegExp(`revision ${revision}\\.\n.* --timeline \\S+\n`));
+});
+
+test("a backup that lacks its newest timeline is refused without --to-last-readable", async () => {
+  const store = join(directory, "incomplete");
+  cpSync(join(directory, "store"), store, { recursive: true });
+  const pointer = readFileSync(join(store, timelinePointerName(1)), "utf8");
+  // This names a timeline with another ID, which has no folder.
+  const [folder] = JSON.parse(pointer).name.split("/");
+  const missing = folder.slice(0, -1) + (folder.endsWith("f") ? "e" : "f");
+  writeFileSync(join(store, timelinePointerName(2)), pointer.replace(folder, missing));
+  await makeMember();
+  // Only a held member accepts a backup that lacks its own cluster.
+  const path = join(data, "member/history");
+  writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), supersededBy: "b is held" }));
+  const flags = ["--yes", "--archive", `file://${store}`];
+  const refusal = expect.stringMatching(/newest timeline is missing[^]*--to-last-readable/);
+  expect([await recover(flags), lost()]).toMatchObject([{ code: 1, error: refusal }, []]);
+  expect((await recover([...flags, "--to-last-readable"])).code).toBe(0);
 });
 
 test("a run that has read the archive is not blamed for the timelines that it has left out", async () => {
