@@ -8,17 +8,18 @@ import { EtcdError } from "../../client/mod.ts";
 import { readTenants } from "../../client/rollback/mod.ts";
 import { type ClientSettings, openCaller } from "../../connection/mod.ts";
 import { shareConditions, type Survey, SURVEY_MS_MAX } from "../overview/mod.ts";
+import { findsProposalStuck } from "./proposal.ts";
 
 /**
- * Adds the response of Inspect.Overview, and any problems of namespace tenants, to a survey of the members. The survey
- * must include metrics, which tell which members have namespaces.
+ * Adds the response of Inspect.Overview, any problems of namespace tenants, and the result of a trial proposal to a
+ * survey of the members. The survey must include metrics, which tell which members have namespaces.
  */
 export async function complete(seen: Survey, settings: ClientSettings): Promise<Survey> {
   const keelsons = seen.members.filter(({ response }) => response !== undefined && response.keelsonVersion !== null);
   const hosts = keelsons.filter(({ measured: { namespaces } = {} }) =>
     namespaces !== "unsupported" && namespaces?.count !== 0
   );
-  const [overview, tenants] = await Promise.all([
+  const [overview, tenants, isProposalStuck] = await Promise.all([
     askAny(keelsons, settings, async (caller, signal) => {
       for await (const first of caller.stream(Inspect.overview, {}, { signal })) return first;
       return undefined;
@@ -29,8 +30,9 @@ export async function complete(seen: Survey, settings: ClientSettings): Promise<
       (caller, signal) =>
         readTenants((request) => caller.call(Namespaces.usage, request, { signal }), new Uint8Array()),
     ),
+    findsProposalStuck(seen, settings),
   ]);
-  return { ...withOverview(seen, overview), tenantConditions: tenants && shareConditions(tenants) };
+  return { ...withOverview(seen, overview), tenantConditions: tenants && shareConditions(tenants), isProposalStuck };
 }
 
 /** Runs `ask` with a client for any of `members`. Returns undefined if there are none, or if the RPC fails. */

@@ -71,6 +71,8 @@ export interface ClusterHealth {
   readonly strays?: readonly Stray[];
   /** The conditions of the cluster's namespaces. */
   readonly tenantConditions?: readonly Condition[];
+  /** A trial proposal was not committed in time. Members of an idle cluster do not notice a stalled disk themselves. */
+  readonly isProposalStuck?: boolean;
 }
 
 const STATES = {
@@ -126,6 +128,11 @@ export function summaryOf(cluster: ClusterHealth): Summary {
   const leaders = members.filter(({ id, response }) => response?.leader === id).map(nameOf);
   const conflict = leaders.length > 1 ? `two leaders, ${leaders.join(" and ")}` : conflictIn(all);
   let [state, detail] = members.length > 0 ? countMembers(members) : unlisted(strays);
+  const isStuck = cluster.isProposalStuck === true;
+  if (isStuck && (state === "healthy" || state === "degraded")) {
+    state = "unhealthy";
+    detail = "puts fail: a trial proposal was not committed in time, as when the disks of a quorum are stalled";
+  }
   const isServing = members.length > 0 && state !== "no_leader" && state !== "quorum_lost";
   const flaws = conflict === undefined ? state === "healthy" ? flawsOf(cluster) : [] : [conflict];
   if (conflict !== undefined && isServing) {
@@ -135,7 +142,7 @@ export function summaryOf(cluster: ClusterHealth): Summary {
     state = isServing ? "degraded" : state;
     detail = [detail, ...flaws].join("; ");
   }
-  const failsPuts = all.some(({ effect }) => effect === "refusal") || stalledQuorumOf(members).length > 0;
+  const failsPuts = isStuck || all.some(({ effect }) => effect === "refusal") || stalledQuorumOf(members).length > 0;
   const failsRestore = find(all, "BACKUP_UNRELATED") !== undefined;
   const hasConflict = conflict !== undefined;
   return { state, text: `${STATES[state]}: ${detail}`, isServing, hasConflict, failsPuts, failsRestore };

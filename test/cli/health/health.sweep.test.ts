@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { Finding } from "../../../src/cluster/membership/mod.ts";
 import { ClientServer } from "../../../src/http/mod.ts";
 import { systemNetwork } from "../../../src/io/system/mod.ts";
+import { SimulatedDisk } from "../../harness/simulated_disk.ts";
 import { until } from "../../harness/until.ts";
 import { HEALTHY, startServer, tcpUrl, type TestServer } from "../../http/support.ts";
 import { runTool } from "../tool.ts";
@@ -39,6 +40,30 @@ test("status shows a cluster on a screen, or as JSON, and its exit code says whe
     code: 1,
     error: expect.stringContaining("127.0.0.1:1 refuses connections"),
   });
+});
+
+test("status makes a proposal that changes no revision, and fails if an idle member cannot sync it", async () => {
+  let thawed = Promise.resolve();
+  const disk = new SimulatedDisk({ seed: 1, latency: () => thawed });
+  const idle = await startServer({}, { disk });
+  const endpoint = `127.0.0.1:${idle.port}`;
+  const position = async () => {
+    const [{ Status: status }] = JSON.parse((await at(endpoint, "endpoint", "status", "-w", "json")).out);
+    return { index: status.raftIndex, revision: status.header.revision };
+  };
+  try {
+    const { index, revision } = await position();
+    expect((await at(endpoint, "status")).code).toBe(0);
+    expect(await position()).toEqual({ index: index + 1, revision });
+    const frost = Promise.withResolvers<void>();
+    thawed = frost.promise;
+    const stalled = await at(endpoint, "status", "--command-timeout", "1s");
+    frost.resolve();
+    expect(stalled).toMatchObject({ code: 1, out: expect.stringMatching(/^Unhealthy: puts fail/) });
+    expect((await at(endpoint, "status")).code).toBe(0);
+  } finally {
+    await idle.stop();
+  }
 });
 
 test("status reports a member that says why it waits, without waiting for a long --command-timeout", async () => {
