@@ -2,6 +2,7 @@
 import type { DescService } from "@bufbuild/protobuf";
 import { type InspectHost, inspectService } from "./inspect/mod.ts";
 import type { DeclaredMethod, Service } from "./service.ts";
+import { idempotencyService } from "./idempotency.ts";
 import {
   authService,
   browserLeaseService,
@@ -30,6 +31,7 @@ export const MEMBER_SERVICES: readonly Service<InspectHost>[] = [
   maintenanceService,
   authService,
   logoutService,
+  idempotencyService,
   namespacesService,
   inspectService,
 ];

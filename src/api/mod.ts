@@ -14,7 +14,7 @@
  *
  * Read: services/cluster, as an example; declaration, implementation, implement (request, surplus_fields, response,
  * pending_response, message_streams), service, host, errors, frequent_heartbeats, renewed_tokens, api_metrics; writes/,
- * services/, inspect/; catalog, interceptors/, assemble.
+ * services/, inspect/, idempotency; catalog, interceptors/, assemble.
  */
 export { ApiMetrics } from "./api_metrics.ts";
 export { services, withBuiltOnServices } from "./assemble.ts";

@@ -25,8 +25,6 @@
  * 4. A deadline covers the whole call, with its time in a queue, a new login and the program's own callbacks.
  *
  * Known limits
- * - If `fetch` resends a write by itself, only the server process that got the original refuses the duplicate. Another
- *   member, or the same one after a restart, does not.
  * - A cluster whose data was replaced, as by a restore, is recognized by another cluster ID or a lower revision. With
  *   the same ID, it goes unnoticed once it has passed the old revision.
  * - A browser, a program's own `fetch` or dispatcher, and a Bun without `FetchSession` choose their connections

@@ -309,6 +309,13 @@ export {
   Auth as KeelsonAuth,
 } from "./keelson/v1/auth_pb.ts";
 export {
+  type ClaimRequest,
+  ClaimRequestSchema,
+  type ClaimResponse,
+  ClaimResponseSchema,
+  Idempotency,
+} from "./keelson/v1/idempotency_pb.ts";
+export {
   type WhoAmIRequest,
   WhoAmIRequestSchema,
   type WhoAmIResponse,

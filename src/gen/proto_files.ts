@@ -1315,6 +1315,37 @@ message LogoutResponse {
   etcdserverpb.ResponseHeader header = 1;
 }
 `,
+  "keelson/v1/idempotency.proto": `// Recognizing a write that a browser has resent through another gRPC proxy.
+syntax = "proto3";
+
+package keelson.v1;
+
+import "keelson/options/v1/options.proto";
+
+// The gRPC proxy calls this service. Other programs set the header \`idempotency-key\` on their Connect requests instead.
+service Idempotency {
+  // Records the \`idempotency-key\` of a request that a proxy has received, as if this member had received it. It needs no
+  // token. It must not be retried, since the second call would count as a duplicate.
+  rpc Claim(ClaimRequest) returns (ClaimResponse) {
+    option (keelson.options.v1.client) = {repeatable: false};
+    option (keelson.options.v1.gateway) = {};
+  }
+}
+
+// A key to record.
+message ClaimRequest {
+  // The value of the header. Only its first 96 characters count.
+  string key = 1;
+}
+
+// The verdict on a key.
+message ClaimResponse {
+  // False if an earlier request had the same key, or may have had it.
+  bool is_first = 1;
+  // The value for the response's header \`idempotency-prefix\`.
+  string prefix = 2;
+}
+`,
   "keelson/v1/inspect.proto": `// Read-only views of a cluster's keys, health and load, for dashboards and administration tools.
 syntax = "proto3";
 

@@ -109,7 +109,12 @@ export function assemble(
   });
   const { capacity } = space;
 
-  const peerClient = new PeerClient({ transport: options.transport, memberId, requestTimeoutMs: common.timeoutMs });
+  const peerClient = new PeerClient({
+    clock: options.clock,
+    transport: options.transport,
+    memberId,
+    requestTimeoutMs: common.timeoutMs,
+  });
 
   const integrity: IntegritySubsystem = assembleIntegrity(common, {
     checkpointer,

@@ -122,9 +122,11 @@ export async function startServer(
    */
   const close = async (drainMs: number, endMs: number): Promise<void> => {
     await Promise.all([front?.stop(drainMs), monitoring?.stop(drainMs)]);
-    // No write is acknowledged after this point. The wait for the backup does not shorten the member's last checkpoint.
+    // No write is acknowledged after this point. The waits below do not shorten the member's last checkpoint.
     const drainedMs = systemClock.monotonicMs();
-    await backup?.stop();
+    // Pages that have moved to other members may still use this member's prefix for their idempotency keys.
+    const claimsMs = member !== undefined && member.members.length > 1 ? member.claimRelay.neededMs : 0;
+    await Promise.all([backup?.stop(), claimsMs > 0 && sleep(systemClock, claimsMs)]);
     try {
       await member?.stop(endMs + systemClock.monotonicMs() - drainedMs);
     } finally {

@@ -13,7 +13,8 @@ const REPEATED = { code: "unavailable", message: "the first attempt may have bee
 
 /** Returns a process that checks keys with its own `SeenRequests`, and executes requests on the shared member. */
 function startProcess(process: string) {
-  const seen = new SeenRequests({ id: 1n, process, relay: { onClaim() {}, send: () => Promise.resolve(false) } });
+  const relay = { onClaim() {}, onProxyClaim() {}, noteIssuedPrefix() {}, send: () => Promise.resolve(false) };
+  const seen = new SeenRequests({ id: 1n, process, relay });
   return async (url: string, init: RequestInit): Promise<Response> => {
     const headers = new Headers(init.headers);
     const key = headers.get("idempotency-key");

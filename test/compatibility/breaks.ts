@@ -35,6 +35,7 @@ export const BREAKS: readonly Break[] = [
   { title: "On Linux, the executable calls `memfd_create`." },
   { title: "Commands refuse a doubtful target that they only warned of." },
   { title: "`export` replaces a JSON export only with `--force`." },
+  { title: "A page's write can fail just after another member has crashed." },
   { title: "`keelson put` refuses arguments after the value." },
   { title: "`namespace create --role` refuses a prefix that has history but no current key." },
   { title: "An empty member reads its backup before it founds a cluster." },

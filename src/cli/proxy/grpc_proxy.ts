@@ -8,7 +8,13 @@ import { Client, type Transport } from "../../client/mod.ts";
 import { GrpcTransport } from "../../client/grpc/mod.ts";
 import { ClientServer, ListenError, type ListenUrl, OperationsMetrics, OwnCentral } from "../../http/mod.ts";
 import { descriptorLimit, systemClock, systemNetwork } from "../../io/system/mod.ts";
-import { GrpcProxy, PROXY_WINDOW_SIZE, type ProxyAddress, Upstream } from "../../server/proxy/grpc/mod.ts";
+import {
+  forwardClaim,
+  GrpcProxy,
+  PROXY_WINDOW_SIZE,
+  type ProxyAddress,
+  Upstream,
+} from "../../server/proxy/grpc/mod.ts";
 import { byLastCa, type Security } from "../../transport/tls/mod.ts";
 import type { FlagValues, Invocation } from "../../terminal/command_line/mod.ts";
 import { readOrigins, tellConnectionRefused } from "../../config/mod.ts";
@@ -110,7 +116,7 @@ export async function startGrpcProxy(flags: FlagValues, log: ProcessLogger): Pro
   };
   front.start({
     ...shared,
-    central: new OwnCentral({ ...operations, debug }),
+    central: new OwnCentral({ ...operations, debug, forwardClaim: (key) => forwardClaim(upstream, key) }),
     methods: proxy.methods,
     descriptors: serviceDescriptors,
     settings: {

@@ -3,16 +3,10 @@
  * duplicate, so a write that `fetch` resends is applied once, whichever members it reaches.
  */
 
-import { IDEMPOTENCY_PREFIX } from "../../base/text/idempotency.ts";
-
-/**
- * A prefix is used for this long after its response. A write whose prefix names a process that has ended fails with an
- * unknown outcome, so an old one would fail the first write after a restart that the client has not noticed.
- */
-const PREFIX_AGE_MS_MAX = 2000;
+import { IDEMPOTENCY_PREFIX, PREFIX_AGE_MS_MAX } from "../../base/text/idempotency.ts";
 
 export class KeyPrefix {
-  /** Empty if the server issues none, as a proxy or an older release. */
+  /** Empty if the server issues none, as an older release, or a proxy in front of etcd. */
   #value = "";
   /** The wall clock is used, because `performance.now()` may stand still while a device sleeps. */
   #receivedMs = -Infinity;

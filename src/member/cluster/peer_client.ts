@@ -32,7 +32,8 @@ import {
   type RepairResponse,
   type StatePosition,
 } from "../integrity/mod.ts";
-import { ClaimRelay } from "./claim_relay.ts";
+import type { Clock } from "../../io/clock.ts";
+import { CLAIM_TIMEOUT_MS, ClaimRelay } from "./claim_relay.ts";
 import { WatchRelay } from "./watch_relay.ts";
 
 /** The timeout for asking a peer for its state, metrics or tokens. */
@@ -56,6 +57,7 @@ export interface PeerClientParts {
   readonly transport: Transport | undefined;
   readonly memberId: bigint;
   readonly requestTimeoutMs: number;
+  readonly clock: Clock;
 }
 
 /** Sends requests to peers. No method rejects; most resolve to undefined if the response is missing or invalid. */
@@ -63,11 +65,12 @@ export class PeerClient {
   readonly watchRelay: WatchRelay = new WatchRelay((to, body, authorization) =>
     this.#ask(to, { ...ENDPOINTS.changeWatch, authorization }, REPORT_TIMEOUT_MS, body)
   );
-  readonly claimRelay: ClaimRelay = new ClaimRelay((to, key) => this.#ask(to, ENDPOINTS.claim, REPORT_TIMEOUT_MS, key));
+  readonly claimRelay: ClaimRelay;
   readonly #parts: PeerClientParts;
 
   constructor(parts: PeerClientParts) {
     this.#parts = parts;
+    this.claimRelay = new ClaimRelay((to, key) => this.#ask(to, ENDPOINTS.claim, CLAIM_TIMEOUT_MS, key), parts.clock);
   }
 
   /** Asks the leader to renew leases or to report their TTLs. etcd does not support the request. */

@@ -24,6 +24,7 @@ import { DowngradeRequest_DowngradeAction, Maintenance } from "../../../src/gen/
 import { Watch, type WatchResponse, WatchResponseSchema } from "../../../src/gen/etcdserverpb/watch_pb.ts";
 import { Health } from "../../../src/gen/grpc/health/v1/health_pb.ts";
 import { Auth as KeelsonAuth } from "../../../src/gen/keelson/v1/auth_pb.ts";
+import { Idempotency } from "../../../src/gen/keelson/v1/idempotency_pb.ts";
 import { Inspect } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
@@ -291,6 +292,7 @@ const SOURCES = [
   source(1, Namespaces.method.checkPlan, (random) => ({ prefix: key(random), parts: [{ creates: 1n }] })),
   source(1, Namespaces.method.delete, (random) => ({ name: key(random) })),
 
+  source(1, Idempotency.method.claim, NOTHING),
   source(1, Health.method.check, NOTHING),
   source(1, Auth.method.authStatus, NOTHING),
   source(1, Auth.method.authenticate, () => ({ name: "root", password: "root" })),

@@ -15,6 +15,7 @@ import { Health } from "../../../src/gen/grpc/health/v1/health_pb.ts";
 import { ServerReflection } from "../../../src/gen/grpc/reflection/v1/reflection_pb.ts";
 import { ServerReflection as OldServerReflection } from "../../../src/gen/grpc/reflection/v1alpha/reflection_pb.ts";
 import { Auth as KeelsonAuth } from "../../../src/gen/keelson/v1/auth_pb.ts";
+import { Idempotency } from "../../../src/gen/keelson/v1/idempotency_pb.ts";
 import { Inspect, type ListFolderRequest } from "../../../src/gen/keelson/v1/inspect_pb.ts";
 import { Lease as BrowserLease } from "../../../src/gen/keelson/v1/lease_pb.ts";
 import { Namespaces } from "../../../src/gen/keelson/v1/namespace_pb.ts";
@@ -333,6 +334,7 @@ rule(
 );
 rule(Namespaces.method.delete, admin);
 
+rule(Idempotency.method.claim, open);
 rule(Health.method.check, open);
 rule(Health.method.list, open);
 rule(Health.method.watch, open);

@@ -28,7 +28,7 @@ function leader(proposeAsLeader: (operation: number, body: Uint8Array) => void =
     proposeAsLeader,
     whenCaughtUp: (settle) => settle(true),
     linearizableRead: (callback) => callback(undefined),
-    peerClient: new PeerClient({ transport: undefined, memberId: 1n, requestTimeoutMs: 7000 }),
+    peerClient: new PeerClient({ clock, transport: undefined, memberId: 1n, requestTimeoutMs: 7000 }),
     electionTimeoutMs: 1000,
     timeoutMs: 7000,
     statistics: new Statistics(),

@@ -67,6 +67,10 @@ export const KeelsonAuth = /* @__PURE__ */ removable(() => ({
   logout: repeatable("/keelson.v1.Auth/Logout", tables.LogoutRequest, tables.LogoutResponse),
 } as const));
 
+export const Idempotency = /* @__PURE__ */ removable(() => ({
+  claim: once("/keelson.v1.Idempotency/Claim", tables.ClaimRequest, tables.ClaimResponse),
+} as const));
+
 export const Inspect = /* @__PURE__ */ removable(() => ({
   whoAmI: repeatable("/keelson.v1.Inspect/WhoAmI", tables.WhoAmIRequest, tables.WhoAmIResponse),
   overview: repeatable("/keelson.v1.Inspect/Overview", tables.OverviewRequest, tables.OverviewResponse),

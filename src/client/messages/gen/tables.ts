@@ -553,6 +553,17 @@ export const LogoutResponse = /* @__PURE__ */ schema("LogoutResponse", () => ({
 }));
 export type LogoutResponse = Of<typeof LogoutResponse>;
 
+export const ClaimRequest = /* @__PURE__ */ schema("ClaimRequest", () => ({
+  key: string(1),
+}));
+export type ClaimRequest = Of<typeof ClaimRequest>;
+
+export const ClaimResponse = /* @__PURE__ */ schema("ClaimResponse", () => ({
+  is_first: bool(1),
+  prefix: string(2),
+}));
+export type ClaimResponse = Of<typeof ClaimResponse>;
+
 export const WhoAmIRequest = /* @__PURE__ */ schema("WhoAmIRequest", () => ({}));
 export type WhoAmIRequest = Of<typeof WhoAmIRequest>;
 

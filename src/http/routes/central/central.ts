@@ -58,8 +58,10 @@ export interface CentralOptions extends OperationsOptions {
   /** Options for the /debug pages. Default: they are not served. */
   readonly debug?: DebugOptions;
   readonly methods: readonly Method[];
-  /** Default, as for a proxy: each idempotency key is checked only by this process. */
+  /** Default: each idempotency key is checked only by this process. */
   readonly claimingMember?: ClaimingMember;
+  /** Has a member check a key, for a proxy. If it resolves to undefined, the key is checked by this process. */
+  readonly forwardClaim?: (key: string) => Promise<Claim | undefined>;
 }
 
 /** The implementation on the core thread, which runs the member. */
@@ -77,8 +79,8 @@ export class OwnCentral implements Central {
     this.#attempts = new LoginAttempts(options.clock);
   }
 
-  claimRequest(key: string): Promise<Claim> {
-    return this.#seen.claim(key);
+  async claimRequest(key: string): Promise<Claim> {
+    return await this.#options.forwardClaim?.(key) ?? await this.#seen.claim(key);
   }
 
   async checkCaller(path: string, metadata: Metadata): Promise<void> {

@@ -7,8 +7,10 @@
  * cannot be asked, or may have forgotten the key, the request is refused with an unknown outcome. COUNT is the number
  * of keys that the process had recorded when it issued the prefix.
  *
- * A key without a prefix is checked only by the process that it reaches.
+ * A key without a prefix is checked only by the member that it reaches. A gRPC proxy passes every key on to a member.
  */
+
+import { copyOfText } from "../../../base/bytes.ts";
 
 /** How many of the most recent idempotency keys are remembered. */
 export const SEEN_REQUESTS_MAX = 65_536;
@@ -24,7 +26,9 @@ export interface ClaimingMember {
   readonly process: string;
   readonly relay: {
     onClaim(claim: (key: string) => boolean): void;
+    onProxyClaim(claim: (key: string) => Promise<Claim>): void;
     send(to: bigint, key: string): Promise<boolean>;
+    noteIssuedPrefix(): void;
   };
 }
 
@@ -43,6 +47,7 @@ export class SeenRequests {
   constructor(member?: ClaimingMember) {
     this.#member = member;
     member?.relay.onClaim((key) => key.length <= IDEMPOTENCY_KEY_SIZE_MAX && this.#claimOwn(member, key));
+    member?.relay.onProxyClaim((key) => this.claim(copyOfText(key.slice(0, IDEMPOTENCY_KEY_SIZE_MAX))));
   }
 
   /** Records `key` in the process that it names, or else in this one. */
@@ -50,6 +55,7 @@ export class SeenRequests {
     const member = this.#member;
     if (member === undefined) return { isFirst: this.#record(key) };
     const isFirst = await this.#claimAtOwner(member, key);
+    member.relay.noteIssuedPrefix();
     return { isFirst, prefix: `for:${member.id.toString(16)}.${member.process}.${this.#recordedCount}:` };
   }
 

@@ -23,7 +23,7 @@
  * revision has been compacted.
  *
  * Read in this order: limits, routes, upstream_member, upstream, passed_on, admitted_call, forward, namespace,
- * range_cache, written_keys, leasing, kv, watch_message, feed_stream, watch_group, watch, lease, cluster, health,
+ * range_cache, written_keys, leasing, kv, watch_message, feed_stream, watch_group, watch, lease, cluster, health, claims,
  * message_log, proxy.
  *
  * Differences from etcd:
@@ -32,6 +32,7 @@
  *   `del` reports 0.
  */
 
+export { forwardClaim } from "./claims.ts";
 export { GrpcProxy, type ProxyAddress } from "./proxy.ts";
 export { PROXY_SYNC_TIMEOUT_MS, PROXY_WINDOW_SIZE } from "./limits.ts";
 export { asRpcError } from "./passed_on.ts";

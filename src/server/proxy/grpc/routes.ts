@@ -14,6 +14,7 @@ import { Health } from "../../../gen/grpc/health/v1/health_pb.ts";
 import { ServerReflection } from "../../../gen/grpc/reflection/v1/reflection_pb.ts";
 import { ServerReflection as ServerReflectionAlpha } from "../../../gen/grpc/reflection/v1alpha/reflection_pb.ts";
 import { Auth as KeelsonAuth } from "../../../gen/keelson/v1/auth_pb.ts";
+import { Idempotency } from "../../../gen/keelson/v1/idempotency_pb.ts";
 import { Inspect } from "../../../gen/keelson/v1/inspect_pb.ts";
 import { Lease as BrowserLease } from "../../../gen/keelson/v1/lease_pb.ts";
 import { Namespaces } from "../../../gen/keelson/v1/namespace_pb.ts";
@@ -114,6 +115,7 @@ export const ROUTES: ReadonlyMap<DescMethod, Route> = new Map([
     roleRevokePermission: FORWARD,
   }),
   ...rows(KeelsonAuth, { logout: FORWARD }),
+  ...rows(Idempotency, { claim: FORWARD }),
   ...rows(Election, { campaign: BUILT_ON, proclaim: BUILT_ON, leader: BUILT_ON, observe: BUILT_ON, resign: BUILT_ON }),
   ...rows(Lock, { lock: BUILT_ON, unlock: BUILT_ON }),
   ...rows(Health, { check: BUILT_ON, list: BUILT_ON, watch: BUILT_ON }),

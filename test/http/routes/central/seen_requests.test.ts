@@ -36,6 +36,8 @@ function newCluster(): (id: bigint) => SeenRequests {
   return (id) => {
     const relay = {
       onClaim: (claim: (key: string) => boolean) => void running.set(id, claim),
+      onProxyClaim() {},
+      noteIssuedPrefix() {},
       send: (to: bigint, key: string) => Promise.resolve(running.get(to)?.(key) ?? false),
     };
     return new SeenRequests({ id, process: `p${++startCount}`, relay });

@@ -49,6 +49,7 @@ export const GRPC_HEALTH_V1_HEALTH_WATCH = "/grpc.health.v1.Health/Watch";
 export const GRPC_REFLECTION_V1_SERVER_REFLECTION_SERVER_REFLECTION_INFO = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
 export const GRPC_REFLECTION_V1ALPHA_SERVER_REFLECTION_SERVER_REFLECTION_INFO = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo";
 export const KEELSON_V1_AUTH_LOGOUT = "/keelson.v1.Auth/Logout";
+export const KEELSON_V1_IDEMPOTENCY_CLAIM = "/keelson.v1.Idempotency/Claim";
 export const KEELSON_V1_INSPECT_WHO_AM_I = "/keelson.v1.Inspect/WhoAmI";
 export const KEELSON_V1_INSPECT_OVERVIEW = "/keelson.v1.Inspect/Overview";
 export const KEELSON_V1_INSPECT_LIST_FOLDER = "/keelson.v1.Inspect/ListFolder";
