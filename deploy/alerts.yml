@@ -13,17 +13,20 @@ groups:
     rules:
       # --- Cluster
       # A pod that is Pending is no scrape target, so `up` does not count it. The members that remain still know of it.
-      # Both counts include learners and spares, which have no vote. A member that has a leader proves the quorum.
+      # The counts include the learners and spares that are down. A voter that has a leader proves the quorum. A learner
+      # proves nothing, because it never campaigns, and so never forgets its leader.
       - alert: etcdInsufficientMembers
         expr: |
           (
-            sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
-              < (count by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"}) + 1) / 2
+            sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"} unless on (cluster, namespace, service, job, instance) etcd_server_is_learner{job=~".*(etcd|keelson).*"} == 1)
+              < (count by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"} unless on (cluster, namespace, service, job, instance) etcd_server_is_learner{job=~".*(etcd|keelson).*"} == 1) + 1) / 2
             or
             sum by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
               < (min by (cluster, namespace, service, job) (sum without (Remote) (etcd_network_known_peers{job=~".*(etcd|keelson).*"})) + 1) / 2
               and on (cluster, namespace, service, job) etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 0
-          ) unless on (cluster, namespace, service, job) etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 1
+          ) unless on (cluster, namespace, service, job) (
+            etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 1 unless on (cluster, namespace, service, job, instance) etcd_server_is_learner{job=~".*(etcd|keelson).*"} == 1
+          )
         # etcdNoLeader yields while this alert is pending, so this one must not wait longer.
         for: 1m
         labels: { severity: critical }
@@ -474,6 +477,7 @@ groups:
           group by (cluster, namespace, service, job) (up{job=~".*(etcd|keelson).*"})
             unless on (cluster, namespace, service, job) (
               up{job=~".*(etcd|keelson).*"} == 1
+                unless on (cluster, namespace, service, job, instance) etcd_server_is_learner{job=~".*(etcd|keelson).*"} == 1
                 unless on (cluster, namespace, service, job, instance) keelson_condition{job=~".*(etcd|keelson).*", code=~"OPENING|STARTING"}
                 unless on (cluster, namespace, service, job, instance) etcd_server_has_leader{job=~".*(etcd|keelson).*"} == 0
             )

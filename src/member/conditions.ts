@@ -43,6 +43,7 @@ export function conditionsOf(sources: ConditionSources): Condition[] {
     ...integrity.forkGuard.conditions,
     ...capacityConditions(space.capacity.view),
     space.capacity.backlog.awaitsRewrite && conditionOf("REWRITE_AWAITED"),
+    ...serving.facade.compactionDenials.conditions,
     store.revision >= REVISION_MAX && conditionOf("REVISIONS_EXHAUSTED"),
     // A lack of disk space has its own conditions, with better advice.
     database.checkpointer.isFailing && space.capacity.view.disk === Level.OK && conditionOf("CHECKPOINT_FAILING"),

@@ -1,5 +1,7 @@
 /** Reports the conditions that the server process knows but its `Member` does not, and logs the wait for a quorum. */
 
+import { resolve } from "node:path";
+import { shellWord } from "../base/text/key_text.ts";
 import {
   certificateCondition,
   type Condition,
@@ -116,13 +118,14 @@ export function publicConditions({ conditions, facade }: Member): Condition[] {
   });
 }
 
-/** Returns the `keelson recover` command line for this member's directories and backup. */
+/** Returns the `keelson recover` command line for this member's directories and backup. It works in any directory. */
 export function recoverCommand({ dataDir, walDir, isWalDirDedicated, backup, backupKeyFile }: Config): string {
+  const pathWord = (path: string): string => shellWord(resolve(path));
   return [
-    `keelson recover --data-dir ${dataDir}`,
-    isWalDirDedicated && `--wal-dir ${walDir}`,
-    backup && `--archive ${backup.address}`,
-    backup && backupKeyFile && `--backup-key-file ${backupKeyFile}`,
+    `keelson recover --data-dir ${pathWord(dataDir)}`,
+    isWalDirDedicated && `--wal-dir ${pathWord(walDir)}`,
+    backup && `--archive ${shellWord(backup.address)}`,
+    backup && backupKeyFile && `--backup-key-file ${pathWord(backupKeyFile)}`,
   ].filter(Boolean).join(" ");
 }
 

@@ -146,7 +146,7 @@ export class Overviews {
 
   #overviewOf(reports: readonly MemberReport[]): MessageInitShape<typeof OverviewResponseSchema> {
     const { clusterId, facade: { alarms, usage } } = this.#member;
-    const health = healthOf(reports);
+    const health = healthOf(reports, usage.revision);
     const { state, text, isServing } = summaryOf(health);
     const newest = reports.reduce(
       (most, { state }) => state !== undefined && state.commitIndex > most ? state.commitIndex : most,
@@ -232,7 +232,7 @@ function leaderOf(reports: readonly MemberReport[]): bigint {
 }
 
 /** An etcd member reports few details, so it is assumed to know the leader and to be up to date. */
-function healthOf(reports: readonly MemberReport[]): ClusterHealth {
+function healthOf(reports: readonly MemberReport[], revision: number): ClusterHealth {
   const leader = leaderOf(reports);
   const newest = Math.max(0, ...reports.map(({ state }) => Number(state?.commitIndex ?? 0)));
   return {
@@ -250,6 +250,7 @@ function healthOf(reports: readonly MemberReport[]): ClusterHealth {
         leader: state.isKeelson ? state.leaderId : leader,
         commitIndex: state.isKeelson ? Number(state.commitIndex) : newest,
         appliedIndex: state.isKeelson ? Number(state.appliedIndex) : newest,
+        revision,
         version: state.version,
         keelsonVersion: state.keelsonVersion,
         dataSize: Number(state.dataSize),

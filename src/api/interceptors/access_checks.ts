@@ -1,7 +1,11 @@
 import { type Caller, isNameless, type Member } from "../../member/mod.ts";
+import { KV } from "../../gen/etcdserverpb/kv_pb.ts";
+import { pathOf } from "../../transport/rpc/call/mod.ts";
 import { confirmAdmin, mayLagInAccess } from "../confirm_admin.ts";
 import { fromApply } from "../errors.ts";
 import type { EitherCall, ServiceMethod } from "../service.ts";
+
+const COMPACT_PATH = pathOf(KV.method.compact);
 
 /** Refuses callers that lack the `access` of a method, before the request is decoded. */
 export function withAccessChecks(methods: readonly ServiceMethod[], member: Member): ServiceMethod[] {
@@ -12,6 +16,7 @@ export function withAccessChecks(methods: readonly ServiceMethod[], member: Memb
     const mustConfirm = required === "admin" && method.effect !== "read" && !method.needsNoQuorum;
     const handle = (call: EitherCall, request: Uint8Array, caller: Caller) => {
       const denied = required === "admin" ? facade.access.checkAdmin(caller) : facade.access.checkUser(caller);
+      if (denied !== undefined && method.path === COMPACT_PATH) facade.compactionDenials.note(caller);
       if (denied !== undefined && !(method.servesProxies && isNameless(caller))) throw fromApply(denied);
       if (!mustConfirm || !mayLagInAccess(member)) return method.handle(call, request, caller);
       const copy = request.slice();

@@ -21,7 +21,7 @@ import {
   LentMessage,
   NamespaceRefusal,
   type StateFacade,
-  TenantWatchers,
+  type TenantWatchers,
   tokenOf,
   type WatchCreateRequest,
   watcherCost,
@@ -140,7 +140,7 @@ class WatchSession implements WatchOwner {
       },
       reauthenticate: () => call.abort(REAUTHENTICATE),
     });
-    this.#tenantWatchers = new TenantWatchers(this.#stream);
+    this.#tenantWatchers = facade.namespaces.watchersOf(this.#stream, caller);
     facade.openCredentials.add(call, caller, this.#credentialUse);
     call.onDrain(() => {
       this.#isBlocked = false;

@@ -31,7 +31,12 @@ type NamesIn<Text> = Text extends `${infer Before}[${string}]${infer After}` ? N
   : never;
 type Typed<Name> = Name extends `${string}${"Bytes" | "Ms" | "Count" | "Revision"}` ? number : NonNullable<Facts[""]>;
 /** The facts that the text templates of a code require. Callers may pass more. */
-export type FactsOf<C extends ConditionCode> = { readonly [Name in NamesIn<(typeof ROWS)[C][number]>]: Typed<Name> };
+export type FactsOf<C extends ConditionCode> = {
+  readonly [Name in Exclude<NamesIn<(typeof ROWS)[C][number]>, keyof typeof PLACEHOLDERS>]: Typed<Name>;
+};
+
+/** What a remedy says in the place of a fact that only an observer adds. See `withRevision`. */
+const PLACEHOLDERS = { upTo: "REVISION" } as const;
 
 export function condition<C extends ConditionCode>(code: C, facts: FactsOf<C> & Facts): Condition {
   return conditionOf(code, facts);
@@ -43,7 +48,20 @@ export function conditionOf(code: ConditionCode, facts: Facts = {}): Condition {
   const rank = level === "conflict" || level === "refusal"
     ? { severity: "problem", effect: level } as const
     : { severity: level };
-  return { code, ...rank, facts, text: fill(text, facts), remedy: remedy && fill(remedy, facts) };
+  return {
+    code,
+    ...rank,
+    facts,
+    text: fill(text, facts),
+    remedy: remedy && fill(remedy, { ...PLACEHOLDERS, ...facts }),
+  };
+}
+
+/** Puts the cluster's current revision into a remedy that advises a compaction, so that its command works as printed. */
+export function withRevision<One extends Condition>(one: One, revision: number): One {
+  const template = (ROWS[one.code] as Row | undefined)?.[2];
+  if (one.remedy === undefined || !template?.includes("{upTo}")) return one;
+  return { ...one, remedy: fill(template, { ...one.facts, upTo: revision }) };
 }
 
 export function fill(template: string, facts: Facts): string {
@@ -84,6 +102,7 @@ export const isAutopilots = ({ code }: Condition): boolean => code in AUTOPILOT_
 const PRIVATE_CODES: readonly string[] = [
   "USERS_FILE_DOUBTFUL",
   "GRANTS_UNDECLARED",
+  "COMPACTION_DENIED",
   "SETTING_DOUBTFUL",
   "SETTING_NOTED",
   "KEY_FILE_FAILING",

@@ -18,10 +18,13 @@ type Level = "conflict" | "refusal" | "problem" | "warning" | "fine";
 export type Row = readonly [level: Level, text: string, remedy?: string, cause?: string];
 type Rows = Readonly<Record<string, Row>>;
 
-const DISK = "[: the database has {availableBytes} and needs {neededBytes}]";
+const DISK = "[: the database has {availableBytes} and needs {neededBytes}][; its volume has {freeBytes} free]";
 const MEMORY = "[: keys and history take {usedBytes} of {limitBytes}]";
 const KEPT_REMEDY = "[wait for the backup or the snapshot transfer that holds {keptBytes}; if it recurs, ]";
-const DISK_REMEDY = `${KEPT_REMEDY}enlarge the volume of the data directory, or delete keys and compact`;
+const DISK_REMEDY =
+  `${KEPT_REMEDY}remove other files from the volume of the data directory, enlarge it, or delete keys and compact`;
+const FREE_QUOTA =
+  "`space` shows what fills it. Run `compaction {upTo}`, which discards the history. If current values fill it, delete keys first, and take the new revision from `status`";
 const MEMORY_REMEDY = "compact the history, delete keys, or raise the memory limit";
 /** This remedy mentions `--archive`, without which `recover` would lose the writes that only the backup has. */
 export const RECOVER = "run `keelson recover` on a survivor, with `--archive URL` if there is a backup";
@@ -63,7 +66,7 @@ export const STATUS_ROWS = {
   FALLING_BEHIND: [
     "refusal",
     `puts are refused, and this member is falling behind for lack of space${DISK}${MEMORY}`,
-    `${KEPT_REMEDY}enlarge the volume or raise the memory limit of this member: deletes do not reach it before that`,
+    `${KEPT_REMEDY}give this member space[: remove other files from its volume, which has {freeBytes} free, or enlarge it][: raise its memory limit, which allows {limitBytes} of keys and history]. Deletes do not reach it before that`,
     "no space",
   ],
   // This is in Status because the CLI reads other conditions on a second connection, which may reach the stalled
@@ -150,7 +153,7 @@ export const MEMBER_ROWS = {
   ALARM_NOSPACE: [
     "refusal",
     "has raised the alarm NOSPACE",
-    "delete keys, run `compaction` (on etcd also `defrag`), then `alarm disarm`",
+    `${FREE_QUOTA}. Then run \`alarm disarm\`, on etcd after \`defrag\``,
     "alarm NOSPACE is raised",
   ],
   ALARM_CORRUPT: [
@@ -162,7 +165,12 @@ export const MEMBER_ROWS = {
   QUOTA_LOW: [
     "warning",
     "uses {percent} % of its quota of {quotaBytes}[, most of it under {prefixes}]",
-    "run `compaction`, delete keys, or raise --quota-backend-bytes",
+    `${FREE_QUOTA}. Or raise --quota-backend-bytes`,
+  ],
+  COMPACTION_DENIED: [
+    "warning",
+    "has denied Compact[ to the user {user}], and nothing has compacted since, so the history grows",
+    "Compact needs the root role. For kube-apiserver, set its --etcd-compaction-interval=0, and --auto-compaction-retention=5m on every member[; or run `user grant-role {userWord} root`]",
   ],
   REVISIONS_EXHAUSTED: [
     "refusal",
@@ -493,6 +501,11 @@ export const OBSERVED_ROWS = {
     "start all members with the same --auth-guest-role",
   ],
   VERSIONS_DIFFER: ["warning", "differ: {versions}", "upgrade all members to the same version"],
+  MIGRATING: [
+    "fine",
+    "{migratedCount} of {memberCount} members migrated; still on etcd: {members}",
+    "replace them one at a time, the leader last",
+  ],
   LAGGING: ["warning", "is {entryCount} entries behind", "its disk or network may be too slow"],
   LEARNER_READY: ["warning", "is a learner that has caught up", "promote it: `member promote {memberId}`"],
   RESPONSE_SLOW: ["warning", "takes {tookMs} to respond", "check its CPU load and the network latency"],
@@ -547,12 +560,12 @@ export const OBSERVED_ROWS = {
   SHARE_EXCEEDED: [
     "refusal",
     "writes are refused for the share of the cluster's quota, which is {percent} % used: {tenants}",
-    "delete keys, revoke leases and run `compaction REVISION`, or raise --quota-backend-bytes",
+    "delete keys, revoke leases and run `compaction {upTo}`, or raise --quota-backend-bytes",
   ],
   HISTORY_FULL: [
     "warning",
     "puts are refused for --history-bytes: {prefixes}",
-    "run `compaction REVISION`, set --auto-compaction-retention, or raise that limit",
+    "run `compaction {upTo}`, set --auto-compaction-retention, or raise that limit",
   ],
 } as const satisfies Rows;
 
@@ -563,6 +576,7 @@ const MEMORY_NEED =
   "needs up to {neededBytes} of memory for {dataBytes} of data[, and {neededAtQuotaBytes} at its quota of {quotaBytes}]; its limit is {limitBytes}";
 const REWRITE_NEED = "has {freeBytes} free; a rewrite of the database or a received snapshot needs up to {neededBytes}";
 const TAKEOVER_NEED = "needs {neededBytes} of {resource} under Keelson; there are {availableBytes}";
+const MAIN_THREAD = "has a main thread that is {percent} % busy ({averagePercent} % since its start)";
 const DESCRIPTORS = "the limit is {limitCount} per process";
 
 export const DOCTOR_ROWS = {
@@ -580,6 +594,30 @@ export const DOCTOR_ROWS = {
     "warning",
     "has a value cache of {cacheBytes}, more than half of its memory limit",
     "lower --value-cache-bytes, or raise the memory limit",
+  ],
+  BACKUP_ABSENT: [
+    "warning",
+    "no member has --backup-to",
+    "set it on every member, unless `keelson backup run` or scheduled snapshots back this cluster up",
+  ],
+  BACKUP_RESTORABLE: ["fine", "{summary}"],
+  COMPACTED_BY_MEMBERS: ["fine", "is compacted automatically by {members}"],
+  COMPACTED_BY_OTHERS: ["fine", "was last compacted {ageMs} ago, by a client or by etcd"],
+  COMPACTION_ABSENT: [
+    "warning",
+    "is not compacted automatically by any Keelson member, and no compaction was seen in the last hour",
+    "set --quota-auto-compaction or --auto-compaction-retention on every member, unless a client compacts, as kube-apiserver does five minutes after its start",
+  ],
+  MAIN_THREAD_FREE: ["fine", `${MAIN_THREAD}, so more cores would not help`],
+  MAIN_THREAD_SHARED: [
+    "warning",
+    `${MAIN_THREAD}, and serves the client connections too, so more cores would help`,
+    "set --front-threads=auto, on a machine with at least three cores and 1 GB of memory",
+  ],
+  MAIN_THREAD_FULL: [
+    "warning",
+    `${MAIN_THREAD}, although front threads serve the connections, so more cores would not help`,
+    "`top` shows which clients cause the load. Spread reads over the members, or use faster cores",
   ],
   FRONT_THREADS_UNUSED: [
     "warning",

@@ -2,13 +2,15 @@
 
 import { X509Certificate } from "node:crypto";
 import { attempt } from "../../base/errors/attempt.ts";
+import { pause } from "../../io/system/clock/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
 import { isLoopbackEndpoint } from "../../base/addresses.ts";
 import { certificateCondition, type Condition, condition, conditionOf } from "../../base/conditions/condition.ts";
 import { about, type Finding, findingsOf, summaryOf } from "../../cluster/membership/mod.ts";
-import { type ClientSettings, openSession, type Page, problemsOf } from "../../connection/mod.ts";
+import { type ClientSettings, openSession, type Page, problemsOf, readPage } from "../../connection/mod.ts";
 import { ExitCode, type Invocation } from "../../terminal/command_line/mod.ts";
-import { findingLines, isJson, styleOf, type Survey, survey } from "../overview/mod.ts";
+import { type EndpointStatus, findingsLines, isJson, styleOf, type Survey, survey } from "../overview/mod.ts";
+import { backupCondition, compactionCondition, mainThreadCondition, type Sample } from "./checklist.ts";
 import { complete } from "./overview.ts";
 import { damageConditions, dataDirectory, descriptorCondition, diskConditions, portCondition } from "./machine.ts";
 import { measure, withPage } from "./measure.ts";
@@ -21,6 +23,8 @@ import {
 } from "./sizing.ts";
 
 const DEFAULT_PORTS = [2379, 2380];
+/** The time over which the load of a main thread is measured. */
+const LOAD_SAMPLE_MS = 1500;
 
 /** Returns exit code 1 if it finds a problem, and 0 if there are only warnings. */
 export async function examine(invocation: Invocation): Promise<number> {
@@ -32,7 +36,7 @@ export async function examine(invocation: Invocation): Promise<number> {
   const tell = (findings: readonly Finding[]) => {
     found.push(...findings);
     if (isForPrograms) return;
-    for (const finding of findings) console.out(`${findingLines(finding, style).join("\n")}\n`);
+    for (const line of findingsLines(findings, style)) console.out(`${line}\n`);
   };
   tell([...await clusterFindings(settings), ...about("--cert", [ownCertificate(settings)])]);
   const directory = dataDirectory(flags.string("data-dir"));
@@ -61,6 +65,7 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
     return await unreachedFindings(error, settings);
   }
   const pages = seen.members.map(() => "");
+  const loads = Promise.all(seen.members.map(({ response }) => response && mainThreadLoad(response, settings)));
   const members = await Promise.all(seen.members.map(async (one, index) => {
     let page: Page | undefined;
     const measured = one.response && await measure(one.response.endpoint, settings, (read) => page = read);
@@ -70,9 +75,12 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
   const whole = await complete({ ...seen, members }, settings);
   const { state, text: summary, isServing, hasConflict } = summaryOf(whole);
   const verdict = condition(state === "healthy" ? "CLUSTER_HEALTHY" : "CLUSTER_IMPAIRED", { summary, state });
+  const mainThreads = await loads;
   return [
     ...about("cluster", [isServing && !hasConflict && verdict]),
     ...findingsOf(whole),
+    ...about("backup", [backupCondition(whole)]),
+    ...about("history", [compactionCondition(whole, pages)]),
     ...whole.members.flatMap(({ name, conditions }, i) =>
       about(name, [
         ...conditions.filter(({ code }) => code === "SETTING_NOTED").map((one) => ({
@@ -82,9 +90,21 @@ async function clusterFindings(settings: ClientSettings): Promise<Finding[]> {
         ...memoryConditions(pages[i]),
         ...etcdQuotaConditions(pages[i]),
         ...frontConditions(pages[i], pages),
+        mainThreads[i],
       ])
     ),
   ];
+}
+
+async function mainThreadLoad(member: EndpointStatus, settings: ClientSettings): Promise<Condition | undefined> {
+  if (member.keelsonVersion === null) return undefined;
+  const sample = async (): Promise<Sample> => {
+    const page = await readPage(settings, member.endpoint, "/metrics");
+    return { page: "problem" in page ? "" : page.text, atMs: Date.now() };
+  };
+  const first = await sample();
+  await pause(LOAD_SAMPLE_MS);
+  return mainThreadCondition(first, await sample());
 }
 
 /**

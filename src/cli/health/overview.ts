@@ -76,5 +76,8 @@ export function withOverview(seen: Survey, overview: OverviewResponse | undefine
     };
   });
   const hasAutopilot = overview?.members.some(({ autopilot }) => autopilot !== undefined);
-  return { ...seen, members, autopilotEvents: hasAutopilot ? overview!.autopilot_events : undefined };
+  const isWhole = overview?.members.every(({ is_up }) => is_up) ??
+    (members.length > 0 && members.every(({ response }) => response?.keelsonVersion === null));
+  const backup = overview?.backup ?? (isWhole ? "none" : undefined);
+  return { ...seen, members, backup, autopilotEvents: hasAutopilot ? overview!.autopilot_events : undefined };
 }

@@ -12,6 +12,7 @@
  */
 
 export { isJson, reportJson } from "./report.ts";
-export { findingLines, inPlace, screenOf, type Style, styleOf } from "./screen.ts";
+export { findingsLines, inPlace, screenOf, type Style, styleOf } from "./screen.ts";
 export { shareConditions } from "./shares.ts";
-export { type Survey, survey, SURVEY_MS_MAX, type SurveyedMember } from "./survey.ts";
+export { type EndpointStatus, type Survey, survey, SURVEY_MS_MAX, type SurveyedMember } from "./survey.ts";
+export { backupText } from "./backup_text.ts";

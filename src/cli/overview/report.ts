@@ -2,6 +2,7 @@
 
 import { findingsOf, summaryOf } from "../../cluster/membership/mod.ts";
 import { badFeature } from "../../terminal/command_line/mod.ts";
+import { backupJson } from "./backup_text.ts";
 import type { Survey } from "./survey.ts";
 
 /** Returns whether the output format is JSON. Throws a CommandError unless it is json, simple or table. */
@@ -39,6 +40,7 @@ export function reportJson(survey: Survey): string {
         },
       })),
       otherEndpoints: survey.strays?.map(({ endpoint, conditions }) => ({ endpoint, conditions })),
+      backup: backupJson(survey),
       findings: findingsOf(survey),
       autopilot: survey.autopilotEvents?.map(({ time_ms: timeMs, text, severity }) => ({
         time: new Date(Number(timeMs)).toISOString(),

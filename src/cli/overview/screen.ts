@@ -6,6 +6,7 @@ import { formatSize } from "../../base/text/size.ts";
 import { timeText } from "../../base/text/time_text.ts";
 import { type Finding, findingsOf, nameOf, summaryOf } from "../../cluster/membership/mod.ts";
 import { alignLeft, columnWidth } from "../../terminal/output/mod.ts";
+import { backupText } from "./backup_text.ts";
 import type { Survey, SurveyedMember } from "./survey.ts";
 
 export interface Style {
@@ -43,11 +44,15 @@ export function screenOf(survey: Survey, style: Style): string {
   const verdict = isServing && !hasConflict ? style.good(text) : style.bad(text);
   const { clusterId } = survey;
   return [
-    ...clusterId === undefined
-      ? [verdict]
-      : [`${verdict}.  Revision ${revision}, cluster ${clusterId.toString(16)}`, "", ...lines],
+    ...clusterId === undefined ? [verdict] : [
+      `${verdict}.  Revision ${revision}, cluster ${clusterId.toString(16)}`,
+      "",
+      ...lines,
+      "",
+      `Backup: ${backupText(survey)}`,
+    ],
     ...findings.length === 0 ? [] : [""],
-    ...findings.flatMap((finding) => findingLines(finding, style)),
+    ...findingsLines(findings, style),
     ...autopilotLines(survey, style),
   ].map((line) => `${line}\n`).join("");
 }
@@ -61,8 +66,16 @@ function autopilotLines({ autopilotEvents = [] }: Survey, style: Style): string[
   return ["", style.bold("AUTOPILOT"), ...lines];
 }
 
+/** Formats findings. Those that share a remedy, as for one problem on every member, stand together above it. */
+export function findingsLines(findings: readonly Finding[], style: Style): string[] {
+  const groups = Map.groupBy(findings, (finding) => finding.remedy ?? finding);
+  return [...groups.values()].flatMap((group) =>
+    group.flatMap((one) => findingLines(one === group.at(-1) ? one : { ...one, remedy: undefined }, style))
+  );
+}
+
 /** Formats a finding, with its remedy on a second line. */
-export function findingLines({ severity, about, text, remedy }: Finding, style: Style): string[] {
+function findingLines({ severity, about, text, remedy }: Finding, style: Style): string[] {
   const mark = { problem: style.bad("problem"), warning: style.warn("warning"), fine: style.good("ok     ") }[severity];
   return [`${mark}  ${about}: ${text}`, ...remedy === undefined ? [] : [`         ${remedy}`]];
 }

@@ -13,7 +13,14 @@ import {
 } from "../../base/conditions/condition.ts";
 import { fromStatusErrors } from "../../base/conditions/older_texts.ts";
 import { EtcdError } from "../../client/mod.ts";
-import { Cluster, type ClusterEvent, Inspect, Maintenance, type Member } from "../../client/messages/mod.ts";
+import {
+  type Backup,
+  Cluster,
+  type ClusterEvent,
+  Inspect,
+  Maintenance,
+  type Member,
+} from "../../client/messages/mod.ts";
 import type { ClusterHealth, MemberHealth, Stray } from "../../cluster/membership/mod.ts";
 import {
   type ClientSettings,
@@ -50,6 +57,8 @@ export interface Survey extends ClusterHealth {
   readonly members: readonly SurveyedMember[];
   /** The ID of the surveyed cluster; undefined if `members` is empty. */
   readonly clusterId?: bigint;
+  /** The continuous backup; "none" if all members have responded, and none has one; undefined if that is not known. */
+  readonly backup?: Backup | "none";
   /** Autopilot events, the newest first. Undefined if no member has an autopilot, or none has responded. */
   readonly autopilotEvents?: readonly ClusterEvent[];
 }

@@ -78,6 +78,7 @@ const ROLLBACK: Command = {
   examples: [
     'rollback --prefix /acme/ --to-time "10m ago"',
     "rollback --prefix /acme/ --to-revision 81234 --dry-run",
+    "rollback --prefix /acme/ --to-revision 81234 --only-missing",
     'rollback --prefix /acme/ --to-time "2d ago" --from s3://bucket/prod',
     "rollback --undo /var/tmp/keelson-81240-3f2a9c1e.plan",
   ],
@@ -88,6 +89,10 @@ const ROLLBACK: Command = {
   completes: [],
   argumentCount: 0,
   flags: [...SELECTION_FLAGS, ...WRITE_FLAGS, {
+    name: "only-missing",
+    kind: "bool",
+    usage: "only bring back keys that no longer exist, and leave every existing key as it is",
+  }, {
     name: "continue",
     kind: "string",
     isSelector: true,

@@ -12,7 +12,16 @@ import { reconcile } from "./reconcile.ts";
 import { fileTask, sourceTask } from "./tasks.ts";
 
 /** These flags are refused with --continue and --undo, because the plan file already selects the keys and the state. */
-const SELECTING_FLAGS = ["prefix", "all", "to-revision", "to-time", "to-last-readable", "from", "base-revision"];
+const SELECTING_FLAGS = [
+  "prefix",
+  "all",
+  "to-revision",
+  "to-time",
+  "to-last-readable",
+  "from",
+  "base-revision",
+  "only-missing",
+];
 
 export async function rollBack(invocation: Invocation): Promise<number> {
   const action = (["continue", "undo"] as const).find((name) => invocation.flags.isSet(name));
@@ -36,6 +45,8 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
   }
   if (flags.boolean("overwrite")) throw badArguments("--overwrite needs --continue or --undo");
   const options = readWriteOptions(flags);
+  const keepsExistingKeys = flags.boolean("only-missing");
+  const subject = `${keepsExistingKeys ? "the missing keys of " : ""}${prefixName(prefix)}`;
   return async (session) => {
     const origin = kind === "history"
       ? await historyOrigin(session, prefix, target)
@@ -44,14 +55,16 @@ function fromSource(invocation: Invocation): (session: Session) => Promise<numbe
       if (origin.caveat !== undefined) console.error(`Warning: ${origin.caveat}\n`);
       const task = sourceTask(session, {
         ...options,
-        title: `Rollback of ${prefixName(prefix)} to ${origin.description}`,
+        title: `Rollback of ${subject} to ${origin.description}`,
         prefix,
         source: origin.source,
         keepsOtherKeys: false,
+        keepsExistingKeys,
         isFile: kind !== "history",
         async doubts(plan) {
           // Filling a new cluster from another one's data destroys nothing.
-          if (kind === "history" || plan.summary.update + plan.summary.delete === 0) return [];
+          const { update, delete: deleted, unchanged } = plan.summary;
+          if (kind === "history" || (keepsExistingKeys ? unchanged : update + deleted) === 0) return [];
           const doubt = await originDoubt(session, prefix, flags.string("from"), origin);
           return doubt === undefined ? [] : [doubt];
         },

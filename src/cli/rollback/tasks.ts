@@ -128,12 +128,13 @@ export interface SourceTask extends WriteOptions, Omit<Task, "plan"> {
   readonly prefix: Uint8Array;
   readonly source: Source;
   readonly keepsOtherKeys: boolean;
+  readonly keepsExistingKeys?: boolean;
   /** Whether the source is a file or a backup. If such a source has no keys, it is probably the wrong one. */
   readonly isFile: boolean;
 }
 
 export function sourceTask({ caller }: Session, task: SourceTask): Task {
-  const { title, prefix, source, keepsOtherKeys, leases } = task;
+  const { title, prefix, source, keepsOtherKeys, keepsExistingKeys, leases } = task;
   return {
     ...task,
     async plan(files, listeners, onTitle) {
@@ -144,6 +145,7 @@ export function sourceTask({ caller }: Session, task: SourceTask): Task {
         prefix,
         baseRevision,
         keepsOtherKeys,
+        keepsExistingKeys,
         leases,
         ...isContinued ? { signal: listeners.signal } : listeners,
       };

@@ -17,6 +17,8 @@ export interface PlanOptions {
   readonly leases?: LeasePolicy;
   /** Keys that the source lacks are kept. Default: they are deleted. */
   readonly keepsOtherKeys?: boolean;
+  /** Keys that exist are left as they are, so only missing keys are written. Default: false. */
+  readonly keepsExistingKeys?: boolean;
   /** Keys that changed after this revision are not written. Default: the current revision. */
   readonly baseRevision?: number | undefined;
   /** Empty storage that receives the plan's changes. Default: a MemorySpool. */
@@ -145,7 +147,7 @@ export async function* baseState(
 /** Returns whether the key must be changed, and updates the counts in `summary` for keys that need no change. */
 function isToChange({ key, before, after }: Change, options: PlanOptions, summary: Summary): boolean {
   if (after === undefined && options.keepsOtherKeys) return false;
-  const isEqual = isSame(before, after);
+  const isEqual = isSame(before, after) || (before !== undefined && options.keepsExistingKeys === true);
   if (!isManaged(options.prefix, key)) {
     if (!isEqual) summary.reserved++;
     return false;

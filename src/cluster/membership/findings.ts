@@ -10,6 +10,7 @@ import {
   isConflict,
   isSpare,
   obstaclesIn,
+  withRevision,
 } from "../../base/conditions/condition.ts";
 import { OUT_OF_SERVICE } from "../../base/conditions/impairments.ts";
 import { STATUS_ROWS } from "../../base/conditions/table.ts";
@@ -38,6 +39,15 @@ export function about(subject: string, found: Found): Finding[] {
 }
 
 export function findingsOf(cluster: ClusterHealth): Finding[] {
+  const revision = Math.max(0, ...cluster.members.map(({ response }) => response?.revision ?? 0));
+  const found = allFindingsOf(cluster);
+  // The alarm has the remedy for a full quota, and the members' warnings would repeat it.
+  const isFull = find(found, "ALARM_NOSPACE") !== undefined;
+  return found.map((one) => isFull && one.code === "QUOTA_LOW" ? { ...one, remedy: undefined } : one)
+    .map((one) => revision > 0 ? withRevision(one, revision) : one);
+}
+
+function allFindingsOf(cluster: ClusterHealth): Finding[] {
   const { members, strays = [], tenantConditions = [] } = cluster;
   const { text: summary, isServing, hasConflict } = summaryOf(cluster);
   // Every member lists every alarm, so duplicates are removed below.
@@ -60,6 +70,7 @@ export function findingsOf(cluster: ClusterHealth): Finding[] {
       about(members.find(({ id }) => id.toString(16) === one.facts.memberId)?.name || `${one.facts.memberId}`, [one])
     ),
     ...about("versions", [ofVersions(members)]),
+    ...about("migration", [ofMigration(members)]),
     ...about("cluster", [
       voterCount % 2 === 0 && voterCount > 0 && condition("EVEN_VOTERS", { voterCount, oddCount: voterCount - 1 }),
     ]),
@@ -152,7 +163,24 @@ function ofResponding(member: MemberHealth, members: readonly MemberHealth[], is
     clockOffsetMs >= CLOCK_OFFSET_MS_MAX && condition("CLOCK_OFFSET", { offsetMs: wholeSeconds(clockOffsetMs) }),
     certificateRemainingMs !== undefined && !find(own, "CA_EXPIRED") && certificateCondition(certificateRemainingMs),
   ];
-  return [...own.map(afterName), ...observed.filter((one) => one && !find(own, one.code))];
+  return [...withOneSpaceRemedy(own).map(afterName), ...observed.filter((one) => one && !find(own, one.code))];
+}
+
+/** MEMBER_FULL does not say whether the disk or the memory is full, so it takes the remedy of the condition that does. */
+function withOneSpaceRemedy(conditions: readonly Condition[]): readonly Condition[] {
+  const cause = find(conditions, "MEMBER_FULL") && find(conditions, "DISK_LOW", "MEMORY_LOW");
+  if (cause === undefined) return conditions;
+  const remedy = `${cause.remedy}. Stop no other member meanwhile`;
+  const others = conditions.filter((one) => one !== cause && one.code !== "MEMBER_FULL");
+  return [...others, { ...cause, remedy: undefined }, { ...find(conditions, "MEMBER_FULL")!, remedy }];
+}
+
+/** A member that does not respond may run either program, so it is counted as neither. */
+function ofMigration(members: readonly MemberHealth[]): Condition | false {
+  const migratedCount = members.filter(({ response }) => response?.keelsonVersion).length;
+  const left = members.filter(({ response }) => response?.keelsonVersion === null).map(nameOf);
+  return migratedCount > 0 && left.length > 0 &&
+    condition("MIGRATING", { migratedCount, memberCount: members.length, members: left });
 }
 
 /** Rewords a condition so that its text can follow the member's name. */

@@ -16,6 +16,8 @@ export interface MemberHealth extends LinkEnd {
     readonly leader: bigint;
     readonly commitIndex: number;
     readonly appliedIndex: number;
+    /** Undefined if the observer does not know it. */
+    readonly revision?: number;
     /** The version of etcd that the member is, or is compatible with. */
     readonly version: string;
     /** Null for etcd; undefined or empty if it is not known. */

@@ -52,7 +52,7 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
   ],
   "etcdserver: mvcc: database space exceeded": [
     "The data has reached --quota-backend-bytes, and an alarm refuses all writes except deletes.",
-    "The quota is used up: delete keys, run `compaction` (on etcd `defrag`, too), then `alarm disarm`.",
+    "The quota is used up. `space` shows what fills it, and `status` prints the commands that free it.",
   ],
   "RangeStream does not support custom sort orders": [
     "RangeStream sends keys in their own order.",

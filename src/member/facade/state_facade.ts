@@ -50,6 +50,7 @@ import {
   type StateReadsParts,
   type TxnSettle,
 } from "./state_reads.ts";
+import { CompactionDenials } from "./compaction_denials.ts";
 import { type StateUsage, usageOf } from "./state_usage.ts";
 import { type GuardedWatch, WatchRights } from "./watch_rights.ts";
 
@@ -93,6 +94,7 @@ export class StateFacade {
   readonly leases: StateLeases;
   readonly access: StateAccess;
   readonly logins: Logins;
+  readonly compactionDenials: CompactionDenials;
   readonly openCredentials: OpenCredentials;
   readonly inspection: Inspection;
   readonly resultSizes: ResultSizes;
@@ -120,6 +122,7 @@ export class StateFacade {
     this.leases = new StateLeases(parts);
     this.access = new StateAccess(parts.replica, parts.requests, parts.access);
     this.logins = new Logins(parts);
+    this.compactionDenials = new CompactionDenials(parts);
     this.openCredentials = new OpenCredentials(parts);
     this.inspection = new Inspection(parts);
     this.resultSizes = new ResultSizes(this.#keyspace, this.access);

@@ -23,6 +23,8 @@ import { type NamespaceRefusal, NO_TENANT_LEASES, refuse, RESERVED, tenantText }
 import { type NamespaceReport, reportOf } from "./report.ts";
 import { Shares } from "./shares.ts";
 import { type Growth, NO_GROWTH, Tenant } from "./tenant.ts";
+import { TenantWatchers } from "./tenant_watchers.ts";
+import type { WatchStream } from "../../state/watch/mod.ts";
 import { asTransaction, deletesDefinitions, growthOfPut, isDefinitionKey, TxnPlan } from "./txn_plan.ts";
 
 export interface NamespaceGateParts extends DirectoryParts {
@@ -97,6 +99,8 @@ export class NamespaceGate {
   readonly #parts: NamespaceGateParts;
   readonly #keyspace: Keyspace;
   readonly #shares: Shares;
+  /** The streams whose watchers count for tenants. */
+  readonly #watchStreams = new Set<TenantWatchers>();
   readonly #grantors = new Grantors();
   #directory: Directory | undefined = undefined;
   #leases = new LeaseOwners();
@@ -187,6 +191,11 @@ export class NamespaceGate {
     const refusal = checkRate(tenant, nowMs);
     if (refusal === undefined) tenant.countRequest(nowMs);
     return refusal;
+  }
+
+  /** Begins to count a stream's watchers. Those of a guest count for no tenant, whose limit guests could exhaust. */
+  watchersOf(stream: WatchStream, caller: Caller): TenantWatchers {
+    return new TenantWatchers(stream, caller.proof === "guest" ? undefined : this.#watchStreams);
   }
 
   /** Admits a watcher whose permission has been checked. Pass the returned tenant to TenantWatchers at once. */
@@ -366,8 +375,12 @@ export class NamespaceGate {
   }
 
   #reload(directory: Directory): void {
+    const before = new Set(directory.namespaces);
     directory.reload();
     this.#isUsed ||= directory.namespaces.length > 0;
+    if (directory.namespaces.every((namespace) => before.has(namespace))) return;
+    // Watches last for hours, so a new namespace must count those that are older than it.
+    for (const stream of this.#watchStreams) stream.recount((key) => directory.find(key)?.obtain(key));
   }
 
   /**

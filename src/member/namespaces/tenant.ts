@@ -60,7 +60,7 @@ export class Tenant {
   keyCount = 0;
   /** The size of the tenant's rows, as the cluster's quota counts it. */
   rowsSize = 0;
-  /** The current leases and watchers that were created through this member since it loaded its state. */
+  /** The current leases that were created through this member since it loaded its state, and its watchers there. */
   leaseCount = 0;
   watcherCount = 0;
   /** The growth rate of `storedSize`, sampled whenever the shares are computed. */

@@ -7,20 +7,31 @@ export class TenantWatchers {
   readonly #tenants = new Map<bigint, Tenant>();
   /** The stream's last known number of watchers, including those outside namespaces. */
   #watcherCount = 0;
+  readonly #open: Set<TenantWatchers> | undefined;
 
-  constructor(stream: WatchStream) {
+  /** Stays in `open`, if that is given, until it is closed. */
+  constructor(stream: WatchStream, open: Set<TenantWatchers> | undefined) {
     this.#stream = stream;
+    this.#open = open?.add(this);
+  }
+
+  /** Counts each watcher for the tenant that has its key now. No watcher is ended, even if that exceeds a limit. */
+  recount(tenantOf: (key: Uint8Array) => Tenant | undefined): void {
+    for (const [id, key] of this.#stream.firstKeys()) this.#assign(id, tenantOf(key));
   }
 
   /** Counts a watcher that the stream has just created. `id` is undefined if the stream rejected the watcher. */
   add(id: bigint | undefined, tenant: Tenant | undefined): void {
     if (id === undefined) return tenant?.owner.release(tenant);
     this.#watcherCount++;
-    if (tenant === undefined) return;
-    // Release any earlier watcher with this ID, which the server may have canceled.
-    tenant.watcherCount++;
+    if (tenant !== undefined) this.#assign(id, tenant);
+  }
+
+  /** Releases any earlier watcher with this ID, which the server may have canceled. */
+  #assign(id: bigint, tenant: Tenant | undefined): void {
+    if (tenant !== undefined) tenant.watcherCount++;
     this.#release(id);
-    this.#tenants.set(id, tenant);
+    if (tenant !== undefined) this.#tenants.set(id, tenant);
   }
 
   /** Releases a watcher. Call it just before the stream cancels the watcher. */
@@ -38,6 +49,7 @@ export class TenantWatchers {
   }
 
   close(): void {
+    this.#open?.delete(this);
     for (const id of this.#tenants.keys()) this.#release(id);
   }
 

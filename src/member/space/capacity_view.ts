@@ -25,9 +25,10 @@ const CODES = {
 } as const;
 
 export function capacityConditions({ disk, memory, sizes, refusal, isFallingBehind }: CapacityView): Condition[] {
-  const { capacity, keptSize } = sizes.file;
+  const { capacity, keptSize, size, heldSize, indexSize } = sizes.file;
   const neededBytes = Math.ceil(neededCapacity(sizes.file));
-  const ofDisk = { availableBytes: capacity, neededBytes, ...keptSize > 0 && { keptBytes: keptSize } };
+  const freeBytes = Math.max(0, capacity - size - heldSize - indexSize);
+  const ofDisk = { availableBytes: capacity, neededBytes, freeBytes, ...keptSize > 0 && { keptBytes: keptSize } };
   const ofMemory = {
     usedBytes: sizes.memory.unevictableSize,
     limitBytes: Math.floor(unevictableSizeMax(sizes.memory)),

@@ -44,7 +44,7 @@ export interface MetricsSources {
   readonly api: ApiMetrics;
   readonly operations: OperationsMetrics;
   readonly process: ProcessMetrics;
-  readonly config: { readonly quotaAutoCompaction: boolean };
+  readonly config: { readonly quotaAutoCompaction: boolean; readonly autoCompactionRetention?: object };
   readonly featureGates: ReadonlyMap<string, boolean>;
   /** The stage of a feature gate: "ALPHA", "BETA" or "". */
   readonly gateStage: (name: string) => string;
@@ -68,6 +68,11 @@ export function allMetrics(sources: MetricsSources): Metric[] {
       "keelson_quota_auto_compaction",
       "1 if the history is compacted before it fills the quota (--quota-auto-compaction).",
       Number(sources.config.quotaAutoCompaction),
+    ),
+    gauge(
+      "keelson_retention_auto_compaction",
+      "1 if the history is compacted after a retention (--auto-compaction-retention).",
+      Number(sources.config.autoCompactionRetention !== undefined),
     ),
     ...valueMetrics(member),
   ];

@@ -24,6 +24,7 @@ export class ProcessMetrics {
 
   read(): Metric[] {
     const { user, system } = process.cpuUsage();
+    const mainThread = process.threadCpuUsage();
     const descriptors = this.#descriptors();
     const limit = descriptorLimit();
     return [
@@ -31,6 +32,11 @@ export class ProcessMetrics {
         "process_cpu_seconds_total",
         "Total user and system CPU time spent in seconds.",
         (user + system) / 1e6,
+      ),
+      counter(
+        "keelson_main_thread_cpu_seconds_total",
+        "CPU time of the main thread, which limits a member's throughput.",
+        (mainThread.user + mainThread.system) / 1e6,
       ),
       gauge("process_resident_memory_bytes", "Resident memory size in bytes.", residentSize()),
       gauge(

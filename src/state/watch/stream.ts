@@ -132,6 +132,14 @@ export class WatchStream {
     return this.#client.watchers.has(watcherId(watchId));
   }
 
+  /** Yields the ID and the first watched key of each watcher that gets events. A key is valid until the next one. */
+  *firstKeys(): Generator<readonly [id: bigint, key: Uint8Array], void> {
+    for (const watcher of this.#client.watchers.values()) {
+      const range = this.#hub.rangeOf(watcher);
+      if (range !== undefined) yield [BigInt(watcher.id), range.key];
+    }
+  }
+
   /** Cancels a watcher. An unknown id gets no response. */
   cancel(watchId: bigint): void {
     const id = watcherId(watchId);

@@ -177,7 +177,8 @@ test("a healthy cluster has no findings, and each ill has one with its remedy", 
     "problem b: has raised the alarm NOSPACE",
     "warning versions: differ: 3.6.0, 3.7.1",
   ]);
-  expect(findingsOf(ill).filter(({ remedy }) => remedy === undefined)).toEqual([]);
+  // The alarm has the remedy for the quota.
+  expect(findingsOf(ill).filter(({ remedy }) => remedy === undefined)).toMatchObject([{ code: "QUOTA_LOW" }]);
   expect(told(cluster(member("a", {}), member("b", {})))).toEqual([
     "warning cluster: has 2 voters, which tolerate no more failures than 1",
   ]);
@@ -275,7 +276,7 @@ test("an empty backup gets the advice for the member's disk if that has no space
   const measured = { backup: { lagMs: 0, isRestorable: false } };
   const remedies = (...conditions: Condition[]) =>
     findingsOf(cluster({ ...member("a", {}), measured, conditions })).map(({ remedy }) => remedy);
-  const enlarge = expect.stringMatching(/^enlarge the volume/);
+  const enlarge = expect.stringMatching(/volume of the data directory, enlarge it/);
   expect(remedies()).toEqual([expect.stringContaining("--backup-to")]);
   expect(remedies(conditionOf("BACKUP_LACKS_SPACE", { neededBytes: 2e8, freeBytes: 1e8 }))).toEqual([enlarge, enlarge]);
 });
@@ -292,7 +293,7 @@ test("releases of Keelson differ although they claim the same version of etcd", 
   const judged = (...versions: (string | null | undefined)[]) =>
     told(cluster(...versions.map((keelsonVersion, n) => member("abc"[n], { keelsonVersion }))));
   expect(judged("0.8.0", "0.7.0", "0.8.0")).toEqual(["warning versions: differ: 0.7.0, 0.8.0"]);
-  expect(judged("0.8.0", undefined, null)).toEqual([]);
+  expect(judged("0.8.0", undefined, null)).toEqual(["fine migration: 1 of 3 members migrated; still on etcd: c"]);
 });
 
 test("a backup is not called empty while the member that stored it may be down", () => {

@@ -100,6 +100,11 @@ const SITUATIONS: readonly Situation[] = [
   // The stopped members are learners: one beside a single voter, and one beside a stopped voter of three.
   { values: { up: [1, 0], etcd_server_has_leader: [1] }, firing: [DOWN], mixin: [DOWN, NO_QUORUM] },
   { values: { up: [1, 1, 0, 0], etcd_server_has_leader: [1, 1] }, firing: [DOWN], mixin: [DOWN, NO_QUORUM] },
+  // The member that remains is a learner, which still reports its last leader.
+  {
+    values: { up: [1, 0, 0, 0], etcd_server_has_leader: [1], etcd_server_is_learner: [1] },
+    firing: [DOWN, NO_QUORUM],
+  },
   // In the mixin's rule, the sum of 0 for `up` hides the failures.
   {
     values: { up: [1, 1], 'etcd_network_peer_sent_failures_total{To="2",}': [perSecond(1)] },

@@ -1,0 +1,28 @@
+import { formatDuration } from "../../base/text/duration.ts";
+import { timeText } from "../../base/text/time_text.ts";
+import type { Survey } from "./survey.ts";
+
+/** Describes the continuous backup in one line, whatever its state. Its problems are findings of their own. */
+export function backupText({ backup }: Survey): string {
+  if (backup === undefined) return "unknown, since not every member has reported on it";
+  if (backup === "none") return "none; no member has --backup-to";
+  const { restorable_ms: restorableMs, lag_ms: lagMs, verified_ms: verifiedMs } = backup;
+  if (restorableMs === 0n) return "nothing to restore yet";
+  return [
+    `restorable up to ${timeText(Number(restorableMs))}`,
+    ...lagMs >= 1000n ? [`${formatDuration(1000 * Number(lagMs / 1000n))} behind`] : [],
+    verifiedMs === 0n ? "never verified" : `verified up to the base of ${timeText(Number(verifiedMs))}`,
+  ].join(", ");
+}
+
+/** The same for `--write-out=json`. */
+export function backupJson({ backup }: Survey): object {
+  if (backup === undefined || backup === "none") return { state: backup ?? "unknown" };
+  const timeOf = (ms: bigint): string | null => ms === 0n ? null : new Date(Number(ms)).toISOString();
+  return {
+    state: backup.restorable_ms === 0n ? "empty" : "restorable",
+    restorableTime: timeOf(backup.restorable_ms),
+    verifiedBaseTime: timeOf(backup.verified_ms),
+    lagMs: Number(backup.lag_ms),
+  };
+}

@@ -1,0 +1,76 @@
+import { expect, test } from "bun:test";
+import { conditionOf } from "../../../src/base/conditions/condition.ts";
+import { compactionCondition, mainThreadCondition } from "../../../src/cli/health/checklist.ts";
+import { screenOf, styleOf } from "../../../src/cli/overview/mod.ts";
+
+function surveyOf(versions: (string | null)[], rest: object = {}, conditions: object[] = []) {
+  const members = versions.map((keelsonVersion, i) => ({
+    id: BigInt(i + 1),
+    name: `m${i + 1}`,
+    isLearner: false,
+    problem: "",
+    conditions,
+    response: {
+      ...{ leader: 1n, commitIndex: 9, appliedIndex: 9, revision: 40 + i, tookMs: 1 },
+      ...{ version: "3.7.5", keelsonVersion, dataSize: 1, quotaSize: 100 },
+    },
+  }));
+  return { members, clusterId: 1n, ...rest } as never;
+}
+const screen = (...parts: Parameters<typeof surveyOf>) => screenOf(surveyOf(...parts), styleOf(false));
+const THREE = ["0.11.0", "0.11.0", "0.11.0"];
+
+test("status has one line on the backup in every state", () => {
+  const backup = { restorable_ms: 1.8e12, lag_ms: 2500, verified_ms: 0 };
+  const stored = Object.fromEntries(Object.entries(backup).map(([name, ms]) => [name, BigInt(ms)]));
+  expect(screen(THREE, { backup: stored })).toMatch(
+    /^Backup: restorable up to 2027-\S+.*, 2s behind, never verified$/m,
+  );
+  expect(screen(THREE, { backup: "none" })).toContain("Backup: none;");
+  expect(screen(THREE)).toContain("Backup: unknown");
+});
+
+test("status counts the members of a migration", () => {
+  expect(screen(["0.11.0", null, null])).toContain("1 of 3 members migrated; still on etcd: m2, m3");
+  for (const versions of [THREE, [null, null, null]]) expect(screen(versions)).not.toContain("migrated");
+});
+
+test("the remedy for a full quota is printed once, with the newest revision", () => {
+  const low = conditionOf("QUOTA_LOW", { percent: 99, quotaBytes: 100 });
+  const alarms = ["1", "2"].map((memberId) => conditionOf("ALARM_NOSPACE", { memberId }));
+  for (const conditions of [[low], [low, ...alarms]]) {
+    expect(screen(THREE, {}, conditions).match(/`compaction[^`]*`/g)).toEqual(["`compaction 42`"]);
+  }
+});
+
+test("a member that is short of disk space gets one remedy, which is not more memory", () => {
+  const facts = { availableBytes: 2e7, neededBytes: 4e7, freeBytes: 0 };
+  const full = [conditionOf("DISK_LOW", facts), conditionOf("MEMBER_FULL")];
+  for (const conditions of [[conditionOf("FALLING_BEHIND", facts)], full]) {
+    const remedies = screen(["0.11.0"], {}, conditions).match(/^ {9}.*/gm);
+    expect(remedies).toEqual([expect.stringContaining("remove other files")]);
+    expect(remedies![0]).not.toContain("memory");
+  }
+});
+
+test.each([
+  ["keelson_retention_auto_compaction 1", "COMPACTED_BY_MEMBERS"],
+  [`etcd_debugging_mvcc_db_compaction_last ${Math.floor(Date.now() / 1000) - 240}`, "COMPACTED_BY_OTHERS"],
+  ["etcd_debugging_mvcc_db_compaction_last 1000", "COMPACTION_ABSENT"],
+  ["", undefined],
+])("doctor judges the compaction by the metrics %j", (page, code) => {
+  expect(compactionCondition(surveyOf(THREE), ["", page, ""])?.code).toBe(code as never);
+});
+
+test.each([
+  [10.3, "", "MAIN_THREAD_FREE"],
+  [10.9, "", "MAIN_THREAD_SHARED"],
+  [10.9, 'keelson_front_connections{front="0"} 1', "MAIN_THREAD_FULL"],
+  [0.1, "", undefined],
+])("doctor says whether more cores would help, at %d s of CPU time after 10", (seconds, more, code) => {
+  const sample = (seconds: number, atMs: number) => ({
+    page: `keelson_main_thread_cpu_seconds_total ${seconds}\nprocess_start_time_seconds 0\n${more}`,
+    atMs,
+  });
+  expect(mainThreadCondition(sample(10, 99_000), sample(seconds, 100_000))?.code).toBe(code as never);
+});
