@@ -50,7 +50,7 @@ export const BREAKS: readonly Break[] = [
   { title: "`recover` and `backup restore` raise the revision by the clock." },
   {
     title: "Access settings are enforced while authentication is disabled.",
-    removed: ["condition GUESTS_UNRESTRICTED"],
+    removed: ["condition GUESTS_UNRESTRICTED", "condition OIDC_UNENFORCED"],
   },
   { title: "An empty or overridden protection is an error." },
   { title: "Founding a cluster on a network address that Keelson chose takes a credential." },
