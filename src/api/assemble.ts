@@ -14,6 +14,7 @@ import {
   withAudit,
   withClientLimits,
   withCredentialEnds,
+  withLoadCounting,
   withMetadataChecks,
   withSlowCallWarning,
   withStreamSpans,
@@ -46,7 +47,7 @@ export function services(member: Member, options: ServiceOptions): Method[] {
   const frequent = new FrequentHeartbeats(clock, () => checkMember(member));
   const derived = derivedMethods({ local, clock, member, frequent, checkCluster: (call) => checkMember(member, call) });
 
-  const limited = withClientLimits([...own, ...derived], clock, renewedTokens);
+  const limited = withLoadCounting(withClientLimits([...own, ...derived], clock, renewedTokens), member.loadMeter);
   const audited = audit === undefined
     ? limited
     : withAudit(limited, { log: audit, clock, access: member.facade.access });

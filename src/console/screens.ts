@@ -36,7 +36,7 @@ export const SCREENS: readonly ScreenEntry[] = [
   { name: "access", title: "Access", key: "a", Screen: Access, isApart: true },
   { name: "namespaces", title: "Namespaces", key: "n", Screen: Namespaces },
   { name: "space", title: "Space", key: "s", Screen: Space },
-  { name: "requests", title: "Slow requests", key: "r", Screen: Requests },
+  { name: "requests", title: "Requests", key: "r", Screen: Requests },
   { name: "metrics", title: "Metrics", key: "m", Screen: Metrics },
   { name: "backups", title: "Backups", key: "b", Screen: Backups },
 ];

@@ -388,6 +388,12 @@ export {
   SlowCallSchema,
   type Phases,
   PhasesSchema,
+  type TopRequest,
+  TopRequestSchema,
+  type TopResponse,
+  TopResponseSchema,
+  type Load,
+  LoadSchema,
   type SeriesRequest,
   SeriesRequestSchema,
   type SeriesResponse,
@@ -400,6 +406,8 @@ export {
   RoleSchema as KeelsonRoleSchema,
   Severity,
   SeveritySchema,
+  LoadKind,
+  LoadKindSchema,
   Inspect,
 } from "./keelson/v1/inspect_pb.ts";
 export {

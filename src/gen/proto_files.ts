@@ -1432,6 +1432,15 @@ service Inspect {
     };
     option (keelson.options.v1.gateway) = {};
   }
+  // Streams the clients and keys that load the cluster most, summed over all members. Each response covers the last 2
+  // seconds, and replaces the previous one. It needs the root role. Members measure only while a call is open.
+  rpc Top(TopRequest) returns (stream TopResponse) {
+    option (keelson.options.v1.client) = {
+      repeatable: true
+      endless: true
+    };
+    option (keelson.options.v1.gateway) = {};
+  }
   // Returns a member's metrics for the last hour or day, as time series.
   rpc Series(SeriesRequest) returns (SeriesResponse) {
     option (keelson.options.v1.client) = {repeatable: true};
@@ -1927,6 +1936,56 @@ message Phases {
   double apply_ms = 4;
   // Writing a large response to the connection.
   double sending_ms = 5;
+}
+
+message TopRequest {
+  // The maximum number of clients, and of keys and prefixes. Default: 10, at most 100.
+  int64 limit = 1;
+}
+
+message TopResponse {
+  // The clients with the largest share of any total, the most active first.
+  repeated Load clients = 1;
+  // The same for keys and prefixes. A prefix leaves out the load of the items below it, so no load appears twice.
+  repeated Load keys = 2;
+  // The load of all clients.
+  Load total = 3;
+  // Whether a member was so busy that it counted only a sample.
+  bool is_estimate = 4;
+  // The number of the cluster's members.
+  uint32 member_count = 5;
+  // The names of the members whose load is missing, because they are down, or run etcd or an older Keelson.
+  repeated string unheard_members = 6;
+}
+
+// What the name of a Load is.
+enum LoadKind {
+  // The load is a total, and has no name.
+  LOAD_KIND_UNSPECIFIED = 0;
+  LOAD_KIND_USER = 1;
+  // The address of clients that are not authenticated.
+  LOAD_KIND_ADDRESS = 2;
+  LOAD_KIND_KEY = 3;
+  LOAD_KIND_PREFIX = 4;
+}
+
+// The load of one client, key or prefix. All figures but \`watchers\` are per second. The keys of a transaction share its
+// load equally, and events count for the key or prefix that is watched.
+message Load {
+  LoadKind kind = 1;
+  bytes name = 2;
+  // Calls that only read, including the start of each stream.
+  double reads = 3;
+  // All other calls.
+  double writes = 4;
+  // The size of requests, responses and events.
+  double bytes = 5;
+  // The number of open watchers.
+  double watchers = 6;
+  // Events that were sent to watchers.
+  double events = 7;
+  // The reads and writes that failed with an error.
+  double refusals = 8;
 }
 
 message SeriesRequest {

@@ -19,7 +19,7 @@ import { DiskHealth, Loop, Requests, WalCatchUp } from "./loop/mod.ts";
 import { conditionsOf } from "./conditions.ts";
 import { assembleSpace, type SpaceSubsystem } from "./space/mod.ts";
 import { AttributePublication, type Bootstrapped } from "./startup/mod.ts";
-import { MemberMetrics } from "./stats/mod.ts";
+import { LoadMeter, MemberMetrics } from "./stats/mod.ts";
 import { SimpleTokens, type TokenTable } from "./tokens/mod.ts";
 
 export interface Foundation extends Pick<OpenedState, "options" | "keyspace" | "membership" | "statistics"> {
@@ -44,6 +44,7 @@ export interface Subsystems {
   readonly tokens: SimpleTokens;
   readonly serving: FacadeSubsystem;
   readonly metrics: MemberMetrics;
+  readonly load: LoadMeter;
   readonly loop: Loop;
   readonly disk: DiskHealth;
 }
@@ -143,6 +144,7 @@ export function assemble(
     state: () => metrics.state(),
     revisionAt: (ms) => serving.revisionAt(ms),
     series: (isDay) => metrics.series(isDay),
+    load: () => load.measure(),
     capacity: (report) => capacity.peers.respond(report),
     tokens: (request) => tokens.respond(request),
     makeSpace: () => database.space.reclaim(),
@@ -201,6 +203,7 @@ export function assemble(
   const { facade, appliedOperations } = serving;
 
   const conditions = () => conditionsOf({ common, database, space, integrity, serving, disk });
+  const load: LoadMeter = new LoadMeter(options.clock);
   const metrics: MemberMetrics = new MemberMetrics({
     ...common,
     conditions,
@@ -300,6 +303,7 @@ export function assemble(
     tokens,
     serving,
     metrics,
+    load,
     loop,
     disk,
   };

@@ -9,6 +9,7 @@ import {
   type RevisionAtResponse,
   type SeriesResponse,
   SeriesResponseSchema,
+  type TopResponse,
 } from "../gen/keelson/v1/inspect_pb.ts";
 import type { Keyspace } from "../state/keyspace/mod.ts";
 import type { ClusterMember, Membership } from "../cluster/membership/mod.ts";
@@ -31,7 +32,7 @@ import {
 import type { Leadership, TransferSettle } from "./leadership/mod.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { type CapacityView, logQuota, type SpaceMonitor } from "./space/mod.ts";
-import { raftDetails } from "./stats/mod.ts";
+import { LOAD_WINDOW_MS, type LoadMeter, raftDetails } from "./stats/mod.ts";
 import { TokenTable } from "./tokens/mod.ts";
 import type { ClaimRelay, ReconfigurationSettle, Versions, WatchRelay } from "./cluster/mod.ts";
 import { bestRecords, type StateFacade } from "./facade/mod.ts";
@@ -260,6 +261,15 @@ export class Member implements MemberDatabase {
     const { metrics } = this.#parts;
     const { peerClient } = this.#parts.cluster;
     return id === this.id ? create(SeriesResponseSchema, metrics.series(isDay)) : await peerClient.series(id, isDay);
+  }
+
+  get loadMeter(): LoadMeter {
+    return this.#parts.load;
+  }
+
+  /** Measures which clients and keys load a member. */
+  loadOf(id: bigint): Promise<TopResponse | undefined> {
+    return id === this.id ? this.#parts.load.measure() : this.#parts.cluster.peerClient.load(id, LOAD_WINDOW_MS);
   }
 
   /** Writes the header of a response that is not about the keyspace, as field 1: it has no revision. */

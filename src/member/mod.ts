@@ -143,3 +143,21 @@ export {
   type WatchStream,
 } from "../state/watch/mod.ts";
 export { NoSpace } from "../storage/free_space.ts";
+export {
+  addFigures,
+  ALL_KEYS,
+  busiestOf,
+  type Figures,
+  figuresOf,
+  folderOf,
+  type LoadMeter,
+  loadOf,
+  type LoadWindow,
+  type MeteredStream,
+  noFigures,
+  shareOf,
+  type Subject,
+  SubjectKind,
+  subjectOf,
+  subjectOfKeys,
+} from "./stats/mod.ts";

@@ -11,6 +11,7 @@ import { search, space } from "./long.ts";
 import { Overviews } from "./overview.ts";
 import { LongOperations } from "./progress.ts";
 import type { SlowCalls } from "./slow_calls.ts";
+import { top } from "./top.ts";
 import { type ServedPages, whoAmI } from "./who_am_i.ts";
 
 export interface InspectOptions extends ServedPages {
@@ -77,6 +78,7 @@ export const inspectService = implement(Inspect, setUp, {
     access: "user",
     handle: (_, { slowCalls, call, caller }) => slowCalls.follow(call, caller),
   },
+  top: { ...LOCAL_READ, access: "admin", handle: top },
   series: {
     ...LOCAL_READ,
     access: "user",

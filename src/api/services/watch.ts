@@ -19,8 +19,13 @@ import {
   type Caller,
   type CredentialUse,
   LentMessage,
+  type LoadMeter,
+  type LoadWindow,
+  type MeteredStream,
   NamespaceRefusal,
+  noFigures,
   type StateFacade,
+  subjectOfKeys,
   type TenantWatchers,
   tokenOf,
   type WatchCreateRequest,
@@ -30,6 +35,7 @@ import {
 } from "../../member/mod.ts";
 import { decodeWatchRequest, Parts, type WatchRequest } from "../../transport/wire/mod.ts";
 import { denialText, fromApply, fromRefusal } from "../errors.ts";
+import { clientOf } from "../client_name.ts";
 import type { MemberHost } from "../host.ts";
 import { implement } from "../implement.ts";
 import { encoded } from "../implementation.ts";
@@ -100,6 +106,8 @@ class WatchSession implements WatchOwner {
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
   readonly #tenantWatchers: TenantWatchers;
+  readonly #meter: LoadMeter;
+  readonly #metered: MeteredStream;
   readonly #renewal: Renewal | undefined;
   /** Whether the client is Keelson's proxy or uses keelson.v1.Watch, and so expects progress for the whole stream. */
   readonly #expectsProgress: boolean;
@@ -142,6 +150,8 @@ class WatchSession implements WatchOwner {
     });
     this.#tenantWatchers = facade.namespaces.watchersOf(this.#stream, caller);
     facade.openCredentials.add(call, caller, this.#credentialUse);
+    this.#meter = host.member.loadMeter;
+    this.#meter.streams.add(this.#metered = { stream: this.#stream, client: () => clientOf(call, caller) });
     call.onDrain(() => {
       this.#isBlocked = false;
       this.drain();
@@ -151,6 +161,7 @@ class WatchSession implements WatchOwner {
     call.onCancel((cause) => {
       host.metrics.streamCancelled("watch", cause);
       facade.endWatch(this.#stream);
+      this.#meter.streams.delete(this.#metered);
       this.#tenantWatchers.close();
       this.#watchers.end();
     });
@@ -181,12 +192,29 @@ class WatchSession implements WatchOwner {
     while (!this.#isBlocked) {
       this.#isBlocked = this.#call.deferIfCrowded?.() ?? false;
       if (this.#isBlocked) break;
-      const message = this.#call.budget.isTight ? this.#borrow() : this.#stream.next();
+      const message = this.#meter.window === undefined ? this.#next() : this.#nextCounted(this.#meter.window);
       if (message === undefined) break;
       const hasRoom = message instanceof Uint8Array ? this.#call.send(message) : this.#call.sendBody(message);
       if (!hasRoom) this.#isBlocked = true;
     }
     return this.#stream.sentEventCount - before;
+  }
+
+  #next(): Uint8Array | MessageBody | undefined {
+    return this.#call.budget.isTight ? this.#borrow() : this.#stream.next();
+  }
+
+  /** Takes the next response, and counts it for `keelson top` if it is in the sample. */
+  #nextCounted(window: LoadWindow): Uint8Array | MessageBody | undefined {
+    const weight = this.#stream.queuedSize === 0 ? 0 : window.responses.next();
+    if (weight === 0) return this.#next();
+    const { nextRange: range, sentEventCount } = this.#stream;
+    const keys = range === undefined ? [] : [subjectOfKeys(range.key, range.rangeEnd)];
+    const message = this.#next();
+    const bytes = message instanceof Uint8Array ? message.length : message?.size ?? 0;
+    const events = this.#stream.sentEventCount - sentEventCount;
+    window.count(this.#metered.client(), keys, { ...noFigures(), bytes, events }, weight);
+    return message;
   }
 
   /**

@@ -27,8 +27,8 @@ export const HEALTH_COMMANDS: readonly Command[] = [{
   completes: [],
   summary: "Diagnoses the cluster and this machine",
   examples: ["doctor", "doctor --data-dir /var/lib/etcd"],
-  description: "Checks the cluster (members, versions, quota, memory, alarms, clocks, certificates, disks)\n" +
-    "and this machine (disk, open files, ports), and suggests a remedy for each finding.\n" +
+  description: "Checks the cluster (members, versions, quota, memory, alarms, clocks, certificates, disks,\n" +
+    "backup, compaction, load) and this machine (disk, open files, ports), and suggests remedies.\n" +
     "The exit code is 1 if there is a problem, and 0 if there are only warnings.",
   flags: [{
     name: "data-dir",

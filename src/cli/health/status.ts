@@ -12,13 +12,19 @@ import {
   type Invocation,
 } from "../../terminal/command_line/mod.ts";
 import { type ClientSettings, explain, openSession, type Session } from "../../connection/mod.ts";
-import { inPlace, isJson, reportJson, screenOf, styleOf, type Survey, survey } from "../overview/mod.ts";
+import {
+  ENTER_SCREEN,
+  inPlace,
+  isJson,
+  LEAVE_SCREEN,
+  reportJson,
+  screenOf,
+  styleOf,
+  type Survey,
+  survey,
+} from "../overview/mod.ts";
 import { complete } from "./overview.ts";
 import { withMetrics } from "./measure.ts";
-
-/** Escape sequences that enter and leave the terminal's alternate screen, and hide and show the cursor. */
-const ENTER = "\x1b[?1049h\x1b[?25l";
-const LEAVE = "\x1b[?25h\x1b[?1049l";
 
 export async function showStatus(invocation: Invocation): Promise<number> {
   const { console, flags } = invocation;
@@ -51,7 +57,7 @@ async function watchStatus(session: Session, console: Console): Promise<number> 
   const { isOutputTerminal } = console;
   const style = styleOf(isOutputTerminal);
   const { signal, release } = new Interruption(console);
-  if (isOutputTerminal) console.out(ENTER);
+  if (isOutputTerminal) console.out(ENTER_SCREEN);
   try {
     while (!signal.aborted) {
       const text = await screenNow(session, style);
@@ -60,7 +66,7 @@ async function watchStatus(session: Session, console: Console): Promise<number> 
     }
     return ExitCode.SUCCESS;
   } finally {
-    if (isOutputTerminal) console.out(LEAVE);
+    if (isOutputTerminal) console.out(LEAVE_SCREEN);
     release();
   }
 }

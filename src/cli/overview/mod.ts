@@ -12,7 +12,7 @@
  */
 
 export { isJson, reportJson } from "./report.ts";
-export { findingsLines, inPlace, screenOf, type Style, styleOf } from "./screen.ts";
+export { ENTER_SCREEN, findingsLines, inPlace, LEAVE_SCREEN, screenOf, type Style, styleOf } from "./screen.ts";
 export { shareConditions } from "./shares.ts";
 export { type EndpointStatus, type Survey, survey, SURVEY_MS_MAX, type SurveyedMember } from "./survey.ts";
 export { backupText } from "./backup_text.ts";

@@ -100,6 +100,10 @@ function rowOf(member: SurveyedMember, newest: number): string[] {
   ];
 }
 
+/** Escape sequences that enter and leave the terminal's alternate screen, and hide and show the cursor. */
+export const ENTER_SCREEN = "\x1b[?1049h\x1b[?25l";
+export const LEAVE_SCREEN = "\x1b[?25h\x1b[?1049l";
+
 /** Escape sequences that move the cursor to the top left, and erase to the end of the line or of the screen. */
 const HOME = "\x1b[H";
 const CLEAR_LINE = "\x1b[K";

@@ -1,10 +1,10 @@
 /**
  * What the console and the command line both tell an operator about keys: a value's readable form, the difference of two
- * values, the queue of a lock and the keys of a lease.
+ * values, the queue of a lock, the keys of a lease and the load of clients.
  *
  * It knows nothing of screens or terminals, and changes nothing in a cluster.
  *
- * Read in this order: decode_value, value_difference, leases, lock_queue.
+ * Read in this order: decode_value, value_difference, leases, lock_queue, load_text.
  */
 
 export {
@@ -19,5 +19,6 @@ export {
   shownPart,
 } from "./decode_value.ts";
 export { keysText, type Reader, readLease } from "./leases.ts";
+export { LOAD_KINDS, LOAD_TITLES, loadCells, loadName, loadScope } from "./load_text.ts";
 export { lockNamesOf, type QueueEntry, readQueue } from "./lock_queue.ts";
 export { differenceOf, type Line, withContext } from "./value_difference.ts";

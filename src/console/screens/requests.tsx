@@ -2,14 +2,16 @@ import { useState } from "preact/hooks";
 import { equalBytes } from "../../base/bytes.ts";
 import { Inspect, type Phases, type SlowCall } from "../../client/messages/mod.ts";
 import { prefixEnd, STATUS_NAMES } from "../../client/mod.ts";
-import { type Commands, curlCall, typescript } from "../parts/command.tsx";
+import { type Commands, curlCall, keelson, typescript } from "../parts/command.tsx";
 import { follow } from "../parts/follow.ts";
 import { counted, ms, shortTime, size, time } from "../parts/format.ts";
 import { keyText } from "../../base/text/key_text.ts";
 import { Rows } from "../parts/rows.tsx";
-import { Empty, Head, Meter, Problem } from "../parts/screen.tsx";
+import { Choice, Empty, Head, Meter, Problem } from "../parts/screen.tsx";
 import { useRunning } from "../parts/use_loaded.ts";
-import { href } from "../route.ts";
+import { go, href, route } from "../route.ts";
+import { who } from "../session.ts";
+import { Busiest } from "./busiest.tsx";
 
 const CALLS_MAX = 1000;
 
@@ -28,7 +30,38 @@ function commandsOf(): Commands {
   };
 }
 
+const VIEWS = ["Slow requests", "Busiest clients and keys"] as const;
+
 export function Requests() {
+  const { is_admin: isAdmin } = who.value!;
+  const isBusiest = isAdmin && route.value.get("view") === "busiest";
+  return (
+    <>
+      <Head title="Requests" commands={isBusiest ? topCommands() : commandsOf()}>
+        {isAdmin && (
+          <Choice
+            label="What is shown"
+            names={VIEWS}
+            chosen={VIEWS[isBusiest ? 1 : 0]}
+            onChoose={(chosen) => go("requests", { view: chosen === VIEWS[1] ? "busiest" : "" })}
+          />
+        )}
+      </Head>
+      {isBusiest ? <Busiest /> : <SlowRequests />}
+    </>
+  );
+}
+
+function topCommands(): Commands {
+  const program = "for await (const { clients } of etcd.stream(Inspect.top, {})) console.table(clients);";
+  return {
+    keelson: `${keelson()} top`,
+    curl: curlCall(Inspect.top, {}, true),
+    typescript: typescript(program, "Inspect"),
+  };
+}
+
+function SlowRequests() {
   const [calls, setCalls] = useState<readonly CallRow[]>([]);
   const [chosen, setChosen] = useState<CallRow>();
   const [problem, setProblem] = useState("");
@@ -54,56 +87,53 @@ export function Requests() {
     }, setProblem);
   }, []);
   return (
-    <>
-      <Head title="Slow requests" commands={commandsOf()} />
-      <div class={`split${chosen === undefined ? "" : " chosen"}`}>
-        <section class="list" aria-label="Slow requests">
-          <div class="tools">
-            <span class="quiet" role="status">
-              {counted(calls.length, "recent slow request")}{" "}
-              of this member{calls.length === CALLS_MAX && "; older ones are dropped"}
-            </span>
-          </div>
-          <Problem text={problem} />
-          {calls.length === 0
-            ? problem === "" && (
-              <Empty title="No slow requests">
-                <p>Requests that take longer than --warning-unary-request-duration on this member appear here.</p>
-              </Empty>
-            )
-            : (
-              <Rows
-                label="Slow requests, newest first"
-                head={
-                  <>
-                    <span class="c6">Time</span>
-                    <span class="c7">Request</span>
-                    <span class="cut">Keys</span>
-                    <span class="c4 number push">Latency</span>
-                  </>
-                }
-                rows={calls}
-                chosen={chosen === undefined ? -1 : calls.findIndex(({ number }) => number === chosen.number)}
-                nameOf={({ number }) => String(number)}
-                onChoose={setChosen}
-                draw={({ call }) => (
-                  <>
-                    <span class="quiet small c6">{shortTime(call.time_ms)}</span>
-                    <span class="c7 cut">{nameOf(call)}</span>
-                    <span class="mono cut">{keysOf(call)}</span>
-                    <span class="c4 number push">{ms(call.duration_ms)}</span>
-                  </>
-                )}
-              />
-            )}
-        </section>
-        <section class="detail" aria-label="Selected request">
-          {chosen === undefined
-            ? calls.length > 0 && <Empty title="Select a request to see its latency breakdown" />
-            : <CallView call={chosen.call} onClose={() => setChosen(undefined)} />}
-        </section>
-      </div>
-    </>
+    <div class={`split${chosen === undefined ? "" : " chosen"}`}>
+      <section class="list" aria-label="Slow requests">
+        <div class="tools">
+          <span class="quiet" role="status">
+            {counted(calls.length, "recent slow request")}{" "}
+            of this member{calls.length === CALLS_MAX && "; older ones are dropped"}
+          </span>
+        </div>
+        <Problem text={problem} />
+        {calls.length === 0
+          ? problem === "" && (
+            <Empty title="No slow requests">
+              <p>Requests that take longer than --warning-unary-request-duration on this member appear here.</p>
+            </Empty>
+          )
+          : (
+            <Rows
+              label="Slow requests, newest first"
+              head={
+                <>
+                  <span class="c6">Time</span>
+                  <span class="c7">Request</span>
+                  <span class="cut">Keys</span>
+                  <span class="c4 number push">Latency</span>
+                </>
+              }
+              rows={calls}
+              chosen={chosen === undefined ? -1 : calls.findIndex(({ number }) => number === chosen.number)}
+              nameOf={({ number }) => String(number)}
+              onChoose={setChosen}
+              draw={({ call }) => (
+                <>
+                  <span class="quiet small c6">{shortTime(call.time_ms)}</span>
+                  <span class="c7 cut">{nameOf(call)}</span>
+                  <span class="mono cut">{keysOf(call)}</span>
+                  <span class="c4 number push">{ms(call.duration_ms)}</span>
+                </>
+              )}
+            />
+          )}
+      </section>
+      <section class="detail" aria-label="Selected request">
+        {chosen === undefined
+          ? calls.length > 0 && <Empty title="Select a request to see its latency breakdown" />
+          : <CallView call={chosen.call} onClose={() => setChosen(undefined)} />}
+      </section>
+    </div>
   );
 }
 

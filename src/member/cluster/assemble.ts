@@ -24,6 +24,7 @@ export interface ClusterLinks
       | "isAdministrator"
       | "state"
       | "series"
+      | "load"
       | "revisionAt"
       | "capacity"
       | "tokens"

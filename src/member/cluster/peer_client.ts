@@ -14,6 +14,8 @@ import {
   type RevisionAtResponse,
   RevisionAtResponseSchema,
   SeriesResponseSchema,
+  type TopResponse,
+  TopResponseSchema,
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "../../gen/leasepb/lease_pb.ts";
 import { type ClusterMember, idText, membersFromJson } from "../../cluster/membership/mod.ts";
@@ -193,6 +195,11 @@ export class PeerClient {
   async series(to: bigint, isDay: boolean): Promise<MessageShape<typeof SeriesResponseSchema> | undefined> {
     const endpoint = withSuffix(ENDPOINTS.series, isDay ? DAY_QUERY : "");
     return read(SeriesResponseSchema, await this.#ask(to, endpoint, PEER_STATE_MS_MAX));
+  }
+
+  /** Asks a member to measure the load of its clients, which takes it `windowMs`. */
+  async load(to: bigint, windowMs: number): Promise<TopResponse | undefined> {
+    return read(TopResponseSchema, await this.#ask(to, ENDPOINTS.load, windowMs + PEER_STATE_MS_MAX));
   }
 
   /** Asks a member for the revisions that it has recorded around a time in milliseconds since 1970. */

@@ -22,6 +22,8 @@ import {
   type RevisionAtResponse,
   RevisionAtResponseSchema,
   SeriesResponseSchema,
+  type TopResponse,
+  TopResponseSchema,
 } from "../../gen/keelson/v1/inspect_pb.ts";
 import { idFromText, membersJson } from "../../cluster/membership/mod.ts";
 import type { PeerRequest, PeerResponse } from "../../cluster/peer/mod.ts";
@@ -90,6 +92,7 @@ export interface PeerServiceParts
   /** Returns this member's state for status reports. */
   readonly state: () => MessageShape<typeof MemberStateSchema>;
   readonly series: (isDay: boolean) => MessageInitShape<typeof SeriesResponseSchema>;
+  readonly load: () => Promise<TopResponse>;
   readonly revisionAt: (ms: number) => RevisionAtResponse;
   /** Takes a peer's report of its capacity, and returns this member's. */
   readonly capacity: (report: Uint8Array) => Uint8Array;
@@ -137,6 +140,7 @@ export class PeerService {
       database: (request) => this.#serveData(() => this.#sendDatabase(request)),
       state: () => protobufResponse(MemberStateSchema, this.#parts.state()),
       series: ({ path }) => protobufResponse(SeriesResponseSchema, parts.series(path.endsWith(DAY_QUERY))),
+      load: async () => protobufResponse(TopResponseSchema, await parts.load()),
       revisionAt: (request) => this.#revisionAt(request),
       capacity: ({ body }) => ({ status: 200, contentType: JSON_TYPE, body: parts.capacity(body) }),
       tokens: (request) => this.#tokens(request),

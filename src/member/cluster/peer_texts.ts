@@ -22,6 +22,8 @@ export const ENDPOINTS = {
   query: post("/keelson/v1/lease-times", BYTES_TYPE),
   state: get("/keelson/state"),
   series: get("/keelson/series"),
+  /** Responds with a keelson.v1.TopResponse once the member has measured its load. */
+  load: get("/keelson/v1/load"),
   /** Looks up the revision at a given time. The request body is a RevisionAtRequest. */
   revisionAt: post("/keelson/v1/revision-at", PROTOBUF_TYPE),
   /** Two members exchange their CapacityReports, in the request and in the response. */

@@ -17,7 +17,7 @@ export class TenantWatchers {
 
   /** Counts each watcher for the tenant that has its key now. No watcher is ended, even if that exceeds a limit. */
   recount(tenantOf: (key: Uint8Array) => Tenant | undefined): void {
-    for (const [id, key] of this.#stream.firstKeys()) this.#assign(id, tenantOf(key));
+    for (const { id, key } of this.#stream.ranges()) this.#assign(id, tenantOf(key));
   }
 
   /** Counts a watcher that the stream has just created. `id` is undefined if the stream rejected the watcher. */

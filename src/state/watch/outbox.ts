@@ -221,6 +221,10 @@ export class Outbox<R extends Recipient> {
     return this.#size - this.#lentSize;
   }
 
+  get nextRecipient(): R | undefined {
+    return this.#recipients.peek();
+  }
+
   get isFull(): boolean {
     return this.#size >= this.#sizeMax;
   }

@@ -38,6 +38,8 @@ const EMPTY_RANGE = "mvcc: watcher range is empty";
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 
+type WatchedRange = Pick<WatchCreateRequest, "key" | "rangeEnd">;
+
 /**
  * One client's stream of watchers: its requests, and the responses, which wait in an outbox, in order, until `next`
  * takes them. While the outbox is full its watchers fall behind and catch up later from the history.
@@ -132,12 +134,18 @@ export class WatchStream {
     return this.#client.watchers.has(watcherId(watchId));
   }
 
-  /** Yields the ID and the first watched key of each watcher that gets events. A key is valid until the next one. */
-  *firstKeys(): Generator<readonly [id: bigint, key: Uint8Array], void> {
+  /** Yields the ID and the keys of each watcher that gets events. The keys are valid until the next are yielded. */
+  *ranges(): Generator<WatchedRange & { readonly id: bigint }, void> {
     for (const watcher of this.#client.watchers.values()) {
       const range = this.#hub.rangeOf(watcher);
-      if (range !== undefined) yield [BigInt(watcher.id), range.key];
+      if (range !== undefined) yield { id: BigInt(watcher.id), ...range };
     }
+  }
+
+  /** The keys of the watcher whose response is the next, if it has events. They are valid until the hub changes. */
+  get nextRange(): WatchedRange | undefined {
+    const watcher = this.#client.outbox.nextRecipient;
+    return watcher === undefined || watcher.state === WatcherState.CLOSED ? undefined : this.#hub.rangeOf(watcher);
   }
 
   /** Cancels a watcher. An unknown id gets no response. */

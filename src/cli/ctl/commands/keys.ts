@@ -248,4 +248,19 @@ export const BROWSE_COMMANDS: readonly Command[] = [{
   examples: ["leases", "leases 694d71ddacfda227"],
   flags: [{ name: "limit", kind: "uint64", defaultValue: 100n, usage: "maximum number of rows (0: all)" }],
   run: async (invocation) => (await import("../inspect/leases.ts")).leases(invocation),
+}, {
+  name: "top",
+  group: "Cluster",
+  argumentCount: 0,
+  completes: [],
+  summary: "Shows the busiest clients and keys, live",
+  description: "Shows the clients and keys that load the members most, every 2 seconds until Ctrl-C. Without a\n" +
+    "terminal, or with -w json, it prints once. A prefix ends in *, and its row leaves out the rows below\n" +
+    "it. It needs the root role.",
+  examples: ["top", "top --once --limit 30"],
+  flags: [
+    { name: "limit", kind: "uint64", defaultValue: 10n, usage: "rows of each table, at most 100" },
+    { name: "once", kind: "bool", usage: "print one measurement, also on a terminal" },
+  ],
+  run: async (invocation) => (await import("../inspect/top.ts")).top(invocation),
 }];

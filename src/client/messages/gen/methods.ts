@@ -82,6 +82,7 @@ export const Inspect = /* @__PURE__ */ removable(() => ({
   search: repeatable("/keelson.v1.Inspect/Search", tables.SearchRequest, tables.SearchResponse),
   space: repeatable("/keelson.v1.Inspect/Space", tables.SpaceRequest, tables.SpaceResponse),
   slowCalls: repeatable("/keelson.v1.Inspect/SlowCalls", tables.SlowCallsRequest, tables.SlowCall),
+  top: repeatable("/keelson.v1.Inspect/Top", tables.TopRequest, tables.TopResponse),
   series: repeatable("/keelson.v1.Inspect/Series", tables.SeriesRequest, tables.SeriesResponse),
 } as const));
 

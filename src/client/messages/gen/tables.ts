@@ -880,6 +880,33 @@ export const Phases = /* @__PURE__ */ schema("Phases", () => ({
 }));
 export type Phases = Of<typeof Phases>;
 
+export const TopRequest = /* @__PURE__ */ schema("TopRequest", () => ({
+  limit: int64(1),
+}));
+export type TopRequest = Of<typeof TopRequest>;
+
+export const TopResponse = /* @__PURE__ */ schema("TopResponse", () => ({
+  clients: repeated(message(1, () => Load)),
+  keys: repeated(message(2, () => Load)),
+  total: message(3, () => Load),
+  is_estimate: bool(4),
+  member_count: uint32(5),
+  unheard_members: repeated(string(6)),
+}));
+export type TopResponse = Of<typeof TopResponse>;
+
+export const Load = /* @__PURE__ */ schema("Load", () => ({
+  kind: enumeration(1),
+  name: bytes(2),
+  reads: double(3),
+  writes: double(4),
+  bytes: double(5),
+  watchers: double(6),
+  events: double(7),
+  refusals: double(8),
+}));
+export type Load = Of<typeof Load>;
+
 export const SeriesRequest = /* @__PURE__ */ schema("SeriesRequest", () => ({
   is_day: bool(1),
   member_id: uint64(2),

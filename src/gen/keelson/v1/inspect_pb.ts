@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file keelson/v1/inspect.proto.
  */
 export const file_keelson_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrZWVsc29uL3YxL2luc3BlY3QucHJvdG8SCmtlZWxzb24udjEiDwoNV2hvQW1JUmVxdWVzdCLjAgoOV2hvQW1JUmVzcG9uc2USDAoEdXNlchgBIAEoCRIhChlpc19hY2Nlc3NfY29udHJvbF9lbmFibGVkGAIgASgIEhAKCGlzX2FkbWluGAMgASgIEi0KDGNvbnNvbGVfbW9kZRgEIAEoDjIXLmtlZWxzb24udjEuQ29uc29sZU1vZGUSDwoHdmVyc2lvbhgFIAEoCRIUCgxldGNkX3ZlcnNpb24YBiABKAkSEgoKY2x1c3Rlcl9pZBgHIAEoBBIRCgltZW1iZXJfaWQYCCABKAQSEwoLbWVtYmVyX25hbWUYCSABKAkSDQoFcm9sZXMYCiADKAkSFQoNaGFzX2h0dHBfa2V5cxgLIAEoCBIQCghncnBjX3VybBgMIAEoCRIWCg5jb21tYW5kX3ByZWZpeBgNIAEoCRIsCglwZXJtaXR0ZWQYDiABKAsyGS5rZWVsc29uLnYxLlBlcm1pdHRlZEtleXMiVgoNUGVybWl0dGVkS2V5cxIhCgRyZWFkGAEgAygLMhMua2VlbHNvbi52MS5LZXlTcGFuEiIKBXdyaXRlGAIgAygLMhMua2VlbHNvbi52MS5LZXlTcGFuIiUKB0tleVNwYW4SDQoFc3RhcnQYASABKAwSCwoDZW5kGAIgASgMIhEKD092ZXJ2aWV3UmVxdWVzdCKTAwoQT3ZlcnZpZXdSZXNwb25zZRIoCgdtZW1iZXJzGAEgAygLMhcua2VlbHNvbi52MS5NZW1iZXJTdGF0ZRIlCghmaW5kaW5ncxgCIAMoCzITLmtlZWxzb24udjEuRmluZGluZxIgCgVxdW90YRgDIAEoCzIRLmtlZWxzb24udjEuUXVvdGESIgoGYmFja3VwGAQgASgLMhIua2VlbHNvbi52MS5CYWNrdXASDwoHc3VtbWFyeRgFIAEoCRISCgppc19zZXJ2aW5nGAYgASgIEhIKCmNsdXN0ZXJfaWQYByABKAQSEAoIcmV2aXNpb24YCCABKAMSGAoQY29tcGFjdF9yZXZpc2lvbhgJIAEoAxIRCglrZXlfY291bnQYCiABKAMSKAoGZXZlbnRzGAsgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnQSMgoQYXV0b3BpbG90X2V2ZW50cxgMIAMoCzIYLmtlZWxzb24udjEuQ2x1c3RlckV2ZW50EhIKCmlzX2hlYWx0aHkYDSABKAgiVQoMQ2x1c3RlckV2ZW50Eg8KB3RpbWVfbXMYASABKAMSDAoEdGV4dBgCIAEoCRImCghzZXZlcml0eRgDIAEoDjIULmtlZWxzb24udjEuU2V2ZXJpdHki4QUKC01lbWJlclN0YXRlEhEKCW1lbWJlcl9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEh4KBHJvbGUYAyABKA4yEC5rZWVsc29uLnYxLlJvbGUSDQoFaXNfdXAYBCABKAgSDwoHcHJvYmxlbRgFIAEoCRITCgtjbGllbnRfdXJscxgGIAMoCRISCgppc19sZWFybmVyGAcgASgIEg8KB3ZlcnNpb24YCCABKAkSEgoKaXNfa2VlbHNvbhgJIAEoCBIWCg5lbnRyaWVzX2JlaGluZBgKIAEoAxITCgtzeW5jX3A5OV9tcxgLIAEoARIRCglkYXRhX3NpemUYDCABKAMSEQoJZmlsZV9zaXplGA0gASgDEhMKC21lbW9yeV9zaXplGA4gASgDEhgKEGNhbGxzX3Blcl9zZWNvbmQYDyABKAESGgoSY2VydGlmaWNhdGVfZW5kX21zGBAgASgDEhAKCHN0YXJ0X21zGBEgASgDEhEKCWxlYWRlcl9pZBgSIAEoBBIUCgxjb21taXRfaW5kZXgYEyABKAMSFQoNYXBwbGllZF9pbmRleBgUIAEoAxISCgpxdW90YV9zaXplGBUgASgDEiIKBmJhY2t1cBgWIAEoCzISLmtlZWxzb24udjEuQmFja3VwEg4KBm5vd19tcxgXIAEoAxIvCg5wZWVyX2xhdGVuY2llcxgYIAMoCzIXLmtlZWxzb24udjEuUGVlckxhdGVuY3kSKAoJYXV0b3BpbG90GBkgASgLMhUua2VlbHNvbi52MS5BdXRvcGlsb3QSFwoPa2VlbHNvbl92ZXJzaW9uGBwgASgJEhIKCmNvbmRpdGlvbnMYHyABKAkSFQoNY29ubmVjdGVkX2lkcxggIAMoBEoECBoQG0oECBsQHEoECB0QHkoECB4QH1IKaXNfZGFtYWdlZFIKZGlza19lcnJvclIPY2FwYWNpdHlfZXJyb3JzUgtmb3JrX2Vycm9ycyJECglBdXRvcGlsb3QSKAoGZXZlbnRzGAEgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnRKBAgCEANSB3JlZnVzYWwiMAoLUGVlckxhdGVuY3kSEQoJbWVtYmVyX2lkGAEgASgEEg4KBnA5OV9tcxgCIAEoASLeAQoGQmFja3VwEhIKCmlzX29uX2R1dHkYASABKAgSEAoIZmlyc3RfbXMYAiABKAMSDgoGbGFnX21zGAMgASgDEg8KB2Jhc2VfbXMYBCABKAMSEwoLdmVyaWZpZWRfbXMYBSABKAMSFQoNcmVzdG9yYWJsZV9tcxgGIAEoAxIQCgh0aW1lbGluZRgHIAEoCRIQCghsb2NhdGlvbhgIIAEoCRIVCg1mYWlsdXJlX2NvdW50GAkgASgDEhAKCGtleV9maWxlGAogASgJEhQKDGRpcmVjdG9yeV9pZBgLIAEoCSJ/CgdGaW5kaW5nEiYKCHNldmVyaXR5GAEgASgOMhQua2VlbHNvbi52MS5TZXZlcml0eRIMCgR3aGF0GAIgASgJEg4KBnJlbWVkeRgDIAEoCRIRCgltZW1iZXJfaWQYBCABKAQSDQoFYWJvdXQYBSABKAkSDAoEY29kZRgGIAEoCSJNCgVRdW90YRINCgVsaW1pdBgBIAEoAxIMCgR1c2VkGAIgASgDEg4KBmxlYXNlcxgDIAEoAxIXCg9pc19hbGFybV9yYWlzZWQYBCABKAgiZgoRTGlzdEZvbGRlclJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhEKCWRlbGltaXRlchgCIAEoDBINCgVhZnRlchgDIAEoDBINCgVsaW1pdBgEIAEoAxIQCghyZXZpc2lvbhgFIAEoAyJoChJMaXN0Rm9sZGVyUmVzcG9uc2USHwoFaXRlbXMYASADKAsyEC5rZWVsc29uLnYxLkl0ZW0SDAoEbW9yZRgCIAEoCBIQCghyZXZpc2lvbhgDIAEoAxIRCglrZXlfY291bnQYBCABKAMiWgoESXRlbRIMCgRuYW1lGAEgASgMEhEKCWtleV9jb3VudBgCIAEoAxIdCgNrZXkYAyABKAsyEC5tdmNjcGIuS2V5VmFsdWUSEgoKdmFsdWVfc2l6ZRgEIAEoAyJFCg5IaXN0b3J5UmVxdWVzdBILCgNrZXkYASABKAwSFwoPYmVmb3JlX3JldmlzaW9uGAIgASgDEg0KBWxpbWl0GAMgASgDIl4KD0hpc3RvcnlSZXNwb25zZRIjCgdjaGFuZ2VzGAEgAygLMhIua2VlbHNvbi52MS5DaGFuZ2USGAoQY29tcGFjdF9yZXZpc2lvbhgCIAEoAxIMCgRtb3JlGAMgASgIIkoKBkNoYW5nZRIcCgJrdhgBIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRIRCglpc19kZWxldGUYAiABKAgSDwoHdGltZV9tcxgDIAEoAyJFChFMaXN0TGVhc2VzUmVxdWVzdBINCgVhZnRlchgBIAEoAxINCgVsaW1pdBgCIAEoAxISCgpvbmx5X2xvY2tzGAMgASgIImAKEkxpc3RMZWFzZXNSZXNwb25zZRInCgZsZWFzZXMYASADKAsyFy5rZWVsc29uLnYxLkxpc3RlZExlYXNlEgwKBG1vcmUYAiABKAgSEwoLbGVhc2VfY291bnQYAyABKAMiXAoLTGlzdGVkTGVhc2USCgoCaWQYASABKAMSCwoDdHRsGAIgASgDEhMKC2dyYW50ZWRfdHRsGAMgASgDEhEKCWtleV9jb3VudBgEIAEoAxIMCgRrZXlzGAUgAygMIi4KEExpc3RVc2Vyc1JlcXVlc3QSDAoEcm9sZRgBIAEoCRIMCgRuYW1lGAIgASgJIjoKEUxpc3RVc2Vyc1Jlc3BvbnNlEiUKBXVzZXJzGAEgAygLMhYua2VlbHNvbi52MS5MaXN0ZWRVc2VyIi8KCkxpc3RlZFVzZXISDAoEbmFtZRgBIAEoCRITCgtub19wYXNzd29yZBgCIAEoCCIkChFSZXZpc2lvbkF0UmVxdWVzdBIPCgd0aW1lX21zGAEgASgDIp8BChJSZXZpc2lvbkF0UmVzcG9uc2USEAoIcmV2aXNpb24YASABKAMSDwoHdGltZV9tcxgCIAEoAxIVCg1uZXh0X3JldmlzaW9uGAMgASgDEhQKDG5leHRfdGltZV9tcxgEIAEoAxIQCghpc19leGFjdBgFIAEoCBIOCgZub3dfbXMYBiABKAMSFwoPdW5oZWFyZF9tZW1iZXJzGAcgASgNIk8KDVNlYXJjaFJlcXVlc3QSDgoGcHJlZml4GAEgASgMEgwKBHRleHQYAiABKAwSEQoJaW5fdmFsdWVzGAMgASgIEg0KBWxpbWl0GAQgASgDIn4KDlNlYXJjaFJlc3BvbnNlEiIKB21hdGNoZXMYASADKAsyES5rZWVsc29uLnYxLk1hdGNoEhUKDXNlYXJjaGVkX2tleXMYAiABKAMSEgoKdG90YWxfa2V5cxgDIAEoAxIPCgdpc19kb25lGAQgASgIEgwKBG1vcmUYBSABKAgiYwoFTWF0Y2gSHQoDa2V5GAEgASgLMhAubXZjY3BiLktleVZhbHVlEhIKCnZhbHVlX3NpemUYAiABKAMSDwoHZXhjZXJwdBgDIAEoDBIWCg5leGNlcnB0X29mZnNldBgEIAEoAyJACgxTcGFjZVJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhEKCWRlbGltaXRlchgCIAEoDBINCgVsaW1pdBgDIAEoAyKTAQoNU3BhY2VSZXNwb25zZRIdCgR1c2VzGAEgAygLMg8ua2VlbHNvbi52MS5Vc2USHgoFdG90YWwYAiABKAsyDy5rZWVsc29uLnYxLlVzZRIZChFjb3VudGVkX3JldmlzaW9ucxgDIAEoAxIXCg90b3RhbF9yZXZpc2lvbnMYBCABKAMSDwoHaXNfZG9uZRgFIAEoCCJ+CgNVc2USDAoEbmFtZRgBIAEoDBIRCglpc19mb2xkZXIYAiABKAgSEQoJa2V5X2NvdW50GAMgASgDEhoKEm9sZF9yZXZpc2lvbl9jb3VudBgEIAEoAxIRCglsaXZlX3NpemUYBSABKAMSFAoMaGlzdG9yeV9zaXplGAYgASgDIhIKEFNsb3dDYWxsc1JlcXVlc3Qi3QEKCFNsb3dDYWxsEg8KB3RpbWVfbXMYASABKAMSDgoGbWV0aG9kGAIgASgJEgsKA2tleRgDIAEoDBIRCglyYW5nZV9lbmQYBCABKAwSDAoEdXNlchgFIAEoCRIiCgZwaGFzZXMYBiABKAsyEi5rZWVsc29uLnYxLlBoYXNlcxITCgtkdXJhdGlvbl9tcxgHIAEoARIUCgxyZXF1ZXN0X3NpemUYCCABKAMSFQoNcmVzcG9uc2Vfc2l6ZRgJIAEoAxIOCgZyZW1vdGUYCiABKAkSDAoEY29kZRgLIAEoBSJkCgZQaGFzZXMSEAoIcXVldWVfbXMYASABKAESDwoHZGlza19tcxgCIAEoARIRCglxdW9ydW1fbXMYAyABKAESEAoIYXBwbHlfbXMYBCABKAESEgoKc2VuZGluZ19tcxgFIAEoASIyCg1TZXJpZXNSZXF1ZXN0Eg4KBmlzX2RheRgBIAEoCBIRCgltZW1iZXJfaWQYAiABKAQiVAoOU2VyaWVzUmVzcG9uc2USEAoIc3RhcnRfbXMYASABKAMSDwoHc3RlcF9tcxgCIAEoAxIfCgVsaW5lcxgDIAMoCzIQLmtlZWxzb24udjEuTGluZSI3CgRMaW5lEgwKBG5hbWUYASABKAkSEQoJbWVtYmVyX2lkGAIgASgEEg4KBnZhbHVlcxgDIAMoAipyCgtDb25zb2xlTW9kZRIcChhDT05TT0xFX01PREVfVU5TUEVDSUZJRUQQABIUChBDT05TT0xFX01PREVfT0ZGEAESGgoWQ09OU09MRV9NT0RFX1JFQURfT05MWRACEhMKD0NPTlNPTEVfTU9ERV9PThADKmYKBFJvbGUSFAoQUk9MRV9VTlNQRUNJRklFRBAAEg8KC1JPTEVfTEVBREVSEAESEQoNUk9MRV9GT0xMT1dFUhACEhAKDFJPTEVfTEVBUk5FUhADEhIKDlJPTEVfQ0FORElEQVRFEAQqUAoIU2V2ZXJpdHkSGAoUU0VWRVJJVFlfVU5TUEVDSUZJRUQQABIUChBTRVZFUklUWV9QUk9CTEVNEAESFAoQU0VWRVJJVFlfV0FSTklORxACMo8GCgdJbnNwZWN0Ej8KBldob0FtSRIZLmtlZWxzb24udjEuV2hvQW1JUmVxdWVzdBoaLmtlZWxzb24udjEuV2hvQW1JUmVzcG9uc2USRwoIT3ZlcnZpZXcSGy5rZWVsc29uLnYxLk92ZXJ2aWV3UmVxdWVzdBocLmtlZWxzb24udjEuT3ZlcnZpZXdSZXNwb25zZTABEksKCkxpc3RGb2xkZXISHS5rZWVsc29uLnYxLkxpc3RGb2xkZXJSZXF1ZXN0Gh4ua2VlbHNvbi52MS5MaXN0Rm9sZGVyUmVzcG9uc2USQgoHSGlzdG9yeRIaLmtlZWxzb24udjEuSGlzdG9yeVJlcXVlc3QaGy5rZWVsc29uLnYxLkhpc3RvcnlSZXNwb25zZRJLCgpMaXN0TGVhc2VzEh0ua2VlbHNvbi52MS5MaXN0TGVhc2VzUmVxdWVzdBoeLmtlZWxzb24udjEuTGlzdExlYXNlc1Jlc3BvbnNlEkgKCUxpc3RVc2VycxIcLmtlZWxzb24udjEuTGlzdFVzZXJzUmVxdWVzdBodLmtlZWxzb24udjEuTGlzdFVzZXJzUmVzcG9uc2USSwoKUmV2aXNpb25BdBIdLmtlZWxzb24udjEuUmV2aXNpb25BdFJlcXVlc3QaHi5rZWVsc29uLnYxLlJldmlzaW9uQXRSZXNwb25zZRJBCgZTZWFyY2gSGS5rZWVsc29uLnYxLlNlYXJjaFJlcXVlc3QaGi5rZWVsc29uLnYxLlNlYXJjaFJlc3BvbnNlMAESPgoFU3BhY2USGC5rZWVsc29uLnYxLlNwYWNlUmVxdWVzdBoZLmtlZWxzb24udjEuU3BhY2VSZXNwb25zZTABEkEKCVNsb3dDYWxscxIcLmtlZWxzb24udjEuU2xvd0NhbGxzUmVxdWVzdBoULmtlZWxzb24udjEuU2xvd0NhbGwwARI/CgZTZXJpZXMSGS5rZWVsc29uLnYxLlNlcmllc1JlcXVlc3QaGi5rZWVsc29uLnYxLlNlcmllc1Jlc3BvbnNlYgZwcm90bzM", [file_mvccpb_kv]);
+  fileDesc("ChhrZWVsc29uL3YxL2luc3BlY3QucHJvdG8SCmtlZWxzb24udjEiDwoNV2hvQW1JUmVxdWVzdCLjAgoOV2hvQW1JUmVzcG9uc2USDAoEdXNlchgBIAEoCRIhChlpc19hY2Nlc3NfY29udHJvbF9lbmFibGVkGAIgASgIEhAKCGlzX2FkbWluGAMgASgIEi0KDGNvbnNvbGVfbW9kZRgEIAEoDjIXLmtlZWxzb24udjEuQ29uc29sZU1vZGUSDwoHdmVyc2lvbhgFIAEoCRIUCgxldGNkX3ZlcnNpb24YBiABKAkSEgoKY2x1c3Rlcl9pZBgHIAEoBBIRCgltZW1iZXJfaWQYCCABKAQSEwoLbWVtYmVyX25hbWUYCSABKAkSDQoFcm9sZXMYCiADKAkSFQoNaGFzX2h0dHBfa2V5cxgLIAEoCBIQCghncnBjX3VybBgMIAEoCRIWCg5jb21tYW5kX3ByZWZpeBgNIAEoCRIsCglwZXJtaXR0ZWQYDiABKAsyGS5rZWVsc29uLnYxLlBlcm1pdHRlZEtleXMiVgoNUGVybWl0dGVkS2V5cxIhCgRyZWFkGAEgAygLMhMua2VlbHNvbi52MS5LZXlTcGFuEiIKBXdyaXRlGAIgAygLMhMua2VlbHNvbi52MS5LZXlTcGFuIiUKB0tleVNwYW4SDQoFc3RhcnQYASABKAwSCwoDZW5kGAIgASgMIhEKD092ZXJ2aWV3UmVxdWVzdCKTAwoQT3ZlcnZpZXdSZXNwb25zZRIoCgdtZW1iZXJzGAEgAygLMhcua2VlbHNvbi52MS5NZW1iZXJTdGF0ZRIlCghmaW5kaW5ncxgCIAMoCzITLmtlZWxzb24udjEuRmluZGluZxIgCgVxdW90YRgDIAEoCzIRLmtlZWxzb24udjEuUXVvdGESIgoGYmFja3VwGAQgASgLMhIua2VlbHNvbi52MS5CYWNrdXASDwoHc3VtbWFyeRgFIAEoCRISCgppc19zZXJ2aW5nGAYgASgIEhIKCmNsdXN0ZXJfaWQYByABKAQSEAoIcmV2aXNpb24YCCABKAMSGAoQY29tcGFjdF9yZXZpc2lvbhgJIAEoAxIRCglrZXlfY291bnQYCiABKAMSKAoGZXZlbnRzGAsgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnQSMgoQYXV0b3BpbG90X2V2ZW50cxgMIAMoCzIYLmtlZWxzb24udjEuQ2x1c3RlckV2ZW50EhIKCmlzX2hlYWx0aHkYDSABKAgiVQoMQ2x1c3RlckV2ZW50Eg8KB3RpbWVfbXMYASABKAMSDAoEdGV4dBgCIAEoCRImCghzZXZlcml0eRgDIAEoDjIULmtlZWxzb24udjEuU2V2ZXJpdHki4QUKC01lbWJlclN0YXRlEhEKCW1lbWJlcl9pZBgBIAEoBBIMCgRuYW1lGAIgASgJEh4KBHJvbGUYAyABKA4yEC5rZWVsc29uLnYxLlJvbGUSDQoFaXNfdXAYBCABKAgSDwoHcHJvYmxlbRgFIAEoCRITCgtjbGllbnRfdXJscxgGIAMoCRISCgppc19sZWFybmVyGAcgASgIEg8KB3ZlcnNpb24YCCABKAkSEgoKaXNfa2VlbHNvbhgJIAEoCBIWCg5lbnRyaWVzX2JlaGluZBgKIAEoAxITCgtzeW5jX3A5OV9tcxgLIAEoARIRCglkYXRhX3NpemUYDCABKAMSEQoJZmlsZV9zaXplGA0gASgDEhMKC21lbW9yeV9zaXplGA4gASgDEhgKEGNhbGxzX3Blcl9zZWNvbmQYDyABKAESGgoSY2VydGlmaWNhdGVfZW5kX21zGBAgASgDEhAKCHN0YXJ0X21zGBEgASgDEhEKCWxlYWRlcl9pZBgSIAEoBBIUCgxjb21taXRfaW5kZXgYEyABKAMSFQoNYXBwbGllZF9pbmRleBgUIAEoAxISCgpxdW90YV9zaXplGBUgASgDEiIKBmJhY2t1cBgWIAEoCzISLmtlZWxzb24udjEuQmFja3VwEg4KBm5vd19tcxgXIAEoAxIvCg5wZWVyX2xhdGVuY2llcxgYIAMoCzIXLmtlZWxzb24udjEuUGVlckxhdGVuY3kSKAoJYXV0b3BpbG90GBkgASgLMhUua2VlbHNvbi52MS5BdXRvcGlsb3QSFwoPa2VlbHNvbl92ZXJzaW9uGBwgASgJEhIKCmNvbmRpdGlvbnMYHyABKAkSFQoNY29ubmVjdGVkX2lkcxggIAMoBEoECBoQG0oECBsQHEoECB0QHkoECB4QH1IKaXNfZGFtYWdlZFIKZGlza19lcnJvclIPY2FwYWNpdHlfZXJyb3JzUgtmb3JrX2Vycm9ycyJECglBdXRvcGlsb3QSKAoGZXZlbnRzGAEgAygLMhgua2VlbHNvbi52MS5DbHVzdGVyRXZlbnRKBAgCEANSB3JlZnVzYWwiMAoLUGVlckxhdGVuY3kSEQoJbWVtYmVyX2lkGAEgASgEEg4KBnA5OV9tcxgCIAEoASLeAQoGQmFja3VwEhIKCmlzX29uX2R1dHkYASABKAgSEAoIZmlyc3RfbXMYAiABKAMSDgoGbGFnX21zGAMgASgDEg8KB2Jhc2VfbXMYBCABKAMSEwoLdmVyaWZpZWRfbXMYBSABKAMSFQoNcmVzdG9yYWJsZV9tcxgGIAEoAxIQCgh0aW1lbGluZRgHIAEoCRIQCghsb2NhdGlvbhgIIAEoCRIVCg1mYWlsdXJlX2NvdW50GAkgASgDEhAKCGtleV9maWxlGAogASgJEhQKDGRpcmVjdG9yeV9pZBgLIAEoCSJ/CgdGaW5kaW5nEiYKCHNldmVyaXR5GAEgASgOMhQua2VlbHNvbi52MS5TZXZlcml0eRIMCgR3aGF0GAIgASgJEg4KBnJlbWVkeRgDIAEoCRIRCgltZW1iZXJfaWQYBCABKAQSDQoFYWJvdXQYBSABKAkSDAoEY29kZRgGIAEoCSJNCgVRdW90YRINCgVsaW1pdBgBIAEoAxIMCgR1c2VkGAIgASgDEg4KBmxlYXNlcxgDIAEoAxIXCg9pc19hbGFybV9yYWlzZWQYBCABKAgiZgoRTGlzdEZvbGRlclJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhEKCWRlbGltaXRlchgCIAEoDBINCgVhZnRlchgDIAEoDBINCgVsaW1pdBgEIAEoAxIQCghyZXZpc2lvbhgFIAEoAyJoChJMaXN0Rm9sZGVyUmVzcG9uc2USHwoFaXRlbXMYASADKAsyEC5rZWVsc29uLnYxLkl0ZW0SDAoEbW9yZRgCIAEoCBIQCghyZXZpc2lvbhgDIAEoAxIRCglrZXlfY291bnQYBCABKAMiWgoESXRlbRIMCgRuYW1lGAEgASgMEhEKCWtleV9jb3VudBgCIAEoAxIdCgNrZXkYAyABKAsyEC5tdmNjcGIuS2V5VmFsdWUSEgoKdmFsdWVfc2l6ZRgEIAEoAyJFCg5IaXN0b3J5UmVxdWVzdBILCgNrZXkYASABKAwSFwoPYmVmb3JlX3JldmlzaW9uGAIgASgDEg0KBWxpbWl0GAMgASgDIl4KD0hpc3RvcnlSZXNwb25zZRIjCgdjaGFuZ2VzGAEgAygLMhIua2VlbHNvbi52MS5DaGFuZ2USGAoQY29tcGFjdF9yZXZpc2lvbhgCIAEoAxIMCgRtb3JlGAMgASgIIkoKBkNoYW5nZRIcCgJrdhgBIAEoCzIQLm12Y2NwYi5LZXlWYWx1ZRIRCglpc19kZWxldGUYAiABKAgSDwoHdGltZV9tcxgDIAEoAyJFChFMaXN0TGVhc2VzUmVxdWVzdBINCgVhZnRlchgBIAEoAxINCgVsaW1pdBgCIAEoAxISCgpvbmx5X2xvY2tzGAMgASgIImAKEkxpc3RMZWFzZXNSZXNwb25zZRInCgZsZWFzZXMYASADKAsyFy5rZWVsc29uLnYxLkxpc3RlZExlYXNlEgwKBG1vcmUYAiABKAgSEwoLbGVhc2VfY291bnQYAyABKAMiXAoLTGlzdGVkTGVhc2USCgoCaWQYASABKAMSCwoDdHRsGAIgASgDEhMKC2dyYW50ZWRfdHRsGAMgASgDEhEKCWtleV9jb3VudBgEIAEoAxIMCgRrZXlzGAUgAygMIi4KEExpc3RVc2Vyc1JlcXVlc3QSDAoEcm9sZRgBIAEoCRIMCgRuYW1lGAIgASgJIjoKEUxpc3RVc2Vyc1Jlc3BvbnNlEiUKBXVzZXJzGAEgAygLMhYua2VlbHNvbi52MS5MaXN0ZWRVc2VyIi8KCkxpc3RlZFVzZXISDAoEbmFtZRgBIAEoCRITCgtub19wYXNzd29yZBgCIAEoCCIkChFSZXZpc2lvbkF0UmVxdWVzdBIPCgd0aW1lX21zGAEgASgDIp8BChJSZXZpc2lvbkF0UmVzcG9uc2USEAoIcmV2aXNpb24YASABKAMSDwoHdGltZV9tcxgCIAEoAxIVCg1uZXh0X3JldmlzaW9uGAMgASgDEhQKDG5leHRfdGltZV9tcxgEIAEoAxIQCghpc19leGFjdBgFIAEoCBIOCgZub3dfbXMYBiABKAMSFwoPdW5oZWFyZF9tZW1iZXJzGAcgASgNIk8KDVNlYXJjaFJlcXVlc3QSDgoGcHJlZml4GAEgASgMEgwKBHRleHQYAiABKAwSEQoJaW5fdmFsdWVzGAMgASgIEg0KBWxpbWl0GAQgASgDIn4KDlNlYXJjaFJlc3BvbnNlEiIKB21hdGNoZXMYASADKAsyES5rZWVsc29uLnYxLk1hdGNoEhUKDXNlYXJjaGVkX2tleXMYAiABKAMSEgoKdG90YWxfa2V5cxgDIAEoAxIPCgdpc19kb25lGAQgASgIEgwKBG1vcmUYBSABKAgiYwoFTWF0Y2gSHQoDa2V5GAEgASgLMhAubXZjY3BiLktleVZhbHVlEhIKCnZhbHVlX3NpemUYAiABKAMSDwoHZXhjZXJwdBgDIAEoDBIWCg5leGNlcnB0X29mZnNldBgEIAEoAyJACgxTcGFjZVJlcXVlc3QSDgoGcHJlZml4GAEgASgMEhEKCWRlbGltaXRlchgCIAEoDBINCgVsaW1pdBgDIAEoAyKTAQoNU3BhY2VSZXNwb25zZRIdCgR1c2VzGAEgAygLMg8ua2VlbHNvbi52MS5Vc2USHgoFdG90YWwYAiABKAsyDy5rZWVsc29uLnYxLlVzZRIZChFjb3VudGVkX3JldmlzaW9ucxgDIAEoAxIXCg90b3RhbF9yZXZpc2lvbnMYBCABKAMSDwoHaXNfZG9uZRgFIAEoCCJ+CgNVc2USDAoEbmFtZRgBIAEoDBIRCglpc19mb2xkZXIYAiABKAgSEQoJa2V5X2NvdW50GAMgASgDEhoKEm9sZF9yZXZpc2lvbl9jb3VudBgEIAEoAxIRCglsaXZlX3NpemUYBSABKAMSFAoMaGlzdG9yeV9zaXplGAYgASgDIhIKEFNsb3dDYWxsc1JlcXVlc3Qi3QEKCFNsb3dDYWxsEg8KB3RpbWVfbXMYASABKAMSDgoGbWV0aG9kGAIgASgJEgsKA2tleRgDIAEoDBIRCglyYW5nZV9lbmQYBCABKAwSDAoEdXNlchgFIAEoCRIiCgZwaGFzZXMYBiABKAsyEi5rZWVsc29uLnYxLlBoYXNlcxITCgtkdXJhdGlvbl9tcxgHIAEoARIUCgxyZXF1ZXN0X3NpemUYCCABKAMSFQoNcmVzcG9uc2Vfc2l6ZRgJIAEoAxIOCgZyZW1vdGUYCiABKAkSDAoEY29kZRgLIAEoBSJkCgZQaGFzZXMSEAoIcXVldWVfbXMYASABKAESDwoHZGlza19tcxgCIAEoARIRCglxdW9ydW1fbXMYAyABKAESEAoIYXBwbHlfbXMYBCABKAESEgoKc2VuZGluZ19tcxgFIAEoASIbCgpUb3BSZXF1ZXN0Eg0KBWxpbWl0GAEgASgDIrUBCgtUb3BSZXNwb25zZRIhCgdjbGllbnRzGAEgAygLMhAua2VlbHNvbi52MS5Mb2FkEh4KBGtleXMYAiADKAsyEC5rZWVsc29uLnYxLkxvYWQSHwoFdG90YWwYAyABKAsyEC5rZWVsc29uLnYxLkxvYWQSEwoLaXNfZXN0aW1hdGUYBCABKAgSFAoMbWVtYmVyX2NvdW50GAUgASgNEhcKD3VuaGVhcmRfbWVtYmVycxgGIAMoCSKaAQoETG9hZBIiCgRraW5kGAEgASgOMhQua2VlbHNvbi52MS5Mb2FkS2luZBIMCgRuYW1lGAIgASgMEg0KBXJlYWRzGAMgASgBEg4KBndyaXRlcxgEIAEoARINCgVieXRlcxgFIAEoARIQCgh3YXRjaGVycxgGIAEoARIOCgZldmVudHMYByABKAESEAoIcmVmdXNhbHMYCCABKAEiMgoNU2VyaWVzUmVxdWVzdBIOCgZpc19kYXkYASABKAgSEQoJbWVtYmVyX2lkGAIgASgEIlQKDlNlcmllc1Jlc3BvbnNlEhAKCHN0YXJ0X21zGAEgASgDEg8KB3N0ZXBfbXMYAiABKAMSHwoFbGluZXMYAyADKAsyEC5rZWVsc29uLnYxLkxpbmUiNwoETGluZRIMCgRuYW1lGAEgASgJEhEKCW1lbWJlcl9pZBgCIAEoBBIOCgZ2YWx1ZXMYAyADKAIqcgoLQ29uc29sZU1vZGUSHAoYQ09OU09MRV9NT0RFX1VOU1BFQ0lGSUVEEAASFAoQQ09OU09MRV9NT0RFX09GRhABEhoKFkNPTlNPTEVfTU9ERV9SRUFEX09OTFkQAhITCg9DT05TT0xFX01PREVfT04QAypmCgRSb2xlEhQKEFJPTEVfVU5TUEVDSUZJRUQQABIPCgtST0xFX0xFQURFUhABEhEKDVJPTEVfRk9MTE9XRVIQAhIQCgxST0xFX0xFQVJORVIQAxISCg5ST0xFX0NBTkRJREFURRAEKlAKCFNldmVyaXR5EhgKFFNFVkVSSVRZX1VOU1BFQ0lGSUVEEAASFAoQU0VWRVJJVFlfUFJPQkxFTRABEhQKEFNFVkVSSVRZX1dBUk5JTkcQAip5CghMb2FkS2luZBIZChVMT0FEX0tJTkRfVU5TUEVDSUZJRUQQABISCg5MT0FEX0tJTkRfVVNFUhABEhUKEUxPQURfS0lORF9BRERSRVNTEAISEQoNTE9BRF9LSU5EX0tFWRADEhQKEExPQURfS0lORF9QUkVGSVgQBDLJBgoHSW5zcGVjdBI/CgZXaG9BbUkSGS5rZWVsc29uLnYxLldob0FtSVJlcXVlc3QaGi5rZWVsc29uLnYxLldob0FtSVJlc3BvbnNlEkcKCE92ZXJ2aWV3Ehsua2VlbHNvbi52MS5PdmVydmlld1JlcXVlc3QaHC5rZWVsc29uLnYxLk92ZXJ2aWV3UmVzcG9uc2UwARJLCgpMaXN0Rm9sZGVyEh0ua2VlbHNvbi52MS5MaXN0Rm9sZGVyUmVxdWVzdBoeLmtlZWxzb24udjEuTGlzdEZvbGRlclJlc3BvbnNlEkIKB0hpc3RvcnkSGi5rZWVsc29uLnYxLkhpc3RvcnlSZXF1ZXN0Ghsua2VlbHNvbi52MS5IaXN0b3J5UmVzcG9uc2USSwoKTGlzdExlYXNlcxIdLmtlZWxzb24udjEuTGlzdExlYXNlc1JlcXVlc3QaHi5rZWVsc29uLnYxLkxpc3RMZWFzZXNSZXNwb25zZRJICglMaXN0VXNlcnMSHC5rZWVsc29uLnYxLkxpc3RVc2Vyc1JlcXVlc3QaHS5rZWVsc29uLnYxLkxpc3RVc2Vyc1Jlc3BvbnNlEksKClJldmlzaW9uQXQSHS5rZWVsc29uLnYxLlJldmlzaW9uQXRSZXF1ZXN0Gh4ua2VlbHNvbi52MS5SZXZpc2lvbkF0UmVzcG9uc2USQQoGU2VhcmNoEhkua2VlbHNvbi52MS5TZWFyY2hSZXF1ZXN0Ghoua2VlbHNvbi52MS5TZWFyY2hSZXNwb25zZTABEj4KBVNwYWNlEhgua2VlbHNvbi52MS5TcGFjZVJlcXVlc3QaGS5rZWVsc29uLnYxLlNwYWNlUmVzcG9uc2UwARJBCglTbG93Q2FsbHMSHC5rZWVsc29uLnYxLlNsb3dDYWxsc1JlcXVlc3QaFC5rZWVsc29uLnYxLlNsb3dDYWxsMAESOAoDVG9wEhYua2VlbHNvbi52MS5Ub3BSZXF1ZXN0Ghcua2VlbHNvbi52MS5Ub3BSZXNwb25zZTABEj8KBlNlcmllcxIZLmtlZWxzb24udjEuU2VyaWVzUmVxdWVzdBoaLmtlZWxzb24udjEuU2VyaWVzUmVzcG9uc2ViBnByb3RvMw", [file_mvccpb_kv]);
 
 /**
  * @generated from message keelson.v1.WhoAmIRequest
@@ -1661,6 +1661,146 @@ export const PhasesSchema: GenMessage<Phases> = /*@__PURE__*/
   messageDesc(file_keelson_v1_inspect, 35);
 
 /**
+ * @generated from message keelson.v1.TopRequest
+ */
+export type TopRequest = Message<"keelson.v1.TopRequest"> & {
+  /**
+   * The maximum number of clients, and of keys and prefixes. Default: 10, at most 100.
+   *
+   * @generated from field: int64 limit = 1;
+   */
+  limit: bigint;
+};
+
+/**
+ * Describes the message keelson.v1.TopRequest.
+ * Use `create(TopRequestSchema)` to create a new message.
+ */
+export const TopRequestSchema: GenMessage<TopRequest> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 36);
+
+/**
+ * @generated from message keelson.v1.TopResponse
+ */
+export type TopResponse = Message<"keelson.v1.TopResponse"> & {
+  /**
+   * The clients with the largest share of any total, the most active first.
+   *
+   * @generated from field: repeated keelson.v1.Load clients = 1;
+   */
+  clients: Load[];
+
+  /**
+   * The same for keys and prefixes. A prefix leaves out the load of the items below it, so no load appears twice.
+   *
+   * @generated from field: repeated keelson.v1.Load keys = 2;
+   */
+  keys: Load[];
+
+  /**
+   * The load of all clients.
+   *
+   * @generated from field: keelson.v1.Load total = 3;
+   */
+  total?: Load | undefined;
+
+  /**
+   * Whether a member was so busy that it counted only a sample.
+   *
+   * @generated from field: bool is_estimate = 4;
+   */
+  isEstimate: boolean;
+
+  /**
+   * The number of the cluster's members.
+   *
+   * @generated from field: uint32 member_count = 5;
+   */
+  memberCount: number;
+
+  /**
+   * The names of the members whose load is missing, because they are down, or run etcd or an older Keelson.
+   *
+   * @generated from field: repeated string unheard_members = 6;
+   */
+  unheardMembers: string[];
+};
+
+/**
+ * Describes the message keelson.v1.TopResponse.
+ * Use `create(TopResponseSchema)` to create a new message.
+ */
+export const TopResponseSchema: GenMessage<TopResponse> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 37);
+
+/**
+ * The load of one client, key or prefix. All figures but `watchers` are per second. The keys of a transaction share its
+ * load equally, and events count for the key or prefix that is watched.
+ *
+ * @generated from message keelson.v1.Load
+ */
+export type Load = Message<"keelson.v1.Load"> & {
+  /**
+   * @generated from field: keelson.v1.LoadKind kind = 1;
+   */
+  kind: LoadKind;
+
+  /**
+   * @generated from field: bytes name = 2;
+   */
+  name: Uint8Array;
+
+  /**
+   * Calls that only read, including the start of each stream.
+   *
+   * @generated from field: double reads = 3;
+   */
+  reads: number;
+
+  /**
+   * All other calls.
+   *
+   * @generated from field: double writes = 4;
+   */
+  writes: number;
+
+  /**
+   * The size of requests, responses and events.
+   *
+   * @generated from field: double bytes = 5;
+   */
+  bytes: number;
+
+  /**
+   * The number of open watchers.
+   *
+   * @generated from field: double watchers = 6;
+   */
+  watchers: number;
+
+  /**
+   * Events that were sent to watchers.
+   *
+   * @generated from field: double events = 7;
+   */
+  events: number;
+
+  /**
+   * The reads and writes that failed with an error.
+   *
+   * @generated from field: double refusals = 8;
+   */
+  refusals: number;
+};
+
+/**
+ * Describes the message keelson.v1.Load.
+ * Use `create(LoadSchema)` to create a new message.
+ */
+export const LoadSchema: GenMessage<Load> = /*@__PURE__*/
+  messageDesc(file_keelson_v1_inspect, 38);
+
+/**
  * @generated from message keelson.v1.SeriesRequest
  */
 export type SeriesRequest = Message<"keelson.v1.SeriesRequest"> & {
@@ -1684,7 +1824,7 @@ export type SeriesRequest = Message<"keelson.v1.SeriesRequest"> & {
  * Use `create(SeriesRequestSchema)` to create a new message.
  */
 export const SeriesRequestSchema: GenMessage<SeriesRequest> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 36);
+  messageDesc(file_keelson_v1_inspect, 39);
 
 /**
  * @generated from message keelson.v1.SeriesResponse
@@ -1717,7 +1857,7 @@ export type SeriesResponse = Message<"keelson.v1.SeriesResponse"> & {
  * Use `create(SeriesResponseSchema)` to create a new message.
  */
 export const SeriesResponseSchema: GenMessage<SeriesResponse> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 37);
+  messageDesc(file_keelson_v1_inspect, 40);
 
 /**
  * The time series of one metric.
@@ -1751,7 +1891,7 @@ export type Line = Message<"keelson.v1.Line"> & {
  * Use `create(LineSchema)` to create a new message.
  */
 export const LineSchema: GenMessage<Line> = /*@__PURE__*/
-  messageDesc(file_keelson_v1_inspect, 38);
+  messageDesc(file_keelson_v1_inspect, 41);
 
 /**
  * The setting of a member's --console flag. It does not restrict other clients.
@@ -1863,6 +2003,48 @@ export enum Severity {
  */
 export const SeveritySchema: GenEnum<Severity> = /*@__PURE__*/
   enumDesc(file_keelson_v1_inspect, 2);
+
+/**
+ * What the name of a Load is.
+ *
+ * @generated from enum keelson.v1.LoadKind
+ */
+export enum LoadKind {
+  /**
+   * The load is a total, and has no name.
+   *
+   * @generated from enum value: LOAD_KIND_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: LOAD_KIND_USER = 1;
+   */
+  USER = 1,
+
+  /**
+   * The address of clients that are not authenticated.
+   *
+   * @generated from enum value: LOAD_KIND_ADDRESS = 2;
+   */
+  ADDRESS = 2,
+
+  /**
+   * @generated from enum value: LOAD_KIND_KEY = 3;
+   */
+  KEY = 3,
+
+  /**
+   * @generated from enum value: LOAD_KIND_PREFIX = 4;
+   */
+  PREFIX = 4,
+}
+
+/**
+ * Describes the enum keelson.v1.LoadKind.
+ */
+export const LoadKindSchema: GenEnum<LoadKind> = /*@__PURE__*/
+  enumDesc(file_keelson_v1_inspect, 3);
 
 /**
  * Browses keys and reports the cluster's health. The web console is built on this service.
@@ -1983,6 +2165,17 @@ export const Inspect: GenService<{
     methodKind: "server_streaming";
     input: typeof SlowCallsRequestSchema;
     output: typeof SlowCallSchema;
+  },
+  /**
+   * Streams the clients and keys that load the cluster most, summed over all members. Each response covers the last 2
+   * seconds, and replaces the previous one. It needs the root role. Members measure only while a call is open.
+   *
+   * @generated from rpc keelson.v1.Inspect.Top
+   */
+  top: {
+    methodKind: "server_streaming";
+    input: typeof TopRequestSchema;
+    output: typeof TopResponseSchema;
   },
   /**
    * Returns a member's metrics for the last hour or day, as time series.

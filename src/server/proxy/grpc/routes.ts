@@ -134,6 +134,7 @@ export const ROUTES: ReadonlyMap<DescMethod, Route> = new Map([
     search: NOT_SERVED,
     space: NOT_SERVED,
     slowCalls: NOT_SERVED,
+    top: NOT_SERVED,
     series: NOT_SERVED,
   }),
   ...rows(Namespaces, {

@@ -60,6 +60,7 @@ export const KEELSON_V1_INSPECT_REVISION_AT = "/keelson.v1.Inspect/RevisionAt";
 export const KEELSON_V1_INSPECT_SEARCH = "/keelson.v1.Inspect/Search";
 export const KEELSON_V1_INSPECT_SPACE = "/keelson.v1.Inspect/Space";
 export const KEELSON_V1_INSPECT_SLOW_CALLS = "/keelson.v1.Inspect/SlowCalls";
+export const KEELSON_V1_INSPECT_TOP = "/keelson.v1.Inspect/Top";
 export const KEELSON_V1_INSPECT_SERIES = "/keelson.v1.Inspect/Series";
 export const KEELSON_V1_LEASE_KEEP_ALIVE = "/keelson.v1.Lease/KeepAlive";
 export const KEELSON_V1_NAMESPACES_CREATE = "/keelson.v1.Namespaces/Create";
@@ -85,6 +86,7 @@ export const V3LOCKPB_LOCK_UNLOCK = "/v3lockpb.Lock/Unlock";
 export const ENDLESS_STREAMS: ReadonlySet<string> = /* @__PURE__ */ new Set([
   "/keelson.v1.Inspect/Overview",
   "/keelson.v1.Inspect/SlowCalls",
+  "/keelson.v1.Inspect/Top",
   "/keelson.v1.Watch/Watch",
   "/keelson.v1.Watch/Observe",
 ]);

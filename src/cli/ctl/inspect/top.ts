@@ -1,0 +1,103 @@
+/** Implements the `top` command. */
+
+import { keyText } from "../../../base/text/key_text.ts";
+import { LOAD_KINDS, LOAD_TITLES, loadCells, loadName, loadScope } from "../../../client/inspect/mod.ts";
+import { Inspect, type Load, type TopResponse } from "../../../client/messages/mod.ts";
+import { EtcdError } from "../../../client/mod.ts";
+import { explain, type Session } from "../../../connection/mod.ts";
+import { pause, timeoutSignal } from "../../../io/system/clock/mod.ts";
+import {
+  badArguments,
+  badFeature,
+  type Console,
+  failed,
+  Interruption,
+  type Invocation,
+} from "../../../terminal/command_line/mod.ts";
+import { alignRight, columnWidth } from "../../../terminal/output/mod.ts";
+import { ENTER_SCREEN, inPlace, LEAVE_SCREEN } from "../../overview/mod.ts";
+import { openListing } from "./listing.ts";
+
+const ROWS_MAX = 100n;
+/** A member takes this long to measure, and to give up on a peer that does not respond. */
+const MEASURING_MS_MAX = 4000;
+const RETRY_MS = 1000;
+
+export async function top(invocation: Invocation): Promise<void> {
+  const { console, flags } = invocation;
+  const limit = flags.integer("limit");
+  if (limit < 1n || limit > ROWS_MAX) throw badArguments(`--limit must be between 1 and ${ROWS_MAX}`);
+  const session = await openListing(invocation);
+  const first = await session.checked(measure(session, limit));
+  if (session.display.format === "json") console.out(`${JSON.stringify(jsonOf(first))}\n`);
+  else if (!console.isOutputTerminal || flags.boolean("once")) console.out(screenOf(first));
+  else await follow(session, console, limit, first);
+}
+
+/** Each measurement is a call of its own, so that it fails over and has a time limit like any other. */
+async function measure({ caller, settings }: Session, limit: bigint, stop?: AbortSignal): Promise<TopResponse> {
+  const timeout = timeoutSignal(MEASURING_MS_MAX + settings.commandTimeoutMs);
+  const signal = stop === undefined ? timeout : AbortSignal.any([timeout, stop]);
+  try {
+    for await (const response of caller.stream(Inspect.top, { limit }, { signal })) return response;
+  } catch (error) {
+    if (!(error instanceof EtcdError) || error.status !== "UNIMPLEMENTED") throw error;
+    throw badFeature(
+      `${caller.transport.endpoint} is etcd, a proxy or an older Keelson; pass another member in --endpoints`,
+    );
+  }
+  throw failed("the member sent no figures");
+}
+
+/** Refreshes the screen until Ctrl-C, even while the cluster is unreachable. */
+async function follow(session: Session, console: Console, limit: bigint, first: TopResponse): Promise<void> {
+  using interruption = new Interruption(console);
+  const { signal } = interruption;
+  console.out(ENTER_SCREEN + inPlace(screenOf(first)));
+  try {
+    while (!signal.aborted) {
+      try {
+        console.out(inPlace(screenOf(await measure(session, limit, signal))));
+      } catch (error) {
+        if (signal.aborted) return;
+        if (!(error instanceof EtcdError)) throw error;
+        console.out(inPlace(`No figures: ${await explain(error, session.settings)}\n`));
+        await pause(RETRY_MS, signal);
+      }
+    }
+  } finally {
+    console.out(LEAVE_SCREEN);
+  }
+}
+
+function screenOf(response: TopResponse): string {
+  const titles = LOAD_TITLES.map((title) => title.toUpperCase());
+  const rowOf = (load: Load): string[] => [...loadCells(load), loadName(load)];
+  const clients = [[...titles, "CLIENT"], ...response.clients.map(rowOf), [...loadCells(response.total!), "(total)"]];
+  const keys = [[...titles, "KEYS"], ...response.keys.map(rowOf)];
+  const widths = titles.map((_, i) => columnWidth([...clients, ...keys].map((row) => row[i])));
+  const linesOf = (rows: string[][]): string =>
+    rows.map((row) => `${row.map((cell, i) => alignRight(cell, widths[i] ?? 0)).join("  ")}\n`).join("");
+  return `${loadScope(response)}\n\n${linesOf(clients)}\n${linesOf(keys)}`;
+}
+
+function jsonOf({ clients, keys, total, is_estimate, member_count, unheard_members }: TopResponse): object {
+  const round = (rate: number): number => Math.max(0, Math.round(rate * 100) / 100);
+  const figuresOf = ({ reads, writes, bytes, watchers, events, refusals }: Load): object => ({
+    readsPerSecond: round(reads),
+    writesPerSecond: round(writes),
+    bytesPerSecond: round(bytes),
+    watchers: round(watchers),
+    eventsPerSecond: round(events),
+    refusalsPerSecond: round(refusals),
+  });
+  const rowOf = (load: Load): object => ({ kind: LOAD_KINDS[load.kind], name: keyText(load.name), ...figuresOf(load) });
+  return {
+    clients: clients.map(rowOf),
+    keys: keys.map(rowOf),
+    total: figuresOf(total!),
+    isEstimate: is_estimate,
+    memberCount: member_count,
+    unheardMembers: unheard_members,
+  };
+}

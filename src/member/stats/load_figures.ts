@@ -1,0 +1,76 @@
+/** The figures that `keelson top` shows of a client or of some keys, and the names under which keys are counted. */
+
+import { latin1 } from "../../base/bytes.ts";
+
+/** See keelson.v1.Load. */
+export type Figures = Record<"reads" | "writes" | "bytes" | "watchers" | "events" | "refusals", number>;
+
+/** Who or what a load is counted for: a letter for its kind, and then its name with one character for each byte. */
+export type Subject = `${SubjectKind}${string}`;
+export const SubjectKind = { USER: "u", ADDRESS: "a", KEY: "k", PREFIX: "p" } as const;
+export type SubjectKind = typeof SubjectKind[keyof typeof SubjectKind];
+
+export const ALL_KEYS: Subject = SubjectKind.PREFIX;
+
+/** A longer key counts for the prefix of this size. */
+const NAME_SIZE_MAX = 256;
+/** Folders below this depth are not counted by themselves. */
+const DEPTH_MAX = 8;
+
+export function noFigures(): Figures {
+  return { reads: 0, writes: 0, bytes: 0, watchers: 0, events: 0, refusals: 0 };
+}
+
+export function addFigures(sum: Figures, more: Figures, factor: number = 1): Figures {
+  sum.reads += factor * more.reads;
+  sum.writes += factor * more.writes;
+  sum.bytes += factor * more.bytes;
+  sum.watchers += factor * more.watchers;
+  sum.events += factor * more.events;
+  sum.refusals += factor * more.refusals;
+  return sum;
+}
+
+/** Returns the figures of `subject` in `table`, where they are added if it has none yet. */
+export function figuresOf(table: Map<Subject, Figures>, subject: Subject): Figures {
+  let figures = table.get(subject);
+  if (figures === undefined) table.set(subject, figures = noFigures());
+  return figures;
+}
+
+/** The largest fraction of any total that `part` has. One huge list thus counts as much as many small gets. */
+export function shareOf(part: Figures, total: Figures): number {
+  const share = (own: number, all: number): number => all > 0 ? own / all : 0;
+  return Math.max(
+    share(part.reads + part.writes, total.reads + total.writes),
+    share(part.bytes, total.bytes),
+    share(part.watchers, total.watchers),
+    share(part.events, total.events),
+    share(part.refusals, total.refusals),
+  );
+}
+
+/** Returns the key, or the longest prefix of all keys in the range. So each page of a list counts for its prefix. */
+export function subjectOfKeys(key: Uint8Array, rangeEnd: Uint8Array | undefined): Subject {
+  if (rangeEnd === undefined || rangeEnd.length === 0) {
+    const kind = key.length > NAME_SIZE_MAX ? SubjectKind.PREFIX : SubjectKind.KEY;
+    return `${kind}${latin1(key.subarray(0, NAME_SIZE_MAX))}`;
+  }
+  let size = 0;
+  while (size < key.length && key[size] === rangeEnd[size]) size++;
+  if (size === rangeEnd.length - 1 && key[size] + 1 === rangeEnd[size]) size++;
+  return `${SubjectKind.PREFIX}${latin1(key.subarray(0, Math.min(size, NAME_SIZE_MAX)))}`;
+}
+
+/** Returns the folder that holds a key or prefix, or undefined for ALL_KEYS. */
+export function folderOf(subject: Subject): Subject | undefined {
+  if (subject === ALL_KEYS) return undefined;
+  const limit = subject[0] === SubjectKind.KEY ? subject.length : subject.length - 1;
+  let end = 1;
+  for (let depth = 0; depth < DEPTH_MAX; depth++) {
+    const next = subject.indexOf("/", end) + 1;
+    if (next === 0 || next > limit) break;
+    end = next;
+  }
+  return `${SubjectKind.PREFIX}${subject.slice(1, end)}`;
+}

@@ -1,0 +1,148 @@
+/** Measures which clients and keys load this member, but only while someone asks. */
+
+import { create } from "@bufbuild/protobuf";
+import { bytesFromLatin1, latin1 } from "../../base/bytes.ts";
+import {
+  type Load,
+  LoadKind,
+  LoadSchema,
+  type TopResponse,
+  TopResponseSchema,
+} from "../../gen/keelson/v1/inspect_pb.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { WatchStream } from "../../state/watch/mod.ts";
+import { LOAD_WINDOW_MS } from "./limits.ts";
+import {
+  addFigures,
+  type Figures,
+  figuresOf,
+  folderOf,
+  noFigures,
+  shareOf,
+  type Subject,
+  SubjectKind,
+  subjectOfKeys,
+} from "./load_figures.ts";
+import { LoadSampler } from "./load_sampler.ts";
+
+/** A member reports this many clients, and as many keys and prefixes: those with the largest share of its load. */
+const REPORTED_COUNT = 300;
+/** The most watchers of one stream whose keys are looked at. */
+const STREAM_WATCHERS_MAX = 16;
+
+const KINDS: Readonly<Record<SubjectKind, LoadKind>> = {
+  [SubjectKind.USER]: LoadKind.USER,
+  [SubjectKind.ADDRESS]: LoadKind.ADDRESS,
+  [SubjectKind.KEY]: LoadKind.KEY,
+  [SubjectKind.PREFIX]: LoadKind.PREFIX,
+};
+
+/** An open watch stream. Its client is resolved only when it is counted. */
+export interface MeteredStream {
+  readonly stream: Pick<WatchStream, "watcherCount" | "ranges">;
+  readonly client: () => Subject;
+}
+
+/** What is counted during one measurement. */
+export class LoadWindow {
+  /** Small calls would crowd the rare lists and large writes out of one sample, although those may cost more. */
+  readonly smallCalls: LoadSampler = new LoadSampler();
+  readonly largeCalls: LoadSampler = new LoadSampler();
+  readonly responses: LoadSampler = new LoadSampler();
+  readonly #streams = new LoadSampler();
+  readonly #clients = new Map<Subject, Figures>();
+  readonly #keys = new Map<Subject, Figures>();
+  #hasSkippedWatchers = false;
+
+  /** Counts `figures`, `weight` times, for a client. The keys share them equally. */
+  count(client: Subject, keys: readonly Subject[], figures: Figures, weight: number): void {
+    addFigures(figuresOf(this.#clients, client), figures, weight);
+    for (const subject of keys) addFigures(figuresOf(this.#keys, subject), figures, weight / keys.length);
+  }
+
+  countWatchers({ stream, client }: MeteredStream): void {
+    const { watcherCount } = stream;
+    const weight = watcherCount === 0 ? 0 : this.#streams.next();
+    if (weight === 0) return;
+    const keys: Subject[] = [];
+    for (const { key, rangeEnd } of stream.ranges()) {
+      if (keys.push(subjectOfKeys(key, rangeEnd)) === STREAM_WATCHERS_MAX) break;
+    }
+    const hasMore = watcherCount > STREAM_WATCHERS_MAX;
+    this.#hasSkippedWatchers ||= hasMore;
+    // The watchers that were looked at stand for the others, so they must not be reported as hot keys.
+    const counted = hasMore ? keys.map((subject) => folderOf(subject) ?? subject) : keys;
+    this.count(client(), counted, { ...noFigures(), watchers: watcherCount }, weight);
+  }
+
+  /** Returns rates. Unlike in the response to a client, a prefix's figures include those of all that is below it. */
+  report(seconds: number): TopResponse {
+    const total = noFigures();
+    for (const figures of this.#clients.values()) addFigures(total, figures);
+    const tree = new Map<Subject, Figures>();
+    for (const [subject, figures] of this.#keys) {
+      for (let at: Subject | undefined = subject; at !== undefined; at = folderOf(at)) {
+        addFigures(figuresOf(tree, at), figures);
+      }
+    }
+    const loadsOf = (table: Map<Subject, Figures>): Load[] =>
+      busiestOf(table, total, REPORTED_COUNT).map(([subject, figures]) => loadOf(subject, ratesOf(figures, seconds)));
+    const samplers = [this.smallCalls, this.largeCalls, this.responses, this.#streams];
+    return create(TopResponseSchema, {
+      total: ratesOf(total, seconds),
+      clients: loadsOf(this.#clients),
+      keys: loadsOf(tree),
+      isEstimate: this.#hasSkippedWatchers || samplers.some(({ isSampling }) => isSampling),
+    });
+  }
+}
+
+export class LoadMeter {
+  /** The measurement in progress. While there is none, a call costs only the check of this field. */
+  window: LoadWindow | undefined = undefined;
+  /** A watch stream is in this set while it is open. */
+  readonly streams: Set<MeteredStream> = new Set();
+  readonly #clock: Clock;
+  #measuring: Promise<TopResponse> | undefined = undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Resolves within LOAD_WINDOW_MS. All who ask meanwhile share one measurement. */
+  measure(): Promise<TopResponse> {
+    return this.#measuring ??= new Promise((resolve) => {
+      const window = this.window = new LoadWindow();
+      const startMs = this.#clock.monotonicMs();
+      this.#clock.after(LOAD_WINDOW_MS, () => {
+        this.window = this.#measuring = undefined;
+        for (const stream of this.streams) window.countWatchers(stream);
+        resolve(window.report((this.#clock.monotonicMs() - startMs) / 1000));
+      });
+    });
+  }
+}
+
+/** Returns at most `count` entries, those with the largest share of `total` first. */
+export function busiestOf(table: Map<Subject, Figures>, total: Figures, count: number): [Subject, Figures][] {
+  const ranked = Array.from(table, (entry) => ({ entry, share: shareOf(entry[1], total) }));
+  return ranked.sort((a, b) => b.share - a.share).slice(0, count).map(({ entry }) => entry);
+}
+
+export function loadOf(subject: Subject, figures: Figures): Load {
+  return create(LoadSchema, {
+    kind: KINDS[subject[0] as SubjectKind],
+    name: bytesFromLatin1(subject.slice(1)),
+    ...figures,
+  });
+}
+
+/** Returns undefined for a kind of a later release. */
+export function subjectOf({ kind, name }: Load): Subject | undefined {
+  const letter = Object.values(SubjectKind).find((one) => KINDS[one] === kind);
+  return letter && `${letter}${latin1(name)}`;
+}
+
+function ratesOf(figures: Figures, seconds: number): Figures {
+  return { ...addFigures(noFigures(), figures, 1 / seconds), watchers: figures.watchers };
+}
