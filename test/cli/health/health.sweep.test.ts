@@ -151,7 +151,7 @@ test("status, doctor and namespace get name the namespace that is refused for it
     expect(refusal).toContain("namespace share exceeded");
 
     const said =
-      /writes are refused for the share of the cluster's quota.*: big \(\/big\/\) stores [^;]*`compaction REVISION`/;
+      /writes are refused for the share of the cluster's quota.*: big \(\/big\/\) stores [^;]*`compaction \d+`/;
     expect((await run("namespace", "get", "big")).error).toMatch(said);
     expect(await run("status")).toMatchObject({ code: 1, out: expect.stringMatching(said) });
     expect((await run("doctor", "--data-dir", directory)).out).toMatch(said);

@@ -1,5 +1,6 @@
 /** `namespace list`, `get` and `usage`. */
 
+import { withRevision } from "../../../base/conditions/condition.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import { Namespaces } from "../../../client/messages/mod.ts";
 import { readTenants } from "../../../client/rollback/mod.ts";
@@ -47,7 +48,9 @@ export async function getNamespace(invocation: Invocation): Promise<void> {
   if (asJson) return;
   console.error(warningsText(namespace));
   const tenants = await readTenants((request) => callService(session, Namespaces.usage, request), new Uint8Array());
-  for (const { text, remedy } of shareConditions(tenants, namespace.name)) {
+  const { revision } = page.header!;
+  for (const found of shareConditions(tenants, namespace.name)) {
+    const { text, remedy } = withRevision(found, Number(revision));
     console.error(`Warning: ${text}\nTo make room, ${remedy}.\n`);
   }
 }
