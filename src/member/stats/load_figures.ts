@@ -56,6 +56,7 @@ export function subjectOfKeys(key: Uint8Array, rangeEnd: Uint8Array | undefined)
     const kind = key.length > NAME_SIZE_MAX ? SubjectKind.PREFIX : SubjectKind.KEY;
     return `${kind}${latin1(key.subarray(0, NAME_SIZE_MAX))}`;
   }
+  if (rangeEnd.length === 1 && rangeEnd[0] === 0) return ALL_KEYS;
   let size = 0;
   while (size < key.length && key[size] === rangeEnd[size]) size++;
   if (size === rangeEnd.length - 1 && key[size] + 1 === rangeEnd[size]) size++;

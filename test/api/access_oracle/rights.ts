@@ -314,6 +314,7 @@ rule(Inspect.method.overview, user);
 rule(Inspect.method.series, user);
 rule(Inspect.method.revisionAt, user);
 rule(Inspect.method.listUsers, admin);
+rule(Inspect.method.top, admin);
 // They leave out what the user may not read: see test/api/inspect.
 rule(Inspect.method.listFolder, user);
 rule(Inspect.method.listLeases, user);

@@ -58,7 +58,7 @@ const WRITERS_MIN = { root: 25, reader: 0, tenant: 10 };
 
 /** A page has settled once no call has begun or ended for this long. */
 const QUIET_MS = 100;
-const ENDLESS = /\/(?:Overview|Watch|SlowCalls)$/;
+const ENDLESS = /\/(?:Overview|Watch|SlowCalls|Top)$/;
 
 export async function controls(trial: Trial): Promise<void> {
   const [{ url }] = await trial.startMembers([{

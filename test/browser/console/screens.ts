@@ -253,6 +253,12 @@ export const SCREENS: readonly ScreenCase[] = [
         })
       );
       await sees("Latency breakdown");
+      await page.getByText("Busiest clients and keys").click();
+      const hotKey = page.getByRole("group", { name: "Busiest keys" }).getByText("app/hot");
+      await until(async () => {
+        await etcd.put("app/hot", "1");
+        return await hotKey.isVisible();
+      });
     },
     async keys({ page, sees }) {
       await press(page, "g", "r");

@@ -103,3 +103,23 @@ test("history --diff shows what each change did, as far as the history has it", 
   await etcd.call(KV.compact, { revision: BigInt(first + 1), physical: true });
   expect((await json("history", "conf", "--diff")).at(-1)).toMatchObject({ diff: null, omitted: "compacted" });
 });
+
+test("top prints once without a terminal, with a watched prefix and a key whose bytes are not text", async () => {
+  const key = Uint8Array.of(0x68, 0xff, 0x1b);
+  const stop = new AbortController();
+  const watching = Array.fromAsync(etcd.watch("feed/", { signal: stop.signal })).catch(() => {});
+  let isLoading = true;
+  const loading = (async () => {
+    while (isLoading) await Promise.all([etcd.call(KV.range, { key }), etcd.put("feed/a", "1")]);
+  })();
+  const [{ out }, { keys, clients }] = await Promise.all([ctl("top"), json("top")]);
+  isLoading = false;
+  stop.abort();
+  await Promise.all([loading, watching]);
+  expect(out).toMatch(/READS\/S.* CLIENT\n.* 127\.0\.0\.1\n.*\(total\)\n\n.* KEYS\n/);
+  expect(out).toContain(" h\\xff\\x1b\n");
+  expect(clients).toMatchObject([{ kind: "address", name: "127.0.0.1", watchers: 1 }]);
+  expect(keys.find(({ name }) => name === "feed/")).toMatchObject({ kind: "prefix", watchers: 1 });
+  expect(keys.find(({ name }) => name === "feed/").eventsPerSecond).toBeGreaterThan(0);
+  expect(await ctl("top", "--limit=0")).toMatchObject({ out: "", error: expect.stringContaining("1 and 100") });
+}, 30_000);
