@@ -265,6 +265,17 @@ test("a misspelled variable of the backup is reported", () => {
   ]);
 });
 
+test("the last value of a repeated protection is judged as if it were the only one", () => {
+  const backup = ["--backup-to=s3://bucket", "--backup-key-file=key"];
+  expect(() => doubtsOf(["--secret-file=secret", "--secret-file="])).toThrow("--secret-file is empty");
+  expect(() => doubtsOf([...backup, "--backup-key-file="])).toThrow("would run without --backup-key-file");
+  expect(() => doubtsOf(["--name=a", "--name=b --secret-file=s"])).toThrow("would run without --secret-file");
+  expect(doubtsOf(["--audit-log=", "--audit-log=a", "--audit-log=a"])).toMatchObject([{ slip: "repeated" }]);
+  const settings = new Settings();
+  readFileSettings("secret-file: secret\nsecret-file: ''\n", settings);
+  expect(() => makeConfig(settings)).toThrow("would run without --secret-file");
+});
+
 test("a group that a file has twice is reported, since the second replaces the first", () => {
   const settings = new Settings();
   const group = "client-transport-security";

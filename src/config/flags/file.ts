@@ -117,7 +117,7 @@ function readMapping(mapping: YamlValue, path: string, settings: Settings): Unkn
   }
   for (const key of mapping.repeatedKeys) {
     const [flagName] = Object.values(groupAt(prefix + key) ?? [flagNameOf(key)]);
-    if (findFlag(flagName) !== undefined) settings.verdicts.doubt(flagName, prefix + key, "repeated");
+    if (findFlag(flagName) !== undefined) settings.verdicts.doubtRepetition(flagName, prefix + key);
   }
   return unknown;
 }

@@ -66,9 +66,11 @@ export function parseArguments(args: readonly string[], settings: Settings): Par
       if (next) settings.verdicts.doubt(next.name, `--${name}`, "swallowing");
     }
     if (retired?.isEssential?.(text)) return { kind: "error", message: `--${name} was removed: ${retired.removal}` };
-    const isRepeated = settings.all().some((earlier) => earlier.flag === flag && earlier.text !== text);
-    if (flag.isOwn && isRepeated) settings.verdicts.doubt(name, `--${name}`, "repeated");
-    else if (!settings.isSet(name)) settings.verdicts.check(flag, `--${name}`, text);
+    const earlier = settings.all().find((setting) => setting.flag === flag);
+    if (earlier?.text !== text) {
+      settings.verdicts.check(flag, `--${name}`, text);
+      if (flag.isOwn && earlier !== undefined) settings.verdicts.doubtRepetition(name, `--${name}`);
+    }
     try {
       settings.set(flag, text, "flag");
     } catch (error) {

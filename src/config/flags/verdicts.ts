@@ -62,6 +62,11 @@ export class Verdicts {
     this.#byFlag.set(flagName, { setting, slip, isSensitive: SENSITIVE_FLAGS.includes(flagName) });
   }
 
+  /** Records that a flag has several values, unless the last one drops it, which matters more. */
+  doubtRepetition(flagName: string, setting: string): void {
+    if (this.dropped(flagName) === undefined) this.doubt(flagName, setting, "repeated");
+  }
+
   /**
    * Checks a new value. A file may give a list's `entries` one by one. A secret may hold any text, and the value of one
    * of etcd's flags is checked only for a flag that it has swallowed.
