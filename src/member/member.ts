@@ -34,7 +34,7 @@ import { Lifecycle } from "./lifecycle.ts";
 import { type CapacityView, logQuota, type SpaceMonitor } from "./space/mod.ts";
 import { LOAD_WINDOW_MS, type LoadMeter, raftDetails } from "./stats/mod.ts";
 import { TokenTable } from "./tokens/mod.ts";
-import type { ClaimRelay, ReconfigurationSettle, Versions, WatchRelay } from "./cluster/mod.ts";
+import type { ClaimRelay, LedgerExchange, ReconfigurationSettle, Versions, WatchRelay } from "./cluster/mod.ts";
 import { bestRecords, type StateFacade } from "./facade/mod.ts";
 
 /** The part of `Status` about raft. */
@@ -250,6 +250,10 @@ export class Member implements MemberDatabase {
 
   get watchRelay(): WatchRelay {
     return this.#parts.cluster.peerClient.watchRelay;
+  }
+
+  get ledgerExchange(): LedgerExchange {
+    return this.#parts.cluster.peerClient.ledgerExchange;
   }
 
   get claimRelay(): ClaimRelay {

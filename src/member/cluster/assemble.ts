@@ -102,6 +102,7 @@ export function assembleCluster(common: Common, links: ClusterLinks): ClusterSub
     sendDatabase: (to) => peers.sendDatabase(to),
     changeWatch: (request) => peerClient.watchRelay.respond(request),
     claim: (request) => peerClient.claimRelay.respond(request),
+    ledger: () => peerClient.ledgerExchange.respond(),
     storageVersion: () => storageVersionOf(membership.clusterVersion),
   });
   const ownMembership = new OwnMembership({ ...common, ...links, peers, reconfiguration });

@@ -14,7 +14,7 @@
  *
  * Read: reconfiguration (reconfiguration_checks, learners_limit, promotions), own_membership, versions, peers
  * (proposal_checks, snapshot_context, snapshot_sender, log_holds, snapshot_receiver), peer_client and peer_service
- * (peer_texts, peer_hash, lease_batch, watch_relay, claim_relay); assemble.
+ * (peer_texts, peer_hash, lease_batch, watch_relay, claim_relay, ledger_exchange); assemble.
  *
  * Differences from etcd:
  * - Concurrent membership changes are executed one after another; etcd executes one, and the others time out. If two
@@ -40,3 +40,4 @@ export type { ClaimRelay } from "./claim_relay.ts";
 export type { WatchChangeOutcome, WatchRelay } from "./watch_relay.ts";
 export { PeerClient } from "./peer_client.ts";
 export type { LogHold } from "./log_holds.ts";
+export type { LedgerExchange } from "./ledger_exchange.ts";

@@ -36,6 +36,7 @@ import {
 } from "../integrity/mod.ts";
 import type { Clock } from "../../io/clock.ts";
 import { CLAIM_TIMEOUT_MS, ClaimRelay } from "./claim_relay.ts";
+import { LedgerExchange } from "./ledger_exchange.ts";
 import { WatchRelay } from "./watch_relay.ts";
 
 /** The timeout for asking a peer for its state, metrics or tokens. */
@@ -67,6 +68,10 @@ export class PeerClient {
   readonly watchRelay: WatchRelay = new WatchRelay((to, body, authorization) =>
     this.#ask(to, { ...ENDPOINTS.changeWatch, authorization }, REPORT_TIMEOUT_MS, body)
   );
+  readonly ledgerExchange: LedgerExchange = new LedgerExchange({
+    ask: (to) => this.#ask(to, ENDPOINTS.ledger, REPORT_TIMEOUT_MS),
+    isConnected: (id) => id !== this.#parts.memberId && this.#parts.transport?.activeSinceMs(id) !== undefined,
+  });
   readonly claimRelay: ClaimRelay;
   readonly #parts: PeerClientParts;
 

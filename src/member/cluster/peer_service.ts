@@ -100,6 +100,7 @@ export interface PeerServiceParts
   readonly tokens: (request: Uint8Array) => Uint8Array;
   readonly changeWatch: Handler;
   readonly claim: Handler;
+  readonly ledger: Handler;
 }
 
 const REPAIR_STATUSES: Readonly<Record<RepairResponse, number>> = { accepted: 200, refused: 409, unknown: 503 };
@@ -146,6 +147,7 @@ export class PeerService {
       tokens: (request) => this.#tokens(request),
       changeWatch: parts.changeWatch,
       claim: parts.claim,
+      ledger: parts.ledger,
       renewal: (request) => this.#serveBatch("renewal", request),
       query: (request) => this.#serveBatch("query", request),
       renewLease: (request) => this.#renewLease(request),

@@ -34,6 +34,8 @@ export const ENDPOINTS = {
   changeWatch: post("/keelson/v1/watch-change", PROTOBUF_TYPE),
   /** Claims the idempotency key in the body, on the member whose process it names. */
   claim: post("/keelson/v1/claim", "text/plain"),
+  /** Lists the items of its users file that the member has applied (ledger_exchange.ts). */
+  ledger: get("/keelson/v1/users-applied"),
   /** Hashes the current rows. It takes the same body as `hashKv`. */
   hashRows: get("/keelson/v1/hash", JSON_TYPE),
   /** Tells a member that its data differs. */

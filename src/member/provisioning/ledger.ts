@@ -32,12 +32,15 @@ export interface Ledger {
 
 export interface LedgerStore {
   readonly ledger: Ledger;
+  /** False until a ledger has been saved. `ledger` is empty then, although the cluster may have applied the file. */
+  readonly hasRecord: boolean;
   /** Replaces the ledger. It is durable once this resolves. */
   save(ledger: Ledger): Promise<void>;
 }
 
 export const EMPTY_LEDGER: Ledger = { applied: new Map(), unsettled: new Map() };
 
+/** Members send these IDs to each other, so their form is frozen. */
 export function itemId(item: Item): string {
   const user = "user" in item ? item.user : "";
   const role = "role" in item ? item.role : "";
@@ -72,6 +75,11 @@ export function itemsOf(declared: Declarations): Items {
     declaredItems.set(declared, byId([...declared.roles.flatMap(roleItems), ...declared.users.flatMap(userItems)]));
   }
   return declaredItems.get(declared)!;
+}
+
+/** Returns a member's first ledger: the declared items that its peers have applied. It revokes nothing. */
+export function inheritedLedger(declared: Declarations, appliedIds: ReadonlySet<string>): Ledger {
+  return { applied: new Map([...itemsOf(declared)].filter(([id]) => appliedIds.has(id))), unsettled: new Map() };
 }
 
 /**

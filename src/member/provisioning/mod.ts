@@ -10,6 +10,7 @@
  * 2. Nothing is proposed for what is already as declared, and no grant that the ledger lists as applied is repeated.
  * 3. A grant is in the ledger before it is proposed, and only grants in the ledger are revoked.
  * 4. No user or role is deleted, and the last administrator who can log in keeps the role root and its password.
+ * 5. A member without a ledger begins with the items that its peers have applied.
  *
  * Read: declarations, grants, ledger, revocations, missing_items, prefix_doubts, provisioner.
  */

@@ -19,8 +19,10 @@ import type { StateFacade } from "../facade/mod.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
 import { type Grant, rangeId, rangeText, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
 import {
+  inheritedLedger,
   type Item,
   itemId,
+  type Ledger,
   ledgerAfter,
   ledgerBefore,
   type LedgerStore,
@@ -42,6 +44,11 @@ import {
 export interface ProvisionedMember {
   readonly keyspace: Keyspace;
   readonly facade: StateFacade;
+  readonly members: readonly { readonly id: bigint }[];
+  readonly ledgerExchange: {
+    serve(appliedIds: () => Iterable<string>): void;
+    collect(memberIds: readonly bigint[]): Promise<ReadonlySet<string> | undefined>;
+  };
   readonly impairments: { has(code: "QUARANTINED"): boolean };
   linearizableRead(read: Read): void;
 }
@@ -83,6 +90,7 @@ export class Provisioner {
     this.#store = store;
     this.#identification = identification;
     this.#member = member;
+    member.ledgerExchange.serve(() => store.ledger.applied.keys());
   }
 
   get wasEverEnabled(): boolean {
@@ -150,8 +158,9 @@ export class Provisioner {
     this.#outdated = outdated;
     try {
       await this.#catchUp();
+      const earlier = this.#store.hasRecord ? this.#store.ledger : await this.#inherit(declared);
       outdated?.throwIfAborted();
-      const ledger = ledgerBefore(this.#store.ledger, declared);
+      const ledger = ledgerBefore(earlier, declared);
       await this.#store.save(ledger);
       const pass: Pass = {
         ...report,
@@ -168,6 +177,16 @@ export class Provisioner {
     } finally {
       this.#outdated = undefined;
     }
+  }
+
+  /** Without its peers' ledgers, a new member would grant again what an administrator has taken away by hand. */
+  async #inherit(declared: Declarations): Promise<Ledger> {
+    const { ledgerExchange, members } = this.#member;
+    const appliedIds = await ledgerExchange.collect(members.map(({ id }) => id));
+    if (appliedIds === undefined) throw new Error("a peer has not yet reported what it has applied of its users file");
+    // The peers may have applied some of these items only just now.
+    await this.#catchUp();
+    return inheritedLedger(declared, appliedIds);
   }
 
   /** The auth store is looked up each time, because a snapshot replaces it. */

@@ -43,7 +43,7 @@ export interface LedgerFileParts {
 /** All methods reject with DiskError. */
 export class LedgerFile implements LedgerStore {
   readonly #parts: LedgerFileParts;
-  #ledger: Ledger = EMPTY_LEDGER;
+  #ledger: Ledger | undefined;
   /** The content of the file, or undefined if a failed write has left it unknown. */
   #text: string | undefined;
 
@@ -68,7 +68,11 @@ export class LedgerFile implements LedgerStore {
   }
 
   get ledger(): Ledger {
-    return this.#ledger;
+    return this.#ledger ?? EMPTY_LEDGER;
+  }
+
+  get hasRecord(): boolean {
+    return this.#ledger !== undefined;
   }
 
   async save(ledger: Ledger): Promise<void> {

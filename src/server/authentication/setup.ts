@@ -38,7 +38,7 @@ const CREDENTIAL_REMEDY =
   "set ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE, use --secret-file, or set ALLOW_NONE_AUTHENTICATION=yes";
 
 const NOTHING: Declarations = { roles: [], users: [] };
-const NO_LEDGER: LedgerStore = { ledger: EMPTY_LEDGER, save: () => Promise.resolve() };
+const NO_LEDGER: LedgerStore = { ledger: EMPTY_LEDGER, hasRecord: false, save: () => Promise.resolve() };
 
 export interface AuthenticationParts {
   readonly tasks: TaskGroup;

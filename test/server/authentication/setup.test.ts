@@ -1,4 +1,5 @@
 import { afterAll, expect, spyOn, test } from "bun:test";
+import { create, toBinary } from "@bufbuild/protobuf";
 import { TaskGroup } from "../../../src/io/tasks.ts";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,6 +14,7 @@ import type { Member } from "../../../src/member/mod.ts";
 import { protectionOf } from "../../../src/server/authentication/protection.ts";
 import { AuthenticationSetup } from "../../../src/server/authentication/mod.ts";
 import { UsersFile } from "../../../src/server/authentication/users_file.ts";
+import { RaftOperation } from "../../../src/transport/wire/mod.ts";
 import { SimulatedCluster } from "../../harness/cluster.ts";
 import { TestMember } from "../../harness/member.ts";
 import { systemClock } from "../../../src/io/system/mod.ts";
@@ -99,6 +101,42 @@ test("after a power failure at any step, the next start completes the setup", as
     await second.call(KV.method.put, PUT, await logIn(second, "ann", "hers"));
     await second.call(Auth.method.userList, {}, await logIn(second, "root", "secret"));
   }
+});
+
+test("a member without a record grants only what its peers have not applied, and waits to learn that", async () => {
+  const cluster = await SimulatedCluster.start(3, { passwords });
+  await cluster.ready();
+  const settings = { ...SECRET, ...declare() };
+  const start = async (index: number) => {
+    const { running: member, disk } = cluster.machines[index];
+    await cluster.wait(disk.makeDirectory("data/member"));
+    const { setup, tasks, started } = await begin({ member, clock: cluster.clock, disk }, settings);
+    await cluster.wait(started);
+    await cluster.clock.advance(5000);
+    return { setup, tasks };
+  };
+  const first = await start(0);
+  const { facade, keyspace } = cluster.machines[0].running;
+  const root = { proof: "none", credential: undefined, identify: () => keyspace.auth.ownRequester } as const;
+  const request = toBinary(Auth.method.userDelete.input, create(Auth.method.userDelete.input, { name: "ann" }));
+  facade.propose(root, RaftOperation.AUTH_USER_DELETE, request, () => {});
+  await cluster.until(() => keyspace.auth.user("ann") === undefined);
+
+  // The only member with a record has restarted, and has not read it yet.
+  first.tasks.stop();
+  await cluster.stop(cluster.machines[0]);
+  await cluster.restart(cluster.machines[0]);
+  await cluster.healthy();
+  declare(USERS.replace("users: [", "users: [{ name: bob }, "));
+  const { setup, tasks } = await start(1);
+  const { auth } = cluster.machines[1].running.keyspace;
+  expect([auth.userNames(), setup.isFileFailing]).toEqual([["root"], true]);
+
+  const restarted = await start(0);
+  expect([auth.userNames(), setup.isFileFailing]).toEqual([["bob", "root"], false]);
+  expect(setup.conditions).toMatchObject([{ code: "GRANTS_MISSING" }]);
+  for (const group of [tasks, restarted.tasks]) group.stop();
+  await cluster.stopAll();
 });
 
 test("three members that set up at once each wait until it is enabled", async () => {
