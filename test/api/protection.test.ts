@@ -1,5 +1,6 @@
 /** A member with access settings, while authentication is disabled. */
 import { afterEach, expect, test } from "bun:test";
+import { RELAYED_HOST } from "../../src/base/addresses.ts";
 import { latin1, utf8 } from "../../src/base/bytes.ts";
 import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
@@ -52,7 +53,14 @@ test("no other caller can manage users, also not through a proxy on this machine
   await start();
   const proxied = [PROXY_METADATA, "x-forwarded-for", "forwarded"]
     .map((name) => ({ ...LOCAL, metadata: metadataFromPairs([[name, "true"]]) }));
-  for (const shown of [{ peer: "10.0.0.1:4000" }, { ...ANN, peer: "10.0.0.1:4000" }, ...proxied]) {
+  for (
+    const shown of [
+      { peer: "10.0.0.1:4000" },
+      { peer: `${RELAYED_HOST}:4000` },
+      { ...ANN, peer: "10.0.0.1:4000" },
+      ...proxied,
+    ]
+  ) {
     expect(await server.errorOf(Auth.method.userAdd, { name: "root", password: "mine" }, shown)).toBe(NO_USER);
     expect(await server.errorOf(Auth.method.authEnable, {}, shown)).toBe(NO_USER);
   }

@@ -1,6 +1,6 @@
 /** Decides how a member with a `Protection` treats callers while authentication is disabled. */
 
-import { isLoopbackEndpoint } from "../../base/addresses.ts";
+import { isLocalPeer } from "../../base/addresses.ts";
 import { hasCleartextClients, type Membership } from "../../cluster/membership/mod.ts";
 import type { AuthStore } from "../../state/auth/mod.ts";
 import { type Call, PROXY_METADATA } from "../../transport/rpc/call/mod.ts";
@@ -23,5 +23,5 @@ function isAdoptingSecret({ adoption }: Protection, auth: AuthStore, membership:
 /** Whether the call comes from a program on this machine, over loopback or a Unix socket. */
 export function isFromThisMachine({ peer, metadata }: Pick<Call, "metadata"> & { readonly peer?: string }): boolean {
   if (peer === undefined || SIGNS_OF_A_PROXY.some((name) => metadata.get(name) !== undefined)) return false;
-  return peer === "@" || isLoopbackEndpoint(peer);
+  return isLocalPeer(peer);
 }

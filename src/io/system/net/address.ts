@@ -78,8 +78,8 @@ export async function connectTo(to: ListenAddress, timeoutMs: number, dial: Dial
   let firstError: unknown;
   for (let i = 0; i < addresses.length; i++) {
     const shareMs = (endMs - performance.now()) / (addresses.length - i);
-    const target = { address: addresses[i], port: to.port, from: to.from };
     try {
+      const target = { address: addresses[i], port: to.port, from: to.from?.(addresses[i]) };
       return await within(shareMs, text, (signal) => dial(target, signal));
     } catch (error) {
       firstError ??= error;
