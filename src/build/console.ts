@@ -6,7 +6,7 @@ import type { PackedFile } from "../base/packed_files.ts";
 
 const PAGE = join(import.meta.dirname, "../console/index.html");
 
-const SIZES_MAX: ConsoleSizes = { firstScreen: 122_000, total: 320_000 };
+const SIZES_MAX: ConsoleSizes = { firstScreen: 127_000, total: 330_000 };
 
 const TYPES: Readonly<Record<string, string>> = {
   ".css": "text/css; charset=utf-8",

@@ -5,6 +5,8 @@ import { followOverview, isMemberUnreachable, otherMembers, overview, overviewPr
 import { ask, AskedQuestion } from "./parts/ask.tsx";
 import { showCommands, ShownCommands } from "./parts/command.tsx";
 import { drafts, dropDraft } from "./drafts.ts";
+import { forgetKept } from "./kept.ts";
+import { followedBy } from "./parts/format.ts";
 import { Icon, Mark } from "./parts/icons.tsx";
 import { dismissNotice, ShownNotice } from "./parts/notice.tsx";
 import { isUsingKeyboard, useShortcuts } from "./parts/shortcuts.ts";
@@ -130,6 +132,7 @@ function signOut(): void {
   const run = async () => {
     drafts.value.forEach(dropDraft);
     dismissNotice();
+    forgetKept();
     await logOut();
   };
   if (drafts.value.length === 0) return void run();
@@ -144,7 +147,7 @@ function Bar() {
       <p class="bar bad" role="alert">
         <Icon name="bad" />
         <span>
-          {overviewProblem} What is shown may be out of date.
+          {followedBy(overviewProblem.value, "What is shown may be out of date.")}
           {isMemberUnreachable.value && otherMembers.value.map(({ name, url }, index) => (
             <span key={url}>
               {index === 0 ? " Continue at " : ", "}

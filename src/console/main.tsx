@@ -10,8 +10,10 @@
  *    a rollback, which cannot be canceled (parts/rollback.tsx).
  * 4. A screen says so if its data is cut or may be out of date.
  * 5. A list renders only its visible rows and loads its data in pages, so its length does not matter.
+ * 6. What the user has typed, scrolled to or collected survives live updates, an outage and navigation (kept.ts).
  *
- * Read in this order: route, deadline, session, cluster, drafts, screens, frame; screens/ and, as they need them, parts/.
+ * Read in this order: route, deadline, session, cluster, drafts, kept, screens, frame; screens/ and, as they need them,
+ * parts/.
  */
 
 import { render } from "preact";

@@ -13,13 +13,22 @@ export interface Route {
   readonly hash: string;
   /** Returns a query parameter of the fragment, or "" if it is missing. */
   readonly get: (name: string) => string;
+  /** Returns a parameter as plain digits, "" if it is missing or 0, or undefined if it is no revision. */
+  readonly getRevision: (name: string) => string | undefined;
 }
 
 function read(): Route {
   const { hash } = location;
   const [screen, query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
   const params = new URLSearchParams(query);
-  return { screen: screen || "overview", hash, get: (name) => params.get(name) ?? "" };
+  const get = (name: string) => params.get(name) ?? "";
+  return { screen: screen || "overview", hash, get, getRevision: (name) => revisionOf(get(name)) };
+}
+
+/** Commas are accepted, because the screens show revisions with them. */
+function revisionOf(text: string): string | undefined {
+  const digits = text.replaceAll(",", "");
+  return /^\d*$/.test(digits) && Number.isSafeInteger(Number(digits)) ? digits.replace(/^0+/, "") : undefined;
 }
 
 export const route = signal(read());

@@ -115,6 +115,11 @@ async function logoutProblemOf(response: Response): Promise<string> {
   return `Your login may still be valid elsewhere (${await messageOf(response)}).`;
 }
 
+/** Whether the member or its cluster is unavailable, so that the same request may succeed later. */
+export function isOutage(error: unknown): boolean {
+  return error instanceof EtcdError && (error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED");
+}
+
 const TOO_LATE = "The cluster did not respond in time. It may have no leader.";
 
 const EXPLAINED: Readonly<Record<string, string>> = {
@@ -125,6 +130,7 @@ const EXPLAINED: Readonly<Record<string, string>> = {
   DEADLINE_EXCEEDED: TOO_LATE,
   "REQUIRED_REVISION_HAS_BEEN_COMPACTED": "This revision has been compacted.",
   "DATABASE_SPACE_EXCEEDED": "The quota is exceeded, so writes are rejected. See Space.",
+  "SERVER_STOPPED": "The member that served this page has stopped.",
   UNAVAILABLE: "The member that served this page is not responding.",
 };
 

@@ -1,15 +1,38 @@
-import type { Init, Method } from "../../client/messages/mod.ts";
+import { type Init, Inspect, type Method } from "../../client/messages/mod.ts";
 import { EtcdError } from "../../client/mod.ts";
-import { etcd, explain } from "../session.ts";
+import { etcd, explain, isOutage } from "../session.ts";
 
 /** The pause before a stream that has ended is opened again. */
 export const RETRY_MS = 1000;
 
 const SILENT = new EtcdError("UNAVAILABLE", "the server stopped responding");
 
+function pause(): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+}
+
+/** Calls `read`, and again after each failure that an outage has caused, so that its error ends with the outage. */
+export async function readThroughOutages(
+  signal: AbortSignal,
+  read: () => Promise<unknown>,
+  onProblem: (text: string, error: unknown) => void,
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      return void await read();
+    } catch (error) {
+      if (signal.aborted) return;
+      onProblem(explain(error), error);
+      if (!isOutage(error)) return;
+    }
+    await pause();
+  }
+}
+
 /**
  * Follows an endless server stream, and reopens it when it breaks. A browser does not notice a dead connection, as
- * after sleep or a pulled cable, so a stream that is silent for `silenceMs` is also reopened.
+ * after sleep or a pulled cable, so a stream that is silent for `silenceMs` is also reopened. A stream without that limit
+ * may have nothing to send, so `onProblem` gets "" as soon as the member responds again.
  */
 export async function follow<Request, Response>(
   method: Method<Request, Response>,
@@ -20,6 +43,7 @@ export async function follow<Request, Response>(
   silenceMs?: number,
 ): Promise<void> {
   while (!signal.aborted) {
+    let wasOutage = false;
     const silence = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
     const expect = () => {
@@ -37,9 +61,13 @@ export async function follow<Request, Response>(
     } catch (error) {
       if (signal.aborted) return;
       onProblem(explain(error), error);
+      wasOutage = isOutage(error);
     } finally {
       clearTimeout(timer);
     }
-    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    await pause();
+    if (!wasOutage || silenceMs !== undefined) continue;
+    const probe = () => etcd.call(Inspect.whoAmI, {}, { signal }).then(() => onProblem("", undefined));
+    await readThroughOutages(signal, probe, onProblem);
   }
 }

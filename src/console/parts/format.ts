@@ -76,3 +76,8 @@ export function id(value: bigint): string {
 export function minute(timeMs: number): string {
   return minutes.format(timeMs);
 }
+
+/** Appends a sentence, if there is one. The server's messages end without a period. */
+export function followedBy(text: string, sentence: string | undefined): string {
+  return sentence === undefined ? text : `${text.trimEnd().replace(/\.$/, "")}. ${sentence}`;
+}

@@ -1,12 +1,15 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Kept } from "../kept.ts";
+import { indexOf, ListPosition, type NamedRows, type Place, placeOf } from "./list_position.ts";
 import { isUsingKeyboard } from "./shortcuts.ts";
-import { useLatest } from "./use_loaded.ts";
 
 /** The number of extra rows rendered above and below the visible ones, so that scrolling shows no gap. */
 const OVERSCAN = 12;
 /** The row height in rem. It must match the CSS variable --row. */
 const ROW_REM = 1.75;
+/** The number of lists whose position is kept. */
+const POSITIONS_MAX = 100;
 
 export interface TreeProps<Row> {
   readonly depth: (row: Row) => number;
@@ -20,6 +23,8 @@ export interface TreeProps<Row> {
 
 export interface RowsProps<Row> {
   readonly label: string;
+  /** Tells lists with the same label apart, such as the histories of two keys. Each keeps its own position. */
+  readonly scope?: string;
   /** The column headers. They must use the same CSS classes as the cells from `draw`. */
   readonly head: ComponentChildren;
   readonly rows: readonly Row[];
@@ -31,7 +36,7 @@ export interface RowsProps<Row> {
   readonly onEnd?: () => void;
   /** If set, the list is a tree. */
   readonly tree?: TreeProps<Row>;
-  /** Returns a stable ID for a row, for lists in which rows are added or removed. By default the index is used. */
+  /** Returns a unique, stable ID for a row, for lists in which rows come and go. By default the index is used. */
   readonly nameOf?: (row: Row) => string;
   /** Handles key presses that the list ignores. Returns whether it handled the key, or a row index to move to. */
   readonly onKey?: (key: string, row: Row, index: number) => boolean | number;
@@ -39,77 +44,83 @@ export interface RowsProps<Row> {
 
 let lists = 0;
 
-/** Returns the current index of a remembered row, which changes when rows are added or removed before it. */
-function findAgain<Row>(
-  { index, name }: { readonly index: number; readonly name: string },
-  rows: readonly Row[],
-  nameOf: ((row: Row) => string) | undefined,
-): number {
-  if (nameOf === undefined || name === "" || (index < rows.length && nameOf(rows[index]) === name)) return index;
-  const found = rows.findIndex((row) => nameOf(row) === name);
-  return found < 0 ? Math.min(index, rows.length - 1) : found;
-}
+const positions = new Kept<ListPosition>(POSITIONS_MAX);
 
 /** A virtualized list, which renders only the visible rows. Its ARIA role is listbox or tree. */
 export function Rows<Row>(props: RowsProps<Row>) {
-  const { label, head, rows, draw, chosen, onChoose, onEnd, tree, nameOf } = props;
+  const name = JSON.stringify([props.label, props.scope]);
+  return <List key={name} {...props} position={positions.get(name, () => new ListPosition())} />;
+}
+
+function List<Row>(props: RowsProps<Row> & { readonly position: ListPosition }) {
+  const { label, head, rows, draw, chosen, onChoose, onEnd, tree, nameOf, position } = props;
   const element = useRef<HTMLDivElement>(null);
   const [id] = useState(() => `rows${++lists}`);
-  const [view, setView] = useState({ top: 0, height: 600 });
-  const [place, setPlace] = useState({ index: Math.max(0, chosen), name: "" });
-  const latest = useLatest(props);
-  const active = findAgain(place, rows, nameOf);
+  const [height, setHeight] = useState(600);
+  const [, redraw] = useState({});
   const rowHeight = ROW_REM * parseFloat(getComputedStyle(document.documentElement).fontSize);
+  const named: NamedRows = { length: rows.length, nameAt: (index) => nameOf?.(rows[index]) ?? String(index) };
 
+  // This is what the document shows. Any other scroll offset comes from the user, whose event may not have arrived yet.
+  // A list that a narrow window hides has no offset.
+  const drawn = useRef({ named, scrollTop: 0, isHidden: true });
+  const isHidden = !element.current?.clientHeight;
+  if (!isHidden && !drawn.current.isHidden && element.current!.scrollTop !== drawn.current.scrollTop) {
+    position.scrollTo(element.current!.scrollTop / rowHeight, drawn.current.named);
+  }
+  const top = position.topIn(named);
+  const cursorIndex = () => {
+    const found = indexOf(named, position.cursor);
+    return found < 0 ? Math.min(position.cursor.index, rows.length - 1) : found;
+  };
+  const active = cursorIndex();
+
+  const move = (index: number) => {
+    const next = Math.max(0, Math.min(rows.length - 1, index));
+    const shownCount = (element.current!.clientHeight || height) / rowHeight;
+    position.cursor = placeOf(named, next);
+    position.scrollTo(Math.min(next, Math.max(position.topIn(named), next + 1 - shownCount)), named);
+    redraw({});
+  };
+  useLayoutEffect(() => {
+    const list = element.current!;
+    if (position.choose(chosen, named)) move(chosen);
+    const wanted = position.topIn(named) * rowHeight;
+    // An assignment would interrupt smooth scrolling, even if it changed nothing.
+    if (Math.abs(list.scrollTop - wanted) >= 1) list.scrollTop = wanted;
+    drawn.current = { named, scrollTop: list.scrollTop, isHidden: list.clientHeight === 0 };
+  });
   useEffect(() => {
     const list = element.current!;
-    const look = () => setView({ top: list.scrollTop, height: list.clientHeight });
-    const observer = new ResizeObserver(look);
+    const observer = new ResizeObserver(() => setHeight(list.clientHeight));
     observer.observe(list);
-    list.addEventListener("scroll", look, { passive: true });
     const { activeElement } = document;
     if (isUsingKeyboard() && (activeElement === document.body || activeElement?.id === "main")) list.focus();
     return () => observer.disconnect();
   }, []);
-  useLayoutEffect(() => {
-    if (chosen >= 0) move(chosen);
-  }, [chosen]);
 
-  // Adjust the scroll position when rows are added or removed above, so that the visible rows stay in place.
-  const seen = useRef({ index: 0, name: "" });
-  useLayoutEffect(() => {
-    const list = element.current!;
-    const index = Math.floor(list.scrollTop / rowHeight);
-    const now = seen.current.index > 0 ? findAgain(seen.current, rows, nameOf) : index;
-    if (now !== seen.current.index) list.scrollTop += (now - seen.current.index) * rowHeight;
-  }, [rows]);
-  useLayoutEffect(() => {
-    const index = Math.floor(view.top / rowHeight);
-    seen.current = { index, name: index < rows.length ? nameOf?.(rows[index]) ?? "" : "" };
-  }, [rows, view.top]);
-
-  const first = Math.max(0, Math.floor(view.top / rowHeight) - OVERSCAN);
-  const last = Math.min(rows.length, Math.ceil((view.top + view.height) / rowHeight) + OVERSCAN);
+  const shownTop = Math.max(0, Math.min(top, rows.length - height / rowHeight));
+  const first = Math.max(0, Math.floor(shownTop) - OVERSCAN);
+  const last = Math.min(rows.length, Math.ceil(shownTop + height / rowHeight) + OVERSCAN);
   useEffect(() => {
     if (last >= rows.length) onEnd?.();
   }, [last, rows.length]);
 
-  const setActive = (index: number) => {
-    const row = latest.current.rows[index];
-    setPlace({ index, name: row === undefined ? "" : nameOf?.(row) ?? "" });
-  };
-  const move = (index: number) => {
-    const next = Math.max(0, Math.min(latest.current.rows.length - 1, index));
-    setActive(next);
-    const list = element.current!;
-    const top = next * rowHeight;
-    if (top < list.scrollTop) list.scrollTop = top;
-    else if (top + rowHeight > list.scrollTop + list.clientHeight) list.scrollTop = top + rowHeight - list.clientHeight;
+  // A click means the row that was under the pointer when the button went down, even if new rows have moved it since.
+  const pressed = useRef<Place | undefined>(undefined);
+  const onClick = () => {
+    const index = pressed.current === undefined ? -1 : indexOf(named, pressed.current);
+    pressed.current = undefined;
+    if (index < 0) return;
+    position.cursor = placeOf(named, index);
+    redraw({});
+    onChoose(rows[index], index);
   };
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.ctrlKey || event.metaKey || event.altKey || rows.length === 0) return;
-    const index = Math.min(active, rows.length - 1);
-    const page = Math.max(1, Math.floor(view.height / rowHeight) - 1);
+    // The cursor is read again, because the previous key press may not have been rendered yet.
+    const index = Math.max(0, cursorIndex());
+    const page = Math.max(1, Math.floor(height / rowHeight) - 1);
     const steps: Record<string, number> = {
       ArrowDown: index + 1,
       ArrowUp: index - 1,
@@ -139,6 +150,9 @@ export function Rows<Row>(props: RowsProps<Row>) {
       aria-activedescendant={activeId}
       tabIndex={0}
       onKeyDown={onKeyDown}
+      onScroll={() => redraw({})}
+      onPointerDownCapture={() => pressed.current = undefined}
+      onClick={onClick}
     >
       <div role="presentation" style={{ height: `${rows.length * rowHeight}px` }}>
         <div role="presentation" style={{ transform: `translateY(${first * rowHeight}px)` }}>
@@ -147,7 +161,7 @@ export function Rows<Row>(props: RowsProps<Row>) {
             const depth = tree?.depth(row) ?? 0;
             return (
               <div
-                key={index}
+                key={named.nameAt(index)}
                 id={`${id}-${index}`}
                 class={`row${index === active ? " active" : ""}`}
                 role={isTree ? "treeitem" : "option"}
@@ -157,10 +171,9 @@ export function Rows<Row>(props: RowsProps<Row>) {
                 aria-setsize={tree?.size(row) ?? rows.length}
                 aria-posinset={tree?.place(row) ?? index + 1}
                 style={isTree ? { paddingInlineStart: `${0.5 + depth}rem` } : undefined}
-                onClick={() => {
-                  setActive(index);
-                  onChoose(row, index);
-                }}
+                onPointerDown={() => pressed.current = placeOf(named, index)}
+                // Assistive technology clicks without a pointer.
+                onClick={({ detail }) => detail === 0 && (pressed.current = placeOf(named, index))}
               >
                 {draw(row, index)}
               </div>

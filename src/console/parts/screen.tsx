@@ -1,4 +1,5 @@
 import type { ComponentChildren, ComponentProps } from "preact";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { CommandButton, type Commands } from "./command.tsx";
 
 export interface HeadProps {
@@ -110,6 +111,24 @@ export function Field({ label, ...input }: { readonly label: ComponentChildren }
       <span>{label}</span>
       <input {...input} />
     </label>
+  );
+}
+
+type CommittedInputProps =
+  & { readonly value: string; readonly onCommit: (text: string) => void }
+  & ComponentProps<"input">;
+
+/** An input whose text takes effect on Enter, or when it loses the focus. Only a new `value` replaces what is typed. */
+export function CommittedInput({ value, onCommit, ...input }: CommittedInputProps) {
+  const [typed, setTyped] = useState<string>(value);
+  useLayoutEffect(() => setTyped(value), [value]);
+  return (
+    <input
+      {...input}
+      value={typed}
+      onInput={(event) => setTyped(event.currentTarget.value)}
+      onChange={(event) => onCommit(event.currentTarget.value)}
+    />
   );
 }
 

@@ -1,7 +1,7 @@
 /** Global keyboard shortcuts. They are inactive in form fields and dialogs. */
 
 import { signal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 import { useLatest } from "./use_loaded.ts";
 
 export interface Shortcut {
@@ -20,7 +20,8 @@ export const shortcuts = signal<readonly Shortcut[]>([]);
 /** Registers shortcuts while the component is mounted. */
 export function useShortcuts(own: readonly Shortcut[]): void {
   const latest = useLatest(own);
-  useEffect(() => {
+  // A layout effect makes the keys work as soon as the screen is visible.
+  useLayoutEffect(() => {
     const added = own.map((each, index) => ({ ...each, run: () => latest.current[index].run() }));
     shortcuts.value = [...shortcuts.value, ...added];
     return () => void (shortcuts.value = shortcuts.value.filter((each) => !added.includes(each)));

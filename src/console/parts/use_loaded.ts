@@ -1,8 +1,9 @@
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { explain, writeCount } from "../session.ts";
+import { isOutage, writeCount } from "../session.ts";
+import { readThroughOutages } from "./follow.ts";
 
 export interface Loaded<Value> {
-  /** The previous value is kept during a reload, but not after a failure or a change of the inputs. */
+  /** The previous value is kept during a reload or an outage, but not after other failures or a change of inputs. */
   readonly value: Value | undefined;
   readonly problem: string;
   readonly isLoading: boolean;
@@ -13,7 +14,7 @@ const LOADING = { value: undefined, problem: "", isLoading: true };
 
 /**
  * Calls `load` on mount, whenever `inputs` change, after every write of this page, and every `refreshMs` unless a call
- * is in progress. The result of a superseded call is dropped.
+ * is in progress. It also calls it until an outage ends. The result of a superseded call is dropped.
  */
 export function useLoaded<Value>(
   load: (signal: AbortSignal) => Promise<Value>,
@@ -26,9 +27,13 @@ export function useLoaded<Value>(
   useLayoutEffect(() => setState(LOADING), [...inputs]);
   useRunning((signal) => {
     setState((before) => ({ ...before, isLoading: true }));
-    load(signal).then(
-      (value) => signal.aborted || setState({ value, problem: "", isLoading: false }),
-      (error) => signal.aborted || setState({ value: undefined, problem: explain(error), isLoading: false }),
+    readThroughOutages(
+      signal,
+      () => load(signal).then((value) => signal.aborted || setState({ value, problem: "", isLoading: false })),
+      (problem, error) =>
+        setState((before) =>
+          isOutage(error) ? { ...before, problem } : { value: undefined, problem, isLoading: false }
+        ),
     );
   }, [...inputs, count, writeCount.value]);
   useEvery(refreshMs, () => state.isLoading || reload());

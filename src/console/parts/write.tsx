@@ -5,6 +5,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { EtcdError } from "../../client/mod.ts";
 import { RollbackError } from "../../client/rollback/mod.ts";
 import { explain, writeCount } from "../session.ts";
+import { followedBy } from "./format.ts";
 import { notify } from "./notice.tsx";
 import { Problem } from "./screen.tsx";
 import { beginWrite, mayBeWritten } from "./writer.ts";
@@ -80,11 +81,6 @@ export async function write(
     gestureMs = performance.now();
     writeCount.value++;
   }
-}
-
-/** Appends a sentence, if there is one. The server's messages end without a period. */
-function followedBy(text: string, sentence: string | undefined): string {
-  return sentence === undefined ? text : `${text.trimEnd().replace(/\.$/, "")}. ${sentence}`;
 }
 
 function offer(text: string, undo: Written["undo"]): void {

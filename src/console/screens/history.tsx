@@ -1,22 +1,28 @@
+import { type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { singleSpan } from "../../base/key_spans.ts";
 import { overview } from "../cluster.ts";
 import { type Change, type HistoryResponse, Inspect } from "../../client/messages/mod.ts";
+import { Kept } from "../kept.ts";
 import { restore, savedAs, saveOrFail } from "../parts/changes.ts";
 import { Diff } from "../parts/diff.tsx";
 import { takeFocus } from "../parts/focus.ts";
+import { RETRY_MS } from "../parts/follow.ts";
 import { ago, count, size, time } from "../parts/format.ts";
 import { keyBytes } from "../../base/text/key_text.ts";
 import { Rows } from "../parts/rows.tsx";
 import { Empty, Head, Problem } from "../parts/screen.tsx";
 import { useChangesOf } from "../parts/use_changes.ts";
+import { useEvery } from "../parts/use_loaded.ts";
 import { Value } from "../parts/value.tsx";
 import { write } from "../parts/write.tsx";
 import { go, href, route } from "../route.ts";
-import { etcd, explain, mayChange } from "../session.ts";
+import { etcd, explain, isOutage, mayChange } from "../session.ts";
 import { commandsOf } from "./history_commands.ts";
 
 const PAGE_LENGTH = 100n;
+/** Older pages are loaded to find the selected revision, until the list has this many changes. */
+const SOUGHT_CHANGES_MAX = 10_000;
 const NOTHING = new Uint8Array(0);
 
 export function History() {
@@ -79,30 +85,44 @@ function withNewest(known: Known | undefined, { changes, more, compact_revision 
   return { changes, isWhole: !more, compactRevision: compact_revision };
 }
 
-function withOlder(known: Known, last: Change, { changes, more, compact_revision }: HistoryResponse): Known {
+function withOlder(known: Known | undefined, last: Change, page: HistoryResponse): Known | undefined {
+  const { changes, more, compact_revision } = page;
   // Ignore the page if it was requested twice, or if the list has been reset meanwhile.
-  if (known.changes.at(-1) !== last) return known;
+  if (known?.changes.at(-1) !== last) return known;
   return { changes: [...known.changes, ...changes], isWhole: !more, compactRevision: compact_revision };
 }
 
+/** The loaded changes of the last few keys. */
+const histories = new Kept<Signal<Known | undefined>>(3);
+
 function Changes({ name }: { readonly name: string }) {
   const key = useMemo(() => keyBytes(name), [name]);
-  const [known, setKnown] = useState<Known>();
+  const kept = histories.get(name, () => signal(undefined));
+  const known = kept.value;
   const [problem, setProblem] = useState("");
   /** Loads the newest page of changes, or the page of changes older than `last`. */
   const load = async (last?: Change) => {
     try {
       const before_revision = last?.kv?.mod_revision ?? 0n;
       const response = await etcd.call(Inspect.history, { key, before_revision, limit: PAGE_LENGTH });
-      setKnown((known) => last === undefined ? withNewest(known, response) : withOlder(known!, last, response));
+      kept.value = last === undefined ? withNewest(kept.value, response) : withOlder(kept.value, last, response);
       setProblem("");
     } catch (error) {
       setProblem(explain(error));
+      if (!isOutage(error)) kept.value = undefined;
     }
   };
   useEffect(() => void load(), [overview.value?.compact_revision]);
   useChangesOf(key, true, load);
-  if (known === undefined || problem !== "") {
+  useEvery(RETRY_MS, () => problem !== "" && load());
+  const wanted = route.value.getRevision("revision") ?? route.value.get("revision");
+  const other = route.value.getRevision("with") ?? "";
+  const oldest = known?.changes.at(-1);
+  const isSeeking = known?.isWhole === false && known.changes.length < SOUGHT_CHANGES_MAX &&
+    // The selected change is compared with the one before it, so that must be loaded too.
+    [wanted, other].some((revision) => revision !== "" && Number(revision) <= oldest!.kv!.mod_revision);
+  useEffect(() => void (isSeeking && load(oldest)), [isSeeking, oldest, problem]);
+  if (known === undefined) {
     return <div class="body">{problem === "" ? <p class="quiet">Loading</p> : <Problem text={problem} />}</div>;
   }
   const { changes } = known;
@@ -119,14 +139,15 @@ function Changes({ name }: { readonly name: string }) {
       </div>
     );
   }
-  const { get } = route.value;
-  const wanted = get("revision");
-  const chosen = Math.max(0, changes.findIndex(({ kv }) => String(kv!.mod_revision) === wanted));
+  const found = changes.findIndex(({ kv }) => String(kv!.mod_revision) === wanted);
+  const chosen = isSeeking ? found : Math.max(0, found);
   return (
     <div class={`split${wanted === "" ? "" : " chosen"}`}>
       <section class="list" aria-label="Changes">
+        <Problem text={problem} />
         <Rows
           label="Changes, newest first"
+          scope={name}
           head={
             <>
               <span class="c5">Change</span>
@@ -157,10 +178,12 @@ function Changes({ name }: { readonly name: string }) {
         )}
       </section>
       <section class="detail" aria-label="Selected change">
-        {wanted !== "" && wanted !== String(changes[chosen].kv!.mod_revision) && (
+        {wanted !== "" && found < 0 && !isSeeking && (
           <Problem text={`Revision ${wanted} is not among the listed changes. This is the newest one.`} />
         )}
-        <ChangeView key={wanted} name={name} changes={changes} chosen={chosen} other={get("with")} />
+        {chosen < 0
+          ? <p class="quiet">Loading</p>
+          : <ChangeView key={wanted} name={name} changes={changes} chosen={chosen} other={other} />}
       </section>
     </div>
   );

@@ -114,6 +114,7 @@ function LeaseList({ page, chosen, after }: ListProps) {
   return (
     <Rows
       label="Leases"
+      scope={after}
       head={
         <>
           <span>Keys</span>
@@ -171,6 +172,7 @@ function LeaseView({ name }: { readonly name: string }) {
       <div class="title">
         <h2 class="mono wrap">{name}</h2>
       </div>
+      <Problem text={problem} />
       <div class="section">
         <p>{duration(ttl)} left of {duration(grantedTtl)}</p>
         <Meter label="Time left" parts={[[ttl / Math.max(1, grantedTtl), "all"]]} />
@@ -214,6 +216,7 @@ function QueueList({ page, chosen, after }: ListProps) {
       {isCut && <Problem text="A lease has more locks than are listed here." />}
       <Rows
         label="Locks and elections"
+        scope={after}
         head={
           <>
             <span>Name</span>

@@ -1,8 +1,8 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { Inspect, type SeriesResponse } from "../../client/messages/mod.ts";
+import { Inspect, type MemberState, type SeriesResponse } from "../../client/messages/mod.ts";
 import { overview } from "../cluster.ts";
 import type { ChartLine } from "../parts/charts/chart.ts";
-import { type Commands, curlCall, typescript } from "../parts/command.tsx";
+import { type Commands, curlCall, typescript, word } from "../parts/command.tsx";
 import { count, id, ms, size, time } from "../parts/format.ts";
 import { Choice, Empty, Head, Problem } from "../parts/screen.tsx";
 import { isDark } from "../parts/theme.ts";
@@ -74,7 +74,7 @@ export function Metrics() {
         title="Metrics"
         sub={series !== undefined && cursor !== undefined &&
           time(Number(series.start_ms) + cursor * Number(series.step_ms))}
-        commands={commandsOf(isDay)}
+        commands={commandsOf(isDay, members.find((member) => member.member_id === shownId && shownId !== firstId))}
       >
         {members.length > 1 && (
           <select
@@ -168,12 +168,15 @@ function Chart({ plan, series, cursor, onCursor }: ChartProps) {
   );
 }
 
-function commandsOf(isDay: boolean): Commands {
-  const request = isDay ? { isDay } : {};
+/** `other` is the chosen member, unless that is the one that serves this page. */
+function commandsOf(isDay: boolean, other: MemberState | undefined): Commands {
+  const request = { ...isDay && { isDay }, ...other && { memberId: String(other.member_id) } };
+  const url = other?.client_urls.find((each) => /^https?:/.test(each)) ?? location.origin;
+  const member = other === undefined ? "" : `, member_id: ${other.member_id}n`;
   return {
-    curl: `${curlCall(Inspect.series, request)}\ncurl ${location.origin}/metrics`,
+    curl: `${curlCall(Inspect.series, request)}\ncurl ${word(`${url}/metrics`)}`,
     typescript: typescript(
-      `const { lines } = await etcd.call(Inspect.series, { is_day: ${isDay} });`,
+      `const { lines } = await etcd.call(Inspect.series, { is_day: ${isDay}${member} });`,
       "Inspect",
     ),
   };

@@ -1,7 +1,9 @@
+import { type Signal, signal } from "@preact/signals";
 import { useState } from "preact/hooks";
 import { equalBytes } from "../../base/bytes.ts";
 import { Inspect, type Phases, type SlowCall } from "../../client/messages/mod.ts";
 import { prefixEnd, STATUS_NAMES } from "../../client/mod.ts";
+import { Kept } from "../kept.ts";
 import { type Commands, curlCall, keelson, typescript } from "../parts/command.tsx";
 import { follow } from "../parts/follow.ts";
 import { counted, ms, shortTime, size, time } from "../parts/format.ts";
@@ -61,17 +63,22 @@ function topCommands(): Commands {
   };
 }
 
+const keptCalls = new Kept<Signal<readonly CallRow[]>>(1);
+const keptChoice = new Kept<Signal<CallRow | undefined>>(1);
+
 function SlowRequests() {
-  const [calls, setCalls] = useState<readonly CallRow[]>([]);
-  const [chosen, setChosen] = useState<CallRow>();
+  const shown = keptCalls.get("", () => signal([]));
+  const choice = keptChoice.get("", () => signal(undefined));
+  const calls = shown.value;
+  const chosen = choice.value;
   const [problem, setProblem] = useState("");
   useRunning((signal) => {
-    let number = 0;
-    let seen: CallRow[] = [];
+    let seen = shown.value;
+    let number = seen[0]?.number ?? 0;
     let isDue = false;
     const draw = () => {
       isDue = false;
-      if (!signal.aborted) setCalls(seen);
+      if (!signal.aborted) shown.value = seen;
     };
     follow(Inspect.slowCalls, {}, signal, (call) => {
       // Skip duplicates, because the server sends the recent calls again after a reconnect.
@@ -116,7 +123,7 @@ function SlowRequests() {
               rows={calls}
               chosen={chosen === undefined ? -1 : calls.findIndex(({ number }) => number === chosen.number)}
               nameOf={({ number }) => String(number)}
-              onChoose={setChosen}
+              onChoose={(row) => choice.value = row}
               draw={({ call }) => (
                 <>
                   <span class="quiet small c6">{shortTime(call.time_ms)}</span>
@@ -131,7 +138,7 @@ function SlowRequests() {
       <section class="detail" aria-label="Selected request">
         {chosen === undefined
           ? calls.length > 0 && <Empty title="Select a request to see its latency breakdown" />
-          : <CallView call={chosen.call} onClose={() => setChosen(undefined)} />}
+          : <CallView call={chosen.call} onClose={() => choice.value = undefined} />}
       </section>
     </div>
   );

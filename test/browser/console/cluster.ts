@@ -1,4 +1,5 @@
 import { connect } from "../../../src/client/mod.ts";
+import { typeInto } from "./person.ts";
 import { SCREENS } from "./screens.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
@@ -48,7 +49,7 @@ export async function cluster(trial: Trial): Promise<void> {
     await page.reload();
     await sees(page, "dark");
     await page.getByRole("button", { name: "Edit" }).click();
-    await page.locator(".cm-content").fill("light");
+    await typeInto(page.locator(".cm-content"), "light");
     await page.getByRole("button", { name: "Save" }).click();
     await sees(page, /^The cluster (?:did not respond in time|has no leader at the moment)/);
     await page.getByRole("link", { name: "Details" }).click();

@@ -13,6 +13,7 @@ import type { Locator, Page, Request } from "playwright-core";
 import type { Client } from "../../../src/client/mod.ts";
 import { until } from "../../harness/until.ts";
 import { addUsers, countersOf, factsOf, isTrue, reset, TYPED, USERS } from "./controls_store.ts";
+import { typeInto } from "./person.ts";
 import { check, type Trial } from "./trial.ts";
 
 /** The keys that move within a control of each role, and must never write. */
@@ -165,14 +166,14 @@ class Walk {
     await page.goto(`${this.#url}/console/#/${place.replace("OLD", String(this.#oldRevision))}`);
     await signOut.or(page.getByRole("button", { name: "Sign in" })).waitFor();
     if (!await signOut.isVisible()) {
-      for (const label of ["User", "Password"]) await page.getByLabel(label).fill(this.#user);
+      for (const label of ["User", "Password"]) await typeInto(page.getByLabel(label), this.#user);
       await page.keyboard.press("Enter");
     }
     await page.getByRole("heading", { level: 1, name: /^(?!Sign in)/ }).waitFor();
     await this.#settle();
     if (await page.getByLabel("Select the state by").isVisible()) {
       await page.getByLabel("Select the state by").selectOption("revision");
-      await page.getByRole("spinbutton").fill(String(this.#oldRevision));
+      await typeInto(page.getByRole("spinbutton"), String(this.#oldRevision));
     }
     for (const control of path) {
       await (await this.#prepare(control)).press("Enter");

@@ -1,5 +1,6 @@
 import { Auth } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
+import { typeInto } from "./person.ts";
 import { check, pause, sees, type Trial } from "./trial.ts";
 
 /**
@@ -57,8 +58,8 @@ export async function drafts(trial: Trial): Promise<void> {
 
   await trial.run("Cancel asks before it discards the draft of a new key", async () => {
     await click("New key");
-    await editor.fill("fresh");
-    await page.getByLabel("Name").fill("later");
+    await typeInto(editor, "fresh");
+    await typeInto(page.getByLabel("Name"), "later");
     await page.goBack();
     await page.getByRole("link", { name: "Unsaved draft" }).click();
     await shows("fresh");
@@ -90,8 +91,8 @@ export async function drafts(trial: Trial): Promise<void> {
     await etcd.call(Auth.userGrantRole, { user: "root", role: "root" });
     await etcd.call(Auth.enable, {});
     const signIn = async () => {
-      await page.locator("input[autocomplete=username]").fill("root");
-      await page.locator("input[type=password]").fill("secret");
+      await typeInto(page.locator("input[autocomplete=username]"), "root");
+      await typeInto(page.locator("input[type=password]"), "secret");
       await click("Sign in");
       await page.getByRole("button", { name: "Sign out" }).waitFor();
     };

@@ -1,10 +1,11 @@
 import type { Page } from "playwright-core";
 import { type Client, connect } from "../../../src/client/mod.ts";
 import { fill } from "./data.ts";
+import { showsNoError, Traffic } from "./person.ts";
 import { SCREENS } from "./screens.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
-/** Uses each screen by mouse and by keys alone. */
+/** Uses each screen by mouse and by keys alone, while a client writes, and restarts the member under it. */
 export async function useEveryScreen(trial: Trial, isWanted: (name: string) => boolean): Promise<void> {
   const screens = SCREENS.filter(({ name }) => isWanted(name));
   if (screens.length === 0) return;
@@ -13,9 +14,11 @@ export async function useEveryScreen(trial: Trial, isWanted: (name: string) => b
     ...["--warning-unary-request-duration", "1us"],
     ...["--backup-to", `file://${trial.newDirectory()}`, "--backup-interval", "1s"],
   ];
-  const [{ url }] = await trial.startMembers([{ name: "console-1", flags }]);
+  const [member] = await trial.startMembers([{ name: "console-1", flags }]);
+  const { url } = member;
   const etcd = connect(url);
   await fill(etcd);
+  await using traffic = new Traffic(etcd, (count) => `busy/${count % 20}`);
   const page = await trial.newPage();
   const home = `${url}/console/`;
   await trial.run("the first screen", () => firstScreen(page, home));
@@ -28,6 +31,13 @@ export async function useEveryScreen(trial: Trial, isWanted: (name: string) => b
     await trial.run(`${name}, as it looks`, async () => {
       await page.goto(`${home}${hash}`);
       await trial.look(page, name);
+    });
+    await trial.run(`${name} recovers from a restart`, async () => {
+      await member.stop("SIGTERM");
+      await page.locator(".bar.bad").getByText(/\. What is shown may be out of date\.$/).waitFor();
+      member.spawn();
+      await traffic.writes(2);
+      await showsNoError(page);
     });
     await trial.run(`${name} by keys`, async () => {
       await page.goto(`${home}#/overview`);

@@ -4,6 +4,7 @@ import type { Page } from "playwright-core";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Auth } from "../../../src/client/messages/mod.ts";
 import { type Client, connect, prefixRange } from "../../../src/client/mod.ts";
+import { typeInto } from "./person.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
 /** A host name that the attacker points to this machine once its page is loaded (DNS rebinding). */
@@ -119,8 +120,8 @@ export async function guard(url: string): Promise<Client> {
 
 export async function signIn(page: Page, url: string, name: string): Promise<void> {
   await page.goto(`${url}/console/`);
-  await page.getByLabel("User").fill(name);
-  await page.getByLabel("Password").fill(name);
+  await typeInto(page.getByLabel("User"), name);
+  await typeInto(page.getByLabel("Password"), name);
   await page.getByRole("button", { name: "Sign in" }).click();
   await page.getByRole("button", { name: "Sign out" }).waitFor();
 }

@@ -4,6 +4,7 @@ import { Auth, Maintenance } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
 import { THREE } from "../../interop/cluster/cluster.ts";
 import { guard, signIn } from "./hostile.ts";
+import { typeInto } from "./person.ts";
 import { check, pause, sees, type Trial } from "./trial.ts";
 
 /** A login ends, a tab is left open, or the quorum is lost in the middle of a change. */
@@ -41,7 +42,7 @@ export async function interruptions(trial: Trial): Promise<void> {
     await button("Delete the role").click();
     for (const tab of [page, tenant]) await tab.getByRole("button", { name: "Sign in" }).waitFor();
     await sees(page, "Deleted the role alice.");
-    for (const label of ["User", "Password"]) await page.getByLabel(label).fill("root");
+    for (const label of ["User", "Password"]) await typeInto(page.getByLabel(label), "root");
     await button("Sign in").click();
     await button("Dismiss").waitFor();
     check(await button("Undo").count() === 0, "Undo is offered");

@@ -19,6 +19,7 @@ import { useEveryScreen } from "./every_screen.ts";
 import { everyday } from "./everyday.ts";
 import { hostile, NAMES } from "./hostile.ts";
 import { interruptions } from "./interruptions.ts";
+import { failover, gaps, live } from "./live.ts";
 import { much } from "./much.ts";
 import { restart } from "./restart.ts";
 import { rollback } from "./rollback.ts";
@@ -52,6 +53,9 @@ try {
       restart,
       secret,
       rollback,
+      live,
+      gaps,
+      failover,
       cluster,
       hostile,
       much,

@@ -3,6 +3,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { Auth, KV, Lease } from "../../../src/client/messages/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
 import { connect } from "../../../src/client/grpc/mod.ts";
+import { typeInto } from "./person.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
 const KEYS = 100_000;
@@ -52,7 +53,7 @@ export async function much(trial: Trial): Promise<void> {
     await page.getByRole("button", { name: "Refresh" }).click();
     await page.getByText(/^Large folders/).waitFor({ state: "detached" });
     for (const [typed, found] of [["sessions/009000", "0090000"], ["sessions/0003001", "0003002"]]) {
-      await page.getByLabel("Jump to a key").fill(typed);
+      await typeInto(page.getByLabel("Jump to a key"), typed);
       await page.keyboard.press("Enter");
       await page.getByRole("treeitem", { name: found, selected: true }).waitFor();
     }

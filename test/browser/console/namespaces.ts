@@ -3,6 +3,7 @@
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV, Namespaces } from "../../../src/client/messages/mod.ts";
 import type { Client } from "../../../src/client/mod.ts";
+import { tabTo, typeInto } from "./person.ts";
 import type { ScreenCase } from "./screens.ts";
 
 /** This many tenants need more than one page. */
@@ -42,11 +43,11 @@ export const NAMESPACES_SCREEN: ScreenCase = {
     await page.getByRole("row", { name: /^\/teams\/219\/ Full .* 2 of 2/ }).waitFor();
     await link("/teams/219/").click();
     await page.getByLabel("Select the state by").selectOption("revision");
-    await page.getByLabel("Revision", { exact: true }).fill(String(revision));
+    await typeInto(page.getByLabel("Revision", { exact: true }), String(revision));
     await page.getByRole("button", { name: "Preview" }).click();
     await sees("/teams/219/b");
     await page.getByRole("button", { name: "Roll back" }).click();
-    await page.getByLabel("to confirm").fill("/teams/219/");
+    await typeInto(page.getByLabel("to confirm"), "/teams/219/");
     await page.getByRole("button", { name: "Change 2 keys" }).click();
     await sees(/^Rolled back to revision/);
     const texts = async (prefix: string) => (await etcd.list(prefix)).map((entry) => entry.text()).join();
@@ -55,17 +56,17 @@ export const NAMESPACES_SCREEN: ScreenCase = {
 
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
     await press("Edit limits");
-    await page.getByLabel("Keys", { exact: true }).fill("7");
+    await typeInto(page.getByLabel("Keys", { exact: true }), "7");
     await press("Save");
     await sees("of 7");
     await link("All namespaces").click();
     await press("New namespace");
-    await page.getByLabel("Name", { exact: true }).fill("new");
-    await page.getByLabel(/^Prefix/).fill("/new/");
-    await page.getByLabel("Storage quota").fill("much");
+    await typeInto(page.getByLabel("Name", { exact: true }), "new");
+    await typeInto(page.getByLabel(/^Prefix/), "/new/");
+    await typeInto(page.getByLabel("Storage quota"), "much");
     await press("Create");
     await sees(/Storage quota must be a size/);
-    await page.getByLabel("Storage quota").fill("9TB");
+    await typeInto(page.getByLabel("Storage quota"), "9TB");
     await press("Create");
     await sees(/quotas of all namespaces add up to/);
     await sees("Keys that begin with /new/");
@@ -77,10 +78,11 @@ export const NAMESPACES_SCREEN: ScreenCase = {
   },
   async keys({ page, sees }) {
     for (const key of ["g", "n"]) await page.keyboard.press(key);
-    await page.getByLabel("Filter by name or prefix").focus();
+    await tabTo(page, page.getByLabel("Filter by name or prefix"));
     await page.keyboard.type("acme");
     await sees("1 of 3 namespaces");
-    await page.getByRole("link", { name: "acme", exact: true }).press("Enter");
+    await tabTo(page, page.getByRole("link", { name: "acme", exact: true }));
+    await page.keyboard.press("Enter");
     await sees("Keys that begin with /acme/");
   },
 };

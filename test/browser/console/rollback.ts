@@ -1,6 +1,7 @@
 import { utf8 } from "../../../src/base/bytes.ts";
 import { KV, Namespaces } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
+import { typeInto } from "./person.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
 /** The rollback of a namespace: preview, a conflict, undo, errors, and a read-only console. */
@@ -11,12 +12,12 @@ export async function rollback(trial: Trial): Promise<void> {
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
   const preview = async (by: string, text: string | number) => {
     await page.getByLabel("Select the state by").selectOption({ label: by });
-    await page.getByRole("spinbutton", { name: by }).fill(String(text));
+    await typeInto(page.getByRole("spinbutton", { name: by }), String(text));
     await press("Preview");
   };
   const confirm = async (action: string) => {
     await press("Roll back");
-    await page.getByRole("dialog").getByRole("textbox").fill("/acme/");
+    await typeInto(page.getByRole("dialog").getByRole("textbox"), "/acme/");
     await press(action);
   };
   /** Returns the revision before the mistake. */

@@ -6,6 +6,7 @@ import type { Client } from "../../../src/client/mod.ts";
 import { until } from "../../harness/until.ts";
 import { runShownCommands } from "./commands.ts";
 import { NAMESPACES_SCREEN } from "./namespaces.ts";
+import { SLOW_TYPING_MS, tabTo, typeInto } from "./person.ts";
 
 export interface Visit {
   readonly page: Page;
@@ -59,7 +60,7 @@ export const SCREENS: readonly ScreenCase[] = [
       await row(page, "limits").click();
       await sees('"burst"');
       await button(page, "Edit").click();
-      await page.locator(".cm-content").fill('{\n  "burst": 2400\n}');
+      await typeInto(page.locator(".cm-content"), '{\n  "burst": 2400\n}');
       await button(page, "Save").click();
       await sees(/^Saved as revision \S+ app\/config\//);
       check((await etcd.get("app/config/limits"))!.text() === '{"burst":2400}', "the value is not what was typed");
@@ -69,7 +70,7 @@ export const SCREENS: readonly ScreenCase[] = [
 
       // Another client changes the key first.
       await button(page, "Edit").click();
-      await page.locator(".cm-content").fill("{}");
+      await typeInto(page.locator(".cm-content"), "{}");
       await etcd.put("app/config/limits", '{"theirs":1}');
       await button(page, "Save").click();
       await sees(/^Another client saved this key/);
@@ -82,7 +83,7 @@ export const SCREENS: readonly ScreenCase[] = [
 
       await row(page, "sessions/").click();
       await button(page, "Delete folder").click();
-      await page.getByLabel("to confirm").fill("sessions/");
+      await typeInto(page.getByLabel("to confirm"), "sessions/");
       await button(page, "Delete 3,000 keys").click();
       await sees("Deleted 3,000 keys below sessions/");
       check((await etcd.list("sessions/")).length === 0, "the folder is still there");
@@ -91,16 +92,16 @@ export const SCREENS: readonly ScreenCase[] = [
       check((await etcd.list("sessions/")).length === 3000, "the folder is not back");
 
       await button(page, "New key").click();
-      await page.locator(".cm-content").fill("for ten minutes");
-      await page.getByLabel("Name").fill("app/config/limits");
-      await page.getByLabel("TTL").fill("soon");
+      await typeInto(page.locator(".cm-content"), "for ten minutes");
+      await typeInto(page.getByLabel("Name"), "app/config/limits");
+      await typeInto(page.getByLabel("TTL"), "soon");
       await button(page, "Save").click();
       await sees(/^The TTL must be/);
-      await page.getByLabel("TTL").fill("10m");
+      await typeInto(page.getByLabel("TTL"), "10m");
       await button(page, "Save").click();
       await sees(/^This key already exists/);
       await look("keys-new");
-      await page.getByLabel("Name").fill("app/expiring");
+      await typeInto(page.getByLabel("Name"), "app/expiring");
       await button(page, "Save").click();
       await sees("Created app/expiring.");
       const { grantedTTL } = await etcd.call(Lease.timeToLive, { ID: (await etcd.get("app/expiring"))!.lease });
@@ -123,19 +124,18 @@ export const SCREENS: readonly ScreenCase[] = [
       check((await etcd.get("app/config/mail.yaml"))!.text() === "host: other", "the value is not what was typed");
 
       await press(page, "n");
-      await page.getByLabel("Name").fill("app/new");
+      await typeInto(page.getByLabel("Name"), "app/new");
       await press(page, "Enter");
       await sees("The value is empty.");
       check(await etcd.get("app/new") !== undefined, "the new key is not there");
 
       // Through the tree: to its last row, into that folder, and back to it.
-      await press(page, "g", "o");
-      // The tree forgets its open folders only after another screen has replaced it.
-      await page.getByRole("heading", { level: 1, name: "Overview" }).waitFor();
       await press(page, "g", "k");
+      // A reload closes the folders.
+      await page.reload();
       const tree = page.getByRole("tree");
       await tree.getByRole("treeitem").first().waitFor();
-      await tree.focus();
+      await tabTo(page, tree);
       await press(page, "End", "ArrowRight");
       await page.getByRole("treeitem", { level: 2 }).first().waitFor();
       await press(page, "ArrowRight", "ArrowLeft", "ArrowLeft");
@@ -146,7 +146,7 @@ export const SCREENS: readonly ScreenCase[] = [
     name: "history",
     hash: "#/history?key=app/config/theme",
     async mouse({ page, etcd, sees, check }) {
-      await page.getByLabel("Key", { exact: true }).fill("app/config/theme");
+      await typeInto(page.getByLabel("Key", { exact: true }), "app/config/theme");
       await button(page, "Show its history").click();
       await row(page, "Created").click();
       await sees("Created at revision");
@@ -158,7 +158,7 @@ export const SCREENS: readonly ScreenCase[] = [
       await page.goto(`${page.url().split("#")[0]}#/keys?key=app/config/theme`);
       await sees("Version");
       await press(page, "h");
-      await page.getByRole("listbox").focus();
+      await tabTo(page, page.getByRole("listbox"));
       await press(page, "End", "Enter");
       await sees("Created at revision");
     },
@@ -167,6 +167,8 @@ export const SCREENS: readonly ScreenCase[] = [
     name: "watch",
     hash: "#/watch?prefix=app/",
     async mouse({ page, etcd, sees, check }) {
+      await typeInto(page.getByLabel("Keys that begin with"), "app/", SLOW_TYPING_MS);
+      await press(page, "Enter");
       await sees("No events yet");
       await etcd.put("app/watched", "one");
       await row(page, "app/watched").waitFor();
@@ -182,9 +184,12 @@ export const SCREENS: readonly ScreenCase[] = [
     },
     async keys({ page, etcd, sees }) {
       await press(page, "g", "w");
+      await tabTo(page, page.getByLabel("Keys that begin with"));
+      await page.keyboard.type("app/w", { delay: SLOW_TYPING_MS });
+      await press(page, "Enter");
       await sees("No events yet");
       await etcd.delete("app/watched");
-      await page.getByRole("listbox").focus();
+      await tabTo(page, page.getByRole("listbox"));
       await press(page, "Home", "Enter");
       await page.locator("del", { hasText: "three" }).waitFor();
     },
@@ -205,10 +210,10 @@ export const SCREENS: readonly ScreenCase[] = [
     },
     async keys({ page, sees }) {
       await press(page, "g", "l");
-      await button(page, "Locks and elections").focus();
+      await tabTo(page, button(page, "Locks and elections"));
       await press(page, "Enter");
       await row(page, "locks/nightly").waitFor();
-      await page.getByRole("listbox").focus();
+      await tabTo(page, page.getByRole("listbox"));
       await press(page, "End", "Enter");
       await sees("Holder");
     },
@@ -231,7 +236,7 @@ export const SCREENS: readonly ScreenCase[] = [
     async keys({ page, sees }) {
       await press(page, "g", "s");
       await sees(/ used/);
-      await page.getByRole("link", { name: "sessions/" }).focus();
+      await tabTo(page, page.getByRole("link", { name: "sessions/" }));
       await press(page, "Enter");
       await sees(/ in 3,000 keys$/);
     },
@@ -263,7 +268,7 @@ export const SCREENS: readonly ScreenCase[] = [
     async keys({ page, sees }) {
       await press(page, "g", "r");
       await row(page, /./).waitFor();
-      await page.getByRole("listbox").focus();
+      await tabTo(page, page.getByRole("listbox"));
       await press(page, "End", "ArrowUp", "Enter");
       await sees("Method");
     },
@@ -308,33 +313,33 @@ export const SCREENS: readonly ScreenCase[] = [
     async mouse({ page, sees, check, etcd }) {
       await button(page, "Roles").click();
       await page.getByRole("link", { name: "New role" }).click();
-      await page.getByLabel("Name").fill("reader");
+      await typeInto(page.getByLabel("Name"), "reader");
       await button(page, "Create the role").click();
       await sees("No permissions.");
-      await page.getByLabel("Key", { exact: true }).fill("app/");
+      await typeInto(page.getByLabel("Key", { exact: true }), "app/");
       await button(page, "Grant").click();
       await sees("Read keys that begin with app/");
       await button(page, "Users").click();
       await page.getByRole("link", { name: "New user" }).click();
-      await page.getByLabel("Name").fill("alice");
-      await page.getByLabel("Password").fill("wonderland");
+      await typeInto(page.getByLabel("Name"), "alice");
+      await typeInto(page.getByLabel("Password"), "wonderland");
       await button(page, "Create the user").click();
       await page.getByLabel("Grant a role").selectOption("reader");
       await button(page, "Grant").click();
       await sees("Read keys that begin with app/");
-      await page.getByLabel(/^Can alice read/).fill("app/config/theme");
+      await typeInto(page.getByLabel(/^Can alice read/), "app/config/theme");
       await sees(/can read it, through reader/);
       check((await etcd.call(Auth.userGet, { name: "alice" })).roles.join() === "reader", "alice lacks her role");
     },
     async keys({ page, sees }) {
       await press(page, "g", "a");
-      await button(page, "Enable authentication").focus();
+      await tabTo(page, button(page, "Enable authentication"));
       await press(page, "Enter");
       await page.locator("dialog input:focus").waitFor();
       await page.keyboard.type("secret");
       await press(page, "Enter");
       await sees("Authentication is enabled, and you are signed in as root.");
-      await button(page, "Sign out").focus();
+      await tabTo(page, button(page, "Sign out"));
       await press(page, "Enter");
       await page.getByLabel("User", { exact: true }).waitFor();
       await page.keyboard.type("alice");

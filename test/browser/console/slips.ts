@@ -1,5 +1,6 @@
 import { Auth, KV, Lease, Namespaces } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
+import { typeInto } from "./person.ts";
 import { withConsole } from "./served.ts";
 import { check, pause, sees, type Trial } from "./trial.ts";
 
@@ -18,7 +19,7 @@ export async function slips(trial: Trial): Promise<void> {
     }
     await etcd.call(Auth.roleAdd, { name: "team" });
     await page.goto(`${url}/console/#/access?role=team`);
-    await page.getByLabel("Key", { exact: true }).fill("/team1");
+    await typeInto(page.getByLabel("Key", { exact: true }), "/team1");
     await page.keyboard.press("Enter");
     await sees(page, "The prefix /team1 covers 2 tenants");
     check((await etcd.call(Auth.roleGet, { role: "team" })).perm.length === 0, "the permission was granted");
@@ -49,7 +50,7 @@ export async function slips(trial: Trial): Promise<void> {
   await trial.run("a Save without a response ends, says that its outcome is unknown, and blocks nothing", async () => {
     await open("keys?key=key");
     await press("Edit");
-    await page.locator(".cm-content").fill("edited");
+    await typeInto(page.locator(".cm-content"), "edited");
     await page.route(/Txn$/, () => {}, { times: 1 });
     await press("Save");
     await sees(page, /^The cluster did not respond in time\..* The change may still have been made\.$/);
@@ -126,7 +127,7 @@ export async function slips(trial: Trial): Promise<void> {
 
   await trial.run("a refusal leaves no doubt about the outcome", async () => {
     await open("access?view=roles&new=1");
-    await page.getByLabel("Name").fill("team");
+    await typeInto(page.getByLabel("Name"), "team");
     await press("Create the role");
     await sees(page, /^role name already exists$/);
   });
@@ -199,7 +200,7 @@ export async function slips(trial: Trial): Promise<void> {
       await page.goto(link);
       await page.getByRole("link", { name: "Access" }).click();
       await press("Enable authentication");
-      await page.getByLabel("Password for root").fill("root");
+      await typeInto(page.getByLabel("Password for root"), "root");
       await press("Enable");
       await page.getByRole("heading", { name: /^Sign in/ }).waitFor();
       await sees(page, /^Authentication is enabled, .* restart `keelson console` with --user\.$/);

@@ -1,5 +1,6 @@
 import { addUsers, reset } from "./controls_store.ts";
 import { signIn } from "./hostile.ts";
+import { typeInto } from "./person.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
 /** Users who are not root find their own data on each screen, and nothing of other tenants. */
@@ -44,12 +45,12 @@ export async function tenants(trial: Trial): Promise<void> {
     await page.goto(`${url}/console/#/keys?folder=/acme/app/`);
     await page.getByRole("link", { name: "Rollback" }).click();
     await page.getByLabel("Select the state by").selectOption("revision");
-    await page.getByRole("spinbutton").fill(String(revision));
+    await typeInto(page.getByRole("spinbutton"), String(revision));
     await page.getByRole("button", { name: "Preview" }).click();
     await sees(page, "To update");
     await trial.look(page, "keys-rollback");
     await page.getByRole("button", { name: "Roll back" }).click();
-    await page.getByLabel("to confirm").fill("/acme/app/");
+    await typeInto(page.getByLabel("to confirm"), "/acme/app/");
     await page.getByRole("button", { name: "Change 1 key" }).click();
     await sees(page, /^Rolled back to revision/);
     check((await etcd.get("/acme/app/mode"))!.text() === "good", "the folder was not rolled back");
@@ -59,15 +60,15 @@ export async function tenants(trial: Trial): Promise<void> {
     const revision = await etcd.put("/acme/gone/mode", "good");
     await etcd.deleteAll("/acme/gone/");
     await page.goto(`${url}/console/#/keys`);
-    await page.getByLabel("Jump to a key").fill("/acme/gone/");
+    await typeInto(page.getByLabel("Jump to a key"), "/acme/gone/");
     await page.keyboard.press("Enter");
     await page.getByRole("link", { name: "Rollback" }).click();
     check(await page.getByRole("button", { name: "Delete folder" }).count() === 0, "Delete folder is offered");
     await page.getByLabel("Select the state by").selectOption("revision");
-    await page.getByRole("spinbutton").fill(String(revision));
+    await typeInto(page.getByRole("spinbutton"), String(revision));
     await page.getByRole("button", { name: "Preview" }).click();
     await page.getByRole("button", { name: "Roll back" }).click();
-    await page.getByLabel("to confirm").fill("/acme/gone/");
+    await typeInto(page.getByLabel("to confirm"), "/acme/gone/");
     await page.getByRole("button", { name: "Change 1 key" }).click();
     await sees(page, /^Rolled back to revision/);
     check((await etcd.get("/acme/gone/mode"))?.text() === "good", "the folder was not restored");

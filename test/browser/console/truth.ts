@@ -7,12 +7,12 @@ import { check, sees, type Trial } from "./trial.ts";
 /** A screen draws no conclusion from a part of its data. */
 export async function truth(trial: Trial): Promise<void> {
   const parent = join(trial.newDirectory(), "missing");
-  const flags = [
-    "--backup-to",
-    `file://${join(parent, "backup")}`,
-    "--max-request-bytes=4000000",
-  ];
-  const [{ url }] = await trial.startMembers([{ name: "truth", flags }]);
+  const [member] = await trial.startMembers([{ name: "truth", flags: ["--max-request-bytes=4000000"] }]);
+  // An empty member would wait for the missing directory, so the backup begins with the second start.
+  await member.stop();
+  member.spawn("--backup-to", `file://${join(parent, "backup")}`);
+  await member.ready();
+  const { url } = member;
   using etcd = connect(url);
   const page = await trial.newPage();
   const open = (place: string) => page.goto(`${url}/console/#/${place}`);
@@ -62,7 +62,7 @@ export async function truth(trial: Trial): Promise<void> {
     await page.getByRole("link", { name: "Next page" }).click();
     await sees(page, "100 of 1,100 leases");
     await open("leases?view=locks");
-    await page.getByRole("option", { name: "lock in use" }).waitFor();
+    await page.getByRole("option", { name: "lock 1 client" }).waitFor();
   });
 
   await trial.run("a member that lacks the list of leases is named as the cause", async () => {

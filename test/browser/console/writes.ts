@@ -1,5 +1,6 @@
 import { Auth } from "../../../src/client/messages/mod.ts";
 import { connect } from "../../../src/client/mod.ts";
+import { typeInto } from "./person.ts";
 import { check, sees, type Trial } from "./trial.ts";
 
 /** The writes that need a confirmation, a warning or a refusal. */
@@ -17,7 +18,7 @@ export async function writes(trial: Trial): Promise<void> {
   await trial.run("all keys are granted only after a question, which a second Enter cancels", async () => {
     const permissionCount = async () => (await etcd.call(Auth.roleGet, { role: "app" })).perm.length;
     await open("access?role=app");
-    await page.getByLabel("Key", { exact: true }).fill("app");
+    await typeInto(page.getByLabel("Key", { exact: true }), "app");
     await sees(page, 'the prefix app does not end in "/"');
     await page.getByRole("link", { name: "ann" }).waitFor();
     await trial.look(page, "access-role");
@@ -51,8 +52,8 @@ export async function writes(trial: Trial): Promise<void> {
     await etcd.put("/acme2/key", "");
     await open("namespaces");
     await press("New namespace");
-    await page.getByLabel("Name", { exact: true }).fill("acme");
-    await page.getByLabel(/^Prefix/).fill("/acme");
+    await typeInto(page.getByLabel("Name", { exact: true }), "acme");
+    await typeInto(page.getByLabel(/^Prefix/), "/acme");
     await press("Create");
     await sees(page, "so it also matches /acme2/key. That key now belongs to this namespace.");
   });
@@ -63,11 +64,11 @@ export async function writes(trial: Trial): Promise<void> {
     await etcd.put("b", "kept");
     await open("keys?key=a");
     await press("Rename");
-    await page.getByLabel("New name").fill("b");
+    await typeInto(page.getByLabel("New name"), "b");
     await press("Rename");
     await sees(page, "The key b exists, so nothing was written.");
     await trial.look(page, "keys-rename");
-    await page.getByLabel("New name").fill("c");
+    await typeInto(page.getByLabel("New name"), "c");
     await press("Rename");
     await sees(page, "Renamed a to c.");
     const [a, b, c] = await Promise.all(["a", "b", "c"].map((key) => etcd.get(key)));
@@ -89,7 +90,7 @@ export async function writes(trial: Trial): Promise<void> {
   await trial.run("authentication stays disabled while root cannot log in", async () => {
     await open("access");
     await press("Enable authentication");
-    await page.getByLabel("Password for root").fill("secret");
+    await typeInto(page.getByLabel("Password for root"), "secret");
     await press("Enable");
     await sees(page, "The user root was added with --no-password");
     await trial.look(page, "access-enabling");
@@ -104,7 +105,7 @@ export async function writes(trial: Trial): Promise<void> {
       await route.continue();
     });
     await press("Enable authentication");
-    await page.getByLabel("Password for root").fill("secret");
+    await typeInto(page.getByLabel("Password for root"), "secret");
     await press("Enable");
     await sees(page, "Authentication is enabled, and you are signed in as root.");
   });

@@ -1,7 +1,8 @@
 /** The past changes of all keys below a prefix. A watch delivers them, since a listing would miss the deleted keys. */
 
 import { timerDelay } from "../../../base/time/timers.ts";
-import { type Change, type HistoryResponse, Inspect, KV } from "../../../client/messages/mod.ts";
+import { type Reader, timesOf } from "../../../client/inspect/mod.ts";
+import { type Change, type HistoryResponse, KV } from "../../../client/messages/mod.ts";
 import { EtcdError, prefixRange, watchResponses } from "../../../client/mod.ts";
 import type { Session } from "../../../connection/mod.ts";
 import { failed } from "../../../terminal/command_line/mod.ts";
@@ -73,30 +74,12 @@ async function replay(
   }
 }
 
-/**
- * Adds each change's time by bisection. Times have a resolution of one second and grow with the revision, so all
- * changes between two with equal times share that time. etcd records no times.
- */
+/** Adds each change's time. etcd records no times. */
 async function withTimes(session: Session, changes: readonly Change[]): Promise<Change[]> {
-  const times: bigint[] = [];
-  const timeAt = async (index: number): Promise<bigint> => {
-    const { key, mod_revision } = changes[index].kv!;
-    const request = { key, before_revision: mod_revision + 1n, limit: 1n };
-    return times[index] ??=
-      (await session.caller.call(Inspect.history, request, session.deadline())).changes[0]?.time_ms ?? 0n;
-  };
-  const fill = async (first: number, last: number): Promise<void> => {
-    if (await timeAt(first) === await timeAt(last)) {
-      for (let index = first; index < last; index++) times[index] = times[last];
-    } else if (last - first > 1) {
-      await fill(first, (first + last) >> 1);
-      await fill((first + last) >> 1, last);
-    }
-  };
-  try {
-    if (changes.length > 0) await fill(0, changes.length - 1);
-  } catch (error) {
+  const read: Reader = (method, request) => session.caller.call(method, request, session.deadline());
+  const times = await timesOf(read, changes.map(({ kv }) => kv!)).catch((error): bigint[] => {
     if (!(error instanceof EtcdError) || error.status !== "UNIMPLEMENTED") throw error;
-  }
+    return [];
+  });
   return changes.map((change, index) => ({ ...change, time_ms: times[index] ?? 0n }));
 }

@@ -2,13 +2,14 @@ import { useState } from "preact/hooks";
 import { Inspect, type Match } from "../../../client/messages/mod.ts";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { isSecretKey } from "../../../client/inspect/mod.ts";
+import { readThroughOutages } from "../../parts/follow.ts";
 import { count, counted, size, time } from "../../parts/format.ts";
 import { keyText } from "../../../base/text/key_text.ts";
 import { Rows } from "../../parts/rows.tsx";
 import { Empty, Problem } from "../../parts/screen.tsx";
 import { useRunning } from "../../parts/use_loaded.ts";
 import { go, replace } from "../../route.ts";
-import { etcd, explain, writeCount } from "../../session.ts";
+import { etcd, writeCount } from "../../session.ts";
 
 const MATCHES_MAX = 1000;
 /** The debounce delay between the last keystroke and the search. */
@@ -35,8 +36,8 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
     setState(NOTHING);
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     if (signal.aborted) return;
-    const found: Match[] = [];
-    try {
+    await readThroughOutages(signal, async () => {
+      const found: Match[] = [];
       const request = { text: utf8(text), in_values: isInValues, limit: BigInt(MATCHES_MAX) };
       for await (const response of etcd.stream(Inspect.search, request, { signal })) {
         found.push(...response.matches);
@@ -48,9 +49,7 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
           : `${counted(found.length, "match", "matches")} at ${time(Date.now())}`;
         setState({ matches: [...found], status, problem: "", isDone: response.is_done });
       }
-    } catch (error) {
-      if (!signal.aborted) setState({ ...NOTHING, status: "", problem: explain(error), isDone: true });
-    }
+    }, (problem) => setState({ ...NOTHING, status: "", problem, isDone: true }));
   }, [text, isInValues, writeCount.value]);
 
   const names = matches.map((match) => keyText(match.key!.key));
@@ -82,6 +81,7 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
         : (
           <Rows
             label="Found keys"
+            scope={`${values} ${text}`}
             head={
               <>
                 <span>Key</span>
@@ -90,13 +90,14 @@ export function Found({ text, isInValues, chosen }: FoundProps) {
             }
             rows={matches}
             chosen={names.indexOf(chosen)}
+            nameOf={({ key }) => keyText(key!.key)}
             onChoose={(_, index) => go("keys", { find: text, values, key: names[index] })}
             draw={(match, index) => (
               <>
                 <span class="mono cut">
                   <Marked text={names[index]} part={text} />
                 </span>
-                <span class="quiet small push cut">
+                <span class="quiet small cut rest">
                   {match.excerpt.length === 0 || isSecretKey(names[index])
                     ? size(match.value_size)
                     : utf8Text(match.excerpt)}

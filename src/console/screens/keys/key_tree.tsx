@@ -2,6 +2,7 @@ import { useEffect, useMemo, useRef } from "preact/hooks";
 import { prefixSpan } from "../../../base/key_spans.ts";
 import { PrefixCheck } from "../../../client/rollback/mod.ts";
 import { overview } from "../../cluster.ts";
+import { Kept } from "../../kept.ts";
 import { keelson } from "../../parts/command.tsx";
 import { ask } from "../../parts/ask.tsx";
 import { countBelow, deleteBelow, restoreBelow } from "../../parts/changes.ts";
@@ -29,10 +30,13 @@ export interface KeyTreeProps {
   readonly revision: string;
 }
 
+/** The trees of the present and of a few past revisions, with their open folders. */
+const trees = new Kept<Tree>(4);
+
 const isRest = (row: Row): row is Rest => "folder" in row;
 
 export function KeyTree({ chosen, revision }: KeyTreeProps) {
-  const tree = useMemo(() => new Tree(BigInt(revision || 0)), []);
+  const tree = trees.get(revision, () => new Tree(BigInt(revision || 0)));
   const rows = tree.rows.value;
   const chosenIndex = useMemo(
     () => chosen === "" ? -1 : rows.findIndex((row) => !isRest(row) && row.text === chosen),
@@ -45,8 +49,7 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
   const state = JSON.stringify([String(newest), permitted("read")]);
   const refreshed = useRef("");
   useEvery(REFRESH_MS, async () => {
-    const hasFailed = rows.some((row) => isRest(row) && row.problem !== "");
-    if ((state !== refreshed.current || hasFailed) && await tree.refresh(1)) refreshed.current = state;
+    if ((state !== refreshed.current || tree.problem !== "") && await tree.refresh(1)) refreshed.current = state;
   });
   useEffect(() => void tree.refresh(Infinity), [writeCount.value]);
   const frozen = tree.frozenRevision;
@@ -122,10 +125,11 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
           <button type="button" class="plain push" onClick={() => tree.refresh(Infinity)}>Refresh</button>
         </p>
       )}
-      <Problem text={(rows[0] !== undefined && isRest(rows[0]) && rows[0].problem) || ""} />
+      <Problem text={tree.problem} />
       {tree.keyCount.value === 0n && rows.length === 0 ? <NoKeys /> : (
         <Rows
           label="Keys"
+          scope={revision}
           head={
             <>
               <span>Name</span>
@@ -136,7 +140,7 @@ export function KeyTree({ chosen, revision }: KeyTreeProps) {
           chosen={chosenIndex}
           onChoose={choose}
           onKey={onKey}
-          nameOf={(row) => isRest(row) ? `${row.folder}\n${row.isEarlier}` : row.text}
+          nameOf={(row) => isRest(row) ? `${row.folder}\n${row.isEarlier}` : `${row.depth} ${row.text}`}
           tree={{
             depth: ({ depth }) => depth,
             isOpen: (row) => isRest(row) || row.keyCount === 0n ? undefined : tree.isOpen(row.text),

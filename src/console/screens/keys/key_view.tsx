@@ -14,7 +14,7 @@ import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useChangesOf } from "../../parts/use_changes.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { Value } from "../../parts/value.tsx";
-import { go, href } from "../../route.ts";
+import { go, href, route } from "../../route.ts";
 import { etcd, mayChange, permitted } from "../../session.ts";
 import { KeyEditor, newDraft } from "./key_editor.tsx";
 
@@ -39,11 +39,9 @@ export interface KeyViewProps {
   /** The key, as `keyText` formats it. */
   readonly name: string;
   readonly revision: string;
-  /** The search text, which the link back to the list preserves. */
-  readonly find: string;
 }
 
-export function KeyView({ name, revision, find }: KeyViewProps) {
+export function KeyView({ name, revision }: KeyViewProps) {
   const key = keyBytes(name);
   const [isLargeWanted, setLargeWanted] = useState(false);
   // The draft is kept apart from the loaded key, so that the editor stays open if the key changes or is deleted.
@@ -66,6 +64,8 @@ export function KeyView({ name, revision, find }: KeyViewProps) {
   const mayCopy = revision === "" && permitted("write").length > 0;
   const isText = isThere && found.largeSize === 0 && newDraft(kv) !== undefined;
   const edit = () => mayEdit && isText && setDraft(draft ?? newDraft(kv));
+  const { get } = route.value;
+  const folder = name.slice(0, name.lastIndexOf("/") + 1);
   useShortcuts([
     { keys: "e", text: "Edit the value", run: edit },
     { keys: "h", text: "History of the key", run: () => go("history", { key: name }) },
@@ -73,7 +73,7 @@ export function KeyView({ name, revision, find }: KeyViewProps) {
 
   return (
     <>
-      <a class="button back" href={href("keys", { find, folder: name.slice(0, name.lastIndexOf("/") + 1) })}>
+      <a class="button back" href={href("keys", { find: get("find"), values: get("values"), folder, revision })}>
         All keys
       </a>
       <div class="title">

@@ -13,7 +13,7 @@ import {
 } from "../../parts/command.tsx";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { lazy } from "../../parts/lazy.tsx";
-import { Empty, Head } from "../../parts/screen.tsx";
+import { Empty, Head, Problem } from "../../parts/screen.tsx";
 import { useShortcuts } from "../../parts/shortcuts.ts";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { go, href, route } from "../../route.ts";
@@ -29,11 +29,11 @@ import { searchCommand } from "./search_command.ts";
 const Rollback = lazy(async () => (await import("../../parts/rollback.tsx")).Rollback);
 
 export function Keys() {
-  const { get } = route.value;
+  const { get, getRevision } = route.value;
   const key = get("key");
   const folder = get("folder");
   const find = get("find");
-  const revision = get("revision");
+  const revision = getRevision("revision") ?? "";
   const isNew = get("new") !== "";
   const isRollback = get("rollback") !== "" && folder !== "" && mayChange(prefixSpan(keyBytes(folder)));
   const parent = folder || key.slice(0, key.lastIndexOf("/") + 1);
@@ -56,6 +56,9 @@ export function Keys() {
         )}
         {writable && <button type="button" onClick={create}>New key</button>}
       </Head>
+      {getRevision("revision") === undefined && (
+        <Problem text={`“${get("revision")}” is not a revision, so the current keys are shown.`} />
+      )}
       <div class={`split${key !== "" || isNew || isRollback ? " chosen" : ""}`}>
         {find === ""
           ? <KeyTree key={revision} chosen={key || folder} revision={revision} />
@@ -64,7 +67,7 @@ export function Keys() {
           {isNew
             ? <NewKey key={folder} folder={folder} />
             : key !== ""
-            ? <KeyView key={`${key} ${revision}`} name={key} revision={revision} find={find} />
+            ? <KeyView key={`${key} ${revision}`} name={key} revision={revision} />
             : isRollback
             ? (
               <>

@@ -4,7 +4,7 @@ import { signal } from "@preact/signals";
 import { Inspect } from "../../../client/messages/mod.ts";
 import { compareBytes, concatBytes } from "../../../base/bytes.ts";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
-import { etcd, explain } from "../../session.ts";
+import { etcd, explain, isOutage } from "../../session.ts";
 
 const PAGE_LENGTH = 1000;
 
@@ -111,6 +111,11 @@ export class Tree {
     return this.#update(path, () => this.#readOn(path, UNREAD));
   }
 
+  /** The error of an open folder's last load, or "" if there is none. */
+  get problem(): string {
+    return [...this.#folders].find(([path, { problem }]) => this.isOpen(path) && problem !== "")?.[1].problem ?? "";
+  }
+
   /** Returns the oldest revision at which a folder that only `refresh(Infinity)` reloads was read. */
   get frozenRevision(): bigint | undefined {
     return [...this.#folders].filter(([path, { nodes }]) => this.isOpen(path) && pagesOf(nodes) > 1)
@@ -118,7 +123,7 @@ export class Tree {
   }
 
   /**
-   * Reloads the open folders that have at most `pagesMax` pages loaded, and forgets the closed ones. Resolves to false
+   * Reloads the open folders that have at most `pagesMax` pages loaded or have failed, and forgets the closed ones. Resolves to false
    * if it has yielded to a refresh that is in progress.
    */
   async refresh(pagesMax: number): Promise<boolean> {
@@ -127,7 +132,7 @@ export class Tree {
     for (const [path] of this.#folders) if (!this.isOpen(path)) this.#folders.delete(path);
     await Promise.all([...this.#folders.keys()].map((path) =>
       this.#update(path, async (old) => {
-        if (pagesOf(old.nodes) > pagesMax) return old;
+        if (pagesOf(old.nodes) > pagesMax && old.problem === "") return old;
         let folder = await this.#readOn(path, { ...UNREAD, from: old.from });
         while (folder.hasMore && pagesOf(folder.nodes) < pagesOf(old.nodes)) folder = await this.#readOn(path, folder);
         return folder;
@@ -137,11 +142,15 @@ export class Tree {
     return true;
   }
 
-  /** Replaces a folder. After a failure, it shows the error instead of entries that may be out of date. */
+  /** Replaces a folder. After a failure it shows the error, and keeps its entries only if an outage is the cause. */
   #update(path: string, change: (folder: Folder) => Folder | Promise<Folder>): Promise<void> {
     const run = async () => {
       const old = this.#folders.get(path) ?? UNREAD;
-      const failed = (error: unknown) => ({ ...UNREAD, from: old.from, problem: explain(error) });
+      const failed = (error: unknown) => ({
+        ...isOutage(error) ? old : UNREAD,
+        from: old.from,
+        problem: explain(error),
+      });
       this.#folders.set(path, await Promise.resolve(change(old)).catch(failed));
       this.#show();
     };

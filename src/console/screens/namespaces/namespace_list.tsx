@@ -1,6 +1,7 @@
-import { useState } from "preact/hooks";
+import { type Signal, signal } from "@preact/signals";
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { type IgnoredNamespace, type Namespace, Namespaces } from "../../../client/messages/mod.ts";
+import { Kept } from "../../kept.ts";
 import { keelson } from "../../parts/command.tsx";
 import { count, counted } from "../../parts/format.ts";
 import { Icon } from "../../parts/icons.tsx";
@@ -14,11 +15,14 @@ import { FullTag, REFRESH_MS, Tenants, UsageCells, UsageHeads } from "./usage.ts
 /** The table shows at most this many namespaces. The user finds the others with the filter. */
 const ROWS_MAX = 200;
 
+const filters = new Kept<Signal<string>>(1);
+
 export function NamespaceList() {
   const { value, problem } = useLoaded((signal) => etcd.call(Namespaces.list, {}, { signal }), [], REFRESH_MS);
   if (value === undefined) return problem === "" ? <p class="quiet">Loading</p> : <Problem text={problem} />;
   return (
     <>
+      <Problem text={problem} />
       <FormButton />
       {value.ignored.length > 0 && <Ignored ignored={value.ignored} />}
       {value.namespaces.length > 0
@@ -43,7 +47,12 @@ export function TenantList({ after }: { readonly after: string }) {
   if (value === undefined) return problem === "" ? <p class="quiet">Loading</p> : <Problem text={problem} />;
   if (value.tenants.length === 0) return <Empty title="There is no namespace whose keys you may all read" />;
   const linkOf = (folder: string) => href("keys", { folder });
-  return <Tenants tenants={value.tenants} hasMore={value.has_more} place={{ after }} linkOf={linkOf} />;
+  return (
+    <>
+      <Problem text={problem} />
+      <Tenants tenants={value.tenants} hasMore={value.has_more} place={{ after }} linkOf={linkOf} />
+    </>
+  );
 }
 
 function Ignored({ ignored }: { readonly ignored: readonly IgnoredNamespace[] }) {
@@ -63,8 +72,10 @@ function Ignored({ ignored }: { readonly ignored: readonly IgnoredNamespace[] })
 }
 
 function FilteredTable({ namespaces }: { readonly namespaces: readonly Namespace[] }) {
-  const [filter, setFilter] = useState("");
-  const found = namespaces.filter(({ name, prefix }) => [name, prefix].some((one) => keyText(one).includes(filter)));
+  const filter = filters.get("", () => signal(""));
+  const found = namespaces.filter(({ name, prefix }) =>
+    [name, prefix].some((one) => keyText(one).includes(filter.value))
+  );
   const shown = found.slice(0, ROWS_MAX);
   const total = counted(namespaces.length, "namespace");
   return (
@@ -74,8 +85,8 @@ function FilteredTable({ namespaces }: { readonly namespaces: readonly Namespace
           type="search"
           aria-label="Filter by name or prefix"
           placeholder="Filter"
-          value={filter}
-          onInput={(event) => setFilter(event.currentTarget.value)}
+          value={filter.value}
+          onInput={(event) => filter.value = event.currentTarget.value}
         />
         <span class="quiet push" role="status">
           {shown.length < namespaces.length ? `${count(shown.length)} of ${total}` : total}

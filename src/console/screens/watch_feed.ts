@@ -1,0 +1,159 @@
+/** The events that the Watch screen has collected. They are still collected for a while after the user has left it. */
+
+import { batch, type Signal, signal } from "@preact/signals";
+import { keyText } from "../../base/text/key_text.ts";
+import { timesOf } from "../../client/inspect/mod.ts";
+import { Inspect } from "../../client/messages/mod.ts";
+import type { Watch, WatchEvent } from "../../client/mod.ts";
+import { Recent } from "../parts/recent.ts";
+import { etcd, explain } from "../session.ts";
+
+const EVENTS_MAX = 1000;
+/** The maximum total size in bytes of the retained events' values. */
+const EVENTS_SIZE_MAX = 50_000_000;
+/** The watches end this long after the user has left the screen, so that a forgotten tab does not load the member. */
+const AWAY_MS_MAX = 600_000;
+const FIRST_KEY = Uint8Array.of(0);
+
+const GAPS = {
+  compacted: "Some events are missing, because they were compacted before they arrived.",
+  replaced: "The cluster's data has been replaced, as by a restore. The earlier events are those of the old data.",
+  stopped: "Some events may be missing, because the watch was stopped for a while.",
+} as const;
+
+/** One key, or the keys from `from` up to `to`. Without `to`, there is no end. */
+export type WatchedRange = { readonly key: Uint8Array } | { readonly from: Uint8Array; readonly to?: Uint8Array };
+
+export interface EventRow {
+  /** A sequence number that identifies the event. */
+  readonly number: number;
+  /** How often the cluster's data had been replaced before the event. Revisions may start again after that. */
+  readonly era: number;
+  readonly revision: number;
+  readonly key: Uint8Array;
+  readonly name: string;
+  /** When the member applied the change. It is undefined until that has been read, and 0n if there is no record. */
+  readonly timeMs: Signal<bigint | undefined>;
+  readonly value: Uint8Array | undefined;
+  readonly previous: Uint8Array | undefined;
+}
+
+function isOlder(event: EventRow, other: EventRow): boolean {
+  return event.era === other.era ? event.revision < other.revision : event.era < other.era;
+}
+
+export class Feed {
+  /** The events, the newest first, and the number of all that have arrived. It does not change during a pause. */
+  readonly shown = signal<{ readonly events: readonly EventRow[]; readonly total: number }>({ events: [], total: 0 });
+  readonly chosen = signal<EventRow | undefined>(undefined);
+  readonly isPaused = signal(false);
+  readonly isBegun = signal(false);
+  /** The error that has ended the watches, or "". */
+  readonly problem = signal("");
+  /** Says why the events are incomplete, or is "". */
+  readonly gap = signal("");
+  readonly #ranges: readonly WatchedRange[];
+  readonly #recent = new Recent<EventRow>(EVENTS_MAX, EVENTS_SIZE_MAX, isOlder);
+  #total = 0;
+  #era = 0;
+  #running: AbortController | undefined;
+  #awayTimer: ReturnType<typeof setTimeout> | undefined;
+  #isDrawDue = false;
+  #isDating = false;
+
+  constructor(ranges: readonly WatchedRange[]) {
+    this.#ranges = ranges;
+  }
+
+  /** Starts the watches, unless they are running. Returns the function to call when the user leaves the screen. */
+  enter(): () => void {
+    clearTimeout(this.#awayTimer);
+    if (this.#running === undefined) void this.#run();
+    return () => this.#awayTimer = setTimeout(() => this.stop(), AWAY_MS_MAX);
+  }
+
+  stop(): void {
+    clearTimeout(this.#awayTimer);
+    this.#running?.abort();
+    this.#running = undefined;
+  }
+
+  togglePause(): void {
+    this.isPaused.value = !this.isPaused.value;
+    this.#draw();
+  }
+
+  /** Reads the times that the shown events lack. An event may arrive long after its change, as after an outage. */
+  async date(): Promise<void> {
+    if (this.#isDating) return;
+    const events = this.shown.value.events.filter(({ timeMs, era }) => timeMs.value === undefined && era === this.#era);
+    const changes = events.map(({ key, revision }) => ({ key, mod_revision: BigInt(revision) }));
+    this.#isDating = true;
+    // After a failure, the next call tries again.
+    const times = await timesOf(etcd.call, changes).catch(() => []);
+    this.#isDating = false;
+    batch(() => times.forEach((timeMs, index) => events[index].timeMs.value = timeMs));
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#running = new AbortController();
+    this.problem.value = "";
+    if (this.#total > 0) {
+      this.gap.value = GAPS.stopped;
+      // The data may have been replaced unnoticed.
+      this.#era++;
+    }
+    try {
+      const watches = this.#ranges.map((range) => etcd.watch(range, { signal, hasPrevious: true }));
+      await Promise.all([
+        Promise.all(watches.map(({ begun }) => begun)).then(() => this.isBegun.value = true),
+        ...watches.map((watch, index) => this.#read(watch, this.#ranges[index])),
+      ]);
+    } catch (error) {
+      if (signal.aborted) return;
+      this.problem.value = explain(error);
+      this.stop();
+    }
+  }
+
+  async #read(watch: Watch, range: WatchedRange): Promise<void> {
+    let era = this.#era;
+    let reached = await watch.begun - 1;
+    for await (const event of watch) {
+      if (event.type !== "reset") {
+        this.#add(event, era);
+      } else if (event.revision >= reached && await isCompactedAfter(range, reached)) {
+        this.gap.value = GAPS.compacted;
+      } else {
+        this.gap.value = GAPS.replaced;
+        this.#era = Math.max(this.#era, ++era);
+      }
+      reached = event.revision;
+    }
+  }
+
+  #add(event: Exclude<WatchEvent, { type: "reset" }>, era: number): void {
+    const key = event.type === "put" ? event.entry.keyBytes : event.keyBytes;
+    const value = event.type === "put" ? event.entry.bytes : undefined;
+    const previous = event.previous?.bytes;
+    const { revision } = event;
+    const timeMs = signal<bigint | undefined>(undefined);
+    const row = { number: ++this.#total, era, revision, key, name: keyText(key), timeMs, value, previous };
+    this.#recent.add(row, (value?.length ?? 0) + (previous?.length ?? 0));
+    // Render at most once per animation frame, however many events arrive.
+    if (!this.#isDrawDue) requestAnimationFrame(() => this.#draw());
+    this.#isDrawDue = true;
+  }
+
+  #draw(): void {
+    this.#isDrawDue = false;
+    if (!this.isPaused.value) this.shown.value = { events: this.#recent.newestFirst(), total: this.#total };
+  }
+}
+
+/** Whether a compaction explains why a watch could not continue after `revision`. It is assumed if the read fails. */
+function isCompactedAfter(range: WatchedRange, revision: number): Promise<boolean> {
+  const key = "key" in range ? range.key : range.from;
+  const request = { key: key.length > 0 ? key : FIRST_KEY, before_revision: 1n };
+  return etcd.call(Inspect.history, request).then(({ compact_revision }) => compact_revision > revision, () => true);
+}
