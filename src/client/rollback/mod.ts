@@ -23,7 +23,7 @@
  * The server's `PlanCheck` judges the plan's totals, and asks about capacity only through `forecastCapacity`.
  *
  * Read: error, requests, source, moment, difference, divergence, leases, spool, plan, notes, layout, tenants,
- * prefix_check, check, writer, apply, replan.
+ * prefix_check, check, writer, apply, replan, meanwhile.
  */
 
 export { type ApplyOptions, applyPlan } from "./apply.ts";
@@ -32,6 +32,7 @@ export { compareWithPast } from "./divergence.ts";
 export { RollbackError, type RollbackErrorKind } from "./error.ts";
 export { type LeasePolicy, SKIP_LEASED } from "../mod.ts";
 export type { Skipped } from "./leases.ts";
+export { changedBesides, deletionsInHistory } from "./meanwhile.ts";
 export { type Moment, momentAt } from "./moment.ts";
 export { keyCountText, planNotes } from "./notes.ts";
 export { checkPlan, type Findings, type PrefixOrigin } from "./check.ts";

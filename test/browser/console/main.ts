@@ -20,6 +20,7 @@ import { everyday } from "./everyday.ts";
 import { hostile, NAMES } from "./hostile.ts";
 import { interruptions } from "./interruptions.ts";
 import { failover, gaps, live } from "./live.ts";
+import { longRollback } from "./long_rollback.ts";
 import { much } from "./much.ts";
 import { restart } from "./restart.ts";
 import { rollback } from "./rollback.ts";
@@ -53,6 +54,7 @@ try {
       restart,
       secret,
       rollback,
+      longRollback,
       live,
       gaps,
       failover,

@@ -26,7 +26,7 @@ import { KeyTree } from "./key_tree.tsx";
 import { KeyView } from "./key_view.tsx";
 import { searchCommand } from "./search_command.ts";
 
-const Rollback = lazy(async () => (await import("../../parts/rollback.tsx")).Rollback);
+const Rollback = lazy(async () => (await import("../../parts/rollback/mod.tsx")).Rollback);
 
 export function Keys() {
   const { get, getRevision } = route.value;

@@ -1,7 +1,7 @@
 import { keyBytes, keyText } from "../../../base/text/key_text.ts";
 import { type NamespaceResponse, Namespaces } from "../../../client/messages/mod.ts";
 import { counted } from "../../parts/format.ts";
-import { Rollback } from "../../parts/rollback.tsx";
+import { Rollback } from "../../parts/rollback/mod.tsx";
 import { Problem } from "../../parts/screen.tsx";
 import { useLoaded } from "../../parts/use_loaded.ts";
 import { href } from "../../route.ts";

@@ -1,0 +1,125 @@
+/** The writing of a rollback, and its result. */
+
+import { keyText } from "../../../base/text/key_text.ts";
+import {
+  applyPlan,
+  changedBesides,
+  type Conflict,
+  deletionsInHistory,
+  type Outcome,
+  planRest,
+} from "../../../client/rollback/mod.ts";
+import { go } from "../../route.ts";
+import { etcd } from "../../session.ts";
+import { count } from "../format.ts";
+import type { Preview } from "./preview.tsx";
+import { Rows } from "../rows.tsx";
+
+export interface Run {
+  readonly preview: Preview;
+  readonly state: "writing" | "stopped" | "finished";
+  readonly outcome: Outcome | undefined;
+  readonly conflicts: readonly Conflict[];
+  /** The keys outside the plan that clients have changed since the preview; undefined if that could not be read. */
+  readonly others: readonly Uint8Array[] | undefined;
+}
+
+/** Writes the plan, and resolves to the finished run. This continues if the user opens another screen. */
+export async function execute(preview: Preview, isContinued: boolean, onChange: (run: Run) => void): Promise<Run> {
+  const conflicts: Conflict[] = [];
+  let run: Run = { preview, state: "writing", outcome: undefined, conflicts, others: [] };
+  const report = (change: Partial<Run>) => onChange(run = { ...run, ...change });
+  report({});
+  try {
+    const { plan } = preview;
+    const onConflict = (conflict: Conflict) => void conflicts.push(conflict);
+    const deletions = deletionsInHistory(etcd, plan);
+    const rest = isContinued ? await planRest(etcd, plan, { onConflict, deletions }) : plan;
+    const outcome = await applyPlan(etcd, rest, { onConflict, onProgress: (outcome) => report({ outcome }) });
+    report({ state: "finished", outcome, others: await changedBesides(etcd, plan).catch(() => undefined) });
+    return run;
+  } catch (error) {
+    report({ state: "stopped" });
+    throw error;
+  }
+}
+
+function uncertainCountOf({ conflicts }: Run): number {
+  return conflicts.filter(({ isUncertain }) => isUncertain).length;
+}
+
+/** The run must have an outcome. */
+export function outcomeText(run: Run): string {
+  const outcome = run.outcome!;
+  const uncertainCount = uncertainCountOf(run);
+  const rest = [
+    [outcome.alreadyDone, "already in place"],
+    [outcome.conflicts - uncertainCount + (run.others?.length ?? 0), "changed by other clients meanwhile"],
+    [uncertainCount, "not restored"],
+    [outcome.leaseSkipped, "skipped because a lease expired meanwhile"],
+    [outcome.leaseDetached, "detached from a lease that expired meanwhile"],
+  ] as const;
+  return [
+    `${count(outcome.create)} created, ${count(outcome.update)} updated, ${count(outcome.delete)} deleted`,
+    ...rest.filter(([number]) => number > 0).map(([number, text]) => `${count(number)} ${text}`),
+  ].join(", ");
+}
+
+interface RunViewProps {
+  readonly run: Run;
+  readonly onContinue: () => void;
+  readonly onUndo: () => void;
+}
+
+export function RunView({ run, onContinue, onUndo }: RunViewProps) {
+  const { preview, state, outcome, conflicts, others } = run;
+  const isPartial = uncertainCountOf(run) > 0;
+  const finished = isPartial ? "Partly rolled back" : "Rolled back";
+  const head = { writing: "Rolling back", stopped: "Stopped while rolling back", finished }[state];
+  const listed: Pick<Conflict, "key" | "isOverwritten" | "isUncertain">[] = [
+    ...conflicts.toSorted((a, b) => Number(b.isOverwritten) - Number(a.isOverwritten)),
+    ...(others ?? []).map((key) => ({ key, isOverwritten: false })),
+  ];
+  return (
+    <>
+      <p role="status">
+        {head} to revision {count(preview.revision)}
+        {outcome === undefined ? "" : `: ${outcomeText(run)}`}. The state before it is revision{" "}
+        {count(preview.plan.baseRevision)}.
+      </p>
+      {isPartial && (
+        <p>
+          The history has been compacted, so it no longer shows whether some keys were never written, or were deleted
+          afterwards. The command keelson rollback --from can restore them from a backup or a snapshot.
+        </p>
+      )}
+      {others === undefined && <p>Keys outside the preview could not be checked for changes by other clients.</p>}
+      {listed.length > 0 && (
+        <div class="listing">
+          <Rows
+            label="Keys that differ from the preview"
+            scope={String(preview.plan.baseRevision)}
+            head={<span>Keys that differ from the preview</span>}
+            rows={listed}
+            chosen={-1}
+            onChoose={({ key }) => go("history", { key: keyText(key) })}
+            draw={({ key, isOverwritten, isUncertain }) => (
+              <>
+                <span class={isOverwritten || isUncertain ? "tag bad" : "tag warn"}>
+                  {isOverwritten ? "Overwritten" : isUncertain ? "Not restored" : "Left alone"}
+                </span>
+                <span class="mono cut">{keyText(key)}</span>
+              </>
+            )}
+          />
+        </div>
+      )}
+      {state !== "writing" && (
+        <div class="tools">
+          {state === "stopped" && <button type="button" class="primary" onClick={onContinue}>Continue</button>}
+          <button type="button" onClick={onUndo}>Preview the undo</button>
+        </div>
+      )}
+    </>
+  );
+}
