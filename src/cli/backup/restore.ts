@@ -64,7 +64,8 @@ export async function restoreBackup(invocation: Invocation): Promise<void> {
     const text = `revision ${state.revision} of ${timeText(ms)}`;
     const took = formatDuration(Math.round(performance.now() - beganMs));
     if (flags.boolean("for-parent")) {
-      console.out(`${JSON.stringify({ result: `Restored ${text} in ${took}`, caveats: caveatsOf(found!) })}\n`);
+      const result = `Restored ${text} in ${took}`;
+      console.out(`${JSON.stringify({ result, caveats: caveatsOf(found!), isAuthEnabled: state.isAuthEnabled })}\n`);
       return;
     }
     console.out(isDry ? `It would be ${text}\n` : `Restored ${text} to ${place} in ${took}\n`);

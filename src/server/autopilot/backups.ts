@@ -1,6 +1,7 @@
 /** Lists and restores backups for the autopilot. */
 
 import { randomUUID } from "node:crypto";
+import { isLoopbackEndpoint } from "../../base/addresses.ts";
 import { chooseTimeline, type Decision, type Plan, type Report, wait } from "../../cluster/autopilot/mod.ts";
 import type { AutopilotSettings, Config } from "../../config/mod.ts";
 import { systemDisk as disk } from "../../io/system/mod.ts";
@@ -43,6 +44,18 @@ export class Backups {
     return problem === undefined ? undefined : wait("BACKUP_UNREADABLE", { error: problem });
   }
 
+  /** Whether a restore of `source` continues the cluster that was at `peerUrls`, rather than founding another one. */
+  continuesClusterAt(peerUrls: readonly string[]): boolean {
+    const { state, archived } = this.source;
+    const timeline = state === "present" ? chooseTimeline(archived, peerUrls) : [];
+    if (Array.isArray(timeline)) return false;
+    const earlierUrls = timeline.peerUrls ?? [];
+    if (earlierUrls.some((url) => peerUrls.includes(url))) return true;
+    // A cluster may come back from its own backup at other addresses, but one on localhost has not served the network.
+    const wasLocal = earlierUrls.length > 0 && earlierUrls.every(isLoopbackEndpoint);
+    return this.source === this.own && !wasLocal;
+  }
+
   async refreshSource(intervalMs: number): Promise<void> {
     await this.own.refresh(intervalMs);
     await this.source.refresh(intervalMs);
@@ -63,16 +76,25 @@ export class Backups {
   }
 }
 
+/** The output of `backup restore --for-parent`. */
+interface RestoreSummary {
+  readonly result: string;
+  readonly caveats: readonly string[];
+  readonly isAuthEnabled: boolean;
+}
+
 /**
  * Restores the newest state of the founders' backup as a cluster of one, and logs the command's summary. The WAL
  * moves into place last: until then a restart finds no member, and restores again. Returns false, and restores nothing,
  * if the backup no longer shows which cluster to continue. Otherwise a failure rejects with an Error that says why.
+ * `admitOpenData` is awaited before data without authentication moves into place, and refuses it by rejecting.
  */
 export async function restoreBackup(
   config: Config,
   { token, founders }: Plan,
   source: BackupLookout,
   log: Logger,
+  admitOpenData: () => Promise<void>,
 ): Promise<boolean> {
   const [own] = founders;
   const failure = (why: string): Error => new Error(`cannot restore ${source.address}: ${why}`);
@@ -104,6 +126,13 @@ export async function restoreBackup(
         "stop all members and move their data directories away.",
     );
   }
+  const { result, caveats, isAuthEnabled } = JSON.parse(output) as RestoreSummary;
+  if (!isAuthEnabled) {
+    await admitOpenData().catch(async (refusal) => {
+      if (stagedWal !== undefined) await disk.removeDirectory(stagedWal);
+      throw refusal;
+    });
+  }
   for (const name of ["backup", "member"]) {
     if (await disk.stat(`${staging}/data/${name}`) === undefined) continue;
     const target = `${dataDir}/${name}`;
@@ -116,7 +145,6 @@ export async function restoreBackup(
     await syncParent(disk, cleanPath(walDir));
   }
   await disk.removeDirectory(`${dataDir}/restoring`);
-  const { result, caveats } = JSON.parse(output) as { result: string; caveats: string[] };
   log.info("restored the backup", { result }, "notable");
   for (const caveat of caveats) log.warn("the restored backup is incomplete", { reason: caveat });
   return true;

@@ -158,7 +158,7 @@ export class Pilot {
     const { plan, disk, stage } = this.#state.record;
     if (plan?.restores && !this.#state.hasWal) {
       await this.#backups.refreshSource(BACKUP_READ_INTERVAL_MS);
-      if (!await restoreBackup(config, plan, this.#backups.source, log)) {
+      if (!await restoreBackup(config, plan, this.#backups.source, log, () => this.#admitOpenData(plan))) {
         // The other founders only join a restored cluster, so none has acted on the plan, and it can be given up.
         await this.#state.withdraw();
         return await this.prepare(onWait);
@@ -407,10 +407,25 @@ export class Pilot {
     }
   }
 
-  /** A refusal must precede the vote: the plan fixes the peer URLs, which a secret that is added later would change. */
+  /**
+   * A refusal must precede the vote: the plan fixes the peer URLs, which a secret that is added later would change. A
+   * restore is judged by `#admitOpenData` instead, since only its data shows whether it has authentication.
+   */
   async #vote(plan: NonNullable<DiskRecord["plan"]>): Promise<void> {
     if (!plan.restores) this.#parts.checkFounding();
     await this.#state.save({ disk: this.#state.record.disk, stage: "empty", plan });
+  }
+
+  /** Restored data without authentication founds an open cluster, unless that cluster has served here before. */
+  async #admitOpenData({ founders }: NonNullable<DiskRecord["plan"]>): Promise<void> {
+    if (this.#backups.continuesClusterAt(founders.map(({ peerUrl }) => peerUrl))) return;
+    try {
+      this.#parts.checkFounding();
+    } catch (refusal) {
+      // No other founder has acted on the plan. The next start makes a new one, with the peer URLs of its settings.
+      await this.#state.withdraw();
+      throw refusal;
+    }
   }
 
   #origin(): Promise<ClusterOrigin> {

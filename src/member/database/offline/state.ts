@@ -106,6 +106,10 @@ export class OfflineState {
     return this.#keyspace.store.revision;
   }
 
+  get isAuthEnabled(): boolean {
+    return this.#keyspace.auth.isEnabled;
+  }
+
   get compactRevision(): number {
     return this.#keyspace.store.compactRevision;
   }
