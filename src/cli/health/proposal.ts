@@ -8,12 +8,11 @@ import { type ClientSettings, openCaller } from "../../connection/mod.ts";
 import type { Survey } from "../overview/mod.ts";
 
 /**
- * Lists the alarms, which every user may do. That passes through the Raft log, but changes no revision. Only a timeout
- * counts, since a refusal says nothing about the disks. A cluster that is known to be unwell is not tested.
+ * Lists the alarms, which every user may do. That passes through the Raft log, but changes no revision. A timeout or an
+ * outage counts, as when the leader steps down meanwhile. A refusal of this caller says nothing about the quorum.
  */
 export async function findsProposalStuck(seen: Survey, settings: ClientSettings): Promise<boolean> {
-  const { state } = summaryOf(seen);
-  if (state !== "healthy" && state !== "degraded") return false;
+  if (!summaryOf(seen).isServing) return false;
   const following = seen.members.flatMap(({ isLearner, response }) => !isLearner && response?.leader ? response : []);
   const { endpoint } = following.find(({ leader, memberId }) => leader === memberId) ?? following[0];
   const caller = openCaller({ ...settings, endpoints: [endpoint], dialTimeoutMs: 0 });
@@ -22,7 +21,7 @@ export async function findsProposalStuck(seen: Survey, settings: ClientSettings)
     return false;
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    return error.status === "DEADLINE_EXCEEDED" || error.reason === "REQUEST_TIMED_OUT";
+    return error.status === "DEADLINE_EXCEEDED" || error.status === "UNAVAILABLE";
   } finally {
     caller.close();
   }

@@ -131,7 +131,7 @@ export function summaryOf(cluster: ClusterHealth): Summary {
   const conflict = leaders.length > 1 ? `two leaders, ${leaders.join(" and ")}` : conflictIn(all);
   let [state, detail] = members.length > 0 ? countMembers(members) : unlisted(strays);
   const isStuck = cluster.isProposalStuck === true;
-  if (isStuck && (state === "healthy" || state === "degraded")) {
+  if (isStuck && (state === "healthy" || state === "degraded" || state === "unconfirmed")) {
     state = "unhealthy";
     detail = "puts fail: a trial proposal was not committed in time, as when the disks of a quorum are stalled";
   }

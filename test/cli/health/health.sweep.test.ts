@@ -4,7 +4,10 @@ import { ETCD_VERSION, KEELSON_VERSION } from "../../../src/base/version.ts";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Finding } from "../../../src/cluster/membership/mod.ts";
+import { complete } from "../../../src/cli/health/overview.ts";
+import { survey } from "../../../src/cli/overview/mod.ts";
+import { type Finding, summaryOf } from "../../../src/cluster/membership/mod.ts";
+import type { ClientSettings } from "../../../src/connection/mod.ts";
 import { ClientServer } from "../../../src/http/mod.ts";
 import { systemNetwork } from "../../../src/io/system/mod.ts";
 import { SimulatedDisk } from "../../harness/simulated_disk.ts";
@@ -63,6 +66,36 @@ test("status makes a proposal that changes no revision, and fails if an idle mem
     expect((await at(endpoint, "status")).code).toBe(0);
   } finally {
     await idle.stop();
+  }
+});
+
+test("status makes its proposal even if it reaches only one of three members", async () => {
+  let thawed = Promise.resolve();
+  const reached = await startServer({}, { disk: new SimulatedDisk({ seed: 1, latency: () => thawed }) });
+  const settings: ClientSettings = {
+    endpoints: [`127.0.0.1:${reached.port}`],
+    dialTimeoutMs: 0,
+    commandTimeoutMs: 1000,
+    isCommandTimeoutSet: true,
+    keepaliveMs: 0,
+    keepaliveTimeoutMs: 0,
+    requestSizeMax: 0,
+    responseSizeMax: 0,
+    tls: undefined,
+    skipsVerification: false,
+    login: undefined,
+  };
+  const frost = Promise.withResolvers<void>();
+  try {
+    const { members: [own] } = await survey(settings);
+    const others = [1n, 2n].map((id) => ({ ...own, id, name: `m${id}`, response: undefined }));
+    const verdict = async () => summaryOf(await complete({ members: [own, ...others] }, settings));
+    expect(await verdict()).toMatchObject({ state: "unconfirmed", failsPuts: false });
+    thawed = frost.promise;
+    expect(await verdict()).toMatchObject({ state: "unhealthy", failsPuts: true });
+  } finally {
+    frost.resolve();
+    await reached.stop();
   }
 });
 
