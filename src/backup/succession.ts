@@ -2,9 +2,10 @@
  * Decides which timelines carry on the data of which. Only such a successor replaces a timeline in a restore, or lets it
  * expire. The cluster ID does not show that, since a member that starts on an empty disk gets its old ID again.
  *
- * A timeline succeeds another if it backs up the same Raft log after a gap, if both have the same mark of a member, or
- * if its cluster was restored from the other's. A saved snapshot names no cluster, and etcd records neither marks nor
- * restores. So a cluster that was restored from such a snapshot, or by etcd's own tools, counts as unrelated.
+ * A timeline succeeds another if it backs up the same Raft log after a gap, or if its cluster was restored from the
+ * other's. A saved snapshot names no cluster, and etcd records neither marks nor restores. So a cluster that was restored
+ * from such a snapshot, or by etcd's own tools, counts as unrelated. So does a cluster whose disks were reverted: it has
+ * the marks and the ancestors that it had before, but not the later writes.
  */
 
 import { hasDataOf, type Incarnation, isSameIncarnation, type KnownIncarnation } from "../cluster/membership/mod.ts";
@@ -15,6 +16,8 @@ import type { Timeline } from "./timeline.ts";
 export interface Lineage extends KnownIncarnation {
   /** The ID that `--timeline` accepts. */
   readonly id: string;
+  /** The timeline's position among those of its cluster ID. */
+  readonly number: number;
   readonly memberIds: readonly string[];
   /** Identifies the Raft log among those of one cluster ID: the ID of the timeline that began it, or "" for the first. */
   readonly logId: string;
@@ -28,12 +31,13 @@ export function lineageOf(
   bases: readonly Manifest[],
   laterMemberIds: readonly string[] = [],
 ): Lineage {
-  const { id } = timeline.name;
+  const { id, number } = timeline.name;
   const origin = bases.at(-1)?.origin;
   const history = incarnationOf(timeline, bases.at(-1));
   const memberIds = [...new Set([...bases.flatMap(({ memberIds }) => memberIds ?? []), ...laterMemberIds])];
   return {
     id,
+    number,
     history,
     memberIds,
     // Include the cluster's initial members, whose IDs are the keys of `history.marks`.
@@ -54,8 +58,10 @@ export function incarnationOf({ name }: Timeline, base: Manifest | undefined): I
 /** Returns `last`, and the timelines among `all` whose data it carries on, directly or through others. */
 export function lineOf<T extends Lineage>(last: T, all: readonly T[]): Set<T> {
   const line = new Set([last]);
+  // A common ancestor must not link the two sides of a fork.
+  const candidates = all.filter((one) => !areForked(last, one));
   // The iteration also visits the timelines that it adds.
-  for (const later of line) for (const earlier of all) if (succeeds(later, earlier)) line.add(earlier);
+  for (const later of line) for (const earlier of candidates) if (succeeds(later, earlier)) line.add(earlier);
   return line;
 }
 
@@ -78,8 +84,21 @@ export async function logIdOf(
 
 function succeeds(later: Lineage, earlier: Lineage): boolean {
   const { history } = later;
-  const hasSameMark = Object.keys(history.marks).some((id) => id in earlier.history.marks);
-  if (isSameIncarnation(history, earlier.history) && (hasSameMark || later.logId === earlier.logId)) return true;
+  if (haveSameMark(later, earlier)) return !areForked(later, earlier);
+  if (isSameIncarnation(history, earlier.history) && later.logId === earlier.logId) return true;
   return hasDataOf(history, earlier.history) ||
     later.sourceCluster === earlier.history.clusterId;
+}
+
+function haveSameMark({ history: a }: Lineage, { history: b }: Lineage): boolean {
+  return isSameIncarnation(a, b) && Object.keys(a.marks).some((id) => id in b.marks);
+}
+
+/**
+ * Whether the log of one incarnation has diverged between two of its timelines. An empty `logId` of the newer one shows
+ * no divergence, since 0.10.0 does not carry the ID over a gap.
+ */
+function areForked(a: Lineage, b: Lineage): boolean {
+  const newer = a.number > b.number ? a : b;
+  return haveSameMark(a, b) && a.logId !== b.logId && newer.logId !== "";
 }

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { chooseRecording } from "../../src/backup/choice.ts";
 import { type Finding, type Recording, verifyRecording } from "../../src/backup/mod.ts";
 import { decodeChunk, encodeChunk, startOf } from "../../src/backup/format.ts";
+import { IncarnationFile } from "../../src/member/mod.ts";
 import {
   forceNewCluster,
   recreate,
@@ -140,6 +141,30 @@ test("a re-created cluster never lets the old timeline expire, nor do its own su
   expect(await reasonsOf(world)).toEqual(["first", "forced"]);
   const [first] = await world.recordings();
   expect(world.archiver.statistics).toMatchObject({ sharedWith: [], unrelatedFolders: [first.timeline.name.folder] });
+  await world.server.stop();
+});
+
+test.each([0, 2])("a reverted disk never lets its lost writes expire, after %d earlier restores", async (count) => {
+  const world = await BackupWorld.start(6, { baseIntervalMs: 5000, retentionMs: 20_000 });
+  world.archiver = world.makeArchiver({
+    recordedIncarnation: async (id) => (await IncarnationFile.open(world.server.disk, "data", id)).record.history,
+  });
+  for (let i = 0; i < count; i++) {
+    await world.pass(2, 3);
+    await world.archive(true);
+    await restoreBackup(world, world.moments.at(-1)!);
+  }
+  await world.pass(2, 3);
+  const saved = await save(world);
+  await world.pass(6, 3);
+  await world.archive(true);
+  const { folder } = (await world.recordings()).toSorted((a, b) => a.end!.ms - b.end!.ms).at(-1)!.timeline.name;
+  await rollBackDisk(world, saved);
+  await world.pass(40, 1);
+  await forceNewCluster(world);
+  await world.pass(40, 1);
+  expect((await world.recordings()).map(({ timeline }) => timeline.name.folder)).toContain(folder);
+  expect(world.archiver.statistics.unrelatedFolders).toEqual([folder]);
   await world.server.stop();
 });
 

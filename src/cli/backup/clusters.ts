@@ -135,7 +135,7 @@ export function refusalToReplace(
   const own = timelines.find((summary) => isSummaryOf(summary, chosen));
   const unrelated = own === undefined ? [] : unrelatedTo(own, timelines);
   if (!selected.some((recording) => unrelated.some((summary) => isSummaryOf(summary, recording)))) return undefined;
-  return "the newest timeline does not continue the data of another one, as after a start on an empty disk\n" +
+  return "the newest timeline does not continue the data of another one, as after a start on an empty or reverted disk\n" +
     `${choicesText(selected)}\nDelete the folder of a timeline once you have given it up.`;
 }
 
