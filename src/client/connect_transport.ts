@@ -6,11 +6,16 @@
 
 import { bytesFromBase64, concatBytes, EMPTY_BYTES, utf8Text } from "../base/bytes.ts";
 import { IDEMPOTENCY_KEY } from "../base/text/idempotency.ts";
-import { EtcdError, STATUS_NAMES, type StatusName } from "./error.ts";
+import { EtcdError, isWrongProtocol, STATUS_NAMES, type StatusName } from "./error.ts";
 import { failureText, fetchFailure, isOldBun, TELLS_REASONS } from "./failure.ts";
 import { KeyPrefix } from "./failover/mod.ts";
 import { type FetchPool, openPool } from "./fetch_pool.ts";
-import { ENDLESS_STREAMS, GRPC_HEALTH_V1_HEALTH_CHECK, STREAMS } from "./messages/gen/paths/mod.ts";
+import {
+  ENDLESS_STREAMS,
+  ETCDSERVERPB_KV_RANGE,
+  GRPC_HEALTH_V1_HEALTH_CHECK,
+  STREAMS,
+} from "./messages/gen/paths/mod.ts";
 import {
   appliedAfter,
   type CallListener,
@@ -52,6 +57,8 @@ export class ConnectTransport implements Transport {
   readonly #mayTunnel: boolean;
   readonly #open = new Map<AbortController, CallListener>();
   #hasResponded = false;
+  /** Whether the endpoint has ever responded in the Connect protocol, so that its URL is known to be right. */
+  #hasServed = false;
   /** Set if `fetch` may resend a write. */
   readonly #prefix: KeyPrefix | undefined;
 
@@ -76,6 +83,7 @@ export class ConnectTransport implements Transport {
   another(): Transport {
     const other = new ConnectTransport(this.endpoint, this.#ownFetch);
     other.#hasResponded = this.#hasResponded;
+    other.#hasServed = this.#hasServed;
     // With the program's own `fetch`, no separate pool is used, since it would lack the TLS settings of that `fetch`.
     other.#needsPool = this.#ownFetch === undefined;
     return other;
@@ -143,10 +151,18 @@ export class ConnectTransport implements Transport {
         ? reason
         : fetchFailure(reason, this.endpoint, this.#hasResponded, true);
       const { status, message, details, retryAfterMs } = error;
+      if (isWrongProtocol(error) && !this.#hasServed) await this.#probeProtocol(signal);
       // After other errors the write is sent, since a proxy may pass it on, but not the health check.
       if (status !== "UNAVAILABLE" && status !== "RESOURCE_EXHAUSTED") return;
       throw new EtcdError(status, message, { cause: error.cause, details, retryAfterMs, isUnsent: true });
     }
+  }
+
+  /** Sets `#hasServed` behind a proxy that has no route for the health check. A member refuses this empty read. */
+  async #probeProtocol(signal: AbortSignal): Promise<void> {
+    await this.#post(ETCDSERVERPB_KV_RANGE, [], EMPTY_BYTES, true, signal)
+      .then((response) => response.arrayBuffer())
+      .catch(() => {});
   }
 
   async #post(
@@ -173,8 +189,24 @@ export class ConnectTransport implements Transport {
     const response = tunneled ?? await this.#fetch(this.endpoint + path, { ...request, ...once });
     this.#hasResponded = true;
     if (!headers.every(isNotKey)) this.#prefix?.note(response);
-    if (!response.ok) throw errorOf(await response.text(), response.status, this.endpoint, path);
+    if (!response.ok) throw this.#refusalOf(await response.text(), response.status, path, isRepeatable);
+    this.#hasServed = true;
     return response;
+  }
+
+  /**
+   * Converts an error response. A 404 shows only that the last request has reached no member. If `fetch` may have resent
+   * a write to an endpoint that serves at other times, a proxy may have forwarded the first request before it lost its
+   * route. The outcome is then unknown, as after a 503.
+   */
+  #refusalOf(body: string, httpStatus: number, path: string, isRepeatable: boolean): EtcdError {
+    const refusal = connectErrorOf(body);
+    this.#hasServed ||= refusal !== undefined;
+    const error = refusal ?? foreignErrorOf(body, httpStatus, this.endpoint, path);
+    if (!isWrongProtocol(error) || !this.#hasServed || this.tellsUnsent || isRepeatable) return error;
+    if (mayBeMissing(path)) return new EtcdError(error.status, error.message, { applied: "maybe" });
+    const cause = new Error(`a proxy responds with HTTP status ${httpStatus}`);
+    return new EtcdError("UNAVAILABLE", failureText(cause, this.endpoint, true));
   }
 
   /**
@@ -285,7 +317,8 @@ async function readStream(
       if (bytes[0] === END_OF_STREAM) {
         const { error } = JSON.parse(utf8Text(message)) as { error?: unknown };
         if (error === undefined) return;
-        throw errorOf(JSON.stringify(error), response.status, response.url);
+        const body = JSON.stringify(error);
+        throw connectErrorOf(body) ?? foreignErrorOf(body, response.status, response.url);
       }
       listener.onMessage(message);
       pieces = [bytes.subarray(wanted)];
@@ -296,8 +329,8 @@ async function readStream(
   }
 }
 
-/** Converts an error response to an EtcdError. Connect writes status codes in lower case, as in "invalid_argument". */
-function errorOf(body: string, httpStatus: number, endpoint: string, path = ""): EtcdError {
+/** Parses an error of Connect, which writes status codes in lower case, as in "invalid_argument". */
+function connectErrorOf(body: string): EtcdError | undefined {
   try {
     const { code, message = "", details = [] } = JSON.parse(body) as {
       code: string;
@@ -313,11 +346,20 @@ function errorOf(body: string, httpStatus: number, endpoint: string, path = ""):
   } catch {
     // The body is not a Connect error, so it comes from a proxy, another kind of server, or a route that is missing.
   }
+  return undefined;
+}
+
+/** Whether an older release may lack the RPC. It then responds exactly as etcd does. */
+function mayBeMissing(path: string): boolean {
+  return path.startsWith("/keelson.");
+}
+
+/** Converts an error response that is not in the Connect protocol. */
+function foreignErrorOf(body: string, httpStatus: number, endpoint: string, path = ""): EtcdError {
   const advice = /HTTP request to an HTTPS|sent to HTTPS port/.test(body)
     ? "use https://"
     : "for etcd, use keelson/grpc";
-  // A release that lacks one of Keelson's own RPCs responds exactly as etcd does.
-  const problem = httpStatus === 404 && path.startsWith("/keelson.") ? `is too old for ${path}, or is` : "is";
+  const problem = httpStatus === 404 && mayBeMissing(path) ? `is too old for ${path}, or is` : "is";
   const text = `${endpoint}: the endpoint ${problem} not Keelson (HTTP status ${httpStatus}); ${advice}`;
   return proxyError(httpStatus, (cause) => failureText(cause, endpoint, true)) ??
     new EtcdError("UNIMPLEMENTED", text, { isUnsent: httpStatus === 404, applied: appliedAfter(httpStatus) });
