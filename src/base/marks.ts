@@ -9,6 +9,9 @@
 /** With this metadata, a stream of etcd's Watch begins with the marks: see keelson.v1.WatchResponse. */
 export const MARKS_METADATA = "keelson-marks";
 
+/** The first byte of a message with the cluster's marks. A response of etcd's Watch never begins with it. */
+export const MARKS_TAG = 0x2a;
+
 /** The number of digits of a member's ID that precede its mark. */
 export const MEMBER_DIGITS = 4;
 const MARK_DIGITS = 8;

@@ -1,5 +1,6 @@
 /** One stream of keelson.v1.Watch, which runs on the handler of etcd's Watch and adds heartbeats. */
 import { create, toBinary } from "@bufbuild/protobuf";
+import { MARKS_TAG } from "../../base/marks.ts";
 import type { Handles } from "../../base/handles.ts";
 import { WIRE_BYTES, WireReader, wireTag, WireWriter } from "../../base/varint.ts";
 import {
@@ -227,6 +228,8 @@ export class BrowserWatch extends ForwardedStreamCall implements ChangeableStrea
   }
 
   override send(message: Uint8Array): boolean {
+    // A gRPC proxy learns the marks only after the stream has begun. As on a member, only a changeable stream gets them.
+    if (message[0] === MARKS_TAG) return !this.#isChangeable || this.#noteSent(this.target.send(message));
     const revision = this.#note(message);
     if (revision !== undefined) return this.#heartbeat(revision);
     return this.#noteSent(this.sendResponse(message));

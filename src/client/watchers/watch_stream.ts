@@ -1,6 +1,6 @@
 /** The two kinds of watch stream: etcd's bidirectional gRPC stream, and Keelson's server stream over Connect. */
 
-import { MARKS_METADATA } from "../../base/marks.ts";
+import { MARKS_METADATA, MARKS_TAG } from "../../base/marks.ts";
 import { WireError } from "../../base/varint.ts";
 import { EtcdError } from "../error.ts";
 import { ETCDSERVERPB_WATCH_WATCH, KEELSON_V1_WATCH_WATCH } from "../messages/gen/paths/mod.ts";
@@ -28,9 +28,6 @@ const RELEASE_MS = 200;
 const CHANGE_CANCELS_MAX = 2048;
 const CHANGE_CREATES_SIZE = 48 * 1024;
 const CREATE_SIZE = 48;
-
-/** The first byte of a message with the cluster's marks. A response of etcd's Watch never begins with it. */
-const MARKS_TAG = 0x2a;
 
 export interface WatchStream extends WatcherOwner {
   /** Requests a progress notification for all watchers. */

@@ -4,9 +4,16 @@
 
 import { Backoff } from "../../../base/time/backoff.ts";
 import { CLIENT_RETRY_MS } from "../../../base/limits.ts";
+import { MARKS_METADATA, MARKS_TAG } from "../../../base/marks.ts";
 import { WireError } from "../../../base/varint.ts";
 import { type CallListener, EtcdError, type TransportCall } from "../../../client/mod.ts";
-import { type Init, Watch, type WatchCreateRequest, type WatchRequest } from "../../../client/messages/mod.ts";
+import {
+  type Init,
+  KeelsonWatchResponse,
+  Watch,
+  type WatchCreateRequest,
+  type WatchRequest,
+} from "../../../client/messages/mod.ts";
 import type { Timer } from "../../../io/clock.ts";
 import type { HttpField } from "../../../io/net.ts";
 import type { Translation } from "./forward.ts";
@@ -82,6 +89,8 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   hasRequestedProgress = false;
   /** The last header that the member has sent. */
   header: Uint8Array = new Uint8Array(0);
+  /** The cluster's marks (base/marks.ts), which precede the first confirmation of a call. etcd sends none. */
+  marks = "";
   patienceMs: number = CALL_PATIENCE_MS;
 
   constructor(options: FeedStreamOptions, listener: FeedListener<Feed>) {
@@ -146,7 +155,8 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
     this.#fragments = [];
     this.patienceMs = CALL_PATIENCE_MS;
     this.member = member;
-    this.#call = member.open(Watch.watch.path, this.#options.headers, this);
+    this.marks = "";
+    this.#call = member.open(Watch.watch.path, [...this.#options.headers, [MARKS_METADATA, "true"]], this);
     for (const feed of this.#feeds.values()) this.#create(feed);
     if (this.#progress !== undefined) this.seekProgressLater();
   }
@@ -165,6 +175,7 @@ export class FeedStream<Feed extends StreamFeed> implements CallListener {
   onMessage(bytes: Uint8Array): void {
     let message: WatchMessage;
     try {
+      if (bytes[0] === MARKS_TAG) return void (this.marks = KeelsonWatchResponse.decode(bytes).marks ?? "");
       message = readWatchMessage(this.#options.translation.response(bytes));
     } catch (error) {
       if (!(error instanceof WireError)) throw error;

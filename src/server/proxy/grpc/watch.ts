@@ -7,9 +7,16 @@ import { decodeStreamed, type Renewal } from "../../../api/mod.ts";
 import { Reservation, Use } from "../../../transport/admission/mod.ts";
 import { PROXY_CALL_COST, PROXY_COPIED_SIZE_MAX, PROXY_WATCHER_COST } from "./limits.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { compareMarks, MARKS_METADATA } from "../../../base/marks.ts";
 import { clampInt64 } from "../../../base/varint.ts";
 import { cancellationOf, EtcdError, isTokenError } from "../../../client/mod.ts";
-import { type Init, Watch, type WatchCreateRequest, WatchResponse } from "../../../client/messages/mod.ts";
+import {
+  type Init,
+  KeelsonWatchResponse,
+  Watch,
+  type WatchCreateRequest,
+  WatchResponse,
+} from "../../../client/messages/mod.ts";
 import { type Method, ownError, type StreamCall } from "../../../transport/rpc/call/mod.ts";
 import { Parts } from "../../../transport/wire/mod.ts";
 import { AS_IT_IS, type Translation } from "./forward.ts";
@@ -31,6 +38,7 @@ const NO_ROOM = ownError("TOO_MANY_WATCHERS", { detail: "of this client; cancel 
 const RESPONSE_TOO_LARGE = ownError("PROXY_BUFFER_LIMIT_EXCEEDED");
 
 const REAUTHENTICATE = asUpstreamError(ownError("WATCH_CREDENTIALS_EXPIRED"));
+const MARKS_CHANGED = new EtcdError("UNAVAILABLE", "the proxy has reconnected to a cluster that may have other data");
 
 /** How long a stream whose token has expired waits for the responses of the cluster that precede its end. */
 const PROGRESS_WAIT_MS = 2000;
@@ -98,6 +106,10 @@ class WatchSession implements ProgressListener {
   #endingCompactRevision: number | undefined = undefined;
   /** Whether the client waits for the response to a progress request. */
   #awaitsProgress = false;
+  /** Whether the client compares the cluster's marks. A client of keelson.v1.Watch does not have to ask for them. */
+  readonly #wantsMarks: boolean;
+  /** The marks that the client was sent, or undefined before its first watcher is created. */
+  #marks: string | undefined = undefined;
   #nextId = 0n;
   #isBlocked = false;
   /**
@@ -110,6 +122,7 @@ class WatchSession implements ProgressListener {
     this.#renewal = upstream.renewedTokens.follow(call);
     this.call = call;
     this.#group = group;
+    this.#wantsMarks = call.metadata.get(MARKS_METADATA) === "true" || call.path !== Watch.watch.path;
     call.onMessage((bytes) => this.#take(bytes));
     call.onDrain(() => this.#drained());
     // A client that has sent its last request still gets its events: the call ends when the client does.
@@ -145,6 +158,18 @@ class WatchSession implements ProgressListener {
     if (!this.call.budget.tryReserve(watcher.cost)) return this.#refuse(NO_ROOM);
     this.#unconfirmed.add(watcher);
     this.#group.add(watcher);
+  }
+
+  /**
+   * Passes on the marks by which the client recognizes a wiped cluster. It compares them only when a watcher is created,
+   * so the stream ends if the proxy resumes a watcher at a cluster with other marks.
+   */
+  noteMarks(marks: string): void {
+    if (!this.#wantsMarks) return;
+    if (this.#marks === undefined) {
+      this.#marks = marks;
+      if (marks !== "") this.#note(this.call.send(KeelsonWatchResponse.encode({ marks })));
+    } else if (compareMarks(this.#marks, marks) !== "same") this.fail(MARKS_CHANGED);
   }
 
   /**
@@ -394,6 +419,10 @@ class ClientWatcher implements ProxyWatcher {
     this.id = id;
     this.idField = idField(id);
     this.#isConfirmed = true;
+  }
+
+  marked(marks: string): void {
+    this.#session.noteMarks(marks);
   }
 
   created(message: WatchMessage): void {

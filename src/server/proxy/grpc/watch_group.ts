@@ -52,6 +52,8 @@ export interface ProxyWatcher {
   readonly range: WatchedRange;
   /** The first revision that the watcher may be sent, or 0 if that is unknown until the cluster has created it. */
   next: number;
+  /** Reports the marks (base/marks.ts) of the cluster that has created the watcher's feed, before any of its responses. */
+  marked(marks: string): void;
   /** The cluster has created the watcher, perhaps again after a lost connection. */
   created(message: WatchMessage): void;
   /** The cluster has refused or cancelled the watcher, and the group has removed it. */
@@ -319,9 +321,10 @@ export class WatchGroup {
     const stream: FeedStream<Feed> = new FeedStream<Feed>(this.#options, {
       request: ({ range, next }) => ({ ...range.request, start_revision: BigInt(next) }),
       created: (feed, { revision }) => {
+        for (const watcher of feed.watchers) watcher.marked(stream.marks);
         // A resumed feed may start after the member's revision. It has missed no events, but would get no progress
         // response, so it is marked as synced here.
-        if (feed.next <= revision || feed.target) return;
+        if (feed.next <= revision || feed.target || feed.watchers.size === 0) return;
         this.#synced.add(feed);
         this.#createTargets();
       },
@@ -355,6 +358,7 @@ export class WatchGroup {
     const start = feed.next || message.revision + 1;
     for (const watcher of feed.watchers) watcher.next = watcher.next === 0 ? start : Math.max(watcher.next, feed.next);
     feed.next = start;
+    for (const watcher of feed.watchers) watcher.marked(feed.stream.marks);
     for (const watcher of feed.watchers) watcher.created(message);
     const behind = feed.watchers.values().filter(({ next }) => next < start);
     for (const [next, watchers] of Map.groupBy(behind, ({ next }) => next)) this.#catchUp(feed, watchers, next, 0);

@@ -106,6 +106,8 @@ class RecordingWatcher implements ProxyWatcher {
     this.next = next;
   }
 
+  marked(): void {}
+
   created(): void {
     this.seen.push("created");
   }
