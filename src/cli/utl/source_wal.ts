@@ -62,6 +62,8 @@ interface Remainder {
   readonly entries: readonly Entry[];
   /** The reason why the WAL could not be used to its end, so that entries may be missing. */
   readonly problem?: string;
+  /** Set if the WAL was cut short. A member that starts on it treats that as a torn tail, and applies `entries`. */
+  readonly truncation?: string;
 }
 
 /**
@@ -144,8 +146,13 @@ export async function applyWal(
         }`,
       );
     }
-    const { memberId, entries, problem } = await readRemainder(database, directory);
+    const { memberId, entries, truncation, problem = truncation } = await readRemainder(database, directory);
     isRead = true;
+    if (entries.length === 0 && truncation !== undefined) {
+      requireConsent(truncation);
+      log.warn("the WAL ends with the database file: later writes are missing", { reason: truncation });
+      return undefined;
+    }
     if (entries.length === 0) return problem === undefined ? undefined : await skipUnusable(problem);
     state = await load();
     // Skip this check at index 0, since the database of a new member lists no members yet.
@@ -224,6 +231,7 @@ export async function readRemainder(database: BoltDatabase, directory: string): 
   }
   let memberId = 0n;
   let problem: string | undefined;
+  let truncation: string | undefined;
   /** The term that the WAL has at the last entry of the database. */
   let walTerm = from.index === index ? from.term : undefined;
   const entries: Entry[] = [];
@@ -232,9 +240,9 @@ export async function readRemainder(database: BoltDatabase, directory: string): 
     if (found.index > index) entries.push({ ...found, data: found.data.slice() });
   };
   try {
-    (await readWal(systemDisk, directory, from, { metadata: (found) => memberId = found.memberId, entry })).forEach(
-      entry,
-    );
+    const end = await readWal(systemDisk, directory, from, { metadata: (found) => memberId = found.memberId, entry });
+    end.tail.forEach(entry);
+    truncation = end.truncation;
   } catch (error) {
     if (!(error instanceof WalError || error instanceof DiskError)) throw error;
     problem = error.message;
@@ -244,7 +252,7 @@ export async function readRemainder(database: BoltDatabase, directory: string): 
   }
   // etcd before 3.5 stores no term.
   if (term !== 0 && walTerm !== term) return unusable(`the WAL and the database disagree about entry ${index}`);
-  return { memberId, entries, problem };
+  return { memberId, entries, problem, truncation };
 }
 
 /**

@@ -76,6 +76,14 @@ export async function judgeTail(position: TailPosition): Promise<number | undefi
   return dataEnd;
 }
 
+/** Whether a file of `size` bytes ends within the record that begins at `offset`. */
+export async function endsWithinRecord(file: File, offset: number, size: number): Promise<boolean> {
+  if (size - offset < FRAME_SIZE) return size > offset;
+  const start = new Uint8Array(3 * FRAME_SIZE);
+  await readFully(file, start.subarray(0, FRAME_SIZE), offset);
+  return offset + frameSize(start, 0) > size;
+}
+
 /** Throws unless all bytes from `offset` on are zeros, as they must be at the end of any segment but the last. */
 export async function requireZeros(path: string, file: File, offset: number, size: number): Promise<void> {
   const dataEnd = await findDataEnd(file, offset, size);

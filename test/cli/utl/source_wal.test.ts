@@ -122,6 +122,29 @@ test("a damaged WAL is refused, and with a flag applied up to the damage", async
   expect((await exportIt("--to-last-readable")).out).toContain("at revision 5 ");
 });
 
+test.each([[7, 6], [4, FILE_REVISION]])("a WAL that is cut short within revision %d is refused", async (cut, kept) => {
+  const bytes = readFileSync(segment());
+  writeFileSync(segment(), bytes.subarray(0, bytes.indexOf(`value ${cut}`)));
+  for (const flags of [[], ["--source-wal-dir", wal]]) {
+    expect((await restore(...flags)).error).toMatch(/was cut short.*--to-last-readable/s);
+    expect(await restore(...flags, "--to-last-readable"))
+      .toEqual({ revision: kept, warnings: expect.stringContaining("later writes are missing") });
+  }
+});
+
+test("the ends that a crash leaves are accepted: a torn write, also one that extended a repaired segment", async () => {
+  const bytes = readFileSync(segment());
+  const end = Math.ceil((bytes.findLastIndex((byte) => byte !== 0) + 1) / 8) * 8;
+  // Only the length word of a record of 2,048 bytes has reached the disk.
+  bytes.writeUInt32LE(2048, end);
+  writeFileSync(segment(), bytes);
+  expect(await restore()).toEqual({ revision: REVISION, warnings: "" });
+  writeFileSync(segment(), bytes.subarray(0, Math.ceil((end + 8) / 512) * 512));
+  expect((await restore()).error).toContain("was cut short");
+  writeFileSync(`${segment()}.broken`, "");
+  expect(await restore()).toEqual({ revision: REVISION, warnings: "" });
+});
+
 test("for a cluster of several members the operator has to choose, so that all start from the same data", async () => {
   expect((await restore(...CLUSTER)).error).toContain("must start from the same data");
   expect((await restore(...CLUSTER, "--source-wal-dir", wal)).revision).toBe(REVISION);
