@@ -6,6 +6,7 @@ import { Auth } from "../../src/gen/etcdserverpb/auth_pb.ts";
 import { KV } from "../../src/gen/etcdserverpb/kv_pb.ts";
 import { Maintenance } from "../../src/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../../src/gen/etcdserverpb/watch_pb.ts";
+import { SETUP_TOKEN_TTL_MS } from "../../src/member/tokens/setup_tokens.ts";
 import type { Protection } from "../../src/member/mod.ts";
 import { metadataFromPairs, PROXY_METADATA } from "../../src/transport/rpc/call/mod.ts";
 import { TestMember } from "../harness/member.ts";
@@ -64,6 +65,35 @@ test("no other caller can manage users, also not through a proxy on this machine
     expect(await server.errorOf(Auth.method.userAdd, { name: "root", password: "mine" }, shown)).toBe(NO_USER);
     expect(await server.errorOf(Auth.method.authEnable, {}, shown)).toBe(NO_USER);
   }
+});
+
+test("root's password lets a caller on the network enable authentication, and nothing else does", async () => {
+  await start();
+  for (const name of ["root", "ann"]) await server.call(Auth.method.userAdd, { name, password: "secret" }, LOCAL);
+  for (const [name, password] of [["root", "wrong"], ["root", ""], ["ann", "secret"]]) {
+    expect(await server.errorOf(Auth.method.authenticate, { name, password })).toContain("is not enabled");
+  }
+  const root = await logIn(server, "root", "secret");
+  expect(await server.errorOf(KV.method.put, KEY, root)).toBe(NO_USER);
+  await server.call(Maintenance.method.status, {}, root);
+  await server.call(Auth.method.userGrantRole, { user: "root", role: "root" }, root);
+  await server.call(Auth.method.authEnable, {}, root);
+  expect(await server.errorOf(Auth.method.userList, {}, root)).toContain("invalid auth token");
+  await server.call(KV.method.put, KEY, await logIn(server, "root", "secret"));
+});
+
+test("root's setup token ends with its lifetime or its password, and cannot be extended", async () => {
+  await start();
+  const name = "root";
+  await server.call(Auth.method.userAdd, { name, password: "secret" }, LOCAL);
+  const { token } = await server.call(Auth.method.authenticate, { name, password: "secret" });
+  await server.clock.advance(SETUP_TOKEN_TTL_MS + 1);
+  for (const shown of [token, token.replace("-", "-9")]) {
+    expect(await server.errorOf(Auth.method.userList, {}, withToken(shown))).toBe(NO_USER);
+  }
+  const root = await logIn(server, name, "secret");
+  await server.call(Auth.method.userChangePassword, { name, password: "new" }, root);
+  expect(await server.errorOf(Auth.method.userList, {}, root)).toBe(NO_USER);
 });
 
 test("with a secret, loopback gives nothing", async () => {

@@ -216,7 +216,9 @@ export const ETCD_EXPLANATIONS: Readonly<Record<string, readonly [cause: string,
   ],
   "etcdserver: user name is empty": [
     "The request has no credentials, and authentication is enabled or required. Or a new user's name is empty.",
-    "Log in with --user=name. If `auth status` says that authentication is disabled, `status` says how to enable it.",
+    "Log in with --user=name. If `auth status` says that authentication is disabled, run `auth enable` at one " +
+    "member, with --secret-file or root's password. Without either, add the user root and run it on the member's " +
+    "machine through 127.0.0.1; if the member does not listen there, add that to its --listen-client-urls.",
   ],
   "etcdserver: user name not found": ["There is no such user.", "See `user list`."],
   "etcdserver: role name already exists": ["The role exists.", "`role grant-permission` adds to it."],

@@ -12,7 +12,7 @@ import {
   type Proof,
   usersNamed,
 } from "../common/mod.ts";
-import type { SimpleTokens } from "../tokens/mod.ts";
+import type { SetupTokens, SimpleTokens } from "../tokens/mod.ts";
 import { confinesCallers, isFromThisMachine } from "./confinement.ts";
 import { isBoundTo } from "./jwt_binding.ts";
 import { UnidentifiedCaller } from "./unidentified.ts";
@@ -31,18 +31,20 @@ export type CallerError = MemberError | "provider_unavailable";
 
 /**
  * What an RPC allows a caller without a credential: to read the public keys ("reader"), to set up authentication from
- * this machine ("setup"), or nothing ("other").
+ * this machine or with a setup token ("setup"), or nothing ("other").
  */
 export type GuestUse = "reader" | "setup" | "other";
 
 /** Authenticates callers by token or client certificate. */
 export class Callers {
   readonly #parts: CallersParts;
+  readonly #setupTokens: SetupTokens;
   readonly #people: People;
   readonly #guests: Readonly<Record<GuestUse, Caller>>;
 
-  constructor(parts: CallersParts) {
+  constructor(parts: CallersParts, setupTokens: SetupTokens) {
     this.#parts = parts;
+    this.#setupTokens = setupTokens;
     this.#people = new People(parts);
     const { guestRole } = parts.access;
     const proof = guestRole === undefined ? "none" : "guest";
@@ -62,13 +64,18 @@ export class Callers {
     return this.#unlessRefused(this.#simple(token, call));
   }
 
-  /** While authentication is disabled a token proves nothing, and is ignored as in etcd. */
+  /** While authentication is disabled, any token but a setup token proves nothing, and is ignored as in etcd. */
   #whileDisabled(call: Credentials, use: GuestUse): Caller {
     const { access, replica } = this.#parts;
     if (!confinesCallers(access, replica.keyspace.auth, replica.membership)) return ANONYMOUS;
-    if (use === "setup" && access.protection!.trustsLoopback && isFromThisMachine(call)) return ANONYMOUS;
+    if (use === "setup" && this.#maySetUp(call)) return ANONYMOUS;
     const certified = this.#certified(call);
     return certified?.credential === ROOT || certified?.refusal !== undefined ? certified : this.#guests[use];
+  }
+
+  #maySetUp(call: Credentials): boolean {
+    if (this.#parts.access.protection!.trustsLoopback && isFromThisMachine(call)) return true;
+    return this.#setupTokens.isValid(tokenOf(call));
   }
 
   /** Identifies a caller by its certificate, unless a gateway or proxy presents its own certificate for all clients. */

@@ -17,7 +17,9 @@ export function guestConditions(auth: AuthStore, membership: Membership, options
   if (protection === undefined) return [];
   if (!confinesCallers(options, auth, membership)) return [condition("SECRET_UNENFORCED", {})];
   const { settings, trustsLoopback } = protection;
-  const access = trustsLoopback ? "on this member's machine, through 127.0.0.1" : "with --secret-file";
+  const access = trustsLoopback
+    ? "through 127.0.0.1, which --listen-client-urls must include, or with `--user root` if root has a password"
+    : "with --secret-file";
   return [condition("LOGINS_DISABLED", { settings, access }), ...keys];
 }
 

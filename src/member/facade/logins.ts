@@ -1,6 +1,6 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { failed, type Outcome, withLoginFields } from "../../state/apply/mod.ts";
-import type { AuthError, User } from "../../state/auth/mod.ts";
+import { failed, type Outcome, succeeded, withLoginFields } from "../../state/apply/mod.ts";
+import { type AuthError, ROOT, type User } from "../../state/auth/mod.ts";
 import { concatBytes, EMPTY_BYTES, equalBytes, latin1, utf8 } from "../../base/bytes.ts";
 import { LOGIN_NAME_SIZE_MAX } from "../../base/limits.ts";
 import { AuthenticateResponseSchema } from "../../gen/etcdserverpb/auth_pb.ts";
@@ -21,8 +21,9 @@ import {
   type Settle,
 } from "../common/mod.ts";
 import type { Requests } from "../loop/mod.ts";
-import type { Closable, LogoutObstacle, SimpleTokens, TokenUse } from "../tokens/mod.ts";
+import type { Closable, LogoutObstacle, SetupTokens, SimpleTokens, TokenUse } from "../tokens/mod.ts";
 import type { CallerError } from "./callers.ts";
+import { confinesCallers } from "./confinement.ts";
 import { bindingOf } from "./jwt_binding.ts";
 import { type PasswordClient, PasswordQueue } from "./password_queue.ts";
 import { VerifiedPasswords } from "./verified_passwords.ts";
@@ -62,6 +63,7 @@ const TIMEOUTS: ReadonlySet<LoginError> = new Set<LoginError>([
  */
 export class Logins {
   readonly #parts: LoginsParts;
+  readonly #setupTokens: SetupTokens;
   readonly #queue: PasswordQueue;
   readonly #verified = new VerifiedPasswords();
   /** The random key for the digests in `#verified`, generated at the first login. */
@@ -69,8 +71,9 @@ export class Logins {
   /** Passwords of unknown users are compared with this hash, so that they take as long to refuse as wrong ones. */
   readonly #dummyHash: string;
 
-  constructor(parts: LoginsParts) {
+  constructor(parts: LoginsParts, setupTokens: SetupTokens) {
     this.#parts = parts;
+    this.#setupTokens = setupTokens;
     this.#queue = new PasswordQueue(parts.access.passwords.concurrency ?? Infinity);
     this.#dummyHash = `$2a$${String(parts.access.bcryptCost ?? BCRYPT_COST).padStart(2, "0")}$${".".repeat(53)}`;
   }
@@ -127,6 +130,7 @@ export class Logins {
     if (unreadable !== undefined) return unreadable;
     // Record that this member has caught up, so that the first write with the new token needs no linearizable read.
     tokens.onCaughtUp(beganMs);
+    if (username === ROOT && this.#awaitsSetup) return this.#logInForSetup(password, client);
     for (;;) {
       // Even a cached password waits in the queue. Otherwise a client could recognize a wrong guess by its wait, and
       // cancel it before it costs a hash.
@@ -152,6 +156,31 @@ export class Logins {
       const user = replica.keyspace.auth.user(username);
       if (user !== undefined && equalBytes(user.password, hash)) return this.#respond(username, secret, result);
     }
+  }
+
+  /** Whether authentication is disabled, and callers are guests until it is enabled. */
+  get #awaitsSetup(): boolean {
+    const { access, replica: { keyspace: { auth }, membership } } = this.#parts;
+    return !auth.isEnabled && confinesCallers(access, auth, membership);
+  }
+
+  /**
+   * Gives root a setup token. A wrong password gets etcd's response, after which clients continue without a token, so
+   * that a caller on loopback or with root's certificate keeps its access.
+   */
+  async #logInForSetup(password: string, client: PasswordClient): Promise<LoginResult> {
+    const { log, replica } = this.#parts;
+    const root = replica.keyspace.auth.user(ROOT);
+    if (root === undefined || root.password.length === 0) return failed("auth_not_enabled");
+    const hash = root.password;
+    const isRight = await this.#queue.run(client, () => this.#isRight(root, utf8(password)));
+    if (isRight === undefined) return ABANDONED;
+    if (!isRight) {
+      log.warn("invalid authentication was requested", { user: ROOT, error: "auth_failed" });
+      return failed("auth_not_enabled");
+    }
+    const response = create(AuthenticateResponseSchema, { token: this.#setupTokens.issue(hash) });
+    return succeeded(replica.keyspace.store.revision, [toBinary(AuthenticateResponseSchema, response)]);
   }
 
   async #check(username: string, password: string): Promise<AuthError | undefined> {

@@ -16,6 +16,7 @@ import { alarmName, type Keyspace } from "../../state/keyspace/mod.ts";
 import type { KeyValueHash } from "../../state/mvcc/mod.ts";
 import { type WatchCreateRequest, WatchStream } from "../../state/watch/mod.ts";
 import { RaftOperation, type RangeRequest, type TxnRequest } from "../../transport/wire/mod.ts";
+import { SetupTokens } from "../tokens/mod.ts";
 import { type CallerError, Callers, type CallersParts, type Credentials, type GuestUse } from "./callers.ts";
 import type { Capacity, CompactionQueue, SpaceAlarm } from "../space/mod.ts";
 import { Inspection } from "../inspection/mod.ts";
@@ -121,7 +122,8 @@ export class StateFacade {
     this.#reads = new StateReads(parts);
     this.leases = new StateLeases(parts);
     this.access = new StateAccess(parts.replica, parts.requests, parts.access);
-    this.logins = new Logins(parts);
+    const setupTokens = new SetupTokens(parts);
+    this.logins = new Logins(parts, setupTokens);
     this.compactionDenials = new CompactionDenials(parts);
     this.openCredentials = new OpenCredentials(parts);
     this.inspection = new Inspection(parts);
@@ -146,7 +148,7 @@ export class StateFacade {
       gate: this.namespaces,
       maintenance: this.maintenance,
     });
-    this.#callers = new Callers(parts);
+    this.#callers = new Callers(parts, setupTokens);
     this.#watchRights = new WatchRights(parts);
   }
 

@@ -19,9 +19,10 @@
  * 4. A member reports an unknown token as invalid only when it has heard from its peers, or tried to. It never asks
  *    them about one token, so their work does not grow with the number of invalid ones.
  *
- * Read: names, table, page, file, exchange, open_calls, logouts, tokens.
+ * Read: names, table, page, file, exchange, open_calls, logouts, tokens; setup_tokens.
  */
 export type { LogoutObstacle } from "./logouts.ts";
 export type { Closable, TokenUse } from "./open_calls.ts";
 export { TokenTable } from "./table.ts";
 export { SimpleTokens } from "./tokens.ts";
+export { SetupTokens } from "./setup_tokens.ts";
