@@ -27,6 +27,7 @@ export {
   gateStage,
   helpText,
   loadFileReader,
+  misspelledVariable,
   parseArguments,
   RAFT_TIMEOUT_MS_MIN,
   readEnvironment,

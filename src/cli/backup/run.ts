@@ -7,7 +7,7 @@ import { attempt } from "../../base/errors/attempt.ts";
 import { SHORT_RETENTION_GRACE_MS } from "../../base/thresholds.ts";
 import { DiskError } from "../../io/disk.ts";
 import type { Logger } from "../../io/log.ts";
-import { backupUrl, variableNames } from "../../config/mod.ts";
+import { backupUrl, misspelledVariable, variableNames } from "../../config/mod.ts";
 import { systemCompression } from "../../io/stores/mod.ts";
 import { systemClock, systemCrypto, systemDisk, systemEntropy } from "../../io/system/mod.ts";
 import { BACKUP_DIRECTORY_NAME } from "../../storage/data_directory.ts";
@@ -136,7 +136,8 @@ async function recordLocation({ flags }: Invocation, log: Logger): Promise<boole
 /** A backup that was begun without its key cannot be encrypted later. */
 function refuseDroppedKey({ flags, console }: Invocation): void {
   if (flags.string("backup-key-file") !== "") return;
-  const variable = variableNames("backup-key-file").find((name) => name in console.environment);
+  const variable = variableNames("backup-key-file").find((name) => name in console.environment) ??
+    misspelledVariable("backup-key-file", console.environment);
   const problem = flags.isSet("backup-key-file")
     ? "--backup-key-file is empty"
     : variable && `backup run ignores ${variable}`;

@@ -4,7 +4,7 @@ import { invisibleCharacterIn } from "../../base/text/pasted.ts";
 import { beginsNear } from "../../base/text/typo.ts";
 import { namesNear } from "../../terminal/command_line/mod.ts";
 import type { Flag } from "./flag.ts";
-import { doubtNearMiss, refuseNearMiss } from "./near_miss.ts";
+import { doubtNearMiss, nearMissOf, refuseNearMiss } from "./near_miss.ts";
 import { replaceRetiredFlags, RETIRED_FLAGS } from "./retired.ts";
 import type { Settings } from "./settings.ts";
 import { findFlag, FLAGS } from "./table.ts";
@@ -146,13 +146,21 @@ function ignore({ verdicts }: Settings, variable: string, reason: string): void 
   verdicts.log("warn", "ignored environment variable", { "environment-variable": variable, reason });
 }
 
-/** Unless the environment `isRead`, only unknown `KEELSON_` variables are logged, since etcd logs none then. */
-function checkUnknown(environment: Environment, settings: Settings, isRead: boolean): void {
-  const known = [...ROOT_PASSWORD_VARIABLES, ...allVariables().map(({ variable }) => variable)];
-  const unprotected = [
-    ...SECURITY_FLAGS.filter((name) => !settings.isSet(name)).map(variableName),
-    ...ROOT_PASSWORD_VARIABLES.some((name) => environment[name]) ? [] : ROOT_PASSWORD_VARIABLES,
-  ];
+/** A variable that is no setting, although its prefix resembles that of one. */
+interface UnknownVariable {
+  readonly name: string;
+  /** The names that may have been meant, such as the one with the other prefix. */
+  readonly spellings: string[];
+  /** Describes an invisible character in the name. */
+  readonly invisible: string | undefined;
+}
+
+function knownVariables(): string[] {
+  return [...ROOT_PASSWORD_VARIABLES, ...allVariables().map(({ variable }) => variable)];
+}
+
+function* unknownVariables(environment: Environment): Generator<UnknownVariable> {
+  const known = knownVariables();
   for (const [name, text] of Object.entries(environment)) {
     if (!text || known.includes(name) || OF_THE_PLATFORM.test(name)) continue;
     // Skip names whose prefix resembles neither ETCD_ nor KEELSON_. Kubernetes sets several variables for each Service,
@@ -163,7 +171,24 @@ function checkUnknown(environment: Environment, settings: Settings, isRead: bool
       name.startsWith(PREFIX) ? name.replace(PREFIX, OWN_PREFIX) : name.replace(OWN_PREFIX, PREFIX),
       name.replace(/^(KEELSON_SECRET)(?:_PATH)?$/, "$1_FILE"),
     ];
-    const invisible = invisibleCharacterIn(`the name of the variable ${name}`, name);
+    yield { name, spellings, invisible: invisibleCharacterIn(`the name of the variable ${name}`, name) };
+  }
+}
+
+/** Returns a variable that a member would refuse as a misspelling of this security flag's variable. */
+export function misspelledVariable(flagName: string, environment: Environment): string | undefined {
+  const meant = [variableName(flagName)];
+  return unknownVariables(environment).find(({ spellings }) => nearMissOf(spellings, meant) !== undefined)?.name;
+}
+
+/** Unless the environment `isRead`, only unknown `KEELSON_` variables are logged, since etcd logs none then. */
+function checkUnknown(environment: Environment, settings: Settings, isRead: boolean): void {
+  const known = knownVariables();
+  const unprotected = [
+    ...SECURITY_FLAGS.filter((name) => !settings.isSet(name)).map(variableName),
+    ...ROOT_PASSWORD_VARIABLES.some((name) => environment[name]) ? [] : ROOT_PASSWORD_VARIABLES,
+  ];
+  for (const { name, spellings, invisible } of unknownVariables(environment)) {
     refuseNearMiss(name, spellings, unprotected, invisible);
     if (isRead) settings.verdicts.logPasted(invisible);
     doubtNearMiss(settings, name, name, variableName);

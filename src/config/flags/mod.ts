@@ -16,6 +16,7 @@
 export {
   ConflictError,
   type Environment,
+  misspelledVariable,
   readEnvironment,
   reportOverridden,
   variableName,

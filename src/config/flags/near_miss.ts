@@ -5,12 +5,17 @@ import { isNearMiss } from "../../base/text/typo.ts";
 import type { Settings } from "./settings.ts";
 import { SENSITIVE_FLAGS } from "./verdicts.ts";
 
+/** Returns the first of `names` that one of the `spellings` of an unknown name resembles. */
+export function nearMissOf(spellings: string[], names: string[]): string | undefined {
+  return names.find((name) => spellings.some((spelling) => isNearMiss(spelling, name)));
+}
+
 /**
  * Throws if one of the `spellings` of an unknown name resembles a security setting that is `missing`. The member would
  * otherwise serve without the protection that the operator has asked for.
  */
 export function refuseNearMiss(written: string, spellings: string[], missing: string[], cause?: string): void {
-  const meant = missing.find((name) => spellings.some((spelling) => isNearMiss(spelling, name)));
+  const meant = nearMissOf(spellings, missing);
   if (meant === undefined) return;
   const text = `${written} has no effect, but looks like the security setting ${meant}: rename or remove it`;
   throw new Error(withCause(text, cause));

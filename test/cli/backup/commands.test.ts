@@ -220,7 +220,10 @@ test("run warns of each variable that it ignores, unless its flag is given", asy
 test.each([
   [[], { KEELSON_BACKUP_KEY_FILE: "key" }],
   [[], { ETCD_BACKUP_KEY_FILE: "" }],
+  [[], { KEELSON_BACKUP_KEYFILE: "key" }],
+  [[], { ETCD_BACKUP_KEYFILE: "key" }],
   [["--backup-key-file="], {}],
+  [["--backup-key-file=key", "--backup-key-file="], {}],
 ])("run with %j and %j refuses to store the backup unencrypted", async (flags, environment) => {
   const args = ["backup", "run", "--to", "nowhere", "--data-dir", directory, ...flags];
   expect((await runTool(args, { program: "keelson", environment })).error).toContain("would not be encrypted");
