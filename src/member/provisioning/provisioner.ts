@@ -231,9 +231,9 @@ export class Provisioner {
     for (const item of pass.revocations.passwords) await this.#revokePassword(item, pass);
   }
 
-  /** Whether no administrator could log in without this password. With OIDC, its own user still can. */
+  /** Whether no administrator could log in without this password. Its own user may still do so by OIDC. */
   #isLastPassword({ user }: PasswordItem): boolean {
-    return !this.#identification.byOidc && this.#auth.hasRole(user, ROOT) &&
+    return !this.#identification.byOidc(user) && this.#auth.hasRole(user, ROOT) &&
       !hasOtherAdministrator(this.#auth, user, this.#identification);
   }
 

@@ -8,7 +8,8 @@ import { itemId, itemsOf, type Ledger, type PasswordItem } from "./ledger.ts";
 /** The ways in which this member identifies a user without a password. */
 export interface Identification {
   readonly byCertificate: boolean;
-  readonly byOidc: boolean;
+  /** Whether an OIDC token can map to this user. */
+  readonly byOidc: (user: string) => boolean;
 }
 
 export interface Revocations {
@@ -75,6 +76,6 @@ export function hasOtherAdministrator(
   user: string,
   { byCertificate, byOidc }: Identification,
 ): boolean {
-  const canLogIn = (name: string): boolean => hasPassword(auth, name) || (byOidc && name !== ROOT);
+  const canLogIn = (name: string): boolean => hasPassword(auth, name) || byOidc(name);
   return byCertificate || auth.holdersOf(ROOT).some((name) => name !== user && canLogIn(name));
 }

@@ -15,6 +15,7 @@ import {
   Provisioner,
   type ProvisioningReport,
 } from "../../member/mod.ts";
+import { isProviderName } from "../../transport/tokens/mod.ts";
 import type { LedgerFile } from "./ledger_file.ts";
 import { type ProtectionConfig, protectionOf } from "./protection.ts";
 import {
@@ -48,7 +49,7 @@ export interface AuthenticationParts {
   readonly config:
     & ProtectionConfig
     & Pick<Config, "dataDir">
-    & Partial<Pick<Config, "chosenNetworkUrl" | "clientSecurity">>;
+    & Partial<Pick<Config, "chosenNetworkUrl" | "clientSecurity" | "provider">>;
 }
 
 export class AuthenticationSetup {
@@ -123,7 +124,7 @@ export class AuthenticationSetup {
     this.#store = await this.#openLedger(member);
     const provisioner = new Provisioner(member, this.#store, {
       byCertificate: this.#hasSecret || Boolean(config.clientSecurity?.requiresCertificate),
-      byOidc: config.authOidcIssuer !== "",
+      byOidc: (user) => config.provider !== undefined && isProviderName(user, config.provider),
     });
     if (provisioner.isClusterNew) this.#checkCredentials();
     if (provisioner.isClusterNew && this.#hasRootCredential) {

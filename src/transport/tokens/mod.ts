@@ -17,5 +17,5 @@ export { getDocument } from "./document.ts";
 export { readKeySet } from "./key_set.ts";
 export { JwtTokens } from "./jwt.ts";
 export { JwtKeyError, type JwtKeys, readKeys, SIGN_METHODS } from "./keys.ts";
-export { IssuedTokens, type ProviderRules } from "./provider.ts";
+export { isProviderName, IssuedTokens, type ProviderRules } from "./provider.ts";
 export { ProviderKeys } from "./provider_keys.ts";

@@ -101,6 +101,11 @@ export class IssuedTokens implements ProviderTokens {
 /** Characters of a wrong issuer's name that the log shows. */
 const ISSUER_SHOWN_MAX = 200;
 
+/** Whether some token could act as this user, as `usernamesOf` maps its claims. */
+export function isProviderName(name: string, { usernamePrefix, groupsClaim, groupsPrefix }: ProviderRules): boolean {
+  return name !== "root" && (name.startsWith(usernamePrefix) || (groupsClaim !== "" && name.startsWith(groupsPrefix)));
+}
+
 /**
  * Returns the token's user name, followed by the user names of its groups in sorted order. Throws if it names no user.
  */

@@ -263,6 +263,22 @@ test("the last administrator who can log in keeps a dropped password, until ther
   expect([await canLogIn(server, "admin"), copy.setup.isFileFailing]).toEqual([false, false]);
 });
 
+test.each([
+  ["admin", "service", "", true],
+  ["admin", "oidc-group:ops", "", true],
+  ["admin", "oidc-group:ops", "groups", false],
+  ["admin", "oidc:joe", "", false],
+  ["oidc:ann", "service", "", false],
+])("with OIDC, whether %s beside %s (claim %j) is the last way in: %p", async (name, other, groupsClaim, isLast) => {
+  const provider = { usernamePrefix: "oidc:", groupsClaim, groupsPrefix: "oidc-group:" };
+  const others = { root: ["root"], [other]: ["root"] };
+  const settings = { authOidcIssuer: "https://issuer", provider };
+  const [server, copy] = await startWith(fileOf({}, others, [{ ...ROOT, name }]), settings);
+  await server.call(Auth.method.authEnable, {});
+  await copy.edit(fileOf({}, { ...others, [name]: ["root"] }, []));
+  expect([await canLogIn(server, name), copy.setup.isFileFailing]).toEqual([isLast, isLast]);
+});
+
 test("with a secret, root's certificate is a way in", async () => {
   const [server, copy] = await startWith(fileOf({}, {}, [{ ...ROOT, name: "admin" }]), { secretFile: "secret" });
   await copy.edit(fileOf({}, {}, []));
