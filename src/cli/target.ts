@@ -23,9 +23,10 @@ export function readPrefix(flags: FlagValues, advice: string): Uint8Array {
   throw badArguments(`--prefix is missing\n${advice}`);
 }
 
-/** Throws a CommandError if there is a doubt and --force is not set. */
-export function refuseDoubt({ flags }: Pick<Invocation, "flags">, doubt: string | undefined): void {
-  if (doubt !== undefined && !flags.boolean("force")) throw refusal([doubt]);
+/** Throws a CommandError if there is a doubt and --force is not set. Pass all doubts at once, since it waives all. */
+export function refuseDoubt({ flags }: Pick<Invocation, "flags">, ...found: (string | undefined)[]): void {
+  const doubts = found.filter((doubt) => doubt !== undefined);
+  if (doubts.length > 0 && !flags.boolean("force")) throw refusal(doubts);
 }
 
 /** The error for `doubts`, and for the `obstacles` that the server has found in a plan. */

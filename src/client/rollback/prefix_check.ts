@@ -83,7 +83,12 @@ export class PrefixCheck {
 
   /** Returns a warning if the prefix looks wrong. `isHarmless` means that no existing key is changed or disclosed. */
   doubt(isHarmless: boolean): string | undefined {
-    return this.#reachDoubt(isHarmless) ?? this.#spellingDoubt();
+    return this.doubts(isHarmless)[0];
+  }
+
+  /** Like `doubt`, but returns every doubt, the most serious first. */
+  doubts(isHarmless: boolean): string[] {
+    return [this.#reachDoubt(isHarmless), this.#spellingDoubt()].filter((doubt) => doubt !== undefined);
   }
 
   /** Returns a warning if the prefix reaches beyond one tenant or folder. */

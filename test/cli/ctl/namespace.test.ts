@@ -200,6 +200,13 @@ test("--role refuses a prefix that has only history, until that is compacted or 
   expect((await run(readSecret)).error).toContain("compacted");
 });
 
+test("one refusal names every doubt that --force would waive", async () => {
+  await etcd.put("/former//secret", "1");
+  await etcd.delete("/former//secret");
+  const { code, error } = await run("namespace create doubted --prefix /former// --role");
+  expect([code, error]).toEqual([1, expect.stringMatching(/empty segment[^]*deleted values[^]*--force/)]);
+});
+
 test("one child gets other limits, is made read-only, and returns to those of its namespace", async () => {
   await run("namespace create teams --prefix /teams/ --each --keys 1");
   expect((await run("namespace update teams --child red --keys 2")).out).toBe(

@@ -35,10 +35,11 @@ export async function createNamespace(invocation: Invocation): Promise<void> {
   const asJson = isJson(session.display.format);
   const check = new PrefixCheck(prefix);
   const caution = await check.namespaceCaution((range) => session.call(KV.range, range, maintenance(session)), each);
-  if (role !== undefined) refuseDoubt(invocation, await prefixDoubt(session, name, prefix));
   const needsRole = role !== undefined && !await hasRole(session, role, prefix);
-  // The search reads the history, so --force skips it.
-  if (role !== undefined && !flags.boolean("force")) refuseDoubt(invocation, await historyDoubt(session, prefix));
+  // The checks read the roles and the history, so --force skips them.
+  if (role !== undefined && !flags.boolean("force")) {
+    refuseDoubt(invocation, ...await prefixDoubts(session, name, prefix), await historyDoubt(session, prefix));
+  }
   const response = await callService(session, Namespaces.create, { name, prefix, each, limits });
   const namespace = response.namespace!;
   if (needsRole) await addRole(session, role, prefix);
@@ -49,13 +50,13 @@ export async function createNamespace(invocation: Invocation): Promise<void> {
   if (!namespace.is_counting) console.error(warningsText(namespace));
 }
 
-/** Returns a doubt if the prefix looks wrong for granting or deleting all its keys. */
-async function prefixDoubt(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<string | undefined> {
+/** Returns the reasons why the prefix looks wrong for granting or deleting all its keys. */
+async function prefixDoubts(session: Session, name: Uint8Array, prefix: Uint8Array): Promise<string[]> {
   // The check needs no list of tenants, because namespaces cannot overlap.
   const check = await new PrefixCheck(prefix).addSiblings((range) =>
     session.call(KV.range, range, maintenance(session))
   );
-  return check.doubt(false) ?? await rolesDoubt(session, name, prefix);
+  return check.doubts(false).concat(await rolesDoubt(session, name, prefix) ?? []);
 }
 
 function maintenance(session: Session): CallOptions {
@@ -115,7 +116,7 @@ async function deleteKeys(invocation: Invocation, session: Session, name: Uint8A
   const namespace = await read();
   const range = { key: namespace.prefix, range_end: prefixEnd(namespace.prefix) };
   // A namespace with --each is meant to cover many folders.
-  if (!namespace.each) refuseDoubt(invocation, await prefixDoubt(session, name, namespace.prefix));
+  if (!namespace.each) refuseDoubt(invocation, ...await prefixDoubts(session, name, namespace.prefix));
   if (!invocation.flags.boolean("yes")) {
     const { count } = await session.call(KV.range, { ...range, count_only: true }, maintenance(session));
     await confirm(invocation.console, namespace, Number(count));
