@@ -105,6 +105,7 @@ export {
   newestRevisionTime,
   offsetsOf,
   possibleTimes,
+  type QueueAccess,
   type ReadError,
   revisionsAt,
   type RevisionTime,

@@ -19,7 +19,7 @@ import { ISSUER, type IssuerKey, issueToken, keySetOf, newIssuerKey } from "../h
 import { TestMember } from "../harness/member.ts";
 import { RecordingLog } from "../harness/recording_log.ts";
 import { SimulatedClock } from "../harness/simulated_clock.ts";
-import { enableAccess, logIn, withToken } from "../harness/users.ts";
+import { enableAccess, logIn, permissionOf, withToken } from "../harness/users.ts";
 
 type Shown = Parameters<TestMember["stream"]>[2];
 
@@ -208,6 +208,24 @@ test("the deletion of a certificate's user ends its calls, except for the watche
   const denied = "7 PERMISSION_DENIED";
   expect(ends).toMatchObject({ watch: OPEN, election: denied, keepAlive: denied, lock: "2 PERMISSION_DENIED" });
 });
+
+test.each(["no role", "read only", "deleted"])(
+  "a waiter leaves the queue as soon as its user loses access (%s)",
+  async (loss) => {
+    const { ann } = await startWithProvider();
+    const root = await logIn(server, "root");
+    const ends = await openCalls(ann);
+    const name = "oidc:ann";
+    await server.call(Auth.method.roleAdd, { name: "unrelated" }, root);
+    await clock.advance(2 * CREDENTIAL_REVIEW_MS);
+    expect([ends.lock, await waiterCount(root)]).toEqual([OPEN, 1n]);
+    if (loss === "no role") await server.call(Auth.method.userRevokeRole, { name, role: name }, root);
+    else if (loss === "deleted") await server.call(Auth.method.userDelete, { name }, root);
+    else await server.call(Auth.method.roleGrantPermission, { name, perm: permissionOf("r a-b") }, root);
+    await clock.advance(2 * CREDENTIAL_REVIEW_MS);
+    expect([ends.lock, await waiterCount(root)]).toEqual(["2 PERMISSION_DENIED", 0n]);
+  },
+);
 
 test("a snapshot ends when its caller is no longer an administrator", async () => {
   await start({});

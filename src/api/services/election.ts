@@ -14,7 +14,7 @@ const LEADER_MISSING = new RpcError(Code.UNKNOWN, '"leader" field must be provid
 const NO_LEADER = new RpcError(Code.UNKNOWN, "election: no leader");
 const NOT_LEADER = new RpcError(Code.UNKNOWN, "election: not leader");
 
-export const electionService = implement(Election, ({ local }: DerivedHost) => ({ local }), {
+export const electionService = implement(Election, ({ local, member }: DerivedHost) => ({ local, member }), {
   campaign: {
     access: "request",
     effect: "write",

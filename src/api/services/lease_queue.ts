@@ -85,6 +85,7 @@ export class LeaseQueue {
   async acquire(lease: bigint, value?: Uint8Array): Promise<Acquired | undefined> {
     const client = this.#client;
     const key = concatBytes([this.#prefix, utf8(lease.toString(16))]);
+    client.requireAccess({ ownKey: key, ...this.range });
     const { header: joined, succeeded: isNew, responses } = await client.call(KV.method.txn, {
       compare: [createdAt(key, 0n)],
       // A new key is the last of the queue, so it is at the head only if it is alone. Counting is cheaper than sorting.
@@ -114,7 +115,7 @@ export class LeaseQueue {
     } catch (reason) {
       // Leave the queue. If that fails too, the key is deleted when its lease ends.
       const leave = { compare: [modifiedAt(key, modRevision)], success: [remove(key)] };
-      await client.call(KV.method.txn, leave).catch(() => {});
+      await client.undo(leave).catch(() => {});
       throw reason;
     }
   }

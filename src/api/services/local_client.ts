@@ -10,8 +10,9 @@ import {
 } from "@bufbuild/protobuf";
 import { isEtcdText } from "../../base/errors/texts.ts";
 import { type ResponseHeader, ResponseHeaderSchema } from "../../gen/etcdserverpb/header_pb.ts";
+import { KV, type TxnRequestSchema } from "../../gen/etcdserverpb/kv_pb.ts";
 import { Watch, type WatchCreateRequestSchema, type WatchResponse } from "../../gen/etcdserverpb/watch_pb.ts";
-import type { Caller } from "../../member/mod.ts";
+import type { Caller, Member, QueueAccess } from "../../member/mod.ts";
 import type { MemoryBudget } from "../../transport/admission/mod.ts";
 import {
   type Call,
@@ -26,7 +27,7 @@ import {
   statusOfFault,
   tryLater,
 } from "../../transport/rpc/call/mod.ts";
-import { ApiError } from "../errors.ts";
+import { ApiError, fromApply } from "../errors.ts";
 import type { CallContext } from "../implementation.ts";
 import type { LocalServices } from "./local_services.ts";
 
@@ -38,6 +39,8 @@ const EMPTY_HEADER = create(ResponseHeaderSchema);
 
 export interface LocalContext extends CallContext {
   readonly local: LocalServices;
+  /** Undefined in a proxy, which has no rights of its own and does not know the users. */
+  readonly member?: Member | undefined;
 }
 
 /** As with the getters of Go's messages, a missing header reads as an empty one. */
@@ -46,25 +49,24 @@ type WithHeader<Response> = Response & { readonly header: ResponseHeader };
 /** A typed client of this process's own services, for the duration of one call and with its caller's permissions. */
 export class LocalClient {
   readonly #services: LocalServices;
+  readonly #member: Member | undefined;
   readonly #call: Call;
   #caller: Caller;
   /**
    * Replaces `#caller` once the first request has succeeded. It stays the same user if the token expires, so that a
-   * waiting call can still leave the queue of its lock or election. `withCredentialEnds` decides when the call ends.
+   * waiting call can still get its lock or win its election. `withCredentialEnds` decides when the call ends.
    */
   readonly #laterCaller: Caller;
   #stream: LocalStreamCall | undefined;
   #cancelCause: RpcError | undefined;
 
-  constructor({ local, call, caller }: LocalContext) {
+  constructor({ local, member, call, caller }: LocalContext) {
     this.#services = local;
+    this.#member = member;
     this.#call = call;
     this.#caller = caller;
     this.#laterCaller = caller.pin?.() ?? caller;
-    call.onCancel((cause) => {
-      this.#cancelCause = cause;
-      this.#stream?.cancel(cause);
-    });
+    call.onCancel((cause) => this.#cancel(cause));
   }
 
   get isMember(): boolean {
@@ -75,6 +77,22 @@ export class LocalClient {
     if (this.#cancelCause !== undefined) throw this.#cancelCause;
   }
 
+  /** Cancels this client's waits once its caller no longer has `access`. */
+  requireAccess(access: QueueAccess): void {
+    const call = this.#call;
+    // `withCredentialEnds` has added the call itself, before its keys were known, so this needs an entry of its own.
+    const waiter = {
+      get isClosed(): boolean {
+        return call.isClosed;
+      },
+    };
+    this.#member?.facade.openCredentials.add(waiter, this.#caller, {
+      endsAtExpiry: false,
+      requires: access,
+      end: (reason) => this.#cancel(fromApply(reason === "token_ended" ? "invalid_auth_token" : reason)),
+    });
+  }
+
   /**
    * Makes a unary request. It continues even if the client's call is canceled, because the handler must learn the
    * request's outcome in order to undo it.
@@ -83,12 +101,26 @@ export class LocalClient {
     rpc: DescMethodUnary<In, Out>,
     request: MessageInitShape<In>,
   ): Promise<WithHeader<MessageShape<Out>>> {
+    const response = await this.#callAs(this.#caller, rpc, request);
+    this.#caller = this.#laterCaller;
+    return response;
+  }
+
+  /** Undoes a write of this call. A member does so with its own rights, because the caller may have lost its. */
+  async undo(request: MessageInitShape<typeof TxnRequestSchema>): Promise<void> {
+    await this.#callAs(this.#member?.facade.ownCaller ?? this.#caller, KV.method.txn, request);
+  }
+
+  async #callAs<In extends DescMessage, Out extends DescMessage>(
+    caller: Caller,
+    rpc: DescMethodUnary<In, Out>,
+    request: MessageInitShape<In>,
+  ): Promise<WithHeader<MessageShape<Out>>> {
     // Local requests pass through no socket, so without this wait thousands could run in one event-loop iteration. A
     // canceled call does not wait, since other calls are queued behind the key that it is about to delete.
     if (this.#cancelCause === undefined) await this.#services.scheduler.wait(this.#call.budget.time);
     const bytes = toBinary(rpc.input, create(rpc.input, request));
-    const response = await callUnary(this.#services.unary(rpc, this.#caller), bytes, this.#options(this.#call.budget));
-    this.#caller = this.#laterCaller;
+    const response = await callUnary(this.#services.unary(rpc, caller), bytes, this.#options(this.#call.budget));
     return { header: EMPTY_HEADER, ...fromBinary(rpc.output, response) };
   }
 
@@ -144,6 +176,11 @@ export class LocalClient {
     );
     stream.write(toBinary(rpc.input, create(rpc.input, request)));
     return stream;
+  }
+
+  #cancel(cause: RpcError): void {
+    this.#cancelCause ??= cause;
+    this.#stream?.cancel(cause);
   }
 
   #options(budget: MemoryBudget): LocalCallOptions {

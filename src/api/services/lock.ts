@@ -8,7 +8,7 @@ import type { DerivedHost } from "./local_services.ts";
 
 const SESSION_EXPIRED = new RpcError(Code.UNKNOWN, "mutex: session is expired");
 
-export const lockService = implement(Lock, ({ local }: DerivedHost) => ({ local }), {
+export const lockService = implement(Lock, ({ local, member }: DerivedHost) => ({ local, member }), {
   lock: {
     access: "request",
     effect: "write",

@@ -13,7 +13,7 @@
 export { shownToken, tokenOf } from "./callers.ts";
 export { bestRecords } from "./cluster_times.ts";
 export type { LoginError } from "./logins.ts";
-export type { CredentialEnd, CredentialUse } from "./open_credentials.ts";
+export type { CredentialEnd, CredentialUse, QueueAccess } from "./open_credentials.ts";
 export { newestRevisionTime, type RevisionTime } from "./times_file.ts";
 export { StateFacade } from "./state_facade.ts";
 export type { ReadError } from "./state_reads.ts";

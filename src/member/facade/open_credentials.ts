@@ -1,5 +1,7 @@
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { Person, Signer, TokenClaims } from "../../io/tokens.ts";
+import type { AuthStore } from "../../state/auth/mod.ts";
 import { type Caller, type Common, usersNamed } from "../common/mod.ts";
 import type { Closable } from "../tokens/mod.ts";
 
@@ -12,15 +14,22 @@ export type CredentialEnd =
   | "token_ended"
   /** Its user has logged in with a password, and has since got a different one or been deleted. */
   | "invalid_auth_token"
-  /** Its user is no longer an administrator, or its certificate or OIDC token no longer maps to a user. */
+  /** Its user has lost a permission that it requires, or its certificate or OIDC token no longer maps to a user. */
   | "permission_denied";
+
+/** A waiter for a lock or an election writes its own key, and reads the range of the whole queue. */
+export interface QueueAccess {
+  readonly ownKey: Uint8Array;
+  readonly key: Uint8Array;
+  readonly rangeEnd: Uint8Array;
+}
 
 /** What a lasting call depends on, besides the key that has signed its token. */
 export interface CredentialUse {
   /** Whether the expiry of an OIDC token ends the call. As in etcd, that of any other credential does not. */
   readonly endsAtExpiry: boolean;
-  /** What the caller must remain. A watch has "nothing", because `WatchRights` reviews its users. */
-  readonly requires: "nothing" | "user" | "admin";
+  /** What the caller must remain, or keep. A watch has "nothing", because `WatchRights` reviews its users. */
+  readonly requires: "nothing" | "user" | "admin" | QueueAccess;
   /** Ends the call. It is called again at each review until the call has closed. */
   readonly end: (reason: CredentialEnd) => void;
 }
@@ -105,9 +114,15 @@ export class OpenCredentials {
     const names = usersNamed(auth, user.usernames);
     if (names.length === 0) return user.usesPassword ? "invalid_auth_token" : "permission_denied";
     if (user.usesPassword && !auth.hasKeptPassword(names[0], user.authRevision)) return "invalid_auth_token";
-    const isAdmin = (username: string) => auth.checkAdmin({ username, authRevision: auth.revision }) === undefined;
-    return use.requires === "admin" && !names.some(isAdmin) ? "permission_denied" : undefined;
+    return names.some((name) => meets(auth, name, use)) ? undefined : "permission_denied";
   }
+}
+
+function meets(auth: AuthStore, username: string, { requires }: CredentialUse): boolean {
+  const requester = { username, authRevision: auth.revision };
+  if (typeof requires === "string") return requires !== "admin" || auth.checkAdmin(requester) === undefined;
+  const { ownKey, key, rangeEnd } = requires;
+  return (auth.checkWrite(requester, ownKey, EMPTY_BYTES) ?? auth.checkRead(requester, key, rangeEnd)) === undefined;
 }
 
 function signedTokenOf({ proof, credential }: Caller): Person | TokenClaims | undefined {

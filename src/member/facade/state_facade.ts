@@ -94,6 +94,12 @@ export interface WatchOptions extends GuardedWatch {
 export class StateFacade {
   readonly leases: StateLeases;
   readonly access: StateAccess;
+  /** The caller of this member's own requests, which pass all permission checks. */
+  readonly ownCaller: Caller = {
+    proof: "none",
+    credential: undefined,
+    identify: () => this.#keyspace.auth.ownRequester,
+  };
   readonly logins: Logins;
   readonly compactionDenials: CompactionDenials;
   readonly openCredentials: OpenCredentials;

@@ -14,7 +14,7 @@ import {
 import type { Keyspace } from "../../state/keyspace/mod.ts";
 import { FIRST_REVISION } from "../../state/mvcc/mod.ts";
 import { RaftOperation } from "../../transport/wire/mod.ts";
-import type { Caller, Read } from "../common/mod.ts";
+import type { Read } from "../common/mod.ts";
 import type { StateFacade } from "../facade/mod.ts";
 import type { Declarations, DeclaredRole, DeclaredUser } from "./declarations.ts";
 import { type Grant, rangeId, rangeText, type UndeclaredGrant, undeclaredGrants } from "./grants.ts";
@@ -79,7 +79,6 @@ export class Provisioner {
   readonly #member: ProvisionedMember;
   readonly #store: LedgerStore;
   readonly #identification: Identification;
-  readonly #caller: Caller = { proof: "none", credential: undefined, identify: () => this.#auth.ownRequester };
   /** Caches each user's declared password with a hash known to match it, which saves a bcrypt run. */
   #hashes = new Map<string, { readonly password: string; readonly hashed: string }>();
   /** The users in the declarations that were last applied, by name. */
@@ -387,7 +386,8 @@ export class Provisioner {
     return new Promise((resolve, reject) => {
       this.#outdated?.throwIfAborted();
       const body = toBinary(schema, create(schema, request));
-      this.#member.facade.propose(this.#caller, operation, body, (outcome, failure) => {
+      const { facade } = this.#member;
+      facade.propose(facade.ownCaller, operation, body, (outcome, failure) => {
         const error = failure ?? outcome?.error;
         if (error === undefined || ALREADY_DONE.includes(error)) resolve(error === undefined);
         else reject(new Error(error));
