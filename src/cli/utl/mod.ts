@@ -2,7 +2,7 @@
  * Commands that work on files: etcdutl's `snapshot status|restore`, `hashkv`, `migrate` and `defrag`, with its flags,
  * texts and exit codes.
  *
- * Knows nothing of running members. It takes the same file locks as they do, so it never touches a file in use.
+ * Knows nothing of running members. It takes the same file locks as they do, so it never works on a file in use.
  *
  * Invariants
  * 1. Only `restore`, `migrate` and `defrag` write. What they write is complete and durable before it gets its name.
@@ -14,9 +14,9 @@
  * file is an error, where etcdutl may end in a panic.
  *
  * Read in this order: commands, schema, database, digest, compaction, rewrite, staging, data_directory; then what the
- * commands do: snapshot_status, hashkv, initial_cluster, kept_id, new_history, file_ancestors, restored_member,
- * source_wal, salvage, snapshot_restore, defrag, schema_version, log_version, migrate; for other commands from_state,
- * snapshot_state.
+ * commands do: snapshot_status, hashkv, initial_cluster, kept_id, new_history, later_directory, file_ancestors,
+ * restored_member, source_wal, salvage, snapshot_restore, defrag, schema_version, log_version, migrate; for other
+ * commands from_state, snapshot_state.
  */
 
 export {

@@ -31,6 +31,16 @@ export function bumpAbove(newest: number, flags: FlagValues, nowMs: number): big
 }
 
 /**
+ * Returns a `--bump-revision` for several members that also passes every restore and `recover` since the file was saved,
+ * and the revision `seen`. It cannot be the default, because it depends on the time and on what one machine shows.
+ */
+export function sufficientBump(latest: bigint, seen: bigint, nowMs: number): bigint {
+  const byDefault = latest + BigInt(RECOVERY_REVISION_BUMP);
+  const newest = seen > byDefault ? seen : byDefault;
+  return newest - latest + defaultBump(newest, 1, nowMs);
+}
+
+/**
  * Returns the token from which the IDs are derived after a raise that the user did not request (frozen). etcdutl does
  * not raise with the same flags, so its members must not get the same cluster ID: they would replicate to these, at
  * other revisions.

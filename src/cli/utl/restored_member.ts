@@ -51,7 +51,8 @@ import { randomSuffix } from "./data_directory.ts";
 import { recordedAncestors } from "./file_ancestors.ts";
 import { readInitialCluster } from "./initial_cluster.ts";
 import { hasSameFounders, KEPT_ID_WARNING } from "./kept_id.ts";
-import { defaultBump, ETCD_TOKEN, raisedToken } from "./new_history.ts";
+import { findLaterDirectory } from "./later_directory.ts";
+import { defaultBump, ETCD_TOKEN, raisedToken, sufficientBump } from "./new_history.ts";
 import type { Buckets } from "./rewrite.ts";
 import { mainRevision, revisionKey } from "./schema.ts";
 import { isVacant, StagedDirectory } from "./staging.ts";
@@ -167,6 +168,7 @@ export async function writeMember(
   interruption: RestoreInterruption,
 ): Promise<void> {
   const plan = given.bump === "default" ? await withDefaultBump(given, buckets) : { ...given, bump: given.bump };
+  if (given.bump === "default" && plan.members.length > 1) await checkFixedBump(plan, buckets, await console.log());
   if (given.bump === "default") bumpAuthRevision(buckets);
   const ancestors = await ancestorsOf(buckets, plan.parent);
   if (keepsClusterId(buckets, plan)) {
@@ -212,6 +214,34 @@ async function withDefaultBump(plan: MemberPlan, buckets: Buckets): Promise<Sett
   const latest = await latestRevision(buckets);
   const bump = defaultBump(latest, members.length, systemClock.wallMs());
   return { ...plan, ...identify(members, self.name, raisedToken(token, latest + bump)), bump };
+}
+
+/**
+ * The default raise of several members is too small if the cluster was recovered or restored after the file was saved.
+ * Throws a CommandError if an old data directory shows that, and otherwise logs the flags for that case.
+ */
+async function checkFixedBump(plan: SettledPlan, buckets: Buckets, log: CommandLog): Promise<void> {
+  const latest = await latestRevision(buckets);
+  const later = await findLaterDirectory({
+    dataDirectory: plan.dataDirectory,
+    clusterId: idText(plan.clusterId),
+    memberIds: buckets.rows(Bucket.MEMBERS).map(({ key }) => utf8Text(key)),
+  });
+  const flags = `--bump-revision ${
+    sufficientBump(latest, later?.revision ?? 0n, systemClock.wallMs())
+  } --mark-compacted`;
+  if (later !== undefined && later.revision >= latest + plan.bump) {
+    throw failed(
+      `the cluster has reached revision ${later.revision} in ${later.path}, but would continue at ` +
+        `${latest + plan.bump}, so watchers would miss changes\n` +
+        `Restore every member, also those that are already restored, with the same ${flags}`,
+    );
+  }
+  log.warn(
+    "if the cluster was recovered or restored after this file was saved, its revision goes back: " +
+      "then restore every member again with these same flags",
+    { flags },
+  );
 }
 
 /**

@@ -4,8 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { defaultBump } from "../../../src/cli/utl/new_history.ts";
+import { defaultBump, sufficientBump } from "../../../src/cli/utl/new_history.ts";
 import { systemDisk } from "../../../src/io/system/mod.ts";
+import { IncarnationFile } from "../../../src/member/mod.ts";
 import { BoltDatabase } from "../../../src/storage/bolt/mod.ts";
 import { runTool } from "../tool.ts";
 import recorded from "./recorded.json";
@@ -87,4 +88,40 @@ test("the raises of successive restores do not add up, and a clock that is behin
   expect(defaultBump(first, 1, nowMs + 60_000)).toBe(6_000_000n);
   expect(defaultBump(first, 1, nowMs - 60_000)).toBe(1_000_000_000n);
   expect(defaultBump(9n, 1, 0)).toBe(1_000_000_000n);
+});
+
+/** Restores the file into `directory`. If `starts` is set, the member gets the mark that its first start would draw. */
+async function restoreInto(directory: string, flags: readonly string[], starts = false) {
+  const run = await runTool(["snapshot", "restore", saved, "--data-dir", directory, ...flags], { program: "keelson" });
+  if (starts) {
+    const file = await IncarnationFile.open(systemDisk, directory);
+    await file.update(({ history }) => ({ history: { ...history, marks: { "1": "a" } } }));
+  }
+  const fields = Object.assign({}, ...run.logged.map(({ fields }) => fields));
+  const advice = /--bump-revision \d+ --mark-compacted/.exec(run.error + fields.flags)
+    ?.[0];
+  return { ...run, revision: Number(fields["new-latest-revision"]), advised: advice?.split(" ") ?? [] };
+}
+
+test("several members refuse to go below an old directory beside theirs, and name flags that pass it", async () => {
+  const parent = mkdtempSync(join(root, "machine-"));
+  writeFileSync(join(parent, "notes.txt"), "");
+  const old = await restoreInto(join(parent, "data.old"), ["--bump-revision=90000000000000", "--mark-compacted"], true);
+  const refused = await restoreInto(join(parent, "data"), TWO);
+  expect(refused).toMatchObject({ code: 1, error: expect.stringContaining(`reached revision ${old.revision} in `) });
+  expect((await restoreInto(join(parent, "data"), [...TWO, ...refused.advised])).revision).toBe(old.revision + 1e9);
+});
+
+test("without an old directory, they log flags that pass a raise by the clock", async () => {
+  const { revision } = await restore("keelson");
+  const { code, advised } = await restoreInto(join(mkdtempSync(join(root, "machine-")), "data"), TWO);
+  expect([code, advised.length]).toEqual([0, 3]);
+  expect((await restore("keelson", [...TWO, ...advised])).revision).toBeGreaterThan(revision);
+  expect(sufficientBump(9n, 0n, 0)).toBe(2_000_000_000n);
+});
+
+test("a member of the same restore that has already started is no old directory", async () => {
+  const parent = mkdtempSync(join(root, "machine-"));
+  await restoreInto(join(parent, "first"), TWO, true);
+  expect((await restoreInto(join(parent, "second"), [...TWO, ...SECOND])).code).toBe(0);
 });
