@@ -74,8 +74,10 @@ const MARK = "KEELSON_RESTARTED";
 /** The variables that the restart has added. They are not meant for the programs that a command runs. */
 export const ADDED_VARIABLES: readonly string[] = process.env[MARK]?.split(",") ?? [];
 
-// The restart has been tested only on Linux.
-if (isProgram() && process.platform === "linux" && process.env[MARK] === undefined) {
+// The restart has been tested only on Linux. The guard of `lock` inherits the options, and would lose a descriptor.
+if (
+  isProgram() && process.platform === "linux" && process.env[MARK] === undefined && process.argv[2] !== "__guard-lock"
+) {
   const isServing = isServer(process.argv.slice(2));
   const limits = readOrEmpty("/proc/self/limits");
   const isSmall = areReservationsLimited(readOrEmpty) || (isServing && hasLargeLockLimit(limits));

@@ -47,6 +47,12 @@ export interface Libc {
   /** Changes the backlog of a listening socket, by calling listen again. */
   setBacklog?(fd: number, count: number): number;
   readonly readCached?: CachedRead;
+  /** Makes this process the parent of its descendants whose own parent ends (prctl PR_SET_CHILD_SUBREAPER). */
+  becomeSubreaper?(): number;
+  /** Reaps the children that have ended. It stops at `keptPid`, whose exit status the runtime is waiting for. */
+  reapChildren?(keptPid: number): void;
+  /** Moves this process into a session and a process group of its own (setsid). */
+  startSession?(): number;
   /** Advises the kernel to load a range of the file into the page cache, or to drop it from there (posix_fadvise). */
   advise?(fd: number, advice: Advice, position: number, size: number): void;
   /** Swaps two paths atomically, with renameat2(RENAME_EXCHANGE). */
@@ -117,6 +123,15 @@ const DROP = 4;
 /** POSIX_FADV_WILLNEED and POSIX_FADV_DONTNEED */
 const ADVICE = { cache: 3, drop: 4 };
 
+const SET_CHILD_SUBREAPER = 36;
+/** waitid's P_ALL and P_PID, its options WEXITED | WNOHANG and WNOWAIT, and the layout of a 64-bit siginfo_t. */
+const ANY_CHILD = 0;
+const ONE_CHILD = 1;
+const ALREADY_EXITED = 4 | 1;
+const LEAVE_WAITABLE = 0x1000000;
+const SIGINFO_SIZE = 128;
+const SIGINFO_PID_OFFSET = 16;
+
 /** glibc and musl; the names are tried in this order. */
 const LINUX_LIBRARIES = ["libc.so.6", "libc.so", "libc.musl-x86_64.so.1", "libc.musl-aarch64.so.1"];
 const LINUX_SYMBOLS = {
@@ -133,6 +148,9 @@ const LINUX_SYMBOLS = {
   mlockall: [["i32"], "i32"],
   madvise: [["u64", "u64", "i32"], "i32"],
   syscall: [["i64", "i32", "ptr", "i32", "ptr", "u32"], "i64"],
+  prctl: [["i32", "u64", "u64", "u64", "u64"], "i32"],
+  waitid: [["i32", "u32", "ptr", "i32"], "i32"],
+  setsid: [[], "i32"],
   __errno_location: [[], "ptr"],
 } satisfies Record<string, Signature>;
 
@@ -238,6 +256,16 @@ function linuxLibc(
       setOption(fd, TCP, KEEP_IDLE, idleSeconds) || setOption(fd, TCP, KEEP_INTERVAL, intervalSeconds) ||
       setOption(fd, TCP, KEEP_COUNT, probeCount) || setOption(fd, SOCKET, KEEP_ALIVE, 1),
     setBacklog: (fd, count) => outcome(symbols.listen(fd, count)),
+    becomeSubreaper: () => outcome(symbols.prctl(SET_CHILD_SUBREAPER, 1n, 0n, 0n, 0n)),
+    reapChildren(keptPid) {
+      for (;;) {
+        const info = new Uint8Array(SIGINFO_SIZE);
+        symbols.waitid(ANY_CHILD, 0, info, ALREADY_EXITED | LEAVE_WAITABLE);
+        const pid = new DataView(info.buffer).getInt32(SIGINFO_PID_OFFSET, true);
+        if (pid === 0 || pid === keptPid || symbols.waitid(ONE_CHILD, pid, info, ALREADY_EXITED) !== 0) return;
+      }
+    },
+    startSession: () => symbols.setsid() === -1 ? error() : 0,
     exchangeNames(a, b) {
       const number = RENAMEAT2[process.arch];
       if (number === undefined) return ENOSYS;

@@ -14,26 +14,36 @@ const FREEZE_ROUNDS_MAX = 100;
 
 /**
  * The command shares the process group of `lock`, in order to keep the terminal, so the group cannot be signaled. Its
- * processes are the descendants of the first one. On Linux they are also all that have inherited the lock's key in
- * their environment, which finds those whose parent has ended.
+ * processes are the descendants of the first one, and on Linux of the guard, which adopts those whose parent has ended.
+ * In case the guard was killed or is no subreaper, they also include all that have the lock's key in their environment.
  */
 export class CommandProcesses {
-  #pids: readonly number[];
+  #pids: readonly number[] = [];
   /** The processes that were in the process group of this process at the last `update`. */
   #inGroup: ReadonlySet<number> = new Set();
   readonly #variable: Buffer;
+  readonly #reaperPid: number | undefined;
 
-  /** `key` is the value of ETCD_LOCK_KEY. It contains the lease's ID, so no other command has it. */
-  constructor(key: Uint8Array, pids: readonly number[]) {
-    this.#pids = pids;
+  /**
+   * `key` is the value of ETCD_LOCK_KEY. It contains the lease's ID, so no other command has it. `reaperPid` is the guard,
+   * if that is the command's parent.
+   */
+  constructor(key: Uint8Array, reaperPid: number | undefined) {
+    this.#reaperPid = reaperPid;
     this.#variable = Buffer.concat([Buffer.from("ETCD_LOCK_KEY="), key, Buffer.of(0)]);
+  }
+
+  onStarted(pid: number): void {
+    this.#pids = [...this.#pids, pid];
   }
 
   /** Finds the processes that run now, and remembers them for the time when their parents have ended. */
   update(): readonly number[] {
     const running = attempt(() => processTable().filter(({ state }) => !state.startsWith("Z")));
     if (running === undefined) return this.#pids = this.#pids.filter((pid) => attempt(() => process.kill(pid, 0)));
-    const known = running.filter(({ pid }) => this.#pids.includes(pid) || this.#hasVariable(pid));
+    const known = running.filter(({ pid, parent }) =>
+      parent === this.#reaperPid || this.#pids.includes(pid) || this.#hasVariable(pid)
+    );
     const tree = new Set(known.map(({ pid }) => pid));
     for (const member of tree) for (const { pid, parent } of running) if (parent === member) tree.add(pid);
     this.#pids = [...tree];

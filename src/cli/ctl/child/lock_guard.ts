@@ -3,96 +3,109 @@
  * lease, as after SIGSTOP. The lease would otherwise expire, and the next holder would start beside that command.
  * `PR_SET_PDEATHSIG` would reach only the command's first process, and only on Linux.
  *
- * The guard's standard input is a pipe from `lock`, so the kernel closes it however `lock` ends. `lock` writes one
- * `Order` per line to it, as JSON.
+ * On Linux the guard also starts the command, as a subreaper. A process whose parent ends then becomes the guard's child,
+ * so it is found whatever it has done to its session, its environment or its title.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { attempt } from "../../../base/errors/attempt.ts";
-import { ownCommand } from "../../../io/system/mod.ts";
+import type { Readable } from "node:stream";
+import { loadLibc, ownCommand } from "../../../io/system/mod.ts";
 import { failed } from "../../../terminal/command_line/mod.ts";
-import { CommandProcesses } from "./command_processes.ts";
-import { Alarm } from "./lock_deadline.ts";
+import { GUARD_NAME, lineOf, type Order, type Report, REPORT_DESCRIPTOR } from "./guard_protocol.ts";
+import { type Environment, type Problem, runCommand } from "./run_command.ts";
 
-/** The guard does not have the name of `lock`, so that `pkill keelson` does not end both at once. */
-const PROCESS_NAME = "lock-guard";
-
-interface Order {
-  /** The lock's key in hexadecimal. */
-  readonly key?: string;
-  /** The command's first process. */
-  readonly pid?: number;
-  /** When to kill the command, by the wall clock, which is the only one that both processes share. */
-  readonly killMs?: number;
-}
+/** The command's exit status is lost with its parent. As after a signal, its processes are then asked to end. */
+const GUARD_LOST: Problem = {
+  message: `the command was stopped, because its parent process ${GUARD_NAME} was killed`,
+  exitCode: 1,
+  isSignal: true,
+};
 
 export class LockGuard {
   readonly #process: ChildProcess;
+  /** The guard's reports, if it is the command's parent. */
+  readonly #reports: AsyncIterator<string> | undefined;
+  #ready: Promise<unknown> | undefined;
 
-  private constructor(child: ChildProcess) {
+  private constructor(child: ChildProcess, isParent: boolean) {
     this.#process = child;
+    if (!isParent) return;
+    this.#reports = createInterface({ input: child.stdio[REPORT_DESCRIPTOR] as Readable })[Symbol.asyncIterator]();
+    this.#send({ kind: "adopt" });
+    this.#ready = this.#receive();
   }
 
   /** Call it before waiting for the lock, since an upgrade may replace the executable. Throws a CommandError. */
   static async start(): Promise<LockGuard> {
     const [program, ...args] = ownCommand();
-    // In a session of its own, the guard gets none of the signals that are sent to the process group of `lock`.
+    // Deno cannot write to an inherited descriptor.
+    const isParent = "Bun" in globalThis && (await loadLibc())?.becomeSubreaper !== undefined;
+    // In a session of its own, the guard gets none of the signals that are sent to the process group of `lock`. As a
+    // parent, it moves there only once it has started the command.
     const child = spawn(program, [...args, "__guard-lock"], {
-      argv0: PROCESS_NAME,
-      detached: true,
-      stdio: ["pipe", "ignore", "ignore"],
+      argv0: GUARD_NAME,
+      detached: !isParent,
+      stdio: isParent ? ["pipe", "inherit", "inherit", "pipe"] : ["pipe", "ignore", "ignore"],
       windowsHide: true,
     });
     await once(child, "spawn").catch((error: Error) => {
       throw failed(`cannot start the process that stops the command if this one dies: ${error.message}`);
     });
-    // A guard that was killed must not end `lock` too, which still stops the command if the lock is lost.
+    // A guard that was killed must not end `lock` too, which still has to stop the command.
     child.stdin!.on("error", () => {});
-    return new LockGuard(child);
+    return new LockGuard(child, isParent);
+  }
+
+  /** The process that adopts the command's orphans, if there is one. */
+  get reaperPid(): number | undefined {
+    return this.#reports && this.#process.pid;
   }
 
   /** Await it before the command starts. The guard then finds the command, however soon this process dies. */
-  watch(key: Uint8Array): Promise<unknown> {
-    return new Promise((resolve) => this.#send({ key: key.toHex() }, resolve));
+  async watch(key: Uint8Array): Promise<void> {
+    await new Promise((resolve) => this.#send({ kind: "watch", key: key.toHex() }, resolve));
+    await this.#ready;
   }
 
-  onStarted(pid: number): void {
-    this.#send({ pid });
+  /** Runs the command as `runCommand` does. */
+  async run(
+    command: readonly string[],
+    environment: Environment,
+    onStarted: (pid: number) => void,
+  ): Promise<Problem | undefined> {
+    if (this.#reports === undefined) {
+      return await runCommand(command, environment, (pid) => {
+        this.#send({ kind: "started", pid });
+        onStarted(pid);
+      });
+    }
+    this.#send({ kind: "run", command, environment });
+    for (let report = await this.#receive(); report !== undefined; report = await this.#receive()) {
+      if (report.kind === "started") onStarted(report.pid);
+      if (report.kind === "ended") return report.problem;
+    }
+    return GUARD_LOST;
   }
 
   /** Sets the `performance.now()` time at which the guard kills the command. */
   killAt(atMs: number): void {
-    this.#send({ killMs: Date.now() + atMs - performance.now() });
+    this.#send({ kind: "deadline", killMs: Date.now() + atMs - performance.now() });
   }
 
   #send(order: Order, onWritten?: (error: unknown) => void): void {
-    this.#process.stdin!.write(`${JSON.stringify(order)}\n`, onWritten);
+    this.#process.stdin!.write(lineOf(order), onWritten);
+  }
+
+  /** Resolves to undefined if the guard has ended. */
+  async #receive(): Promise<Report | undefined> {
+    const next = await this.#reports!.next().catch(() => undefined);
+    return next === undefined || next.done ? undefined : JSON.parse(next.value);
   }
 
   /** Ends the guard without letting it act. */
   [Symbol.dispose](): void {
     this.#process.kill("SIGKILL");
   }
-}
-
-/** The guard's own side. A grace period could outlast the lease, so the processes get only SIGKILL. */
-export async function guardLock(): Promise<void> {
-  attempt(() => writeFileSync("/proc/self/comm", PROCESS_NAME));
-  // A service manager sends SIGTERM to all processes, and `lock` may then still die before its command.
-  process.on("SIGTERM", () => {});
-  let known: Order = {};
-  const kill = (): void => {
-    const { key, pid } = known;
-    if (key !== undefined) new CommandProcesses(Uint8Array.fromHex(key), pid === undefined ? [] : [pid]).kill();
-  };
-  using alarm = new Alarm(kill);
-  for await (const line of createInterface({ input: process.stdin })) {
-    const order: Order = JSON.parse(line);
-    known = { ...known, ...order };
-    if (order.killMs !== undefined) alarm.set(performance.now() + order.killMs - Date.now());
-  }
-  kill();
 }

@@ -5,7 +5,7 @@ import { GroupWitness } from "./group_witness.ts";
 import { Alarm, type LockDeadline } from "./lock_deadline.ts";
 import type { LockGuard } from "./lock_guard.ts";
 import { PassedSignals } from "./passed_signals.ts";
-import { type Environment, type Problem, runCommand } from "./run_command.ts";
+import type { Environment, Problem } from "./run_command.ts";
 
 export interface HeldLock {
   readonly key: Uint8Array;
@@ -37,10 +37,13 @@ export async function runLocked(
   const witness = process.platform === "win32" ? undefined : resources.use(new GroupWitness());
   await Promise.all([guard.watch(key), witness?.ready]);
   if (lost.aborted) return { problem: undefined, wasStopped: true };
-  let running: { processes: CommandProcesses; signals: PassedSignals } | undefined;
+  const processes = new CommandProcesses(key, guard.reaperPid);
+  // The guard reports the first process only after it has started, so signals and a stop wait for that report.
+  const first = Promise.withResolvers<number | undefined>();
+  const signals = resources.use(new PassedSignals(processes, first.promise, witness));
   let stopped: Promise<void> | undefined;
   const stop = (): void => {
-    stopped ??= running?.processes.stop(deadline.graceLeftMs);
+    stopped ??= first.promise.then(() => processes.stop(deadline.graceLeftMs));
   };
   const alarm = resources.use(new Alarm(stop));
   resources.use(deadline.follow(() => {
@@ -50,16 +53,16 @@ export async function runLocked(
   lost.addEventListener("abort", stop);
   resources.defer(() => lost.removeEventListener("abort", stop));
 
-  const problem = await runCommand(command, environment, (pid) => {
-    guard.onStarted(pid);
-    const processes = new CommandProcesses(key, [pid]);
-    running = { processes, signals: resources.use(new PassedSignals(processes, pid, witness)) };
+  const problem = await guard.run(command, environment, (pid) => {
+    processes.onStarted(pid);
+    first.resolve(pid);
   });
-  if (running === undefined) return { problem, wasStopped: false };
-  const wasAskedToEnd = await running.signals.onFirstEnded();
+  // This has an effect only if the command could not be started.
+  first.resolve(undefined);
+  const wasAskedToEnd = await signals.onFirstEnded();
   if (stopped === undefined && (wasAskedToEnd || problem?.isSignal)) {
-    running.signals.askRestToEnd();
-    await running.processes.untilEnded();
+    signals.askRestToEnd();
+    await processes.untilEnded();
   }
   await stopped;
   return { problem, wasStopped: stopped !== undefined };

@@ -7,24 +7,27 @@ import type { GroupWitness } from "./group_witness.ts";
 const ENDING: readonly NodeJS.Signals[] = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM"];
 const OTHERS: readonly NodeJS.Signals[] = ["SIGUSR1", "SIGUSR2"];
 
+/** Returns the signals that this process must handle. Under `nohup`, SIGHUP is ignored, and must not reach the command. */
+export function handledSignals(): NodeJS.Signals[] {
+  return [...ENDING, ...OTHERS].filter((one) => one !== "SIGHUP" || !mayIgnore(process.pid, one));
+}
+
 export class PassedSignals {
   readonly #processes: CommandProcesses;
   readonly #resources = new DisposableStack();
   /** The command's first process, until it has ended. Signals then go to the processes that it has left. */
-  #first: number | undefined;
+  #first: Promise<number | undefined> | undefined;
   #passed: Promise<unknown> = Promise.resolve();
   #wasAskedToEnd = false;
   /** The last signal that has asked the whole process group to end. */
   #groupEnding: NodeJS.Signals | undefined;
 
   /** Without a `witness`, as on Windows, there are no signals to pass on. */
-  constructor(processes: CommandProcesses, first: number, witness: GroupWitness | undefined) {
+  constructor(processes: CommandProcesses, first: Promise<number | undefined>, witness: GroupWitness | undefined) {
     this.#processes = processes;
     this.#first = first;
     if (witness === undefined) return;
-    // Under `nohup`, SIGHUP is ignored, and must not reach the command.
-    const signals = [...ENDING, ...OTHERS].filter((one) => one !== "SIGHUP" || !mayIgnore(process.pid, one));
-    for (const signal of signals) {
+    for (const signal of handledSignals()) {
       const listener = (): void => {
         this.#passed = Promise.all([this.#passed, this.#pass(signal, witness)]);
       };
@@ -34,13 +37,14 @@ export class PassedSignals {
   }
 
   async #pass(signal: NodeJS.Signals, witness: GroupWitness): Promise<void> {
+    const first = await this.#first;
     const all = this.#processes.update();
     const isOfGroup = await witness.hasSeen(signal);
     if (ENDING.includes(signal)) {
       this.#wasAskedToEnd = true;
       if (isOfGroup) this.#groupEnding = signal;
     }
-    const receivers = this.#first === undefined ? all : [this.#first];
+    const receivers = first === undefined ? all : [first];
     signalAll(receivers.filter((pid) => !isOfGroup || !this.#processes.sharesGroup(pid)), signal);
   }
 

@@ -21,8 +21,9 @@ afterAll(async () => {
   rmSync(root, { recursive: true });
 });
 
-/** The workers are a child, one without the environment, and one that has left its parent and its session. */
-const WORKERS = "sleep 600 & echo $! >> pids; env -i sleep 600 & echo $! >> pids; (setsid sleep 600 & echo $! >> pids)";
+/** The workers are a child, one without the environment, and one that has also left its parent and its session. */
+const WORKERS = "sleep 600 & echo $! >> pids; env -i sleep 600 & echo $! >> pids; " +
+  "(env -i setsid sleep 600 & echo $! >> pids)";
 
 const LOOP = "while :; do sleep 0.1; done";
 
@@ -54,6 +55,35 @@ test.each(["process", "group"])("SIGKILL for the %s of lock kills all processes 
   expect(running()).toHaveLength(3);
   process.kill(what === "group" ? -child.pid : child.pid, "SIGKILL");
   await until(() => running().length === 0);
+});
+
+test("SIGKILL for an outer lock kills the orphans of an inner one", async () => {
+  const inner = `${KEELSON} lock inner -- sh -c '(sleep 600 & echo $! >> pids); echo > inner; sleep 600' &`;
+  const { child, ready, running } = await lock("outer", `${inner} until [ -e inner ]; do sleep 0.1; done`);
+  await ready;
+  expect(running()).toHaveLength(1);
+  child.kill("SIGKILL");
+  await until(() => running().length === 0);
+});
+
+test("an orphan that ends leaves no zombie, and the command keeps the process group of lock", async () => {
+  const script = "(true & echo $! > orphan); cut -d' ' -f5 /proc/$$/stat > group";
+  const { child, read } = await lock("reaped", script, {
+    last: "while [ -e /proc/$(cat orphan) ]; do sleep 0.1; done",
+  });
+  expect([await child.exited, read("group")]).toEqual([0, String(child.pid)]);
+});
+
+test("a command's arguments may contain line separators", async () => {
+  const { child, read } = await lock("separators", "echo 'a\u2028b\u2029c\nd' > seen", { last: "true" });
+  expect([await child.exited, read("seen")]).toEqual([0, "a\u2028b\u2029c\nd"]);
+});
+
+test("if the guard is killed, lock stops the command and fails", async () => {
+  const { child, ready, read, running } = await lock("unguarded", "echo $PPID > guard; sleep 600 & echo $! >> pids");
+  await ready;
+  process.kill(Number(read("guard")), "SIGKILL");
+  expect([await child.exited, running()]).toEqual([1, []]);
 });
 
 test.each(["SIGTERM", "SIGHUP", "SIGINT"] as const)("after %s, the lock outlasts all processes", async (signal) => {
