@@ -58,8 +58,10 @@ export function incarnationOf({ name }: Timeline, base: Manifest | undefined): I
 /** Returns `last`, and the timelines among `all` whose data it carries on, directly or through others. */
 export function lineOf<T extends Lineage>(last: T, all: readonly T[]): Set<T> {
   const line = new Set([last]);
-  // A common ancestor must not link the two sides of a fork.
-  const candidates = all.filter((one) => !areForked(last, one));
+  // Ancestors name only an incarnation, so they do not show which side of its fork a restored cluster has taken.
+  const candidates = all.filter((one) =>
+    haveSameMark(last, one) ? !areForked(last, one) : !all.some((other) => areForked(one, other))
+  );
   // The iteration also visits the timelines that it adds.
   for (const later of line) for (const earlier of candidates) if (succeeds(later, earlier)) line.add(earlier);
   return line;

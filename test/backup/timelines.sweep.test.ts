@@ -165,6 +165,14 @@ test.each([0, 2])("a reverted disk never lets its lost writes expire, after %d e
   await world.pass(40, 1);
   expect((await world.recordings()).map(({ timeline }) => timeline.name.folder)).toContain(folder);
   expect(world.archiver.statistics.unrelatedFolders).toEqual([folder]);
+  // A restore of the reverted side does not replace the other side either.
+  await world.archive(true);
+  const { id, timeline } = (await world.recordings()).toSorted((a, b) => a.end!.ms - b.end!.ms).at(-1)!;
+  const { cluster } = timeline.name;
+  await restoreBackup(world, world.moments.at(-1)!, "--cluster", cluster, "--timeline", id);
+  world.archiver = world.makeArchiver({ restoredFrom: () => Promise.resolve(cluster) });
+  await world.pass(40, 1);
+  expect((await world.recordings()).map(({ timeline }) => timeline.name.folder)).toContain(folder);
   await world.server.stop();
 });
 
