@@ -1834,7 +1834,7 @@ message RevisionAtResponse {
 message SearchRequest {
   // Searches only keys with this prefix. Default: all keys.
   bytes prefix = 1;
-  // The substring to find. It must not be empty. ASCII letters match in either case.
+  // The substring to find. It must not be empty. Letters match in either case, if both have one length in UTF-8.
   bytes text = 2;
   // Whether to search values as well as keys.
   bool in_values = 3;
@@ -2153,6 +2153,8 @@ message Namespace {
   bool is_counting = 6;
   // With \`each\`, the number of children that store or watch anything, or have limits of their own.
   uint64 child_count = 7;
+  // With \`each\`, the number of children that have reached their limit of bytes, keys or history.
+  uint64 full_child_count = 8;
 }
 
 // One tenant: a child of a namespace. In NamespaceUsageResponse, it may also be a namespace that does not set \`each\`.

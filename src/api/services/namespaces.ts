@@ -210,6 +210,7 @@ function rethrow(error: unknown): never {
 
 function messageOf(namespace: Namespace, measures: Measures): MessageInitShape<typeof NamespaceSchema> {
   const { definition: { name, prefix, isEach, limits }, isCounting, rest } = namespace;
+  const children = namespace.children();
   return {
     name,
     prefix,
@@ -217,8 +218,14 @@ function messageOf(namespace: Namespace, measures: Measures): MessageInitShape<t
     limits: limitFields(limits, "name", BigInt),
     usage: usageOf([...namespace.tenants()], measures, isEach ? undefined : rest),
     isCounting,
-    childCount: BigInt(namespace.children().length),
+    childCount: BigInt(children.length),
+    fullChildCount: BigInt(children.filter(isFull).length),
   };
+}
+
+function isFull({ limits, liveSize, keyCount, historySize }: Tenant): boolean {
+  const reaches = (used: number, limit: number): boolean => limit > 0 && used >= limit;
+  return reaches(liveSize, limits.bytes) || reaches(keyCount, limits.keys) || reaches(historySize, limits.historyBytes);
 }
 
 function childOf(tenant: Tenant, measures: Measures): MessageInitShape<typeof NamespaceChildSchema> {

@@ -963,6 +963,7 @@ export const Namespace = /* @__PURE__ */ schema("Namespace", () => ({
   usage: message(5, () => NamespaceUsage),
   is_counting: bool(6),
   child_count: uint64(7),
+  full_child_count: uint64(8),
 }));
 export type Namespace = Of<typeof Namespace>;
 

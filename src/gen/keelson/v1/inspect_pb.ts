@@ -1274,7 +1274,7 @@ export type SearchRequest = Message<"keelson.v1.SearchRequest"> & {
   prefix: Uint8Array;
 
   /**
-   * The substring to find. It must not be empty. ASCII letters match in either case.
+   * The substring to find. It must not be empty. Letters match in either case, if both have one length in UTF-8.
    *
    * @generated from field: bytes text = 2;
    */
