@@ -48,8 +48,11 @@ export function factsOfText(status: string, text: string): ErrorFacts {
     return { reason: own[1], applied: "no", metadata: unit ? { limit: `${unit}s` } : {} };
   }
   const isTooLarge = status === "RESOURCE_EXHAUSTED" && /larger than (?:configured read)?max/i.test(text);
-  // The oversized message may have been the response, so the request may have been applied.
-  if (isTooLarge) return { reason: "MESSAGE_TOO_LARGE", applied: "maybe", metadata: {} };
+  // With gRPC's text, the oversized message may have been the response. Connect's text is only sent for a request.
+  const isRequest = text.includes("configured readMaxBytes");
+  if (isTooLarge) return { reason: "MESSAGE_TOO_LARGE", applied: isRequest ? "no" : "maybe", metadata: {} };
+  // A password is hashed before anything is proposed.
+  if (text.startsWith("bcrypt: ")) return { reason: status, applied: "no", metadata: {} };
   // The reason PERMISSION_DENIED is reserved for etcd's error, which proves that a member has checked the user. An
   // unknown text with that status may come from a proxy.
   return { reason: status === "PERMISSION_DENIED" ? "FORBIDDEN" : status, applied, metadata: {} };
