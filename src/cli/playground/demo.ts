@@ -48,6 +48,10 @@ export async function runDemo({ flags, console }: Invocation): Promise<void> {
   }
 }
 
+function isLoginNeeded({ reason }: EtcdError): boolean {
+  return reason === "USER_NAME_IS_EMPTY";
+}
+
 class Demo {
   readonly #members: readonly LocalMember[];
   readonly #settings: ClientSettings;
@@ -55,6 +59,8 @@ class Demo {
   readonly #console: Console;
   readonly #style: Style;
   #isOver = false;
+  /** Whether the last write was refused because authentication is enabled. */
+  #isRefused = false;
   #writeCount = 0;
   #longestMs = 0;
   #lastWriteMs = performance.now();
@@ -106,8 +112,12 @@ class Demo {
         if (this.#writeCount > 0) this.#longestMs = Math.max(this.#longestMs, nowMs - this.#lastWriteMs);
         this.#lastWriteMs = nowMs;
         this.#writeCount++;
+        this.#isRefused = false;
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
+        this.#isRefused = isLoginNeeded(error);
+        // A refusal is no pause of the cluster.
+        if (this.#isRefused) this.#lastWriteMs = performance.now();
       }
       await sleep(DEMO_WRITE_INTERVAL_MS);
     }
@@ -138,14 +148,18 @@ class Demo {
       return screenOf(await statusOf({ ...this.#settings, dialTimeoutMs: 0 }), this.#style);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      return `${this.#style.bad("No member responds.")}\n`;
+      if (!isLoginNeeded(error)) return `${this.#style.bad("No member responds.")}\n`;
+      const status = typedClientCommand("status --user root", { endpoints: this.#settings.endpoints.join(",") });
+      return `Authentication is enabled, and this screen has no login. To see the members, run:\n  ${status}\n`;
     }
   }
 
   #writes(): string {
     const sinceMs = performance.now() - this.#lastWriteMs;
     const shown = (ms: number) => formatDuration(Math.round(ms));
-    const state = sinceMs > 10 * DEMO_WRITE_INTERVAL_MS
+    const state = this.#isRefused
+      ? "refused without a login"
+      : sinceMs > 10 * DEMO_WRITE_INTERVAL_MS
       ? this.#style.bad(`waiting for ${shown(sinceMs)}`)
       : "succeeding";
     return `Client writes: ${this.#writeCount}, ${state}; longest pause ${shown(this.#longestMs)}`;
